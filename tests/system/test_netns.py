@@ -464,7 +464,9 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
 @pytest.mark.needs("iperf3")
 def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     """TCP by iperf3 from Debian. The bound: a segment, the gap before it and the MAC's acknowledgement, no back-off."""
-    client = f"until iperf3 --client {addresses.ipv4(0)} --time 3 --json > $ROAMCAST_RUN/flow.json; do sleep 0.2; done"
+    # With --json iperf3 exits with 0 even if the server does not listen yet, so only its report shows success.
+    attempt = f"iperf3 --client {addresses.ipv4(0)} --time 3 --json > $ROAMCAST_RUN/flow.json"
+    client = f"until {attempt}; grep -q sum_received $ROAMCAST_RUN/flow.json; do sleep 0.2; done"
     scenario = runs.scenario_file(tmp_path, f"""
     [run]
     duration = 60
@@ -476,7 +478,7 @@ def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     [hosts]
     node = false
     [hosts.0]
-    command = ["iperf3", "--server", "--one-off"]
+    command = ["sh", "-c", "sleep 0.5; exec iperf3 --server --one-off"]
     [hosts.1]
     command = ["sh", "-c", "{client}; touch $ROAMCAST_RUN/done"]
     """)

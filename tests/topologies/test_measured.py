@@ -49,6 +49,8 @@ def test_events_that_pass_by_what_is_measured_are_told(tmp_path, window, every, 
     path = tmp_path / "x.toml"
     path.write_text(f"[run]\nduration = 300\nwindow = {window}\n[hosts]\ncount = 3\n{WAYPOINTS}{FLOW.format(every)}")
     notes = runner.notes(load(path))
+    if window != [0, 290]:  # a narrow window has a note of its own
+        told = [f"run.window: {window} of a run of 300 s", *told]
     assert len(notes) == len(told) and all(map(str.startswith, notes, told))
 
 
