@@ -9,6 +9,7 @@
 A client of a node on this host needs the standard library alone. RoamingClient is its own device and needs what a node
 needs, so it is loaded when it is asked for. Installed, this file is `roamcast/__init__.py` (setup.py).
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -22,11 +23,14 @@ if TYPE_CHECKING:
     from node.config import NodeConfig
     from node.roaming.client import RoamingClient
 else:
+
     def __getattr__(name):
         if name == "RoamingClient":
             from node.roaming.client import RoamingClient
+
             return RoamingClient
         if name == "NodeConfig":
             from node.config import NodeConfig
+
             return NodeConfig
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -4,6 +4,7 @@ In the checkout each room is a package of its own (`from node import wire`), for
 other people's site-packages, names like `node` and `cli` are not ours to take: the wheel has roamcast/node/, and its
 modules say `from roamcast.node import wire`. Nothing else about them differs, not even the number of a line.
 """
+
 import ast
 import re
 import shutil
@@ -21,8 +22,10 @@ class Build(build_py):
 
     def run(self) -> None:
         if self.editable_mode:
-            raise SystemExit("roamcast: cannot be installed with -e: a checkout runs as it is, by ./roamcast, and "
-                             "its programs with PYTHONPATH set to it; leave -e out to install a copy")
+            raise SystemExit(
+                "roamcast: cannot be installed with -e: a checkout runs as it is, by ./roamcast, and "
+                "its programs with PYTHONPATH set to it; leave -e out to install a copy"
+            )
         shutil.rmtree(self.build_lib, ignore_errors=True)  # what an earlier build left there would be installed, too
         super().run()
         package = Path(self.build_lib, "roamcast")
@@ -31,8 +34,11 @@ class Build(build_py):
         (package / "py.typed").touch()  # type checkers read our types (PEP 561)
 
     def find_package_modules(self, package: str, package_dir: str) -> list[tuple[str, str, str]]:
-        return [(package, "__init__", "roamcast.py")] if package == "roamcast" \
+        return (
+            [(package, "__init__", "roamcast.py")]
+            if package == "roamcast"
             else super().find_package_modules(package, package_dir)
+        )
 
 
 def inside(text: str) -> str:
@@ -59,5 +65,8 @@ def _qualified(found: re.Match[str]) -> str:
 
 
 rooms = find_packages(include=[pattern for room in ROOMS for pattern in (room, f"{room}.*")])
-setup(packages=["roamcast", *(f"roamcast.{room}" for room in rooms)],
-      package_dir={f"roamcast.{room}": room for room in ROOMS}, cmdclass={"build_py": Build})
+setup(
+    packages=["roamcast", *(f"roamcast.{room}" for room in rooms)],
+    package_dir={f"roamcast.{room}": room for room in ROOMS},
+    cmdclass={"build_py": Build},
+)

@@ -3,6 +3,7 @@
 `analyse` reads what a run recorded, whatever world it ran in, and answers: was what should have
 been delivered delivered, when, and if not, why; was the run correct; what did it cost.
 """
+
 from __future__ import annotations
 
 import json
@@ -21,8 +22,11 @@ __all__ = ["AnalysisError", "analyse", "prepare"]
 RULES = 2  # of counting, in summary.json: a comparison takes no numbers that were counted by others
 
 
-def analyse(run_dirs: str | Path | Sequence[str | Path], master: str | None = None,
-            say: Callable[[str], None] = lambda sentence: None) -> Summary:
+def analyse(
+    run_dirs: str | Path | Sequence[str | Path],
+    master: str | None = None,
+    say: Callable[[str], None] = lambda sentence: None,
+) -> Summary:
     """Analyse one run, or several runs of one scenario (other seeds), and return their Summary.
 
     Writes into each run directory `tables/*.parquet`, `summary.json` and `report.html`. `master` is any
@@ -35,12 +39,14 @@ def analyse(run_dirs: str | Path | Sequence[str | Path], master: str | None = No
         raise AnalysisError("no run directory given; give one or several, as `roamcast run` writes them")
     from analysis import run as runs  # Spark and its kin are heavy: only who analyses loads them
     from analysis.seeds import samples
+
     read, about = samples([runs.read(path) for path in paths])
     for run in read:
         for name in ("report.html", "summary.json"):
             _may_write(run.path / name)
     from analysis import machine
     from analysis.session import begin, check_master, reaching
+
     check_master(master)
     machine.check()
     say(f"Analysing {f'{len(paths)} runs ' if len(paths) > 1 else ''}(Spark) ...")
@@ -49,6 +55,7 @@ def analyse(run_dirs: str | Path | Sequence[str | Path], master: str | None = No
     from analysis.report import write
     from analysis.summary import Summary
     from mobility.stages import stage
+
     with stage("start Spark"):
         spark = started()
     numbers, notes, reports, invalid = [], [], [], []
@@ -63,8 +70,14 @@ def analyse(run_dirs: str | Path | Sequence[str | Path], master: str | None = No
         invalid += [f"{run.path.name}: {reason}" if len(read) > 1 else reason for reason in found.run.invalid_because]
         notes += found.notes if len(read) == 1 else [f"{run.path.name}: {note}" for note in found.notes]
     seeds = [run.seed for run in read]
-    whole = single.title if len(read) == 1 else (f"{read[0].name}: mean of {len(read)} runs (seeds "
-                                                 f"{', '.join(map(str, seeds))}) with 95% confidence intervals")
+    whole = (
+        single.title
+        if len(read) == 1
+        else (
+            f"{read[0].name}: mean of {len(read)} runs (seeds "
+            f"{', '.join(map(str, seeds))}) with 95% confidence intervals"
+        )
+    )
     return Summary(whole, numbers, about + notes, reports, seeds, invalid)
 
 
@@ -74,6 +87,7 @@ def prepare(master: str | None = None) -> None:
 
     def start() -> None:
         from analysis.session import begin
+
         begin(master)
 
     Thread(target=start, daemon=True).start()
@@ -82,6 +96,7 @@ def prepare(master: str | None = None) -> None:
 def _may_write(path: Path) -> None:
     """Before the work begins. Raises AnalysisError."""
     from mobility.wholefile import check_place
+
     try:
         check_place(path)
     except OSError as error:
@@ -91,17 +106,35 @@ def _may_write(path: Path) -> None:
 def title(run: Run) -> str:
     """One line: which run this is and what counts in it."""
     from analysis.setting import hosts, lasted
-    return (f"{run.name}: {hosts(run)}, {lasted(run)}, seed {run.seed}; events published "
-            f"{run.window[0]:g}-{run.window[1]:g} s, grace {run.grace:g} s, deadline {run.deadline:g} s")
+
+    return (
+        f"{run.name}: {hosts(run)}, {lasted(run)}, seed {run.seed}; events published "
+        f"{run.window[0]:g}-{run.window[1]:g} s, grace {run.grace:g} s, deadline {run.deadline:g} s"
+    )
 
 
 def _save(path: Path, run: Run, summary: Summary) -> None:
     from mobility.wholefile import write_whole
+
     numbers = {k: None if math.isnan(v) else v for k, v in summary.numbers[0].items()}
-    text = json.dumps({"rules": RULES, "scenario": run.name, "world": run.world, "seed": run.seed, "window": run.window,
-                       "grace": run.grace, "deadline": run.deadline, "ended": run.ended, "scenario_sha256": run.digest,
-                       "correct": summary.correct, "numbers": numbers, "invalid_because": summary.invalid,
-                       "notes": summary.notes}, indent=1)
+    text = json.dumps(
+        {
+            "rules": RULES,
+            "scenario": run.name,
+            "world": run.world,
+            "seed": run.seed,
+            "window": run.window,
+            "grace": run.grace,
+            "deadline": run.deadline,
+            "ended": run.ended,
+            "scenario_sha256": run.digest,
+            "correct": summary.correct,
+            "numbers": numbers,
+            "invalid_because": summary.invalid,
+            "notes": summary.notes,
+        },
+        indent=1,
+    )
     try:
         write_whole(path, text + "\n")
     except OSError as error:

@@ -5,6 +5,7 @@ living hosts, one-way links too (a broadcast needs no answer); a transmission ta
 that stops keeps what it carries. A protocol that does not carry events delivers less. None delivers
 more over the links that the world recorded; what may pass beside those is in docs/analysis.md.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -29,8 +30,9 @@ class ContactGraph:
     @classmethod
     def of(cls, links: pd.DataFrame, hosts: int) -> ContactGraph:
         """links: intervals.Intervals.radio_links."""
-        return cls(links["tail"].to_numpy(), links["head"].to_numpy(), links["up"].to_numpy(),
-                   links["down"].to_numpy(), hosts)
+        return cls(
+            links["tail"].to_numpy(), links["head"].to_numpy(), links["up"].to_numpy(), links["down"].to_numpy(), hosts
+        )
 
     def joined(self, tail: int, head: int, at: float) -> bool:
         """Whether `head` could receive what `tail` sent at `at` (s)."""

@@ -1,4 +1,5 @@
 """The delivery outcomes counted in every way the report shows: by each task for its events, then put together."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -13,8 +14,15 @@ if TYPE_CHECKING:
 
 PERCENTS = np.arange(101)
 RECORDED = 2e-6  # s that two times in records may be off each other
-_SETS = {"whole": [], "bin": ["bin"], "reason": ["reason", "detail"], "kind": ["kind"], "node": ["node"],
-         "source": ["source"], "hops": ["hops"]}
+_SETS = {
+    "whole": [],
+    "bin": ["bin"],
+    "reason": ["reason", "detail"],
+    "kind": ["kind"],
+    "node": ["node"],
+    "source": ["source"],
+    "hops": ["hops"],
+}
 _SPREAD = ("whole", "kind", "node", "source")  # those of which latencies are told
 _SUMS = ["delivered", "repeats", "impossible", "early", "withheld", "recovered", "hops_sum"]
 
@@ -43,35 +51,58 @@ def count(outcomes: pa.Table, window: tuple[float, float]) -> dict[str, pa.Table
     at, in_time, bound = outcomes["published"], outcomes["in_time"], outcomes["bound"]
     beyond = pc.or_kleene(pc.is_null(bound), pc.less(outcomes["delivered"], pc.subtract(bound, RECORDED)))
     hops = pc.if_else(in_time, outcomes["hops"], pa.scalar(None, number))
-    pairs = pa.table({
-        "class": pc.if_else(outcomes["node_down"], "node_down", pc.if_else(outcomes["local"], "local", "counted")),
-        "bin": pc.add(pc.multiply(pc.floor(pc.divide(pc.subtract(at, window[0]), width)), width), window[0]),
-        **{name: outcomes[name] for name in ("reason", "detail", "kind", "node", "source")}, "hops": hops,
-        "delivered": in_time.cast(number), "reachable": bound, "latency": outcomes["latency"],
-        "repeats": pc.max_element_wise(pc.subtract(outcomes["times"], 1), 0),
-        "impossible": pc.and_(in_time, pc.fill_null(beyond, False)).cast(number),
-        "early": pc.and_(in_time, pc.fill_null(pc.less(
-            pc.add(outcomes["delivered"], pc.fill_null(outcomes["clocks_apart"], 0.0)),
-            pc.subtract(at, RECORDED)), False)).cast(number),
-        "withheld": pc.and_(in_time, pc.is_null(outcomes["latency"])).cast(number),
-        "recovered": pc.and_(in_time, pc.fill_null(outcomes["recovered"], False)).cast(number),
-        "hops_sum": hops})
+    pairs = pa.table(
+        {
+            "class": pc.if_else(outcomes["node_down"], "node_down", pc.if_else(outcomes["local"], "local", "counted")),
+            "bin": pc.add(pc.multiply(pc.floor(pc.divide(pc.subtract(at, window[0]), width)), width), window[0]),
+            **{name: outcomes[name] for name in ("reason", "detail", "kind", "node", "source")},
+            "hops": hops,
+            "delivered": in_time.cast(number),
+            "reachable": bound,
+            "latency": outcomes["latency"],
+            "repeats": pc.max_element_wise(pc.subtract(outcomes["times"], 1), 0),
+            "impossible": pc.and_(in_time, pc.fill_null(beyond, False)).cast(number),
+            "early": pc.and_(
+                in_time,
+                pc.fill_null(
+                    pc.less(
+                        pc.add(outcomes["delivered"], pc.fill_null(outcomes["clocks_apart"], 0.0)),
+                        pc.subtract(at, RECORDED),
+                    ),
+                    False,
+                ),
+            ).cast(number),
+            "withheld": pc.and_(in_time, pc.is_null(outcomes["latency"])).cast(number),
+            "recovered": pc.and_(in_time, pc.fill_null(outcomes["recovered"], False)).cast(number),
+            "hops_sum": hops,
+        }
+    )
     found = {}
     for way, by in _SETS.items():
         keys = ["class", *by]
         rows = pairs if way == "whole" else pairs.filter(pc.equal(pairs["class"], "counted"))
         spread = [("latency", "list")] if way in _SPREAD else []
-        found[way] = rows.group_by(keys).aggregate(
-            [([], "count_all"), ("reachable", "count"), *((name, "sum") for name in _SUMS), *spread]).rename_columns(
-            [*keys, "expected", "reachable", *_SUMS, *(["latency"] if spread else [])])
+        found[way] = (
+            rows.group_by(keys)
+            .aggregate([([], "count_all"), ("reachable", "count"), *((name, "sum") for name in _SUMS), *spread])
+            .rename_columns([*keys, "expected", "reachable", *_SUMS, *(["latency"] if spread else [])])
+        )
     return found
 
 
 def breakdown(parts: Sequence[dict[str, pa.Table]], window: tuple[float, float]) -> Breakdown:
     """What `count` found for all parts of the outcomes, put together."""
     whole = {way: _together([part[way] for part in parts], ["class", *by], way) for way, by in _SETS.items()}
-    return Breakdown(whole["whole"], whole["bin"], whole["reason"][whole["reason"]["reason"].notna()], whole["kind"],
-                     whole["node"], whole["source"], whole["hops"][whole["hops"]["hops"].notna()], bin_width(window))
+    return Breakdown(
+        whole["whole"],
+        whole["bin"],
+        whole["reason"][whole["reason"]["reason"].notna()],
+        whole["kind"],
+        whole["node"],
+        whole["source"],
+        whole["hops"][whole["hops"]["hops"].notna()],
+        bin_width(window),
+    )
 
 
 def _together(parts: list[pa.Table], keys: list[str], way: str) -> pd.DataFrame:

@@ -2,6 +2,7 @@
 
 A part of the set-up (cli/java.py). Java looks into the file by itself, and passes over one that another Java wrote.
 """
+
 from __future__ import annotations
 
 import sys
@@ -19,8 +20,13 @@ def write(file: Path) -> None:
     context = session.context()
     shared = context.broadcast(0)
     for _ in range(2):
-        (context.parallelize([(0, b""), (1, b"")], 2).partitionBy(2, int).values()
-         .mapPartitionsWithIndex(lambda part, rows: [(part + shared.value, len(list(rows)))]).collect())
+        (
+            context.parallelize([(0, b""), (1, b"")], 2)
+            .partitionBy(2, int)
+            .values()
+            .mapPartitionsWithIndex(lambda part, rows: [(part + shared.value, len(list(rows)))])
+            .collect()
+        )
     assert context._gateway is not None  # it runs
     java = context._gateway.proc
     context.stop()

@@ -3,6 +3,7 @@
 The nodes' own words (node/trees, node/neighbors.py, node/links.py, node/wire.py); docs/analysis.md
 has the same list, and a test holds all three together.
 """
+
 from __future__ import annotations
 
 LINK_LOST = {

@@ -4,6 +4,7 @@
 The tables of records follow from node/schema/records.toml: there a float is in s, and what is called `bytes` in B.
 tests/analysis/test_columns.py compares all of this with the tables that runs get.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -29,77 +30,138 @@ class Table(NamedTuple):
 
 
 def _interval(*ends: Column) -> tuple[Column, ...]:
-    return (*ends, Column("up", "double", "s", "when it began"),
-            Column("down", "double", "s", "when it ended, or the run did"))
+    return (
+        *ends,
+        Column("up", "double", "s", "when it began"),
+        Column("down", "double", "s", "when it ended, or the run did"),
+    )
 
 
 _I, _J = Column("i", "int64", "", "one host, of the lower id"), Column("j", "int64", "", "the other host")
 _LINK = Column("link", "string", "", "the tree link, `low-high.nonce`")
 DERIVED = {
-    "outcomes": Table("one row per expected pair: an event, and a client that had subscribed to it", (
-        Column("event", "string", "", "`source.epoch.sequence`"), Column("node", "int64", "", "the subscriber's host"),
-        Column("client", "string", "", "the subscriber's name there"),
-        Column("source", "int64", "", "the publisher's host"),
-        Column("published", "double", "s", "when it was published"),
-        Column("kind", "string", "", "the event's attribute `kind`; null where it has none"),
-        Column("local", "bool", "", "the client sits at the publisher's host: not in the ratio"),
-        Column("node_down", "bool", "", "the subscriber's host was not up throughout: not in the ratio"),
-        Column("source_down", "bool", "", "the publisher's host went down before the deadline"),
-        Column("delivered", "double", "s", "time of the first delivery, even a late one; null: never"),
-        Column("hops", "int64", "", "tree links that the first delivery took; null: none"),
-        Column("recovered", "bool", "", "it arrived out of its publisher's order: from a recovery, or handed over "
-               "after its client was let in"),
-        Column("times", "int64", "", "number of deliveries"),
-        Column("bound", "double", "s",
-               "the earliest possible arrival; null: none by the deadline, or the radio is not known"),
-        Column("connected", "bool", "", "the radio led from source to subscriber at publication"),
-        Column("in_time", "bool", "", "delivered by the deadline"),
-        Column("latency", "double", "s", "`delivered - published` of deliveries in time; null where the clocks may "
-               "differ by more ([field.md](field.md#clocks))"),
-        Column("clocks_apart", "double", "s",
-               "how far the clocks of the two hosts may differ at most; null where one clock has both times"),
-        Column("reason", "string", "", "why it was lost; null if delivered in time or with `node_down`"),
-        Column("detail", "string", "", "the evidence in the records"),
-        Column("near", "int64", "", "the hop where it was lost: its near host"),
-        Column("far", "int64", "", "its far host"))),
+    "outcomes": Table(
+        "one row per expected pair: an event, and a client that had subscribed to it",
+        (
+            Column("event", "string", "", "`source.epoch.sequence`"),
+            Column("node", "int64", "", "the subscriber's host"),
+            Column("client", "string", "", "the subscriber's name there"),
+            Column("source", "int64", "", "the publisher's host"),
+            Column("published", "double", "s", "when it was published"),
+            Column("kind", "string", "", "the event's attribute `kind`; null where it has none"),
+            Column("local", "bool", "", "the client sits at the publisher's host: not in the ratio"),
+            Column("node_down", "bool", "", "the subscriber's host was not up throughout: not in the ratio"),
+            Column("source_down", "bool", "", "the publisher's host went down before the deadline"),
+            Column("delivered", "double", "s", "time of the first delivery, even a late one; null: never"),
+            Column("hops", "int64", "", "tree links that the first delivery took; null: none"),
+            Column(
+                "recovered",
+                "bool",
+                "",
+                "it arrived out of its publisher's order: from a recovery, or handed over after its client was let in",
+            ),
+            Column("times", "int64", "", "number of deliveries"),
+            Column(
+                "bound",
+                "double",
+                "s",
+                "the earliest possible arrival; null: none by the deadline, or the radio is not known",
+            ),
+            Column("connected", "bool", "", "the radio led from source to subscriber at publication"),
+            Column("in_time", "bool", "", "delivered by the deadline"),
+            Column(
+                "latency",
+                "double",
+                "s",
+                "`delivered - published` of deliveries in time; null where the clocks may "
+                "differ by more ([field.md](field.md#clocks))",
+            ),
+            Column(
+                "clocks_apart",
+                "double",
+                "s",
+                "how far the clocks of the two hosts may differ at most; null where one clock has both times",
+            ),
+            Column("reason", "string", "", "why it was lost; null if delivered in time or with `node_down`"),
+            Column("detail", "string", "", "the evidence in the records"),
+            Column("near", "int64", "", "the hop where it was lost: its near host"),
+            Column("far", "int64", "", "its far host"),
+        ),
+    ),
     "lives": Table("when each host's node was up", _interval(Column("node", "int64", "", "the host"))),
-    "radio_links": Table("one-way radio links between living hosts", _interval(
-        Column("tail", "int64", "", "the host that sends"),
-        Column("head", "int64", "", "the host that could receive from it"))),
-    "contacts": Table("radio links in both directions; partitions and the map use these, because tree links need both",
-                      _interval(_I, _J)),
+    "radio_links": Table(
+        "one-way radio links between living hosts",
+        _interval(
+            Column("tail", "int64", "", "the host that sends"),
+            Column("head", "int64", "", "the host that could receive from it"),
+        ),
+    ),
+    "contacts": Table(
+        "radio links in both directions; partitions and the map use these, because tree links need both",
+        _interval(_I, _J),
+    ),
     "tree_links": Table("tree links that both ends held", _interval(_LINK, _I, _J)),
-    "outages": Table("one row per tree link that lost its radio", (
-        _LINK, _I, _J, Column("lost", "double", "s", "when the radio was lost"),
-        Column("noticed", "double", "s", "when the first end closed the link; null: never"),
-        Column("seconds", "double", "s",
-               "from the loss until the ends were in one tree again, or the wait ended otherwise"),
-        Column("outcome", "string", "", "how it ended: as the numbers `outage_...` count it"))),
-    "moves": Table("one row per attachment of a client that roams; only where clients roam", (
-        Column("device", "int64", "", "the client's host"), Column("broker", "int64", "", "to which it attached"),
-        Column("at", "double", "s", "when"), Column("moved", "bool", "", "from another broker"),
-        Column("away", "double", "s", "since it was attached last; null at first"),
-        Column("speed", "double", "m/s", "of the client then; null where it is not known"),
-        Column("let_in", "double", "s", "until the handoff was over"),
-        Column("waited", "bool", "", "a former broker did not hand over in time"),
-        Column("first", "double", "s", "until the first event; infinite: none"),
-        Column("fetched", "int64", "", "events from former brokers"),
-        Column("duplicates", "int64", "", "events that came again"))),
-    "signals": Table("one row per frame that a radio received from a known sender other than its own host; "
-                     "only where captures have radiotap headers (world `hwsim`; "
-                     "`roamcast capture --monitor`, whose file goes to "
-                     "`captures/N.pcap`; also `N.pcapng`, `N.cap`, each also with `.gz`)", (
-        Column("receiver", "int64", "", "the host whose radio it was"),
-        Column("sender", "int64", "", "the host that sent it"),
-        Column("t", "double", "s", "when"), Column("signal", "int64", "dBm", "as the radio told"),
-        Column("rate", "double", "bit/s", "null where the header has none"),
-        Column("bytes", "int64", "B", "of the 802.11 frame with its check sequence"))),
-    "ingested": Table("what the tasks handed over that read the records; nothing for people", (
-        Column("part", "int64", "", "the task"), Column("name", "string", "", "what it is"),
-        Column("table", "large_binary", "", "as an Arrow stream"))),
+    "outages": Table(
+        "one row per tree link that lost its radio",
+        (
+            _LINK,
+            _I,
+            _J,
+            Column("lost", "double", "s", "when the radio was lost"),
+            Column("noticed", "double", "s", "when the first end closed the link; null: never"),
+            Column(
+                "seconds",
+                "double",
+                "s",
+                "from the loss until the ends were in one tree again, or the wait ended otherwise",
+            ),
+            Column("outcome", "string", "", "how it ended: as the numbers `outage_...` count it"),
+        ),
+    ),
+    "moves": Table(
+        "one row per attachment of a client that roams; only where clients roam",
+        (
+            Column("device", "int64", "", "the client's host"),
+            Column("broker", "int64", "", "to which it attached"),
+            Column("at", "double", "s", "when"),
+            Column("moved", "bool", "", "from another broker"),
+            Column("away", "double", "s", "since it was attached last; null at first"),
+            Column("speed", "double", "m/s", "of the client then; null where it is not known"),
+            Column("let_in", "double", "s", "until the handoff was over"),
+            Column("waited", "bool", "", "a former broker did not hand over in time"),
+            Column("first", "double", "s", "until the first event; infinite: none"),
+            Column("fetched", "int64", "", "events from former brokers"),
+            Column("duplicates", "int64", "", "events that came again"),
+        ),
+    ),
+    "signals": Table(
+        "one row per frame that a radio received from a known sender other than its own host; "
+        "only where captures have radiotap headers (world `hwsim`; "
+        "`roamcast capture --monitor`, whose file goes to "
+        "`captures/N.pcap`; also `N.pcapng`, `N.cap`, each also with `.gz`)",
+        (
+            Column("receiver", "int64", "", "the host whose radio it was"),
+            Column("sender", "int64", "", "the host that sent it"),
+            Column("t", "double", "s", "when"),
+            Column("signal", "int64", "dBm", "as the radio told"),
+            Column("rate", "double", "bit/s", "null where the header has none"),
+            Column("bytes", "int64", "B", "of the 802.11 frame with its check sequence"),
+        ),
+    ),
+    "ingested": Table(
+        "what the tasks handed over that read the records; nothing for people",
+        (
+            Column("part", "int64", "", "the task"),
+            Column("name", "string", "", "what it is"),
+            Column("table", "large_binary", "", "as an Arrow stream"),
+        ),
+    ),
 }
-HEAD = (Column("t", "double", "s", "when"), Column("node", "int64", "", "whose record it is; -1: the world's"),
-        Column("line", "struct<block: int64, row: int64>", "", "its place in the file"))
+HEAD = (
+    Column("t", "double", "s", "when"),
+    Column("node", "int64", "", "whose record it is; -1: the world's"),
+    Column("line", "struct<block: int64, row: int64>", "", "its place in the file"),
+)
 UNITS = {("clock", "wall"): "s since 1970"}  # of fields that the rule does not tell
 PAGE = Path(__file__).resolve().parent.parent / "docs" / "analysis.md"  # of a checkout
 BEGIN, END = "<!-- columns: written by `python -m analysis.columns` -->\n", "<!-- end -->\n"
@@ -112,8 +174,10 @@ def unit(kind: str, name: str, of: pa.DataType) -> str:
 
 def of_records(kind: str) -> tuple[Column, ...]:
     """The columns of a kind's table."""
-    return (*HEAD,
-            *(Column(field.name, str(field.type), unit(kind, field.name, field.type), "") for field in schemas()[kind]))
+    return (
+        *HEAD,
+        *(Column(field.name, str(field.type), unit(kind, field.name, field.type), "") for field in schemas()[kind]),
+    )
 
 
 def page() -> str:
@@ -132,7 +196,7 @@ def _derived() -> Iterator[str]:
 def _kinds() -> Iterator[str]:
     yield from ("| kind of record | what it says | columns beside `t`, `node`, `line` |", "|---|---|---|")
     for kind, record in schema.records().items():
-        told = ", ".join(f"`{column.name}` {_inside(column)}" for column in of_records(kind)[len(HEAD):])
+        told = ", ".join(f"`{column.name}` {_inside(column)}" for column in of_records(kind)[len(HEAD) :])
         yield f"| `{kind}` | {record.doc} | {told} |"
 
 

@@ -5,6 +5,7 @@ Each mean has a 95% confidence interval over seeds, and so has the difference, r
 sides ran the same seeds (the same movement and the same workload cancel out). Many numbers are tested at once, and one
 in twenty would seem to differ by chance, which Holm's correction takes into account (analysis/statistics.py).
 """
+
 from __future__ import annotations
 
 import csv
@@ -71,8 +72,9 @@ class Comparison:
         return {key: (one.get(key), other.get(key)) for key in keys}
 
 
-def compare(left: Sequence[Path | str], right: Sequence[Path | str] = (),
-            say: Callable[[str], None] = lambda sentence: None) -> list[Comparison]:
+def compare(
+    left: Sequence[Path | str], right: Sequence[Path | str] = (), say: Callable[[str], None] = lambda sentence: None
+) -> list[Comparison]:
     """Lay runs side by side (how they are parted: analysis.sides.sides), each further side beside the first. Holm's
     correction is for all of these comparisons together. Raises AnalysisError, one line."""
     needed = [metric.key for metric in METRICS if metric.compared and metric.computed.facts is not Families]
@@ -81,15 +83,33 @@ def compare(left: Sequence[Path | str], right: Sequence[Path | str] = (),
     adjusted = holm([d.p for _, rows in drawn for *_, d in rows])
     together = sum(not math.isnan(p) for p in adjusted)
     left_p = iter(adjusted)
-    return [Comparison(one, other, paired, [
-        Row(metric, estimate(a.values()), estimate(b.values()), d, p := next(left_p), _verdict(d, p),
-            min(len(a), len(b)))
-        for metric, a, b, d in rows], _notes(one, other), together)
-        for other, (paired, rows) in zip(others, drawn, strict=True)]
+    return [
+        Comparison(
+            one,
+            other,
+            paired,
+            [
+                Row(
+                    metric,
+                    estimate(a.values()),
+                    estimate(b.values()),
+                    d,
+                    p := next(left_p),
+                    _verdict(d, p),
+                    min(len(a), len(b)),
+                )
+                for metric, a, b, d in rows
+            ],
+            _notes(one, other),
+            together,
+        )
+        for other, (paired, rows) in zip(others, drawn, strict=True)
+    ]
 
 
-def _differences(one: Side,
-                 other: Side) -> tuple[bool, list[tuple[Metric, dict[int, float], dict[int, float], Difference]]]:
+def _differences(
+    one: Side, other: Side
+) -> tuple[bool, list[tuple[Metric, dict[int, float], dict[int, float], Difference]]]:
     """Whether the two are paired by seed, and what each metric is in both."""
     both = set(one.seeds) & set(other.seeds)
     # of a study all seeds are the same, but for failed runs
@@ -116,8 +136,11 @@ def _verdict(found: Difference, p: float) -> str:
 
 def _metrics(left: Side, right: Side) -> list[Metric]:
     """What is compared; families of messages and reasons of losses where there are any."""
-    found = [(metric, [*left.values(metric.key).values(), *right.values(metric.key).values()])
-             for metric in METRICS if metric.compared]
+    found = [
+        (metric, [*left.values(metric.key).values(), *right.values(metric.key).values()])
+        for metric in METRICS
+        if metric.compared
+    ]
     return [metric for metric, values in found if (any(values) if metric.shown in ("some", "never") else values)]
 
 
@@ -128,11 +151,14 @@ def _notes(left: Side, right: Side) -> list[str]:
         for member in side.members:
             name = f"{side.label}, seed {member.seed} ({member.path.name})"
             if member.invalid_because:
-                notes.append(f"{name} IS NOT VALID, its numbers are about the machine: "
-                             f"{'; '.join(member.invalid_because)}")
+                notes.append(
+                    f"{name} IS NOT VALID, its numbers are about the machine: {'; '.join(member.invalid_because)}"
+                )
             if not member.correct:
-                notes.append(f"{name}: safety (nothing twice, unpublished, unsubscribed) is VIOLATED, see "
-                             f"{'the columns ' + ', '.join(SAFETY) if member.swept else 'its report'}")
+                notes.append(
+                    f"{name}: safety (nothing twice, unpublished, unsubscribed) is VIOLATED, see "
+                    f"{'the columns ' + ', '.join(SAFETY) if member.swept else 'its report'}"
+                )
             if not member.swept and not (member.path / TRACE).is_file():
                 notes.append(f"{name} has no {TRACE}: nothing shows whether its hosts moved as the others did")
             notes += [f"{name}: {note}" for note in member.notes]
@@ -148,15 +174,19 @@ def _versions(left: Side, right: Side) -> list[str]:
         for member in side.members:
             version, commit = member.version
             made.setdefault(f"{version or 'unknown'}{f' ({str(commit)[:7]})' if commit else ''}", []).append(
-                f"{side.label} seed {member.seed}")
+                f"{side.label} seed {member.seed}"
+            )
     if len(made) == 1:
         return []
-    some = "; ".join(f"{version}: {', '.join(runs[:3])}{f' and {len(runs) - 3} more' if len(runs) > 3 else ''}"
-                     for version, runs in made.items())
+    some = "; ".join(
+        f"{version}: {', '.join(runs[:3])}{f' and {len(runs) - 3} more' if len(runs) > 3 else ''}"
+        for version, runs in made.items()
+    )
     return [f"these runs are from different versions of Roamcast, which may explain what differs ({some})"]
 
 
 # --- the printed table -------------------------------------------------------------------------------------------
+
 
 def table(found: Comparison) -> str:
     """The comparison as plain text."""
@@ -164,9 +194,13 @@ def table(found: Comparison) -> str:
     for above, line in zip(reversed(lines[:-1]), reversed(lines[1:]), strict=True):
         line[0] = "" if line[0] == above[0] else line[0]
     widths = [max(len(line[i]) for line in [head, *lines]) for i in range(len(head))]
-    shown = ["  ".join(cell.ljust(width) if i < 2 or i == 6 else cell.rjust(width)
-                       for i, (cell, width) in enumerate(zip(line, widths, strict=True))).rstrip()
-             for line in [head, *lines]]
+    shown = [
+        "  ".join(
+            cell.ljust(width) if i < 2 or i == 6 else cell.rjust(width)
+            for i, (cell, width) in enumerate(zip(line, widths, strict=True))
+        ).rstrip()
+        for line in [head, *lines]
+    ]
     text = [title(found), *shown, "", *reading(found), *(f"note: {note}" for note in found.notes)]
     return "\n".join(map(one_line, text))  # names and notes come from files
 
@@ -189,9 +223,11 @@ def title(found: Comparison) -> str:
     apart = [f"{key} {_word(a)} | {_word(b)}" for key, (a, b) in found.settings.items()]
     more = f" and {len(apart) - 6} more" if len(apart) > 6 else ""
     seeds = [", ".join(map(str, sorted(side.seeds))) for side in (left, right)]
-    return (f"{left.members[0].name}, {left.label} | {right.label}: seeds "
-            f"{seeds[0] if seeds[0] == seeds[1] else ' | '.join(seeds)}; "
-            + (f"differ in {', '.join(apart[:6])}{more}" if apart else "world and node settings are the same"))
+    return (
+        f"{left.members[0].name}, {left.label} | {right.label}: seeds "
+        f"{seeds[0] if seeds[0] == seeds[1] else ' | '.join(seeds)}; "
+        + (f"differ in {', '.join(apart[:6])}{more}" if apart else "world and node settings are the same")
+    )
 
 
 def _word(value: object) -> str:
@@ -202,16 +238,26 @@ def reading(found: Comparison) -> list[str]:
     """What was tested and what came of it, in sentences."""
     if found.single:
         return ["One run per side cannot tell a difference from noise: give several seeds per side for a verdict."]
-    pairs = f"seed by seed over {len(set(found.left.seeds) & set(found.right.seeds))} seeds" if found.paired else (
-        f"{len(found.left.members)} runs and {len(found.right.members)} with other seeds")
-    lines = [f"Test: {'paired' if found.paired else 'Welch'} t, {pairs}. p after Holm's correction for "
-             f"{found.together} numbers tested at once."]
+    pairs = (
+        f"seed by seed over {len(set(found.left.seeds) & set(found.right.seeds))} seeds"
+        if found.paired
+        else (f"{len(found.left.members)} runs and {len(found.right.members)} with other seeds")
+    )
+    lines = [
+        f"Test: {'paired' if found.paired else 'Welch'} t, {pairs}. p after Holm's correction for "
+        f"{found.together} numbers tested at once."
+    ]
     shared = sorted(set(found.left.seeds) & set(found.right.seeds))
     if not found.paired and len(shared) > 1:
-        lines.append(f"Both sides have the seeds {', '.join(map(str, shared))}: compare only these, and the test "
-                     "is paired and sharper.")
-    for verdict, words in ((DIFFERS, "Not noise"), (UNCLEAR, "Unclear, below 5% alone but not among so many"),
-                           (CONSTANT, "The same difference in every run, so there is nothing to test")):
+        lines.append(
+            f"Both sides have the seeds {', '.join(map(str, shared))}: compare only these, and the test "
+            "is paired and sharper."
+        )
+    for verdict, words in (
+        (DIFFERS, "Not noise"),
+        (UNCLEAR, "Unclear, below 5% alone but not among so many"),
+        (CONSTANT, "The same difference in every run, so there is nothing to test"),
+    ):
         some = [row.metric.name for row in found.rows if row.verdict == verdict]
         if some or verdict == DIFFERS:
             lines.append(f"{words}: {'; '.join(some) or 'nothing'}.")
@@ -241,8 +287,15 @@ def _cells(row: Row, runs: int) -> list[str]:
     interval = "" if math.isnan(d.low) or d.steady else f" [{text(d.low)}, {text(d.high)}]"
     change = "-" if math.isnan(d.mean) else f"{sign}{text(d.mean)}{interval}"
     fewer = f" ({row.runs} of {runs} runs)" if row.runs < runs else ""
-    return [row.metric.section, row.metric.label, side(row.left), side(row.right), change,
-            "" if math.isnan(row.p) else "<0.001" if row.p < 0.001 else f"{row.p:.3f}", row.verdict + fewer]
+    return [
+        row.metric.section,
+        row.metric.label,
+        side(row.left),
+        side(row.right),
+        change,
+        "" if math.isnan(row.p) else "<0.001" if row.p < 0.001 else f"{row.p:.3f}",
+        row.verdict + fewer,
+    ]
 
 
 def _digits(halves: list[float], values: list[float]) -> int:
@@ -257,14 +310,19 @@ def _digits(halves: list[float], values: list[float]) -> int:
 
 # --- the files ---------------------------------------------------------------------------------------------------
 
+
 def write(found: Sequence[Comparison], path: Path) -> None:
     """The comparisons as JSON or CSV, by the name's end; numbers in s, shares and bytes. Several are a list, or have
     the labels of their sides in front. Raises AnalysisError."""
     check_name(path)
     told = [_told(one) for one in found]
     try:
-        write_whole(path, json.dumps(told[0] if len(told) == 1 else told, indent=1) + "\n" if path.suffix == ".json"
-                    else _as_csv(found))
+        write_whole(
+            path,
+            json.dumps(told[0] if len(told) == 1 else told, indent=1) + "\n"
+            if path.suffix == ".json"
+            else _as_csv(found),
+        )
     except OSError as error:
         raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None
 
@@ -277,28 +335,56 @@ def _record(row: Row) -> dict[str, object]:
         return estimate.half if estimate.runs > 1 else None
 
     d = row.difference
-    return {"section": row.metric.section, "label": row.metric.label, "key": row.metric.key, "form": row.metric.form,
-            "better": row.metric.better or None, "left": plain(row.left.mean), "left_half": half(row.left),
-            "left_runs": row.left.runs,
-            "right": plain(row.right.mean), "right_half": half(row.right), "right_runs": row.right.runs,
-            "difference": plain(d.mean), "low": plain(d.low), "high": plain(d.high), "p": plain(d.p),
-            "p_holm": plain(row.p), "verdict": "untold" if row.verdict == UNTOLD else row.verdict, "runs": row.runs}
+    return {
+        "section": row.metric.section,
+        "label": row.metric.label,
+        "key": row.metric.key,
+        "form": row.metric.form,
+        "better": row.metric.better or None,
+        "left": plain(row.left.mean),
+        "left_half": half(row.left),
+        "left_runs": row.left.runs,
+        "right": plain(row.right.mean),
+        "right_half": half(row.right),
+        "right_runs": row.right.runs,
+        "difference": plain(d.mean),
+        "low": plain(d.low),
+        "high": plain(d.high),
+        "p": plain(d.p),
+        "p_holm": plain(row.p),
+        "verdict": "untold" if row.verdict == UNTOLD else row.verdict,
+        "runs": row.runs,
+    }
 
 
 def _told(found: Comparison) -> dict[str, object]:
-    sides_ = [{"label": side.label, "seeds": side.seeds, "runs": [str(m.path) for m in side.members]}
-              for side in (found.left, found.right)]
+    sides_ = [
+        {"label": side.label, "seeds": side.seeds, "runs": [str(m.path) for m in side.members]}
+        for side in (found.left, found.right)
+    ]
     test = None if found.single else "paired t" if found.paired else "Welch t"
-    return {"scenario": found.left.members[0].name, "left": sides_[0], "right": sides_[1],
-                       "settings": {key: list(pair) for key, pair in found.settings.items()}, "confidence": CONFIDENCE,
-                       "test": test, "correction": "Holm", "tested": found.together, "valid": found.valid,
-                       "numbers": [_record(row) for row in found.rows], "notes": found.notes}
+    return {
+        "scenario": found.left.members[0].name,
+        "left": sides_[0],
+        "right": sides_[1],
+        "settings": {key: list(pair) for key, pair in found.settings.items()},
+        "confidence": CONFIDENCE,
+        "test": test,
+        "correction": "Holm",
+        "tested": found.together,
+        "valid": found.valid,
+        "numbers": [_record(row) for row in found.rows],
+        "notes": found.notes,
+    }
 
 
 def _as_csv(found: Sequence[Comparison]) -> str:
     text = io.StringIO()
-    records = [({"of": one.left.label, "and": one.right.label} if len(found) > 1 else {}) | _record(row)
-               for one in found for row in one.rows]
+    records = [
+        ({"of": one.left.label, "and": one.right.label} if len(found) > 1 else {}) | _record(row)
+        for one in found
+        for row in one.rows
+    ]
     writer = csv.DictWriter(text, list(records[0]) if records else [], lineterminator="\n")
     writer.writeheader()
     writer.writerows(records)

@@ -4,6 +4,7 @@ jaeger-self-managing-thesis, definition 5: a client gets a notification at most 
 was published before (b), only what it is subscribed for (c). Checked on every delivery of the run,
 not only on those that count.
 """
+
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
@@ -43,9 +44,12 @@ class Ends(NamedTuple):
     def cut_off(self, event: Event) -> bool:
         """Whether it comes after the last publication on record of a life that has no end on record: the numbers of a
         life grow by one, so the records that it lost are those past the last."""
-        return (event.at is None and (self.hosts is None or event.namesake in self.hosts)
-                and event.life not in self.ended
-                and event.number > self.numbers.get(event.life, 0))
+        return (
+            event.at is None
+            and (self.hosts is None or event.namesake in self.hosts)
+            and event.life not in self.ended
+            and event.number > self.numbers.get(event.life, 0)
+        )
 
 
 class Safety:
@@ -81,6 +85,15 @@ def violations(found: Iterable[dict[str, tuple[int, list[Breach]]]]) -> list[Vio
     whole: dict[str, tuple[int, list[Breach]]] = {rule: (0, []) for rule in SAYS}
     for part in found:
         whole = {rule: _together(whole[rule], part[rule]) for rule in SAYS}
-    return [Violation(rule, says, whole[rule][0], [f"event {event} at client {client} of host {node}, t = {t:.3f} s"
-                                                   for t, node, client, event in whole[rule][1]])
-            for rule, says in SAYS.items()]
+    return [
+        Violation(
+            rule,
+            says,
+            whole[rule][0],
+            [
+                f"event {event} at client {client} of host {node}, t = {t:.3f} s"
+                for t, node, client, event in whole[rule][1]
+            ],
+        )
+        for rule, says in SAYS.items()
+    ]

@@ -1,4 +1,5 @@
 """For every event and every client that should have had it: delivered or not, when, and when it could have been."""
+
 from __future__ import annotations
 
 import math
@@ -32,8 +33,9 @@ def deliveries(event: Event) -> dict[Client, list[tuple[float, int, bool]]]:
     return found
 
 
-def outcome(rules: Rules, event: Published, pair: Pair, got: list[tuple[float, int, bool]], arrival: float,
-            source_down: bool) -> Outcome:
+def outcome(
+    rules: Rules, event: Published, pair: Pair, got: list[tuple[float, int, bool]], arrival: float, source_down: bool
+) -> Outcome:
     """`got`: the pair's own of `deliveries`; `arrival`: when it could have come (s), inf for never."""
     delivered, hops, recovered = min(got) if got else (None, None, None)
     bound = event.at if pair.node == event.source else None if math.isinf(arrival) else float(arrival)

@@ -1,4 +1,5 @@
 """When clients that roam were with which broker, to be asked moment by moment."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable

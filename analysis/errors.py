@@ -1,4 +1,5 @@
 """What goes wrong for a person who analyses a run."""
+
 from __future__ import annotations
 
 

@@ -1,4 +1,5 @@
 """An event, with all that the records of a run tell of it."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
@@ -9,10 +10,16 @@ import pyarrow.compute as pc
 
 # The kinds of records that name an event, and what of each is needed to judge it, in this order.
 TOLD = {
-    "published": ["t", "node", "client", "attributes"], "forwarded": ["t", "node", "from", "to"],
-    "delivered": ["t", "node", "client", "hops", "recovered", "published"], "undelivered": ["t", "node", "client"],
-    "duplicate": ["t", "node"], "event_dropped": ["t", "node", "link", "reason"], "event_recovered": ["node"],
-    "publication_dropped": ["node"], "buffer_dropped": ["t", "node", "device", "reason"], "refused": ["node"],
+    "published": ["t", "node", "client", "attributes"],
+    "forwarded": ["t", "node", "from", "to"],
+    "delivered": ["t", "node", "client", "hops", "recovered", "published"],
+    "undelivered": ["t", "node", "client"],
+    "duplicate": ["t", "node"],
+    "event_dropped": ["t", "node", "link", "reason"],
+    "event_recovered": ["node"],
+    "publication_dropped": ["node"],
+    "buffer_dropped": ["t", "node", "device", "reason"],
+    "refused": ["node"],
 }
 SIGNS = ("published", "forwarded", "delivered", "undelivered", "duplicate", "event_dropped")  # that it came to a host
 _REFUSED = r"^event (?P<event>\d+\.\d+\.\d+) "  # in `what` of a record that a limit was reached
@@ -80,6 +87,7 @@ def events(tables: Iterable[tuple[str, pa.Table]]) -> Iterator[Event]:
         columns = [table[name].to_pylist() for name in table.column_names]
         for name, record in zip(columns[0], zip(*columns[1:], strict=True), strict=True):
             told.setdefault(name, {}).setdefault(kind, []).append(record)
-    found = [Published(name, records) if "published" in records else Event(name, records)
-             for name, records in told.items()]
+    found = [
+        Published(name, records) if "published" in records else Event(name, records) for name, records in told.items()
+    ]
     return iter(sorted(found, key=lambda event: (event.at or 0.0, event.name)))

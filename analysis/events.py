@@ -1,4 +1,5 @@
 """All that names an event, brought together event by event and judged: one Spark job, the second of an analysis."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -39,8 +40,12 @@ def judge(context: Context, known: Known, counts: dict[str, int], folder: Path) 
     if tasks <= 1:  # nothing to bring together
         told = context.parallelize([files], 1).flatMap(lambda few: (one for file in few for one in _read(*file)))
     else:
-        told = (context.parallelize(files, min(len(files), 4 * context.defaultParallelism))
-                .flatMap(lambda file: _scattered(*file, tasks)).partitionBy(tasks, int).values())
+        told = (
+            context.parallelize(files, min(len(files), 4 * context.defaultParallelism))
+            .flatMap(lambda file: _scattered(*file, tasks))
+            .partitionBy(tasks, int)
+            .values()
+        )
     found = told.mapPartitionsWithIndex(judged).collect()
     shared.unpersist()
     return found
@@ -56,8 +61,9 @@ def _scattered(kind: str, path: str, tasks: int) -> Iterator[tuple[int, Told]]:
     """The records of a file by the task that judges their events."""
     for _, table in _read(kind, path):
         parts = table["event"].combine_chunks().dictionary_encode()
-        to = np.array([_task(name, tasks) for name in parts.dictionary.to_pylist()],
-                      dtype=np.int64)[parts.indices.to_numpy()]
+        to = np.array([_task(name, tasks) for name in parts.dictionary.to_pylist()], dtype=np.int64)[
+            parts.indices.to_numpy()
+        ]
         for task in np.unique(to):
             yield int(task), (kind, table.filter(pa.array(to == task)))
 
@@ -68,8 +74,9 @@ def _task(event: str, tasks: int) -> int:
     return (31 * source + epoch + number) % tasks
 
 
-def added(found: Sequence[Found]) -> tuple[Counter[str], dict[tuple[int, int], tuple[int, int, int]],
-                                           dict[int, tuple[float, int]]]:
+def added(
+    found: Sequence[Found],
+) -> tuple[Counter[str], dict[tuple[int, int], tuple[int, int, int]], dict[int, tuple[float, int]]]:
     """`sums`, `lives` and `came` of all tasks together."""
     sums: Counter[str] = Counter()
     lives: dict[tuple[int, int], tuple[int, int, int]] = {}

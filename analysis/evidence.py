@@ -1,5 +1,6 @@
 """What losses.py goes by beside the records that name events: put together once for a run, for every task that
 judges."""
+
 from __future__ import annotations
 
 import math
@@ -17,17 +18,24 @@ from analysis.run import Run
 def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Evidence:
     """`run` has its end; `cut`: lives.cut_short."""
     tables = found.tables
-    ended = {} if run.treeless else dict.fromkeys(run.silent, -math.inf) | lives.broken_off(run, found,
-                                                                                            spans.lives, cut)
+    ended = (
+        {} if run.treeless else dict.fromkeys(run.silent, -math.inf) | lives.broken_off(run, found, spans.lives, cut)
+    )
     overflows = found.sums["radio_overflow"]
     full: dict[int, list[float]] = {} if overflows.empty else overflows.groupby("host")["t"].agg(list).to_dict()
-    return Evidence(tables["link_lost"].groupby(["node", "link"])["t"].min().to_dict(),
-                    spans.tree_links.groupby("link")["up"].min().to_dict(), _held_back(tables), ended, full,
-                    run.scenario.get("node", {}).get("strategy") != "event")
+    return Evidence(
+        tables["link_lost"].groupby(["node", "link"])["t"].min().to_dict(),
+        spans.tree_links.groupby("link")["up"].min().to_dict(),
+        _held_back(tables),
+        ended,
+        full,
+        run.scenario.get("node", {}).get("strategy") != "event",
+    )
 
 
 def _held_back(tables: Mapping[str, pd.DataFrame]) -> dict[tuple[int, str], Span]:
     """(host, link) -> since the host opened the link, until it had told it all that was wanted."""
+
     def first(kind: str) -> dict[tuple[int, str], float]:
         found: dict[tuple[int, str], float] = tables[kind].groupby(["node", "link"])["t"].min().to_dict()
         return found

@@ -5,6 +5,7 @@ delivery to whoever is subscribed; in a finite run that becomes: an event publis
 measurement window is expected at a client that was subscribed to any matching filter throughout
 [p - grace, p + deadline], while its host was up throughout.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -51,8 +52,9 @@ class Wishes:
 
     def held(self, node: int, client: str, filters: Iterable[str], at: float) -> bool:
         """Whether the node knew at that moment that the client wants what one of the filters matches."""
-        return any(up <= at <= down for hash_ in filters
-                   for up, down in self._held.get(hash_, {}).get((node, client), ()))
+        return any(
+            up <= at <= down for hash_ in filters for up, down in self._held.get(hash_, {}).get((node, client), ())
+        )
 
 
 def _by_hash(spans: pd.DataFrame) -> dict[str, dict[Client, list[Span]]]:
@@ -62,8 +64,9 @@ def _by_hash(spans: pd.DataFrame) -> dict[str, dict[Client, list[Span]]]:
     return found
 
 
-def _covering(spans: dict[str, dict[Client, list[Span]]], filters: Iterable[str], start: float,
-              end: float) -> set[Client]:
+def _covering(
+    spans: dict[str, dict[Client, list[Span]]], filters: Iterable[str], start: float, end: float
+) -> set[Client]:
     """Clients some of whose intervals follow on one another from `start` to `end`."""
     asked: dict[Client, list[Span]] = {}
     for hash_ in filters:

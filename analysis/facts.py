@@ -3,6 +3,7 @@ Spark.
 
 A run that cannot give a group (no client roams, nobody knows the radio) has none of that type.
 """
+
 from __future__ import annotations
 
 import math

@@ -3,6 +3,7 @@
 Matplotlib draws; each color it is given is a stand-in that becomes a CSS variable afterwards, so that
 one drawing serves light and dark pages. Text stays text: it can be selected and read aloud.
 """
+
 from __future__ import annotations
 
 import io
@@ -25,14 +26,38 @@ from analysis.summary import seconds  # noqa: E402
 INK, FAINT, GRID = "#010101", "#020202", "#030303"
 MAIN, BOUND, WARM, QUIET = "#0a0101", "#0a0202", "#0a0303", "#0a0404"
 SIDES = ("#1b9e77", "#c85a9a", "#b8860b", "#7b68c8", "#4aa3a2", "#8b93a1")  # more colors, as the map has them
-_VARIABLES = {INK: "--ink", FAINT: "--faint", GRID: "--rule", MAIN: "--main", BOUND: "--bound", WARM: "--warm",
-              QUIET: "--quiet"}
+_VARIABLES = {
+    INK: "--ink",
+    FAINT: "--faint",
+    GRID: "--rule",
+    MAIN: "--main",
+    BOUND: "--bound",
+    WARM: "--warm",
+    QUIET: "--quiet",
+}
 _STYLE: dict[Any, Any] = {
-    "svg.fonttype": "none", "svg.hashsalt": "roamcast", "font.family": "sans-serif", "font.size": 10,
-    "axes.edgecolor": FAINT, "axes.labelcolor": INK, "axes.linewidth": 0.8, "axes.grid": True, "grid.color": GRID,
-    "grid.linewidth": 0.8, "axes.axisbelow": True, "axes.spines.top": False, "axes.spines.right": False,
-    "xtick.color": FAINT, "ytick.color": FAINT, "xtick.labelcolor": INK, "ytick.labelcolor": INK, "text.color": INK,
-    "legend.frameon": False, "legend.fontsize": 9, "axes.labelsize": 10, "lines.linewidth": 1.8,
+    "svg.fonttype": "none",
+    "svg.hashsalt": "roamcast",
+    "font.family": "sans-serif",
+    "font.size": 10,
+    "axes.edgecolor": FAINT,
+    "axes.labelcolor": INK,
+    "axes.linewidth": 0.8,
+    "axes.grid": True,
+    "grid.color": GRID,
+    "grid.linewidth": 0.8,
+    "axes.axisbelow": True,
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "xtick.color": FAINT,
+    "ytick.color": FAINT,
+    "xtick.labelcolor": INK,
+    "ytick.labelcolor": INK,
+    "text.color": INK,
+    "legend.frameon": False,
+    "legend.fontsize": 9,
+    "axes.labelsize": 10,
+    "lines.linewidth": 1.8,
 }
 
 
@@ -64,7 +89,7 @@ def _svg(draw: Callable[[Axes], None], label: str, width: float = 5.4, height: f
         out = io.StringIO()
         figure.savefig(out, format="svg", transparent=True, metadata={"Date": None})
     text = out.getvalue()
-    text = text[text.index("<svg"):]
+    text = text[text.index("<svg") :]
     for stand_in, variable in _VARIABLES.items():
         text = text.replace(stand_in, f"var({variable})")
     text = re.sub(r"<metadata>.*?</metadata>", "", text, flags=re.S)
@@ -72,7 +97,7 @@ def _svg(draw: Callable[[Axes], None], label: str, width: float = 5.4, height: f
     # ids must differ between the drawings of one page
     salt = f"f{zlib.crc32(label.encode()):x}-"
     text = re.sub(r'\bid="', f'id="{salt}', text)
-    text = re.sub(r'url\(#', f"url(#{salt}", text)
+    text = re.sub(r"url\(#", f"url(#{salt}", text)
     text = re.sub(r'href="#', f'href="#{salt}', text)
     text = re.sub(r'width="[\d.]+pt" height="[\d.]+pt"', "", text, count=1).replace("<svg ", '<svg class="chart" ', 1)
     return text.replace("<svg ", f'<svg role="img" aria-label="{label}" ', 1)
@@ -89,29 +114,36 @@ def _cut_off(axes: Axes, where: str) -> None:
 
 def delivery_over_time(bins: pd.DataFrame, width: float, window: tuple[float, float], bounded: bool) -> Chart:
     """Delivery ratio and bound of the events published in each bin."""
+
     def draw(axes: Axes) -> None:
         at = bins["bin"].to_numpy(float)
         edges = np.append(at, at[-1:] + width)
         if bounded:
             bound = (bins["reachable"] / bins["expected"]).to_numpy(float)
-            axes.step(edges, np.append(bound, bound[-1:]), where="post", color=BOUND, label="physical bound",
-                      linewidth=1.4)
+            axes.step(
+                edges, np.append(bound, bound[-1:]), where="post", color=BOUND, label="physical bound", linewidth=1.4
+            )
         ratio = (bins["delivered"] / bins["expected"]).to_numpy(float)
         axes.step(edges, np.append(ratio, ratio[-1:]), where="post", color=MAIN, label="delivered in time")
         axes.fill_between(edges, np.append(ratio, ratio[-1:]), step="post", color=MAIN, alpha=0.15, linewidth=0)
         axes.set(ylim=(0, 1.03), xlim=window, xlabel="published at (s)")
         axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
         _legend(axes)
+
     columns = ["expected", "delivered", *(["reachable"] if bounded else [])]
-    return _chart(draw, "Delivery ratio and physical bound by time of publication",
-                  {"published_from_s": bins["bin"], **{name: bins[name].astype(int) for name in columns}})
+    return _chart(
+        draw,
+        "Delivery ratio and physical bound by time of publication",
+        {"published_from_s": bins["bin"], **{name: bins[name].astype(int) for name in columns}},
+    )
 
 
 def delivery_of_runs(runs: Sequence[tuple[str, str, pd.DataFrame]], width: float) -> Chart:
     """Delivery ratio by time of publication: a thin line for each run (side, name, bins), a thick one for all of a
     side."""
-    ratios = pd.DataFrame({name: (bins["delivered"] / bins["expected"]).set_axis(bins["bin"])
-                           for _, name, bins in runs}).sort_index()
+    ratios = pd.DataFrame(
+        {name: (bins["delivered"] / bins["expected"]).set_axis(bins["bin"]) for _, name, bins in runs}
+    ).sort_index()
     sides = list(dict.fromkeys(side for side, *_ in runs))
 
     def draw(axes: Axes) -> None:
@@ -120,15 +152,27 @@ def delivery_of_runs(runs: Sequence[tuple[str, str, pd.DataFrame]], width: float
             names = [name for of, name, _ in runs if of == side]
             for name in names:
                 axes.step(at + width / 2, ratios[name], where="mid", color=color, linewidth=0.8, alpha=0.35)
-            counts = pd.concat([bins.set_index("bin")[["delivered", "expected"]]
-                                for of, _, bins in runs if of == side]).groupby(level=0).sum()
-            axes.step(counts.index.to_numpy(float) + width / 2, counts["delivered"] / counts["expected"], where="mid",
-                      color=color, label=side or "all runs")
+            counts = (
+                pd.concat([bins.set_index("bin")[["delivered", "expected"]] for of, _, bins in runs if of == side])
+                .groupby(level=0)
+                .sum()
+            )
+            axes.step(
+                counts.index.to_numpy(float) + width / 2,
+                counts["delivered"] / counts["expected"],
+                where="mid",
+                color=color,
+                label=side or "all runs",
+            )
         axes.set(ylim=(0, 1.03), xlabel="published at (s)")
         axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
         _legend(axes)
-    return _chart(draw, "Delivery ratio by time of publication, of each run",
-                  {"published_from_s": ratios.index, **{name: ratios[name].to_numpy() for name in ratios}})
+
+    return _chart(
+        draw,
+        "Delivery ratio by time of publication, of each run",
+        {"published_from_s": ratios.index, **{name: ratios[name].to_numpy() for name in ratios}},
+    )
 
 
 def losses_of_runs(runs: Sequence[tuple[str, str, pd.Series]]) -> Chart:
@@ -143,13 +187,24 @@ def losses_of_runs(runs: Sequence[tuple[str, str, pd.Series]]) -> Chart:
             names = [name for of, name, _ in runs if of == side]
             for name in names:
                 axes.plot(counts[name], at, "o", color=color, markersize=4, alpha=0.6)
-            axes.plot(counts[names].mean(axis=1), at, "|", color=color, markersize=18, markeredgewidth=2.5,
-                      label=side or "mean")
+            axes.plot(
+                counts[names].mean(axis=1),
+                at,
+                "|",
+                color=color,
+                markersize=18,
+                markeredgewidth=2.5,
+                label=side or "mean",
+            )
         axes.set(xlabel="pairs not delivered in time, a dot a run", xlim=(0, None), ylim=(-0.6, len(counts) - 0.4))
         axes.set_yticks(np.arange(len(counts)), [str(name).replace("_", " ") for name in counts.index])
         _legend(axes)
-    return _chart(draw, "Pairs not delivered in time, by reason, of each run",
-                  {"reason": counts.index, **{name: counts[name].to_numpy() for name in counts}})
+
+    return _chart(
+        draw,
+        "Pairs not delivered in time, by reason, of each run",
+        {"reason": counts.index, **{name: counts[name].to_numpy() for name in counts}},
+    )
 
 
 def spread(name: str, form: str, values: Mapping[str, Mapping[int, float]], means: Mapping[str, Estimate]) -> Chart:
@@ -160,8 +215,14 @@ def spread(name: str, form: str, values: Mapping[str, Mapping[int, float]], mean
     def draw(axes: Axes) -> None:
         for place, (color, side) in enumerate(zip(_colors(len(values)), values, strict=True)):
             at, mean = -place, means[side]
-            axes.plot([value * factor for value in values[side].values()], [at] * len(values[side]), "o", color=color,
-                      markersize=6, alpha=0.55)
+            axes.plot(
+                [value * factor for value in values[side].values()],
+                [at] * len(values[side]),
+                "o",
+                color=color,
+                markersize=6,
+                alpha=0.55,
+            )
             if mean.runs > 1:
                 low, high = mean.interval(form)
                 axes.plot([low * factor, high * factor], [at - 0.28] * 2, color=color, linewidth=2.5)
@@ -172,11 +233,14 @@ def spread(name: str, form: str, values: Mapping[str, Mapping[int, float]], mean
         axes.margins(x=0.1)
         if axes.get_xlim()[0] < 0 <= min((value for of in values.values() for value in of.values()), default=0):
             axes.set_xlim(left=0)  # what is never negative: an interval runs to the edge
+
     rows = [(side, seed, value) for side, of in values.items() for seed, value in of.items()]
-    return _chart(draw, f"{name} of each run, and the mean with its 95 % interval",
-                  {"side": [row[0] for row in rows], "seed": [row[1] for row in rows],
-                   "value": [row[2] for row in rows]},
-                  height=1.5 + 0.4 * len(values))
+    return _chart(
+        draw,
+        f"{name} of each run, and the mean with its 95 % interval",
+        {"side": [row[0] for row in rows], "seed": [row[1] for row in rows], "value": [row[2] for row in rows]},
+        height=1.5 + 0.4 * len(values),
+    )
 
 
 def _colors(sides: int) -> list[str]:
@@ -186,6 +250,7 @@ def _colors(sides: int) -> list[str]:
 
 def latency(percentiles: np.ndarray) -> Chart:
     """The distribution of latency, from percentiles 0 to 100 in s."""
+
     def draw(axes: Axes) -> None:
         milliseconds = np.maximum(percentiles * 1000, 0.01)
         axes.plot(milliseconds, np.arange(101) / 100, color=MAIN)
@@ -195,25 +260,38 @@ def latency(percentiles: np.ndarray) -> Chart:
             axes.xaxis.set_major_formatter(matplotlib.ticker.FuncFormatter(lambda x, _: f"{x:g}"))
         for place in (50, 95):
             axes.axhline(place / 100, color=FAINT, linewidth=0.8, linestyle=(0, (3, 3)))
-            axes.annotate(f"{place} %: {seconds(percentiles[place])}", (milliseconds[place], place / 100),
-                          xytext=(8, -13),
-                          textcoords="offset points", fontsize=9)
+            axes.annotate(
+                f"{place} %: {seconds(percentiles[place])}",
+                (milliseconds[place], place / 100),
+                xytext=(8, -13),
+                textcoords="offset points",
+                fontsize=9,
+            )
             axes.plot([milliseconds[place]], [place / 100], "o", color=MAIN, markersize=5)
         axes.set(ylim=(0, 1.03), xlabel="latency (ms)")
         axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
-    return _chart(draw, "Cumulative distribution of the latency of delivered events",
-                  {"percentile": np.arange(101), "latency_s": percentiles})
+
+    return _chart(
+        draw,
+        "Cumulative distribution of the latency of delivered events",
+        {"percentile": np.arange(101), "latency_s": percentiles},
+    )
 
 
 def hops(counts: pd.DataFrame) -> Chart:
     """How many deliveries took how many hops."""
+
     def draw(axes: Axes) -> None:
         axes.bar(counts["hops"].to_numpy(float), counts["expected"].to_numpy(float), color=MAIN, width=0.8)
         axes.set(xlabel="hops", ylabel="deliveries")
         axes.xaxis.set_major_locator(matplotlib.ticker.MaxNLocator(integer=True))
         axes.grid(axis="x", visible=False)
-    return _chart(draw, "Deliveries by number of hops",
-                  {"hops": counts["hops"].astype(int), "deliveries": counts["expected"].astype(int)})
+
+    return _chart(
+        draw,
+        "Deliveries by number of hops",
+        {"hops": counts["hops"].astype(int), "deliveries": counts["expected"].astype(int)},
+    )
 
 
 def losses(reasons: pd.DataFrame) -> Chart:
@@ -222,14 +300,20 @@ def losses(reasons: pd.DataFrame) -> Chart:
 
     def draw(axes: Axes) -> None:
         names = [name.replace("_", " ") for name in counts.index]
-        bars = axes.barh(names, counts.to_numpy(float), height=0.7,
-                         color=[BOUND if name == "partitioned" else WARM for name in counts.index])
+        bars = axes.barh(
+            names,
+            counts.to_numpy(float),
+            height=0.7,
+            color=[BOUND if name == "partitioned" else WARM for name in counts.index],
+        )
         axes.bar_label(bars, fmt="{:,.0f}", padding=4, fontsize=9)
         axes.set(xlabel="pairs not delivered in time")
         axes.margins(x=0.12)
         axes.grid(axis="y", visible=False)
-    return _chart(draw, "Pairs not delivered in time, by reason",
-                  {"reason": counts.index[::-1], "pairs": counts.to_numpy()[::-1]})
+
+    return _chart(
+        draw, "Pairs not delivered in time, by reason", {"reason": counts.index[::-1], "pairs": counts.to_numpy()[::-1]}
+    )
 
 
 def overhead(sent: pd.DataFrame) -> Chart:
@@ -242,8 +326,12 @@ def overhead(sent: pd.DataFrame) -> Chart:
         axes.set(xlabel="sent in the run (kB)")
         axes.margins(x=0.12)
         axes.grid(axis="y", visible=False)
-    return _chart(draw, "Bytes sent in the run by message type",
-                  {"type": shown["type"][::-1], "bytes": shown["bytes"][::-1].astype(int)})
+
+    return _chart(
+        draw,
+        "Bytes sent in the run by message type",
+        {"type": shown["type"][::-1], "bytes": shown["bytes"][::-1].astype(int)},
+    )
 
 
 def shape(samples: pd.DataFrame, radio_known: bool) -> Chart:
@@ -255,19 +343,25 @@ def shape(samples: pd.DataFrame, radio_known: bool) -> Chart:
     def draw(axes: Axes) -> None:
         axes.step(samples["t"], samples["fragments"], where="mid", color=WARM, label="tree fragments", linewidth=1.4)
         if radio_known:
-            axes.step(samples["t"], samples["partitions"], where="mid", color=BOUND, label="radio partitions",
-                      linewidth=1.8)
+            axes.step(
+                samples["t"], samples["partitions"], where="mid", color=BOUND, label="radio partitions", linewidth=1.8
+            )
         axes.set(xlabel="time (s)", ylim=(0, top), xlim=(0, float(samples["t"].iloc[-1])))
         axes.yaxis.set_major_locator(matplotlib.ticker.MaxNLocator(integer=True))
         if top is not None:
             _cut_off(axes, f"above: up to {highest.max():,.0f}, at {samples['t'][highest.idxmax()]:.0f} s")
         _legend(axes)
-    return _chart(draw, f"Tree fragments {'and radio partitions ' if radio_known else ''}over time",
-                  {"t_s": samples["t"], **{name: samples[name].astype(int) for name in shown}})
+
+    return _chart(
+        draw,
+        f"Tree fragments {'and radio partitions ' if radio_known else ''}over time",
+        {"t_s": samples["t"], **{name: samples[name].astype(int) for name in shown}},
+    )
 
 
 def seeking_times(percentiles: np.ndarray) -> Chart:
     """The distribution of the time from noticing a lost link until joined, from percentiles 0 to 100 in s."""
+
     def draw(axes: Axes) -> None:
         axes.plot(percentiles, np.arange(101) / 100, color=WARM)
         axes.fill_between(percentiles, np.arange(101) / 100, color=WARM, alpha=0.15, linewidth=0)
@@ -276,12 +370,15 @@ def seeking_times(percentiles: np.ndarray) -> Chart:
         if percentiles[-1] > 4 * percentiles[95]:
             axes.set_xlim(0, 2 * percentiles[95])
             _cut_off(axes, f"at the right: up to {seconds(percentiles[-1])}")
-    return _chart(draw, "Cumulative distribution of the seeking time",
-                  {"percentile": np.arange(101), "seconds": percentiles})
+
+    return _chart(
+        draw, "Cumulative distribution of the seeking time", {"percentile": np.arange(101), "seconds": percentiles}
+    )
 
 
 def outages(seconds: np.ndarray, left: np.ndarray) -> Chart:
     """The share of outages that are over after so many s: waits in ascending order, and the share that lasts longer."""
+
     def draw(axes: Axes) -> None:
         over = np.concatenate([[0.0], 1 - left])
         axes.step(np.concatenate([[0.0], seconds]), over, where="post", color=WARM)
@@ -292,5 +389,9 @@ def outages(seconds: np.ndarray, left: np.ndarray) -> Chart:
             axes.xaxis.set_major_formatter(matplotlib.ticker.FuncFormatter(lambda x, _: f"{x:g}"))
         axes.set(ylim=(0, 1.03), xlim=(0, None), xlabel="from radio loss to one tree again (s)")
         axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
-    return _chart(draw, "Share of tree link outages that are over, by time since the radio loss",
-                  {"seconds": seconds, "over": 1 - left})
+
+    return _chart(
+        draw,
+        "Share of tree link outages that are over, by time since the radio loss",
+        {"seconds": seconds, "over": 1 - left},
+    )

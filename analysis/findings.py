@@ -1,4 +1,5 @@
 """One run studied: from its log files to everything that the report and the summary show."""
+
 from __future__ import annotations
 
 import math
@@ -120,8 +121,9 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
     attached = roaming.attachments(tables, spans.lives, end) if run.roaming or found.counts.get("moved_in") else None
     living, contacts = _brokers(run, spans.lives, spans.contacts, attached)
     with stage("judge events, follow the tree"), ThreadPoolExecutor(1) as pool:  # tasks are at work meanwhile
-        judging = pool.submit(events.judge, context, _known(run, found, spans, cut, hosts, attached, end), found.counts,
-                              folder)
+        judging = pool.submit(
+            events.judge, context, _known(run, found, spans, cut, hosts, attached, end), found.counts, folder
+        )
         shape = tree.over_time(living, contacts, spans.tree_links, run.ended, hosts)
         waits = outages.outages(spans.tree_links, contacts, living, end)
         judged = judging.result()
@@ -131,33 +133,65 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
     moves = None if attached is None else roaming.moves(run, tables, attached, _came(came))
     heard, unread = _signals(context, run, folder)
     whole = Findings(
-        run=run, ingest=found, parts=breakdown([one.parts for one in judged], run.window),
-        violations=correctness.violations(one.breaches for one in judged), sent=sent,
-        misrouted={"sent": sums["sent"], "misrouted": sums["misrouted"]}, drops=overhead.drops(found.sums),
-        traffic=overhead.totals(found.sums), repairs=tree.repairs(tables), seeking_times=tree.seeking_times(tables),
-        outages=waits, links=tree.link_changes(tables), shape=shape,
+        run=run,
+        ingest=found,
+        parts=breakdown([one.parts for one in judged], run.window),
+        violations=correctness.violations(one.breaches for one in judged),
+        sent=sent,
+        misrouted={"sent": sums["sent"], "misrouted": sums["misrouted"]},
+        drops=overhead.drops(found.sums),
+        traffic=overhead.totals(found.sums),
+        repairs=tree.repairs(tables),
+        seeking_times=tree.seeking_times(tables),
+        outages=waits,
+        links=tree.link_changes(tables),
+        shape=shape,
         deliveries={"remote": sums["remote"], "local": sums["local"], "duplicates": found.counts.get("duplicate", 0)},
-        lives=spans.lives, contacts=spans.contacts, tree_links=spans.tree_links, tree_ends=spans.tree_ends,
-        standings=_standings(tables), moves=moves, recoveries=recovery.recoveries(tables), heard=heard,
-        unrecorded=unrecorded.unrecorded(named), odd=_odd(tables, sums), notes=[])
+        lives=spans.lives,
+        contacts=spans.contacts,
+        tree_links=spans.tree_links,
+        tree_ends=spans.tree_ends,
+        standings=_standings(tables),
+        moves=moves,
+        recoveries=recovery.recoveries(tables),
+        heard=heard,
+        unrecorded=unrecorded.unrecorded(named),
+        odd=_odd(tables, sums),
+        notes=[],
+    )
     _keep(whole.outages, folder, "outages")
     if moves is not None:
         _keep(moves, folder, "moves")
-    whole.notes = [*run.notes, *lives.notes(run, cut), *lives.unheard(run, found, spans.lives, cut),
-                   *unrecorded.notes(whole.unrecorded, run.hosts), *_notes(whole), *unread, *frames,
-                   *incidents.incidents(found.sums, run.hosts)]
+    whole.notes = [
+        *run.notes,
+        *lives.notes(run, cut),
+        *lives.unheard(run, found, spans.lives, cut),
+        *unrecorded.notes(whole.unrecorded, run.hosts),
+        *_notes(whole),
+        *unread,
+        *frames,
+        *incidents.incidents(found.sums, run.hosts),
+    ]
     return whole
 
 
 def _came(came: Mapping[int, tuple[float, int]]) -> pd.DataFrame:
     """What came to clients that roam, a row an attachment: events.added."""
-    return pd.DataFrame({"first": [first for first, _ in came.values()],
-                         "duplicates": [again for _, again in came.values()]}, index=list(came))
+    return pd.DataFrame(
+        {"first": [first for first, _ in came.values()], "duplicates": [again for _, again in came.values()]},
+        index=list(came),
+    )
 
 
-def _known(run: Run, found: Ingest, spans: intervals.Intervals, cut: pd.DataFrame, hosts: int,
-           attached: pd.DataFrame | None,
-           end: float) -> Known:
+def _known(
+    run: Run,
+    found: Ingest,
+    spans: intervals.Intervals,
+    cut: pd.DataFrame,
+    hosts: int,
+    attached: pd.DataFrame | None,
+    end: float,
+) -> Known:
     """What every task that judges events has a copy of."""
     tables, links = found.tables, spans.tree_links
     sessions = None if attached is None else roaming.sessions(tables, spans.lives, end)
@@ -166,15 +200,23 @@ def _known(run: Run, found: Ingest, spans: intervals.Intervals, cut: pd.DataFram
     filters = tables["subscribed"].drop_duplicates("hash")
     stopped = tables["node_stopped"]
     numbers = found.sums["numbers"]
-    ends = Ends(_lossy(run), {f"{node}.{epoch}" for node, epoch in zip(stopped["node"], stopped["epoch"], strict=True)},
-                {} if numbers.empty else numbers.groupby("life")["number"].max().to_dict())
-    return Known(run.rules, Wishes(spans.wants, spans.held, spans.lives),
-                 Filters(dict(zip(filters["hash"], filters["constraints"], strict=True))),
-                 ContactGraph.of(spans.radio_links, hosts),
-                 Forest(links, spans.tree_ends), Standings(_standings(tables)),
-                 evidence.evidence(run, found, spans, cut), ends,
-                 None if attached is None else Attached(attached, run.roaming),
-                 None if sessions is None else Attached(sessions))
+    ends = Ends(
+        _lossy(run),
+        {f"{node}.{epoch}" for node, epoch in zip(stopped["node"], stopped["epoch"], strict=True)},
+        {} if numbers.empty else numbers.groupby("life")["number"].max().to_dict(),
+    )
+    return Known(
+        run.rules,
+        Wishes(spans.wants, spans.held, spans.lives),
+        Filters(dict(zip(filters["hash"], filters["constraints"], strict=True))),
+        ContactGraph.of(spans.radio_links, hosts),
+        Forest(links, spans.tree_ends),
+        Standings(_standings(tables)),
+        evidence.evidence(run, found, spans, cut),
+        ends,
+        None if attached is None else Attached(attached, run.roaming),
+        None if sessions is None else Attached(sessions),
+    )
 
 
 def _keep(frame: pd.DataFrame, folder: Path, name: str) -> None:
@@ -188,14 +230,14 @@ def _lossy(run: Run) -> Collection[int] | None:
     return run.silent if run.in_order and run.world != "field" else None
 
 
-def _brokers(run: Run, lives: pd.DataFrame, contacts: pd.DataFrame,
-             attached: pd.DataFrame | None) -> tuple[pd.DataFrame, pd.DataFrame]:
+def _brokers(
+    run: Run, lives: pd.DataFrame, contacts: pd.DataFrame, attached: pd.DataFrame | None
+) -> tuple[pd.DataFrame, pd.DataFrame]:
     """`lives` and `contacts` of the hosts that may be in a tree: without those that are clients only."""
     if attached is None:
         return lives, contacts
     devices = {*run.roaming, *attached["device"]}
-    return (lives[~lives["node"].isin(devices)],
-            contacts[~contacts["i"].isin(devices) & ~contacts["j"].isin(devices)])
+    return (lives[~lives["node"].isin(devices)], contacts[~contacts["i"].isin(devices) & ~contacts["j"].isin(devices)])
 
 
 def _signals(context: Context, run: Run, folder: Path) -> tuple[signals.Heard | None, list[str]]:
@@ -222,19 +264,30 @@ def _odd(tables: dict[str, pd.DataFrame], sums: Counter[str]) -> dict[str, Any]:
     ways = pd.Series(map(repr, told["constraints"]), told["hash"], dtype=object).groupby(level=0).nunique()
     operators = {one["op"] for constraints in told["constraints"] for one in constraints}
     changes = pd.concat([tables["link_gained"], tables["link_lost"]])
-    others = sum(not link.startswith(f"{min(ends)}-{max(ends)}.")
-                 for link, *ends in zip(changes["link"], changes["node"], changes["neighbor"], strict=True))
+    others = sum(
+        not link.startswith(f"{min(ends)}-{max(ends)}.")
+        for link, *ends in zip(changes["link"], changes["node"], changes["neighbor"], strict=True)
+    )
     misfits = sum(not fits(one) for constraints in told["constraints"] for one in constraints if one["op"] in OPERATORS)
-    return {"twice": sums["twice"], "foreign": sums["foreign"], "doubled": sums["doubled"], "links": others,
-            "misfits": misfits, "operators": sorted(operators - OPERATORS),
-            "filters": int((ways > 1).sum()), "versions": sorted(set(tables["node_started"]["version"]))}
+    return {
+        "twice": sums["twice"],
+        "foreign": sums["foreign"],
+        "doubled": sums["doubled"],
+        "links": others,
+        "misfits": misfits,
+        "operators": sorted(operators - OPERATORS),
+        "filters": int((ways > 1).sum()),
+        "versions": sorted(set(tables["node_started"]["version"])),
+    }
 
 
 def _notes(whole: Findings) -> list[str]:
     notes, found = _about_logs(whole.run, whole.ingest), whole.ingest
     if found.unknown:
-        notes.append("records of unknown kinds were left out: "
-                     + ", ".join(f"{kind} ({n})" for kind, n in sorted(found.unknown.items())))
+        notes.append(
+            "records of unknown kinds were left out: "
+            + ", ".join(f"{kind} ({n})" for kind, n in sorted(found.unknown.items()))
+        )
     if not sum(found.counts.values()):
         notes.append("the run left no records")
     notes += _contradictions(whole)
@@ -243,13 +296,17 @@ def _notes(whole: Findings) -> list[str]:
         notes.append("nothing was expected: no event in the measurement window matched a lasting subscription")
     early = int(counted["early"] + _class(whole.parts, "local")["early"])
     if early:
-        notes.append(f"{early} deliveries are recorded before their publication: clocks or records are wrong, and so "
-                     "are latencies")
+        notes.append(
+            f"{early} deliveries are recorded before their publication: clocks or records are wrong, and so "
+            "are latencies"
+        )
     if counted["withheld"]:
         notes.append(_withheld(whole.run, int(counted["withheld"]), int(counted["delivered"])))
     if whole.run.radio_known and counted["impossible"]:
-        notes.append(f"{int(counted['impossible'])} deliveries are beyond the physical bound: a frame passed where the "
-                     "world recorded no radio link (docs/analysis.md, \"The physical bound\")")
+        notes.append(
+            f"{int(counted['impossible'])} deliveries are beyond the physical bound: a frame passed where the "
+            'world recorded no radio link (docs/analysis.md, "The physical bound")'
+        )
     return notes
 
 
@@ -260,10 +317,15 @@ def _withheld(run: Run, withheld: int, delivered: int) -> str:
     why = [f"the clocks of nodes {some(unknown)} have no bound"] if unknown else []
     if len(known) > 1:
         why.append(f"two clocks may differ by up to {1000 * sum(sorted(known)[-2:]):.1f} ms")
-    rest = ("latencies are those of the others, which are the longer ones, so short delays are missing there"
-            if withheld < delivered else "there are no latencies")
-    return (f"the one-way delays of {withheld:,} of {delivered:,} deliveries in time are withheld from latencies: the "
-            f"clocks of publisher and subscriber may differ by more than the delay ({'; '.join(why)}); {rest}")
+    rest = (
+        "latencies are those of the others, which are the longer ones, so short delays are missing there"
+        if withheld < delivered
+        else "there are no latencies"
+    )
+    return (
+        f"the one-way delays of {withheld:,} of {delivered:,} deliveries in time are withheld from latencies: the "
+        f"clocks of publisher and subscriber may differ by more than the delay ({'; '.join(why)}); {rest}"
+    )
 
 
 def _about_logs(run: Run, found: Ingest) -> list[str]:
@@ -275,22 +337,30 @@ def _about_logs(run: Run, found: Ingest) -> list[str]:
         notes.append(f"{lines} lines of the logs are not records{torn} (in {some(sorted(found.malformed))})")
     if found.odd:
         told = [f"{what} ({n})" for what, n in sorted(found.odd.items())]
-        notes.append(f"records with unknown or missing fields, as from another version, count by their known fields: "
-                     f"{some(told)}")
+        notes.append(
+            f"records with unknown or missing fields, as from another version, count by their known fields: "
+            f"{some(told)}"
+        )
     if found.astray:
-        told = [f"{file} of {'the world' if nodes == [-1] else f'nodes {some(nodes)}'}"
-                for file, nodes in sorted(found.astray.items())]
+        told = [
+            f"{file} of {'the world' if nodes == [-1] else f'nodes {some(nodes)}'}"
+            for file, nodes in sorted(found.astray.items())
+        ]
         notes.append(f"{found.strayed} lines are in the file of another node and were left out: {some(told)}")
     if found.back:
         told = [f"{file} ({times} times)" for file, times in sorted(found.back.items())]
-        notes.append(f"times step back by more than {portion.STEP:g} s within {some(told)}: these may be two logs in "
-                     "one file, and what both record counts twice")
+        notes.append(
+            f"times step back by more than {portion.STEP:g} s within {some(told)}: these may be two logs in "
+            "one file, and what both record counts twice"
+        )
     if run.in_order and found.last > run.ended + 1:
         notes.append(f"records go on until {found.last:g} s, past the run's end at {run.ended:g} s")
     quiet = found.untold.get("traffic", [])
     if quiet and found.counts:
-        notes.append(f"{len(quiet)} hosts that left records did not report their traffic ({some(quiet)}): the overhead "
-                     "leaves out what they sent")
+        notes.append(
+            f"{len(quiet)} hosts that left records did not report their traffic ({some(quiet)}): the overhead "
+            "leaves out what they sent"
+        )
     return notes
 
 
@@ -298,25 +368,34 @@ def _contradictions(whole: Findings) -> list[str]:
     notes, odd = [], whole.odd
     lifeless = sorted(set(whole.ingest.nodes) - set(map(int, whole.lives["node"])))
     if lifeless:
-        notes.append(f"{len(lifeless)} hosts left records but none of a start ({some(lifeless)}): they count as down "
-                     "throughout")
+        notes.append(
+            f"{len(lifeless)} hosts left records but none of a start ({some(lifeless)}): they count as down throughout"
+        )
     if headless := sorted(set(whole.ingest.untold.get("node_started", ())) - set(lifeless)):
-        notes.append(f"records of {len(headless)} hosts begin behind the start of their life ({some(headless)}): what "
-                     "they did before is unknown, and counts as lost or as never sent")
+        notes.append(
+            f"records of {len(headless)} hosts begin behind the start of their life ({some(headless)}): what "
+            "they did before is unknown, and counts as lost or as never sent"
+        )
     notes += _apart(whole)
     if odd["twice"]:
-        notes.append(f"{odd['twice']:,} events were published more than once under one name, as by two hosts with one "
-                     "id or in duplicate records; the first counts")
+        notes.append(
+            f"{odd['twice']:,} events were published more than once under one name, as by two hosts with one "
+            "id or in duplicate records; the first counts"
+        )
     if odd["foreign"]:
         notes.append(f"{odd['foreign']:,} events were published at another host than their names say; that host counts")
     if odd["doubled"]:
         notes.append(f"{odd['doubled']:,} events have an attribute more than once: each of its values counts")
     if odd["links"]:
-        notes.append(f"{odd['links']:,} changes of tree links name a link between other hosts than the two that they "
-                     "are about: the link counts as between those two")
+        notes.append(
+            f"{odd['links']:,} changes of tree links name a link between other hosts than the two that they "
+            "are about: the link counts as between those two"
+        )
     if odd["misfits"]:
-        notes.append(f"{odd['misfits']:,} filter constraints have values of the wrong type for their operator, too "
-                     "few or too many: a value of the wrong type satisfies nothing, and of too many the first counts")
+        notes.append(
+            f"{odd['misfits']:,} filter constraints have values of the wrong type for their operator, too "
+            "few or too many: a value of the wrong type satisfies nothing, and of too many the first counts"
+        )
     if odd["operators"]:
         notes.append(f"filters have unknown operators ({some(odd['operators'])}): nothing satisfies these")
     if odd["filters"]:
@@ -331,21 +410,35 @@ def _apart(whole: Findings) -> list[str]:
     notes, lived = [], whole.lives
     for host in whole.run.unplaced:
         own, others = lived[lived["node"] == host], lived[~lived["node"].isin(whole.run.unplaced)]
-        if len(own) and len(others) and (own["down"].max() < others["up"].min() or own["up"].min()
-                                         > others["down"].max()):
-            notes.append(f"host {host} heard no other host, and by its wall clock it ran "
-                         f"{'before' if own['down'].max() < others['up'].min() else 'after'} "
-                         "the others: if that clock was wrong, its share of events and deliveries is missing here. "
-                         "The duration spans its time and that of the others; collect the records again, which leaves "
-                         "out such a host")
+        if (
+            len(own)
+            and len(others)
+            and (own["down"].max() < others["up"].min() or own["up"].min() > others["down"].max())
+        ):
+            notes.append(
+                f"host {host} heard no other host, and by its wall clock it ran "
+                f"{'before' if own['down'].max() < others['up'].min() else 'after'} "
+                "the others: if that clock was wrong, its share of events and deliveries is missing here. "
+                "The duration spans its time and that of the others; collect the records again, which leaves "
+                "out such a host"
+            )
     return notes
 
 
 def _class(parts: Breakdown, name: str) -> dict[str, Any]:
     rows = parts.classes[parts.classes["class"] == name]
-    empty: dict[str, Any] = {"expected": 0, "delivered": 0, "reachable": 0, "repeats": 0, "impossible": 0,
-                             "recovered": 0, "early": 0, "withheld": 0, "hops_sum": math.nan,
-                             "percentiles": None}
+    empty: dict[str, Any] = {
+        "expected": 0,
+        "delivered": 0,
+        "reachable": 0,
+        "repeats": 0,
+        "impossible": 0,
+        "recovered": 0,
+        "early": 0,
+        "withheld": 0,
+        "hops_sum": math.nan,
+        "percentiles": None,
+    }
     return rows.iloc[0].to_dict() if len(rows) else empty
 
 
@@ -357,30 +450,53 @@ def _facts(whole: Findings) -> list[object]:
     messages, octets = (int(whole.sent[column].sum()) if told else math.nan for column in ("messages", "bytes"))
     groups: list[object] = [
         delivered(counted, known),
-        Beside(int(local["expected"]), int(local["delivered"]), int(_class(whole.parts, "node_down")["expected"]),
-               int(whole.unrecorded["missing"].sum())),
+        Beside(
+            int(local["expected"]),
+            int(local["delivered"]),
+            int(_class(whole.parts, "node_down")["expected"]),
+            int(whole.unrecorded["missing"].sum()),
+        ),
         Lost({str(reason): int(pairs) for reason, pairs in reasons.items()}),
         Breaches(**{violation.name: violation.deliveries for violation in whole.violations}),
         Sent(whole.deliveries["remote"], messages, octets, len(run.hosts) - len(run.silent), run.ended),
-        Cost(overhead.cost(whole.sent, run.treeless), sum(whole.links.lost.values()), whole.misrouted["sent"],
-             whole.misrouted["misrouted"], whole.deliveries["duplicates"], whole.traffic["airtime"], run.ended),
-        signals.facts(whole.heard), roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
-        recovery.facts(whole.recoveries, whole.sent)]
+        Cost(
+            overhead.cost(whole.sent, run.treeless),
+            sum(whole.links.lost.values()),
+            whole.misrouted["sent"],
+            whole.misrouted["misrouted"],
+            whole.deliveries["duplicates"],
+            whole.traffic["airtime"],
+            run.ended,
+        ),
+        signals.facts(whole.heard),
+        roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
+        recovery.facts(whole.recoveries, whole.sent),
+    ]
     if not run.treeless:
-        groups += [Repairs(_ended(whole.repairs, "repair")),
-                   Tree(_ended(whole.repairs, "merge"), whole.links.elections, whole.links.gained, whole.seeking_times)]
+        groups += [
+            Repairs(_ended(whole.repairs, "repair")),
+            Tree(_ended(whole.repairs, "merge"), whole.links.elections, whole.links.gained, whole.seeking_times),
+        ]
     if not run.treeless and known:
-        groups += [outages.waits(whole.outages),
-                   Shape(whole.shape["radio_pairs"].to_numpy(), whole.shape["tree_pairs"].to_numpy())]
+        groups += [
+            outages.waits(whole.outages),
+            Shape(whole.shape["radio_pairs"].to_numpy(), whole.shape["tree_pairs"].to_numpy()),
+        ]
     return [group for group in groups if group is not None]
 
 
 def delivered(counts: Mapping[str, Any], radio_known: bool) -> Delivered:
     """From a row of one of the frames of Breakdown."""
-    return Delivered(int(counts["expected"]), int(counts["delivered"]),
-                     counts["reachable"] if radio_known else math.nan,
-                     int(counts["impossible"]) if radio_known else 0, counts["percentiles"],
-                     counts.get("hops_sum", math.nan), int(counts.get("recovered", 0)), int(counts.get("withheld", 0)))
+    return Delivered(
+        int(counts["expected"]),
+        int(counts["delivered"]),
+        counts["reachable"] if radio_known else math.nan,
+        int(counts["impossible"]) if radio_known else 0,
+        counts["percentiles"],
+        counts.get("hops_sum", math.nan),
+        int(counts.get("recovered", 0)),
+        int(counts.get("withheld", 0)),
+    )
 
 
 def _ended(repairs: pd.DataFrame, cause: str) -> int:

@@ -5,6 +5,7 @@ A link that breaks is held by one end for longer than by the other. What is publ
 end holds the link, and is lost on it; where the near end has closed it, the event meets a tree in pieces. So a way
 through the tree goes by what the near ends hold.
 """
+
 from __future__ import annotations
 
 from bisect import bisect_right
@@ -35,8 +36,9 @@ class Forest:
         `near`."""
         self._links = _Spans(links, "i", "j")
         self._ends = _Spans(ends, "near", "far")
-        self._closed = {(near, link): down
-                        for near, link, down in zip(ends["near"], ends["link"], ends["down"], strict=True)}
+        self._closed = {
+            (near, link): down for near, link, down in zip(ends["near"], ends["link"], ends["down"], strict=True)
+        }
 
     def paths(self, source: int, at: float) -> dict[int, list[Hop]]:
         """Host -> the hops from `source` to it over links whose near ends held them at `at`; those that both ends held
@@ -57,8 +59,11 @@ class Forest:
 
     def half_closed(self, hosts: set[int], at: float) -> bool:
         """Whether one of these is an end of a link that one end had closed and the other had not."""
-        return any(self._closed.get((far, link), np.inf) <= at for near, far, link in self._ends.at(at)
-                   if near in hosts or far in hosts)
+        return any(
+            self._closed.get((far, link), np.inf) <= at
+            for near, far, link in self._ends.at(at)
+            if near in hosts or far in hosts
+        )
 
     def beside(self, hosts: set[int], at: float) -> set[int]:
         """Far ends of the links that these hosts held."""
@@ -105,8 +110,10 @@ class _Spans:
         self._up, self._down = frame["up"].to_numpy(dtype=float), frame["down"].to_numpy(dtype=float)
 
     def at(self, t: float) -> list[Hop]:
-        return [Hop(int(self._near[row]), int(self._far[row]), self._names[row])
-                for row in np.flatnonzero((self._up <= t) & (self._down > t))]
+        return [
+            Hop(int(self._near[row]), int(self._far[row]), self._names[row])
+            for row in np.flatnonzero((self._up <= t) & (self._down > t))
+        ]
 
     def beside(self, t: float) -> Beside:
         found: Beside = {}

@@ -3,6 +3,7 @@
 Shared identities, limits that were reached, full queues, tables that had to be healed, links that were given
 up. What is told of each kind the tasks have counted.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
@@ -20,16 +21,21 @@ def incidents(counted: dict[str, pd.DataFrame], hosts: dict[int, str]) -> list[s
 
 
 def _identities(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    told = [f"{_name(other, hosts)} (id {other}, boot epochs "
-            f"{_some(sorted({epoch for met in rows['epochs'] for epoch in met}))}; met by "
-            f"{_names(rows['node'], hosts)}, {_times(rows['n'].sum())})" for other, rows in table.groupby("other")]
+    told = [
+        f"{_name(other, hosts)} (id {other}, boot epochs "
+        f"{_some(sorted({epoch for met in rows['epochs'] for epoch in met}))}; met by "
+        f"{_names(rows['node'], hosts)}, {_times(rows['n'].sum())})"
+        for other, rows in table.groupby("other")
+    ]
     return f"two running nodes used one identity: {_some(told)}"
 
 
 def _refused(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     found = sorted(table.groupby(["what", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
-    told = [f"{what} (limit {limit}; {_times(rows['n'].sum())} at {_names(rows['node'], hosts)})"
-            for (what, limit), rows in found]
+    told = [
+        f"{what} (limit {limit}; {_times(rows['n'].sum())} at {_names(rows['node'], hosts)})"
+        for (what, limit), rows in found
+    ]
     return f"nodes refused something at a limit: {_some(told)}"
 
 
@@ -44,8 +50,10 @@ def _radios(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 
 
 def _healed(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (f"digests found a wrong subscription table and repaired it {_times(table['n'].sum())} at "
-            f"{_names(table['node'], hosts)} ({table['added'].sum()} filters added, {table['removed'].sum()} removed)")
+    return (
+        f"digests found a wrong subscription table and repaired it {_times(table['n'].sum())} at "
+        f"{_names(table['node'], hosts)} ({table['added'].sum()} filters added, {table['removed'].sum()} removed)"
+    )
 
 
 def _abandoned(table: pd.DataFrame, hosts: dict[int, str]) -> str:
@@ -53,8 +61,10 @@ def _abandoned(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 
 
 def _interfaces(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
-    told = [f"{state} {_times(rows['n'].sum())} at {_names(rows['node'], hosts)}"
-            for state, rows in table[table["state"] != "up"].groupby("state")]
+    told = [
+        f"{state} {_times(rows['n'].sum())} at {_names(rows['node'], hosts)}"
+        for state, rows in table[table["state"] != "up"].groupby("state")
+    ]
     return f"interfaces changed: {_some(told)}" if told else None
 
 
@@ -63,13 +73,23 @@ def _unwritten(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 
 
 def _slow_disks(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (f"the disk took up to {table['seconds'].max():.1f} s to sync at {_names(table['node'], hosts)}: "
-            "a power cut may have lost as much")
+    return (
+        f"the disk took up to {table['seconds'].max():.1f} s to sync at {_names(table['node'], hosts)}: "
+        "a power cut may have lost as much"
+    )
 
 
-_TELL = {"identity_conflict": _identities, "refused": _refused, "queue_overflow": _queues, "radio_overflow": _radios,
-         "table_healed": _healed, "link_abandoned": _abandoned, "interface": _interfaces,
-         "records_lost": _unwritten, "slow_sync": _slow_disks}
+_TELL = {
+    "identity_conflict": _identities,
+    "refused": _refused,
+    "queue_overflow": _queues,
+    "radio_overflow": _radios,
+    "table_healed": _healed,
+    "link_abandoned": _abandoned,
+    "interface": _interfaces,
+    "records_lost": _unwritten,
+    "slow_sync": _slow_disks,
+}
 
 
 def _name(host: int, hosts: dict[int, str]) -> str:

@@ -1,5 +1,6 @@
 """The log files of a run as tables: one Spark job reads them, writes `tables/KIND.parquet` and hands back what is
 small."""
+
 from __future__ import annotations
 
 import math
@@ -58,9 +59,13 @@ def read(context: Context, logs: Sequence[Path], out: Path, pause: float = math.
             raise AnalysisError(f"{path}: not a file; the records of a run are plain files, so remove it")
     tasks = _portions(logs, context.defaultParallelism)
     folder = str(out.resolve())
-    return (context.parallelize(tasks, len(tasks))
-            .mapPartitionsWithIndex(lambda part, own: [gather(part, pieces, folder, pause) for pieces in own]).collect()
-            if tasks else [])
+    return (
+        context.parallelize(tasks, len(tasks))
+        .mapPartitionsWithIndex(lambda part, own: [gather(part, pieces, folder, pause) for pieces in own])
+        .collect()
+        if tasks
+        else []
+    )
 
 
 def whole(handed: list[dict[str, pa.Table]], logs: Sequence[Path], pause: float) -> Ingest:
@@ -95,17 +100,33 @@ def _put_together(handed: list[dict[str, pa.Table]], torn: int) -> Ingest:
         return _frame(pa.concat_tables(tables))
 
     known = records.schemas()
-    tables = {kind: whole(
-        kind, pa.schema([records.table_schema(kind).field(name) for name in ("t", "node", "line", *fields)]))
-              for kind, fields in KEPT.items()}
-    segments = whole("segments",
-                     pa.schema([("node", pa.int64()), ("block", pa.int64()), ("row", pa.int64()),
-                                ("last", pa.float64())]))
+    tables = {
+        kind: whole(
+            kind, pa.schema([records.table_schema(kind).field(name) for name in ("t", "node", "line", *fields)])
+        )
+        for kind, fields in KEPT.items()
+    }
+    segments = whole(
+        "segments",
+        pa.schema([("node", pa.int64()), ("block", pa.int64()), ("row", pa.int64()), ("last", pa.float64())]),
+    )
     segments["line"] = list(zip(segments.pop("block"), segments.pop("row"), strict=True))
-    found = whole("found",
-                  pa.schema([("kind", pa.string()), ("node", pa.int64()), ("owner", pa.int64()), ("astray", pa.bool_()),
-                             ("n", pa.int64()), ("last", pa.float64()), ("back", pa.int64()), ("holes", pa.int64()),
-                             ("hole", pa.float64())]))
+    found = whole(
+        "found",
+        pa.schema(
+            [
+                ("kind", pa.string()),
+                ("node", pa.int64()),
+                ("owner", pa.int64()),
+                ("astray", pa.bool_()),
+                ("n", pa.int64()),
+                ("last", pa.float64()),
+                ("back", pa.int64()),
+                ("holes", pa.int64()),
+                ("hole", pa.float64()),
+            ]
+        ),
+    )
     found["file"] = [records.WORLD if owner < 0 else f"{owner}.jsonl" for owner in found["owner"]]
     good, astray = found[found["kind"].notna()], found[found["astray"]]
     bad = found[found["kind"].isna() & ~found["astray"]]
@@ -114,18 +135,26 @@ def _put_together(handed: list[dict[str, pa.Table]], torn: int) -> Ingest:
     nodes = {int(node) for node in good["node"] if node >= 0}
     by_kind = good.groupby("kind")["node"].agg(lambda told: set(map(int, told)))
     return Ingest(
-        tables, {name: whole(name) for name in (*COUNTED, "sent", "dropped", "datagrams", "radio_traffic", "numbers")},
+        tables,
+        {name: whole(name) for name in (*COUNTED, "sent", "dropped", "datagrams", "radio_traffic", "numbers")},
         segments,
-        {kind: int(n) for kind, n in totals.items() if kind in known}, sorted(nodes), _sums(bad, "n"), torn,
+        {kind: int(n) for kind, n in totals.items() if kind in known},
+        sorted(nodes),
+        _sums(bad, "n"),
+        torn,
         {kind: int(n) for kind, n in totals.items() if kind not in known},
         float(good["last"].max()) if len(good) else 0.0,
         {int(node): float(last) for node, last in good.groupby("node")["last"].max().items()},
         {kind: sorted(nodes - by_kind.get(kind, set())) for kind in known},
         {file: sorted({int(node) for node in of["node"]}) for file, of in astray.groupby("file")},
-        int(astray["n"].sum()), _sums(found[found["back"] > 0], "back"),
-        {int(node): (int(of["holes"].sum()), float(of["hole"].max()))
-         for node, of in good[good["holes"] > 0].groupby("node")},
-        {what: int(n) for what, n in odd.groupby("what")["n"].sum().items()})
+        int(astray["n"].sum()),
+        _sums(found[found["back"] > 0], "back"),
+        {
+            int(node): (int(of["holes"].sum()), float(of["hole"].max()))
+            for node, of in good[good["holes"] > 0].groupby("node")
+        },
+        {what: int(n) for what, n in odd.groupby("what")["n"].sum().items()},
+    )
 
 
 def _at_seams(found: Ingest, handed: list[dict[str, pa.Table]], pause: float) -> Ingest:
@@ -154,8 +183,9 @@ def _at_seams(found: Ingest, handed: list[dict[str, pa.Table]], pause: float) ->
 
 def _frame(table: pa.Table) -> pd.DataFrame:
     """A table as pandas has it; `line` as pairs, which have an order, and lists as they are in JSON."""
-    plain = [name for name, of in zip(table.column_names, table.schema.types, strict=True)
-             if not pa.types.is_nested(of)]
+    plain = [
+        name for name, of in zip(table.column_names, table.schema.types, strict=True) if not pa.types.is_nested(of)
+    ]
     frame = table.select(plain).to_pandas()
     for name in table.column_names:
         if name not in plain:

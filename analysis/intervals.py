@@ -3,6 +3,7 @@
 Every interval is closed, [up, down] in s. What is still open at the end of the run ends there. They are
 small enough for every task to get a copy.
 """
+
 from __future__ import annotations
 
 from typing import NamedTuple
@@ -41,6 +42,7 @@ def intervals(tables: dict[str, pd.DataFrame], end: float, cut: pd.DataFrame | N
 def put_together(found: pd.DataFrame) -> Intervals:
     """From `family`, `a`, `b`, `name`, `hash`, `up`, `down`, a row a rise with the fall that follows it, and a row a
     subscription as it was told to the node (family told, `up` and `down` the moment)."""
+
     def family(which: str, **columns: str) -> pd.DataFrame:
         return found[found["family"] == which][[*columns, "up", "down"]].rename(columns=columns)
 
@@ -48,29 +50,46 @@ def put_together(found: pd.DataFrame) -> Intervals:
     wants = family("want", a="node", name="client", hash="hash")
     radio = _within(_within(family("radio", a="tail", b="head"), "tail", lives), "head", lives)
     ends = family("tree", a="near", b="far", name="link")
-    return Intervals(lives, radio, _contacts(radio), _tree_links(ends.rename(columns={"near": "i", "far": "j"}), lives),
-                     _ends(ends, lives), wants,
-                     _held(family("told", a="node", name="client", hash="hash"), wants, lives))
+    return Intervals(
+        lives,
+        radio,
+        _contacts(radio),
+        _tree_links(ends.rename(columns={"near": "i", "far": "j"}), lives),
+        _ends(ends, lives),
+        wants,
+        _held(family("told", a="node", name="client", hash="hash"), wants, lives),
+    )
 
 
 def _changes(tables: dict[str, pd.DataFrame]) -> list[pd.DataFrame]:
     """Every rise and fall: `family`, `a`, `b`, `name`, `hash` (together its key), `t`, `line`, `rises`."""
-    stops = pd.concat([tables["host_down"].rename(columns={"host": "who"})[["who", "t"]],
-                       tables["node_stopped"].rename(columns={"node": "who"})[["who", "t"]]])
+    stops = pd.concat(
+        [
+            tables["host_down"].rename(columns={"host": "who"})[["who", "t"]],
+            tables["node_stopped"].rename(columns={"node": "who"})[["who", "t"]],
+        ]
+    )
     # taken back in the very instant that the node stops: the host's end, not the client's will
     taken = tables["unsubscribed"]
     ended = set(zip(stops["who"], stops["t"], strict=True))
-    willed = taken[np.array([moment not in ended for moment in zip(taken["node"], taken["t"], strict=True)],
-                            dtype=bool)]
+    willed = taken[
+        np.array([moment not in ended for moment in zip(taken["node"], taken["t"], strict=True)], dtype=bool)
+    ]
     radio, tree = {"a": "from", "b": "to"}, {"a": "node", "b": "neighbor", "name": "link"}
     want = {"a": "node", "name": "client", "hash": "hash"}
     return [
         # lives: from the world's word where there is one (it also knows of crashes), else from the node's
-        _rows(tables["host_up"], "life", True, a="host"), _rows(tables["host_down"], "life", False, a="host"),
-        _rows(tables["node_started"], "life", True, a="node"), _rows(tables["node_stopped"], "life", False, a="node"),
-        _rows(tables["radio_up"], "radio", True, **radio), _rows(tables["radio_down"], "radio", False, **radio),
-        _rows(tables["link_gained"], "tree", True, **tree), _rows(tables["link_lost"], "tree", False, **tree),
-        _rows(tables["subscribed"], "want", True, **want), _rows(willed, "want", False, **want)]
+        _rows(tables["host_up"], "life", True, a="host"),
+        _rows(tables["host_down"], "life", False, a="host"),
+        _rows(tables["node_started"], "life", True, a="node"),
+        _rows(tables["node_stopped"], "life", False, a="node"),
+        _rows(tables["radio_up"], "radio", True, **radio),
+        _rows(tables["radio_down"], "radio", False, **radio),
+        _rows(tables["link_gained"], "tree", True, **tree),
+        _rows(tables["link_lost"], "tree", False, **tree),
+        _rows(tables["subscribed"], "want", True, **want),
+        _rows(willed, "want", False, **want),
+    ]
 
 
 def _rows(table: pd.DataFrame, family: str, rises: bool = True, **key: str) -> pd.DataFrame:
@@ -108,8 +127,16 @@ def _ends(ends: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
     lived = _lived(ends, "near", lives)[["link", "near", "far", "up", "down"]]
     other = lived[["link", "near", "down"]].rename(columns={"near": "far", "down": "known"})
     both = lived.merge(other, on=["link", "far"], how="left")
-    died = both.merge(lives.rename(columns={"node": "near", "down": "died"})[["near", "died"]].assign(dead=True),
-                      left_on=["near", "down"], right_on=["near", "died"], how="left")["dead"].notna().to_numpy()
+    died = (
+        both.merge(
+            lives.rename(columns={"node": "near", "down": "died"})[["near", "died"]].assign(dead=True),
+            left_on=["near", "down"],
+            right_on=["near", "died"],
+            how="left",
+        )["dead"]
+        .notna()
+        .to_numpy()
+    )
     both["down"] = np.where(died, np.fmax(both["down"], both["known"]), both["down"])
     return both.drop(columns="known")
 

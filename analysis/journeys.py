@@ -8,6 +8,7 @@ over that link.
 The page holds MAX_EVENTS events with MAX_HOPS hops, whatever the run: those with losses first, spread evenly over the
 run. What that leaves out is counted, and the page says so.
 """
+
 from __future__ import annotations
 
 from collections import defaultdict
@@ -54,35 +55,58 @@ def journeys(whole: Findings) -> dict[str, Any]:
     place = {event[2]: at for at, event in enumerate(events)}
     lost = lost[lost["event"].isin(place)]
     ways = _ways(whole, lost)
-    losses = [[_ticks(r.published), place[r.event], r.node, r.client, row[r.reason], details[r.detail], _host(r.near),
-               _host(r.far), way,
-               _ticks(r.delivered - r.published) if r.delivered == r.delivered else -1]
-              for r, way in zip(lost.itertuples(), ways, strict=True)]
-    return {"reasons": [[name.replace("_", " "), REASONS.get(name, ""), int(count)] for name, count in reasons.items()],
-            "details": list(details), "lost": total, "published": published, "losses": losses, "events": events}
+    losses = [
+        [
+            _ticks(r.published),
+            place[r.event],
+            r.node,
+            r.client,
+            row[r.reason],
+            details[r.detail],
+            _host(r.near),
+            _host(r.far),
+            way,
+            _ticks(r.delivered - r.published) if r.delivered == r.delivered else -1,
+        ]
+        for r, way in zip(lost.itertuples(), ways, strict=True)
+    ]
+    return {
+        "reasons": [[name.replace("_", " "), REASONS.get(name, ""), int(count)] for name, count in reasons.items()],
+        "details": list(details),
+        "lost": total,
+        "published": published,
+        "losses": losses,
+        "events": events,
+    }
 
 
 def left_out(data: dict[str, Any]) -> list[str]:
     """Notes on what of `journeys` the page does not show."""
     notes = []
     if len(data["losses"]) < data["lost"]:
-        notes.append(f"the time line marks {len(data['losses']):,} of {data['lost']:,} losses, spread evenly over the "
-                     "run; all are in tables/outcomes.parquet")
+        notes.append(
+            f"the time line marks {len(data['losses']):,} of {data['lost']:,} losses, spread evenly over the "
+            "run; all are in tables/outcomes.parquet"
+        )
     if len(data["events"]) < data["published"]:
-        notes.append(f"the map plays {len(data['events']):,} of {data['published']:,} events, those with losses first, "
-                     "the others spread evenly over the run")
+        notes.append(
+            f"the map plays {len(data['events']):,} of {data['published']:,} events, those with losses first, "
+            "the others spread evenly over the run"
+        )
     return notes
 
 
 def _lost(tables: Path, whole: Findings) -> tuple[pd.DataFrame, int]:
     """MAX_LOSSES of the lost pairs that count, in the order of publication, and how many there are."""
+
     def lost(table: pa.Table) -> pa.Array:
         counts = pc.and_(pc.invert(table["local"]), pc.invert(table["node_down"]))
         return pc.and_(counts, pc.is_valid(table["reason"]))
 
     flags = ["local", "node_down", "reason"]
-    times = [table.filter(lost(table))["published"]
-             for table in _read(tables / "outcomes.parquet", [*flags, "published"])]
+    times = [
+        table.filter(lost(table))["published"] for table in _read(tables / "outcomes.parquet", [*flags, "published"])
+    ]
     at = np.concatenate([part.to_numpy() for part in times]) if times else np.zeros(0)
     order = np.argsort(at, kind="stable")
     kept, before, found = np.sort(order[_spread(len(order), MAX_LOSSES)]), 0, []
@@ -117,9 +141,13 @@ def _travels(tables: Path, whole: Findings, names: Sequence[str]) -> list[list[A
             break
         kept.append(name)
     told: dict[str, dict[str, list[tuple[Any, ...]]]] = {name: defaultdict(list) for name in kept}
-    for kind, columns in {"published": ["t", "node"], "forwarded": ["t", "node", "from", "to"],
-                          "delivered": ["t", "node"],
-                          "undelivered": ["t", "node"], "duplicate": ["t", "node", "link"]}.items():
+    for kind, columns in {
+        "published": ["t", "node"],
+        "forwarded": ["t", "node", "from", "to"],
+        "delivered": ["t", "node"],
+        "undelivered": ["t", "node"],
+        "duplicate": ["t", "node", "link"],
+    }.items():
         for table in _of(tables, kind, ["event", *columns], kept):
             fields = [table[name].to_pylist() for name in columns]
             for name, record in zip(table["event"].to_pylist(), zip(*fields, strict=True), strict=True):
@@ -130,13 +158,21 @@ def _travels(tables: Path, whole: Findings, names: Sequence[str]) -> list[list[A
     for name, records in told.items():
         t, source = min(records["published"])
         came = sorted(record[:2] for record in records["delivered"])
-        rows.append([_ticks(t), source, name, [x for hop in _hops(records, ends, t) for x in hop],
-                     [x for at, node in came for x in (_ticks(at - t), node)]])
+        rows.append(
+            [
+                _ticks(t),
+                source,
+                name,
+                [x for hop in _hops(records, ends, t) for x in hop],
+                [x for at, node in came for x in (_ticks(at - t), node)],
+            ]
+        )
     return sorted(rows, key=lambda row: (row[0], row[2]))
 
 
-def _hops(records: dict[str, list[tuple[Any, ...]]], ends: dict[str, tuple[int, int]],
-          start: float) -> list[tuple[int, int, int, int]]:
+def _hops(
+    records: dict[str, list[tuple[Any, ...]]], ends: dict[str, tuple[int, int]], start: float
+) -> list[tuple[int, int, int, int]]:
     """depart, near, far, arrive (-1: no record tells) of the hops of one event, in the order of departure."""
     over: dict[tuple[int, str], float] = {}  # (host, link) -> when it came there over it
     for t, node, link in [record[:3] for record in records["forwarded"]] + records["duplicate"]:

@@ -2,6 +2,7 @@
 
 Runs where the tasks run, and so imports no more than it needs; every task has a copy of what is Known.
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -25,12 +26,32 @@ from analysis.routes import Routes
 from analysis.run import Rules
 
 _TEXT, _WHOLE, _REAL, _FLAG = pa.string(), pa.int64(), pa.float64(), pa.bool_()
-OUTCOMES = pa.schema([  # docs/analysis.md has what they mean
-    ("event", _TEXT), ("node", _WHOLE), ("client", _TEXT), ("source", _WHOLE), ("published", _REAL), ("kind", _TEXT),
-    ("local", _FLAG), ("node_down", _FLAG), ("source_down", _FLAG), ("delivered", _REAL), ("hops", _WHOLE),
-    ("recovered", _FLAG), ("times", _WHOLE), ("bound", _REAL), ("connected", _FLAG), ("in_time", _FLAG),
-    ("latency", _REAL), ("clocks_apart", _REAL), ("reason", _TEXT), ("detail", _TEXT), ("near", _WHOLE),
-    ("far", _WHOLE)])
+OUTCOMES = pa.schema(
+    [  # docs/analysis.md has what they mean
+        ("event", _TEXT),
+        ("node", _WHOLE),
+        ("client", _TEXT),
+        ("source", _WHOLE),
+        ("published", _REAL),
+        ("kind", _TEXT),
+        ("local", _FLAG),
+        ("node_down", _FLAG),
+        ("source_down", _FLAG),
+        ("delivered", _REAL),
+        ("hops", _WHOLE),
+        ("recovered", _FLAG),
+        ("times", _WHOLE),
+        ("bound", _REAL),
+        ("connected", _FLAG),
+        ("in_time", _FLAG),
+        ("latency", _REAL),
+        ("clocks_apart", _REAL),
+        ("reason", _TEXT),
+        ("detail", _TEXT),
+        ("near", _WHOLE),
+        ("far", _WHOLE),
+    ]
+)
 
 NO_LOSS = (None, None, None, None)  # in the place of a Loss
 
@@ -77,8 +98,9 @@ class Judge:
         self._known = known
         self._routes = Routes(known.graph, known.forest, known.rules.deadline)
         pieces = Pieces(known.forest, known.standings, known.evidence.ended)
-        self._losses = Losses(known.rules, known.evidence, known.wishes.lived, known.graph.joined, pieces,
-                              known.attached)
+        self._losses = Losses(
+            known.rules, known.evidence, known.wishes.lived, known.graph.joined, pieces, known.attached
+        )
         self._safety = Safety(known.wishes, known.ends)
         self._rows: list[tuple[object, ...]] = []
         self._sums: Counter[str] = Counter()
@@ -96,10 +118,15 @@ class Judge:
             if known.attached is not None:
                 self._stays(event, known.attached)
         columns = zip(*self._rows, strict=True) if self._rows else [()] * len(OUTCOMES)
-        outcomes = pa.table([pa.array(column, field.type) for column, field in zip(columns, OUTCOMES, strict=True)],
-                            schema=OUTCOMES)
-        return Verdict(outcomes, Found(breakdown.count(outcomes, known.rules.window), self._safety.found, self._sums,
-                                       self._lives, self._came))
+        outcomes = pa.table(
+            [pa.array(column, field.type) for column, field in zip(columns, OUTCOMES, strict=True)], schema=OUTCOMES
+        )
+        return Verdict(
+            outcomes,
+            Found(
+                breakdown.count(outcomes, known.rules.window), self._safety.found, self._sums, self._lives, self._came
+            ),
+        )
 
     def _expect(self, event: Published, filters: list[str]) -> None:
         """The rows of an event in the window."""
@@ -122,23 +149,52 @@ class Judge:
                     ways = self._routes.paths(event.source, event.at), Signs(event)
                 paths, signs = ways
                 loss = self._losses.why(event, signs, pair, became, None if local else paths.get(pair.node))
-            self._rows.append((event.name, pair.node, pair.client, event.source, event.at, kind, local, pair.node_down,
-                               source_down, became.delivered, became.hops, became.recovered, became.times, became.bound,
-                               became.connected, became.in_time, became.latency, became.clocks_apart, *loss))
+            self._rows.append(
+                (
+                    event.name,
+                    pair.node,
+                    pair.client,
+                    event.source,
+                    event.at,
+                    kind,
+                    local,
+                    pair.node_down,
+                    source_down,
+                    became.delivered,
+                    became.hops,
+                    became.recovered,
+                    became.times,
+                    became.bound,
+                    became.connected,
+                    became.in_time,
+                    became.latency,
+                    became.clocks_apart,
+                    *loss,
+                )
+            )
 
     def _count(self, event: Event) -> None:
         source, made, came = event.namesake, event.of("published"), event.of("delivered")
         sent, wasted = misrouted.messages(event, self._known.attached, self._known.sessions)
         clients = {(node, client) for _, node, client, *_ in came}
         local = sum(node == source for node, _ in clients)
-        self._sums.update(sent=sent, misrouted=wasted, local=local, remote=len(clients) - local, twice=len(made) > 1,
-                          foreign=any(node != source for _, node, *_ in made),
-                          doubled=len({one["name"] for one in event.attributes}) < len(event.attributes))
+        self._sums.update(
+            sent=sent,
+            misrouted=wasted,
+            local=local,
+            remote=len(clients) - local,
+            twice=len(made) > 1,
+            foreign=any(node != source for _, node, *_ in made),
+            doubled=len({one["name"] for one in event.attributes}) < len(event.attributes),
+        )
         if event.told.keys() - {"refused"}:
             life = (source, int(event.life.partition(".")[2]))
             highest, published, delivered = self._lives.get(life, (0, 0, 0))
-            self._lives[life] = (max(highest, event.number), published + bool(made),
-                                 delivered + (bool(came) and not made))
+            self._lives[life] = (
+                max(highest, event.number),
+                published + bool(made),
+                delivered + (bool(came) and not made),
+            )
 
     def _stays(self, event: Event, attached: Attached) -> None:
         """What came to clients that roam, by their attachments."""

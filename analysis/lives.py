@@ -4,6 +4,7 @@ Such a life is taken to have ended with its last record. It is over at the lates
 where a run did not come to an end of its own, or nobody knows its end, as in a field, also without that. A world
 that tells of its hosts (`host_up`, `host_down`) knows better, as long as it lived itself.
 """
+
 from __future__ import annotations
 
 import math
@@ -30,8 +31,9 @@ def cut_short(run: Run, found: Ingest) -> pd.DataFrame:
     tables = found.tables
     marks = pd.concat([tables["node_started"].assign(starts=True), tables["node_stopped"].assign(starts=False)])
     marks = marks[["node", "t", "line", "epoch", "starts"]].sort_values(["node", "line"], ignore_index=True)
-    marks = marks.merge(_downs(tables) if told else pd.DataFrame({"node": marks["node"].unique(), "downed": -1.0}),
-                        how="left")
+    marks = marks.merge(
+        _downs(tables) if told else pd.DataFrame({"node": marks["node"].unique(), "downed": -1.0}), how="left"
+    )
     after = marks.groupby("node")[["starts", "t", "line"]].shift(-1)
     last = after["starts"].isna()
     over = marks["downed"] >= marks["t"]  # the world told of its end
@@ -40,24 +42,34 @@ def cut_short(run: Run, found: Ingest) -> pd.DataFrame:
     if spans.empty:
         return spans.assign(t=0.0)[CUT]
     ends = _last_records(spans, found.segments)
-    spans = spans.assign(t=[min(ends[node, line], back) if back == back else ends[node, line]
-                            for node, line, back in zip(spans["node"], spans["line"], spans["back"], strict=True)])
+    spans = spans.assign(
+        t=[
+            min(ends[node, line], back) if back == back else ends[node, line]
+            for node, line, back in zip(spans["node"], spans["line"], spans["back"], strict=True)
+        ]
+    )
     return spans[CUT].reset_index(drop=True)
 
 
 def _downs(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
     """`node`, `downed`: when the world took the host down last, s."""
-    return (tables["host_down"].groupby("host", as_index=False)["t"].max()
-            .rename(columns={"host": "node", "t": "downed"}))
+    return (
+        tables["host_down"].groupby("host", as_index=False)["t"].max().rename(columns={"host": "node", "t": "downed"})
+    )
 
 
 def _last_records(spans: pd.DataFrame, segments: pd.DataFrame) -> dict[tuple[int, tuple[int, int]], float]:
     """(node, first line) of each span -> the time of its last record. Spans go by lines: times of two lives may
     overlap."""
     of = {node: list(zip(own["line"], own["last"], strict=True)) for node, own in segments.groupby("node")}
-    return {(span.node, span.line): max(last for line, last in of[span.node] if span.line <= line
-                                        and not (isinstance(span.until, tuple) and line >= span.until))
-            for span in spans.itertuples()}
+    return {
+        (span.node, span.line): max(
+            last
+            for line, last in of[span.node]
+            if span.line <= line and not (isinstance(span.until, tuple) and line >= span.until)
+        )
+        for span in spans.itertuples()
+    }
 
 
 def notes(run: Run, cut: pd.DataFrame) -> list[str]:
@@ -65,12 +77,16 @@ def notes(run: Run, cut: pd.DataFrame) -> list[str]:
     early = cut[(cut["t"] < run.ended - _quiet(run)) | cut["back"].notna()]
     if early.empty:
         return []
-    told = [f"host {row.node}'s records end at {row.t:.1f} s of {run.ended:.1f} s"
-            + (f", and it is back at {row.back:.1f} s" if row.back == row.back else "")
-            for row in early.sort_values(["t", "node"]).itertuples()]
-    return [f"lives without a recorded end ({len(early)}), as after a power cut or in a file that was cut off, are "
-            f"taken to end with their last record: {some(told)}; until a host is back, nothing is expected at "
-            "its clients"]
+    told = [
+        f"host {row.node}'s records end at {row.t:.1f} s of {run.ended:.1f} s"
+        + (f", and it is back at {row.back:.1f} s" if row.back == row.back else "")
+        for row in early.sort_values(["t", "node"]).itertuples()
+    ]
+    return [
+        f"lives without a recorded end ({len(early)}), as after a power cut or in a file that was cut off, are "
+        f"taken to end with their last record: {some(told)}; until a host is back, nothing is expected at "
+        "its clients"
+    ]
 
 
 def unheard(run: Run, found: Ingest, lives: pd.DataFrame, cut: pd.DataFrame) -> list[str]:
@@ -79,30 +95,47 @@ def unheard(run: Run, found: Ingest, lives: pd.DataFrame, cut: pd.DataFrame) -> 
     world = found.lasts.get(-1)
     reports = run.world in MEDIA or found.counts.get("radio_traffic", 0) > 0
     lost = world is not None and reports and world < run.ended - WORLD_QUIET
-    missing = [f"the world's records end at {world:.1f} s of {run.ended:.1f} s: what the radio and the hosts did later "
-               "is unknown, and what was up counts as up to the end"] if lost else []
+    missing = (
+        [
+            f"the world's records end at {world:.1f} s of {run.ended:.1f} s: what the radio and the hosts did later "
+            "is unknown, and what was up counts as up to the end"
+        ]
+        if lost
+        else []
+    )
     if run.treeless:
         return missing  # without beacons a host may have nothing to report
     ended = lives.groupby("node")["down"].max().to_dict()
-    told = [f"host {host}'s records end at {last:.1f} s of {ended[host]:.1f} s"
-            for host, last in broken_off(run, found, lives, cut).items()]
-    notes = missing + [f"records of hosts that lived on break off ({len(told)}): {some(told)}; what they received and "
-            "sent later is unknown, and counts as lost or as never sent"] * bool(told)
+    told = [
+        f"host {host}'s records end at {last:.1f} s of {ended[host]:.1f} s"
+        for host, last in broken_off(run, found, lives, cut).items()
+    ]
+    notes = missing + [
+        f"records of hosts that lived on break off ({len(told)}): {some(told)}; what they received and "
+        "sent later is unknown, and counts as lost or as never sent"
+    ] * bool(told)
     reporting = _reporting(run, found)
-    holes = [f"host {host} ({times} times, {longest:.1f} s at most)"
-             for host, (times, longest) in sorted(found.holes.items())
-             if host in reporting]
+    holes = [
+        f"host {host} ({times} times, {longest:.1f} s at most)"
+        for host, (times, longest) in sorted(found.holes.items())
+        if host in reporting
+    ]
     if holes:
-        notes.append(f"hosts stopped reporting their traffic for a while: {some(holes)}; they stood still, "
-                     "or some of their records are missing, and what they did then is unknown")
+        notes.append(
+            f"hosts stopped reporting their traffic for a while: {some(holes)}; they stood still, "
+            "or some of their records are missing, and what they did then is unknown"
+        )
     return notes
 
 
 def broken_off(run: Run, found: Ingest, lives: pd.DataFrame, cut: pd.DataFrame) -> dict[int, float]:
     """Host that lived on -> when its records end (s), where it would have reported its traffic later."""
     ended = lives.groupby("node")["down"].max().to_dict()
-    return {host: found.lasts[host] for host in sorted(_reporting(run, found) - set(cut["node"]))
-            if found.lasts[host] < min(ended.get(host, 0.0), run.ended) - _quiet(run)}
+    return {
+        host: found.lasts[host]
+        for host in sorted(_reporting(run, found) - set(cut["node"]))
+        if found.lasts[host] < min(ended.get(host, 0.0), run.ended) - _quiet(run)
+    }
 
 
 def _reporting(run: Run, found: Ingest) -> set[int]:

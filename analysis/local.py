@@ -3,6 +3,7 @@
 A sweep has a task for each run, which simulates it and analyses it in the same process; Spark has no jobs within tasks.
 The jobs of the analysis are the same functions there (tests/studies/test_sweep.py holds that the numbers are equal).
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence

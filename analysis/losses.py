@@ -5,6 +5,7 @@ publisher and subscriber over the tree links that their near ends held when the 
 it that shows no sign of the event tells the cause. Without a tree there is no such path: what the radio could have
 brought and did not, the radio lost. What no record tells is `unknown`.
 """
+
 from __future__ import annotations
 
 import math
@@ -102,8 +103,15 @@ class Signs:
 class Losses:
     """Tells why pairs were lost."""
 
-    def __init__(self, run: Rules, evidence: Evidence, lived: Callable[[int, float, float], bool],
-                 joined: Callable[[int, int, float], bool], pieces: Pieces, attached: Attached | None) -> None:
+    def __init__(
+        self,
+        run: Rules,
+        evidence: Evidence,
+        lived: Callable[[int, float, float], bool],
+        joined: Callable[[int, int, float], bool],
+        pieces: Pieces,
+        attached: Attached | None,
+    ) -> None:
         """lived: whether a host was up from one time to another; joined: whether the radio led from one host to another
         at a time (s). attached: of the clients that roam, if any do."""
         self._run, self._evidence, self._attached = run, evidence, attached
@@ -122,8 +130,11 @@ class Losses:
         if why is None and self._run.treeless:
             why = self._without_tree(event, signs)
         if why is None:
-            why = self._pieces.why(event.source, pair.node,
-                                   event.at) if path is None else self._in_tree(event, signs, pair, way)
+            why = (
+                self._pieces.why(event.source, pair.node, event.at)
+                if path is None
+                else self._in_tree(event, signs, pair, way)
+            )
             if self._attached is not None:
                 why = self._moved(event, pair, way, self._attached, why)
         return Loss(*why, *(way[0][:2] if way else (None, None)))
@@ -133,9 +144,11 @@ class Losses:
         if self._run.radio_known and outcome.bound is None:
             return "partitioned", "no path before the deadline"
         if outcome.delivered is not None:
-            return "late", ("delivered after the deadline, by a replay, a recovery or a handoff"
-                            if outcome.recovered else
-                            "delivered after the deadline, in its publisher's order")
+            return "late", (
+                "delivered after the deadline, by a replay, a recovery or a handoff"
+                if outcome.recovered
+                else "delivered after the deadline, in its publisher's order"
+            )
         if (pair.node, pair.client) in signs.unread:
             return "overflow", "the client read too slowly, and its node had no room for the event"
         if outcome.source_down and not signs.queued and signs.seen.keys() == {event.source} and not self._run.treeless:
@@ -192,8 +205,9 @@ class Losses:
         dropped = signs.dropped.get((near, link))
         if dropped is not None and dropped[1] in DROPS:
             at = signs.queued.get((near, link), dropped[0])
-            return NEXT_DOWN if dropped[1] == "link_lost" and not self._lived(far, at,
-                                                                              dropped[0]) else DROPS[dropped[1]]
+            return (
+                NEXT_DOWN if dropped[1] == "link_lost" and not self._lived(far, at, dropped[0]) else DROPS[dropped[1]]
+            )
         if self._missing(near, event.at + self._run.deadline) or self._missing(far, event.at + self._run.deadline):
             return MISSING
         sent = signs.queued.get((near, link))
@@ -224,8 +238,10 @@ class Losses:
         if far != pair.node:
             return self._unheard(way[1:], sent) or ("stale_route", "a host on the way had no route onward")
         if self._evidence.closed.get((near, link), math.inf) <= until:
-            return "unknown", \
-                "it was sent over the last link and not dropped, and the subscriber's host says nothing of it"
+            return (
+                "unknown",
+                "it was sent over the last link and not dropped, and the subscriber's host says nothing of it",
+            )
         return "radio", "sent over the last link, but did not arrive in time"
 
     def _sent_once(self, event: Published, pair: Pair, way: list[Hop], sent: float) -> Why:
@@ -234,16 +250,22 @@ class Losses:
             return NEXT_DOWN
         if self._run.radio_known and not self._joined(near, far, sent):
             return "link_broke", "sent over a link whose radio was gone"
-        if not self._run.radio_known and min(self._evidence.closed.get((end, link), math.inf)
-                                             for end in (near, far)) <= event.at + self._run.deadline:
+        if (
+            not self._run.radio_known
+            and min(self._evidence.closed.get((end, link), math.inf) for end in (near, far))
+            <= event.at + self._run.deadline
+        ):
             return "link_broke", "a link broke while it carried the event"
         if self._radio_was_full(near, sent):
             return "overflow", "sent once, and the radio's queue was full at that time"
         if not self._lived(near, sent, sent + REPORT):
             return WENT_DOWN
-        known = all(self._evidence.opened.get(hop.link, math.inf) <= sent - SPREAD
-                    for hop in way) and not self._unheard(way, sent)
+        known = all(
+            self._evidence.opened.get(hop.link, math.inf) <= sent - SPREAD for hop in way
+        ) and not self._unheard(way, sent)
         if far == pair.node or known or not self._evidence.tables:
             return "radio", "sent once over a link, and not seen beyond it"
-        return "unknown", \
-            "sent once over a link: lost in the air, or the host there had not heard yet where it was wanted"
+        return (
+            "unknown",
+            "sent once over a link: lost in the air, or the host there had not heard yet where it was wanted",
+        )

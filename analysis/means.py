@@ -1,4 +1,5 @@
 """The numbers of one or several runs as a file: mean, interval and each seed's value of every metric."""
+
 from __future__ import annotations
 
 import csv
@@ -48,19 +49,46 @@ def _row(summary: Summary, metric: Metric) -> dict[str, object]:
     estimate = summary.estimate(metric.key)
     low, high = estimate.interval(metric.form)
     several = estimate.runs > 1
-    return {"section": metric.section, "label": metric.label, "key": metric.key, "form": metric.form,
-            "better": metric.better or None, "mean": _plain(estimate.mean),
-            "half_width": estimate.half if several else None,
-            "low": low if several else None, "high": high if several else None, "n": estimate.runs}
+    return {
+        "section": metric.section,
+        "label": metric.label,
+        "key": metric.key,
+        "form": metric.form,
+        "better": metric.better or None,
+        "mean": _plain(estimate.mean),
+        "half_width": estimate.half if several else None,
+        "low": low if several else None,
+        "high": high if several else None,
+        "n": estimate.runs,
+    }
 
 
 def _as_json(summary: Summary) -> str:
-    rows = [{**_row(summary, metric), "values": {str(seed): _plain(numbers[metric.key]) for seed, numbers
-                                                 in zip(summary.seeds, summary.numbers, strict=True)}}
-            for metric in _metrics(summary)]
-    return json.dumps({"title": summary.title, "confidence": CONFIDENCE, "seeds": summary.seeds,
-                       "correct": summary.correct,
-                       "invalid_because": summary.invalid, "notes": summary.notes, "metrics": rows}, indent=1) + "\n"
+    rows = [
+        {
+            **_row(summary, metric),
+            "values": {
+                str(seed): _plain(numbers[metric.key])
+                for seed, numbers in zip(summary.seeds, summary.numbers, strict=True)
+            },
+        }
+        for metric in _metrics(summary)
+    ]
+    return (
+        json.dumps(
+            {
+                "title": summary.title,
+                "confidence": CONFIDENCE,
+                "seeds": summary.seeds,
+                "correct": summary.correct,
+                "invalid_because": summary.invalid,
+                "notes": summary.notes,
+                "metrics": rows,
+            },
+            indent=1,
+        )
+        + "\n"
+    )
 
 
 def _as_csv(summary: Summary) -> str:

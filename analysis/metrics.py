@@ -4,6 +4,7 @@
 docs/analysis.md (`python -m analysis.metrics` writes it) all read it. To add a metric, add a row here
 (docs/extending.md).
 """
+
 from __future__ import annotations
 
 import math
@@ -55,8 +56,12 @@ class Form(NamedTuple):
 
 
 FORMS = {
-    "count": Form(1, "", 0, 1), "number": Form(1, "", 2, 2), "share": Form(100, " %", 1, 1),
-    "bytes": Form(1, " B", 0, 0), "rate": Form(1, " B/s", 0, 0), "power": Form(1, " dBm", 0, 1),
+    "count": Form(1, "", 0, 1),
+    "number": Form(1, "", 2, 2),
+    "share": Form(100, " %", 1, 1),
+    "bytes": Form(1, " B", 0, 0),
+    "rate": Form(1, " B/s", 0, 0),
+    "power": Form(1, " dBm", 0, 1),
     "seconds": Form(1, " s", 2, 2),  # but summary.seconds chooses between s and ms
 }
 
@@ -98,14 +103,32 @@ FAMILIES = (*dict.fromkeys(message.family for message in messages().values()), "
 
 
 def _lost(reason: str, says: str) -> Metric:
-    return Metric(f"lost_{reason}", "Lost", reason.replace("_", " "), "count", LOWER,
-                  of(Lost, lambda f: f.reasons.get(reason, 0)), says, shown="some", compared=True, plain=True)
+    return Metric(
+        f"lost_{reason}",
+        "Lost",
+        reason.replace("_", " "),
+        "count",
+        LOWER,
+        of(Lost, lambda f: f.reasons.get(reason, 0)),
+        says,
+        shown="some",
+        compared=True,
+        plain=True,
+    )
 
 
 def _of_family(family: str, what: str, form: str, by: Callable[[Sent], float]) -> Metric:
-    return Metric(f"{what}_{family}", "Overhead", f"{what}, {family}", form, LOWER,
-                  of(Families, lambda f: by(f.sent[family])), f"per delivery, {what} of the family {family}",
-                  shown="never", compared=True)
+    return Metric(
+        f"{what}_{family}",
+        "Overhead",
+        f"{what}, {family}",
+        form,
+        LOWER,
+        of(Families, lambda f: by(f.sent[family])),
+        f"per delivery, {what} of the family {family}",
+        shown="never",
+        compared=True,
+    )
 
 
 def _messages_per_delivery(sent: Sent) -> float:
@@ -308,7 +331,7 @@ METRICS: list[Metric] = [
            "sent in the whole run", shown="never"),
     Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent in the whole run",
            shown="never"),
-]
+]  # fmt: skip
 OURS = tuple(METRICS)  # without those from outside the checkout
 
 
@@ -318,11 +341,14 @@ def _from_outside() -> list[Metric]:
     for part in outside.parts(outside.METRICS):
         for metric in part.value if isinstance(part.value, list | tuple) else [part.value]:
             if not isinstance(metric, Metric):
-                raise outside.OutsideError(f"{part.source}: found {type(metric).__name__} among its metrics; "
-                                           "expected Metric")
+                raise outside.OutsideError(
+                    f"{part.source}: found {type(metric).__name__} among its metrics; expected Metric"
+                )
             if metric.form not in FORMS or metric.key in (known.key for known in (*OURS, *found)):
-                raise outside.OutsideError(f"{part.source}: {metric.key}: found a form that is not known, or a key "
-                                           f"that is taken; use a form of {', '.join(FORMS)} and another key")
+                raise outside.OutsideError(
+                    f"{part.source}: {metric.key}: found a form that is not known, or a key "
+                    f"that is taken; use a form of {', '.join(FORMS)} and another key"
+                )
             found.append(replace(metric, says=f"{metric.says} (from {part.source}, sha256 {part.sha256[:12]})"))
     return found
 
@@ -331,17 +357,18 @@ METRICS += _from_outside()
 BY_KEY = {metric.key: metric for metric in METRICS}
 PAGE = Path(__file__).resolve().parent.parent / "docs" / "analysis.md"  # of a checkout
 BEGIN, END = "<!-- metrics: written by `python -m analysis.metrics` -->\n", "<!-- end -->\n"
-UNITS = {"count": "", "number": "", "share": "0 to 1", "seconds": "s", "bytes": "B", "rate": "B/s",
-         "power": "dBm"}
+UNITS = {"count": "", "number": "", "share": "0 to 1", "seconds": "s", "bytes": "B", "rate": "B/s", "power": "dBm"}
 
 
 def numbers(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:
     """The metrics of these facts, by key, in the order of METRICS; nan for those of `unknown` kinds of facts."""
     known = {type(group): group for group in facts}
-    there = [(metric, metric.computed.facts) for metric in METRICS
-             if metric.computed.facts in known or metric.computed.facts in unknown]
-    return {metric.key: metric.computed.by(known[kind]) if kind in known else math.nan
-            for metric, kind in there}
+    there = [
+        (metric, metric.computed.facts)
+        for metric in METRICS
+        if metric.computed.facts in known or metric.computed.facts in unknown
+    ]
+    return {metric.key: metric.computed.by(known[kind]) if kind in known else math.nan for metric, kind in there}
 
 
 def page() -> str:

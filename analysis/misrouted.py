@@ -6,6 +6,7 @@ what it took in for a client that roams, which is its client until its session i
 the client by another broker, which fetched it, or not at all. A message that was lost on its link is not known to be
 misrouted, nor are those that led to it.
 """
+
 from __future__ import annotations
 
 from collections import deque

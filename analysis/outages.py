@@ -5,6 +5,7 @@ what tree links whose radio works hold together. Waits that were cut short, beca
 the two ends or the run ended, are censored: the estimator is Kaplan and Meier's (J. American
 Statistical Association 53, 1958), which makes use of it that they lasted at least so long.
 """
+
 from __future__ import annotations
 
 from collections import defaultdict, deque
@@ -51,9 +52,11 @@ def _breaks(tree_links: pd.DataFrame, contacts: pd.DataFrame, lives: pd.DataFram
         found = found.merge(stops, on=[host, "lost"], how="left", indicator="stopped")
         found = found[found["stopped"] == "left_only"].drop(columns="stopped")
     back = found["back"] <= found["down"]
-    return found.assign(noticed=found["down"].where(~back & (found["down"] < end)),
-                        seconds=(found["back"] - found["lost"]).where(back),
-                        outcome=np.where(back, "returned", "")).reset_index(drop=True)
+    return found.assign(
+        noticed=found["down"].where(~back & (found["down"] < end)),
+        seconds=(found["back"] - found["lost"]).where(back),
+        outcome=np.where(back, "returned", ""),
+    ).reset_index(drop=True)
 
 
 class _Watch:
@@ -69,7 +72,8 @@ class _Watch:
     def follow(self, contacts: pd.DataFrame, carried: pd.DataFrame, end: float) -> list[tuple[dict[int, float], str]]:
         """(outage -> seconds, outcome) for every outcome. `carried`: tree links while their radio works."""
         changes: list[tuple[float, int, Graph, int, int]] = [
-            (broken.lost, _BREAK, {}, number, 0) for number, broken in self._breaks.items()]
+            (broken.lost, _BREAK, {}, number, 0) for number, broken in self._breaks.items()
+        ]
         for graph, spans in ((self._radio, contacts), (self._tree, carried)):
             for i, j, up, down in spans[["i", "j", "up", "down"]].itertuples(index=False):
                 changes += [(up, _RISE, graph, i, j), (down, _FALL, graph, i, j)]
@@ -168,10 +172,17 @@ def waits(found: pd.DataFrame) -> Waits:
     prompt = 1 - float(left[within[-1]]) if len(within) else 0.0
     outcomes = found["outcome"].value_counts()
     noticed = (counted["noticed"] - counted["lost"]).median()
-    return Waits(len(counted), quantile(0.5), quantile(0.95),
-                 float(seconds.max(initial=0.0)) if len(counted) else np.nan,
-                 prompt if len(counted) else np.nan, float(noticed), int((~joined).sum()),
-                 int(outcomes.get("apart", 0)), int(outcomes.get("returned", 0)))
+    return Waits(
+        len(counted),
+        quantile(0.5),
+        quantile(0.95),
+        float(seconds.max(initial=0.0)) if len(counted) else np.nan,
+        prompt if len(counted) else np.nan,
+        float(noticed),
+        int((~joined).sum()),
+        int(outcomes.get("apart", 0)),
+        int(outcomes.get("returned", 0)),
+    )
 
 
 def survival(seconds: np.ndarray, joined: np.ndarray) -> np.ndarray:

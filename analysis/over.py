@@ -4,6 +4,7 @@ Every pair of a run's `outcomes` falls into one class; a class of a run has the 
 pairs can have. Over several seeds each class has a mean and its 95 % interval. The runs are what is independent, never
 hosts or pairs.
 """
+
 from __future__ import annotations
 
 import json
@@ -43,8 +44,9 @@ def numbers(run: Run, over: str) -> dict[str, dict[str, float]]:
     """By class the numbers of the run's pairs in it, in the order of the classes. Raises AnalysisError."""
     pairs = _pairs(run)
     classes = DIMENSIONS[over].classes(run, pairs)
-    return {str(name): metrics.numbers(_delivered(pairs[classes == name], run.radio_known))
-            for name in classes.categories}
+    return {
+        str(name): metrics.numbers(_delivered(pairs[classes == name], run.radio_known)) for name in classes.categories
+    }
 
 
 def charts(paths: Sequence[Path], over: str, keys: Sequence[str]) -> list[plot.Chart]:
@@ -57,25 +59,40 @@ def charts(paths: Sequence[Path], over: str, keys: Sequence[str]) -> list[plot.C
     return [_chart(found, names, over, key) for key in keys]
 
 
-def _chart(found: Mapping[str, Mapping[int, Mapping[str, Mapping[str, float]]]], names: list[str], over: str,
-           key: str) -> plot.Chart:
+def _chart(
+    found: Mapping[str, Mapping[int, Mapping[str, Mapping[str, float]]]], names: list[str], over: str, key: str
+) -> plot.Chart:
     lines = {}
     for label, by_seed in found.items():
-        values = {name: {seed: of[name][key] for seed, of in by_seed.items()
-                         if name in of and not math.isnan(of[name][key])} for name in names}
+        values = {
+            name: {seed: of[name][key] for seed, of in by_seed.items() if name in of and not math.isnan(of[name][key])}
+            for name in names
+        }
         lines[label] = [plot.mean(float(at), values[name]) for at, name in enumerate(names) if values[name]]
     if not any(lines.values()):
         raise AnalysisError(f"{key}: no run has a value of it; choose another metric")
     missing = [name for at, name in enumerate(names) if not any(point.x == at for of in lines.values() for point in of)]
-    return plot.Chart(BY_KEY[key], over, DIMENSIONS[over].label, {label: of for label, of in lines.items() if of}, [],
-                      "", missing, tuple(names))
+    return plot.Chart(
+        BY_KEY[key],
+        over,
+        DIMENSIONS[over].label,
+        {label: of for label, of in lines.items() if of},
+        [],
+        "",
+        missing,
+        tuple(names),
+    )
 
 
 def _lines(paths: Sequence[Path]) -> dict[str, list[Run]]:
     """The runs by the label of their setting; one without a label where all are of one."""
     runs = [read(path) for path in paths]
-    settings = {json.dumps({key: value for key, value in flat(run.scenario).items() if key.startswith(SETTINGS)},
-                           sort_keys=True) for run in runs}
+    settings = {
+        json.dumps(
+            {key: value for key, value in flat(run.scenario).items() if key.startswith(SETTINGS)}, sort_keys=True
+        )
+        for run in runs
+    }
     if len(settings) == 1:
         return {"": list(samples(runs)[0])}
     found = {run.path: run for run in runs}
@@ -91,12 +108,26 @@ def _ordered(lists: Sequence[Sequence[str]]) -> list[str]:
 def _pairs(run: Run) -> pd.DataFrame:
     """The pairs that count, in the order of publication."""
     try:
-        pairs = pd.read_parquet(run.tables / "outcomes.parquet", columns=[
-            "node", "source", "published", "local", "node_down", "in_time", "delivered", "latency", "hops", "recovered",
-            "bound"])
+        pairs = pd.read_parquet(
+            run.tables / "outcomes.parquet",
+            columns=[
+                "node",
+                "source",
+                "published",
+                "local",
+                "node_down",
+                "in_time",
+                "delivered",
+                "latency",
+                "hops",
+                "recovered",
+                "bound",
+            ],
+        )
     except (OSError, ValueError) as error:
-        raise AnalysisError(f"{run.path}: has no table outcomes that can be read ({error}); analyse it: roamcast "
-                            f"analyse {run.path}") from None
+        raise AnalysisError(
+            f"{run.path}: has no table outcomes that can be read ({error}); analyse it: roamcast analyse {run.path}"
+        ) from None
     return pairs[~pairs["local"] & ~pairs["node_down"]].sort_values(["published", "source", "node"], ignore_index=True)
 
 
@@ -104,19 +135,31 @@ def _delivered(pairs: pd.DataFrame, radio_known: bool) -> Delivered:
     came = pairs[pairs["in_time"]]
     latency = came["latency"].dropna().to_numpy(float)
     beyond = came["bound"].isna() | (came["delivered"] < came["bound"] - 2e-6)
-    return Delivered(len(pairs), len(came), float(pairs["bound"].notna().sum()) if radio_known else math.nan,
-                     int(beyond.sum()) if radio_known else 0,
-                     np.percentile(latency, np.arange(101)) if len(latency) else None, float(came["hops"].sum()),
-                     int(came["recovered"].eq(True).sum()), len(came) - len(latency))
+    return Delivered(
+        len(pairs),
+        len(came),
+        float(pairs["bound"].notna().sum()) if radio_known else math.nan,
+        int(beyond.sum()) if radio_known else 0,
+        np.percentile(latency, np.arange(101)) if len(latency) else None,
+        float(came["hops"].sum()),
+        int(came["recovered"].eq(True).sum()),
+        len(came) - len(latency),
+    )
 
 
 # ---- the dimensions -------------------------------------------------------------------------------------------------
 
+
 def _time(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
     low, high = run.window
-    width = next((width for width in (1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600, 86400)
-                  if (high - low) / width <= MOST_BINS),
-                 (high - low) / MOST_BINS)
+    width = next(
+        (
+            width
+            for width in (1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600, 86400)
+            if (high - low) / width <= MOST_BINS
+        ),
+        (high - low) / MOST_BINS,
+    )
     edges = low + width * np.arange(max(1, math.ceil((high - low) / width - 1e-9)) + 1)
     return _cut(pairs["published"], edges)
 
@@ -127,8 +170,10 @@ def _speed(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
         ways = mobility.read(run.path / "trace.movements.gz", "bonnmotion").trajectories
     except (OSError, mobility.TraceError) as error:
         raise AnalysisError(f"{run.path}: nobody knows how fast hosts were: {error}; choose another --over") from None
-    speeds = [float(np.linalg.norm(ways[node].velocity(t))) if node < len(ways) else math.nan
-              for node, t in zip(pairs["node"], pairs["published"], strict=True)]
+    speeds = [
+        float(np.linalg.norm(ways[node].velocity(t))) if node < len(ways) else math.nan
+        for node, t in zip(pairs["node"], pairs["published"], strict=True)
+    ]
     return _cut(pd.Series(speeds, dtype=float), SPEEDS, UNKNOWN)
 
 
@@ -136,8 +181,9 @@ def _distance(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
     """Radio hops from the publisher to the subscriber at publication, over one-way links too, as the bound counts
     them."""
     if not run.radio_known:
-        raise AnalysisError(f"{run.path}: the world recorded no radio links, so hops between hosts are not known; "
-                            "choose another --over")
+        raise AnalysisError(
+            f"{run.path}: the world recorded no radio links, so hops between hosts are not known; choose another --over"
+        )
     links = pd.read_parquet(run.tables / "radio_links.parquet")
     hops = np.full(len(pairs), np.inf)
     count = 1 + int(max([*links["tail"], *links["head"], *pairs["node"], *pairs["source"]], default=0))
@@ -166,14 +212,18 @@ DIMENSIONS = {
     "time": Dimension("time of publication (s)", _time),
     "speed": Dimension("subscriber's speed at publication (m/s)", _speed),
     "distance": Dimension("radio hops at publication", _distance),
-    "change": Dimension("time since the last reconfiguration (s)", _change)}
+    "change": Dimension("time since the last reconfiguration (s)", _change),
+}
 
 
 def _cut(values: pd.Series, edges: Sequence[float] | np.ndarray, missing: str | None = None) -> pd.Categorical:
     """Classes between the edges, each with its lower one; the last has its upper one, too. nan is `missing`."""
-    names = [f"{low:g} and more" if math.isinf(high) else f"{low:g} to {high:g}"
-             for low, high in zip(edges[:-1], edges[1:], strict=True)]
-    places = np.clip(np.searchsorted(np.asarray(edges, float), values.to_numpy(float), side="right") - 1, 0,
-                     len(names) - 1)
+    names = [
+        f"{low:g} and more" if math.isinf(high) else f"{low:g} to {high:g}"
+        for low, high in zip(edges[:-1], edges[1:], strict=True)
+    ]
+    places = np.clip(
+        np.searchsorted(np.asarray(edges, float), values.to_numpy(float), side="right") - 1, 0, len(names) - 1
+    )
     chosen = [missing if math.isnan(value) else names[place] for value, place in zip(values, places, strict=True)]
     return pd.Categorical(chosen, names if missing is None else [*names, missing])

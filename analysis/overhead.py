@@ -3,6 +3,7 @@
 Types and their families are those of `node/schema/messages.toml`. A message in a reliable channel is
 counted by the node under its own type each time it is put on the air; DATA is what carries it.
 """
+
 from __future__ import annotations
 
 import numpy as np
@@ -47,9 +48,11 @@ def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:
         each, pattern = weights().get(kind, (np.nan, 0))
         return each * messages + (pattern * filters if pattern else 0)
 
-    return pd.Series([cost(*row) for row in sent[["type", "messages", "filters"]].itertuples(index=False)],
-                     index=sent.index,
-                     dtype=float)
+    return pd.Series(
+        [cost(*row) for row in sent[["type", "messages", "filters"]].itertuples(index=False)],
+        index=sent.index,
+        dtype=float,
+    )
 
 
 def cost(sent: pd.DataFrame, treeless: bool) -> float:
@@ -74,4 +77,5 @@ def totals(sums: dict[str, pd.DataFrame]) -> dict[str, float]:
 def drops(sums: dict[str, pd.DataFrame]) -> pd.DataFrame:
     """Why nodes dropped datagrams: `reason`, `datagrams`."""
     return _added(sums["dropped"], "reason", {"datagrams": "int64"}).sort_values(
-        ["datagrams", "reason"], ascending=[False, True], ignore_index=True)
+        ["datagrams", "reason"], ascending=[False, True], ignore_index=True
+    )

@@ -1,4 +1,5 @@
 """Pages: templates with their style and scripts inside, so that each is one file that opens offline."""
+
 from __future__ import annotations
 
 import json
@@ -25,12 +26,15 @@ def write(path: Path, template: str, scripts: Sequence[str], **values: object) -
 
 def text(template: str, scripts: Sequence[str], **values: object) -> str:
     """A page; `style` and `script` are what the files beside the template say."""
-    environment = jinja2.Environment(loader=jinja2.FileSystemLoader(_TEMPLATES), autoescape=True, trim_blocks=True,
-                                     lstrip_blocks=True)
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader(_TEMPLATES), autoescape=True, trim_blocks=True, lstrip_blocks=True
+    )
     environment.filters |= {"percent": percent, "time": time, "number": number, "json": as_json}
     return environment.get_template(template).render(
         style=(_TEMPLATES / "report.css").read_text(),
-        script="".join((_TEMPLATES / name).read_text() for name in scripts), **values)
+        script="".join((_TEMPLATES / name).read_text() for name in scripts),
+        **values,
+    )
 
 
 def as_json(found: object) -> str:

@@ -4,6 +4,7 @@ events.
 Everything is intervals or waypoints in rounded integers (centiseconds, decimeters); the page draws
 any moment from them, so nothing is sampled. What would make the page too heavy is left out and said.
 """
+
 from __future__ import annotations
 
 import numpy as np
@@ -39,18 +40,27 @@ def playback(whole: Findings) -> tuple[dict[str, object], list[str], str]:
     shown = [*([] if run.treeless else ["fragments"]), *(["partitions"] if run.radio_known else [])]
     events = journeys(whole)
     notes += left_out(events)
-    return {
-        "end": int(round(run.ended * 100)),
-        "names": [run.hosts.get(i, str(i)) for i in range(max(len(ways), 1 + max(run.hosts, default=-1)))],
-        "ways": ways, "present": spans, "box": _box(whole, ways),
-        "lives": _rows(whole.lives, ["node"]),
-        "radio": _rows(radio, ["i", "j"]), "tree": _rows(tree, ["i", "j"]),
-        "leaders": _leaders(leaders),
-        "shape": {name: whole.shape[name].astype(int).tolist() for name in shown},
-        "ceiling": figures.ceiling(whole.shape[shown].max(axis=1).to_numpy(float)) if shown else None,
-        "range": run.scenario.get("radio", {}).get("range"),
-        "window": [int(round(t * 100)) for t in run.window], "treeless": run.treeless, **events,
-    }, notes, no_map
+    return (
+        {
+            "end": int(round(run.ended * 100)),
+            "names": [run.hosts.get(i, str(i)) for i in range(max(len(ways), 1 + max(run.hosts, default=-1)))],
+            "ways": ways,
+            "present": spans,
+            "box": _box(whole, ways),
+            "lives": _rows(whole.lives, ["node"]),
+            "radio": _rows(radio, ["i", "j"]),
+            "tree": _rows(tree, ["i", "j"]),
+            "leaders": _leaders(leaders),
+            "shape": {name: whole.shape[name].astype(int).tolist() for name in shown},
+            "ceiling": figures.ceiling(whole.shape[shown].max(axis=1).to_numpy(float)) if shown else None,
+            "range": run.scenario.get("radio", {}).get("range"),
+            "window": [int(round(t * 100)) for t in run.window],
+            "treeless": run.treeless,
+            **events,
+        },
+        notes,
+        no_map,
+    )
 
 
 def _ways(whole: Findings) -> tuple[list[list[int]], list[list[int] | None], str]:
@@ -58,8 +68,13 @@ def _ways(whole: Findings) -> tuple[list[list[int]], list[list[int] | None], str
     nothing."""
     path = whole.run.path / "trace.movements.gz"
     if not path.exists():
-        return [], [], "No record says where the hosts were, so there is no map." if whole.run.world == "field" else \
-            f"The run directory has no {path.name}, so there is no map: nothing says where the hosts were."
+        return (
+            [],
+            [],
+            "No record says where the hosts were, so there is no map."
+            if whole.run.world == "field"
+            else f"The run directory has no {path.name}, so there is no map: nothing says where the hosts were.",
+        )
     try:
         movement = mobility.read(path, "bonnmotion")
     except (OSError, mobility.TraceError) as error:
@@ -100,5 +115,11 @@ def _changes(standings: pd.DataFrame) -> pd.DataFrame:
 
 def _leaders(rows: pd.DataFrame) -> list[int]:
     """A flat list of node, t (0.01 s), leader, seeking (0 or 1)."""
-    return np.column_stack([rows["node"], np.rint(rows["t"].astype(float) * 100), rows["leader"],
-                            rows["seeking"].astype(int)]).astype(int).ravel().tolist()
+    return (
+        np.column_stack(
+            [rows["node"], np.rint(rows["t"].astype(float) * 100), rows["leader"], rows["seeking"].astype(int)]
+        )
+        .astype(int)
+        .ravel()
+        .tolist()
+    )

@@ -3,6 +3,7 @@
 Runs where the tasks run, and so imports no more than it needs. What a task hands back is Arrow tables by name:
 the kinds of KEPT whole, `found` (what the lines were), `segments` (lives.py), sums of what is many.
 """
+
 from __future__ import annotations
 
 import math
@@ -25,22 +26,40 @@ MARKS = ("traffic", "node_started")  # records of a host that lives
 STEP = 1.0  # s; times in a file that step back by more are told
 # Kinds of which the driver needs every record, and which of their fields.
 KEPT = {
-    "host_up": ["host"], "host_down": ["host"], "node_started": ["epoch", "version"], "node_stopped": ["epoch"],
-    "radio_up": ["from", "to"], "radio_down": ["from", "to"],
-    "link_gained": ["link", "neighbor"], "link_lost": ["link", "neighbor", "reason"],
-    "link_activated": ["link", "held"], "subscriptions_released": ["link"],
-    "subscribed": ["client", "filter", "hash", "constraints"], "unsubscribed": ["client", "hash"],
-    "tree_state": ["leader", "seeking"], "repair_started": ["cause"], "repair_ended": ["cause", "outcome", "seconds"],
+    "host_up": ["host"],
+    "host_down": ["host"],
+    "node_started": ["epoch", "version"],
+    "node_stopped": ["epoch"],
+    "radio_up": ["from", "to"],
+    "radio_down": ["from", "to"],
+    "link_gained": ["link", "neighbor"],
+    "link_lost": ["link", "neighbor", "reason"],
+    "link_activated": ["link", "held"],
+    "subscriptions_released": ["link"],
+    "subscribed": ["client", "filter", "hash", "constraints"],
+    "unsubscribed": ["client", "hash"],
+    "tree_state": ["leader", "seeking"],
+    "repair_started": ["cause"],
+    "repair_ended": ["cause", "outcome", "seconds"],
     "event_recovered": ["event", "giver", "rounds", "seconds"],
-    "moved_in": ["broker", "turn", "away"], "moved_out": ["broker", "turn"], "let_in": ["turn", "seconds", "waited"],
-    "session_opened": ["device"], "session_closed": ["device"], "handoff": ["device", "events", "duplicates"],
+    "moved_in": ["broker", "turn", "away"],
+    "moved_out": ["broker", "turn"],
+    "let_in": ["turn", "seconds", "waited"],
+    "session_opened": ["device"],
+    "session_closed": ["device"],
+    "handoff": ["device", "events", "duplicates"],
 }
 # Kinds whose records are counted for incidents.py, by node and these fields, with the sums and the most of others.
 COUNTED = {
-    "identity_conflict": (["other", "epochs"], [], []), "refused": (["what", "limit"], [], []),
-    "queue_overflow": (["message"], [], []), "radio_overflow": (["host", "t"], ["frames"], []),
-    "table_healed": ([], ["added", "removed"], []), "link_abandoned": ([], [], []), "interface": (["state"], [], []),
-    "records_lost": ([], ["records"], []), "slow_sync": ([], [], ["seconds"]),
+    "identity_conflict": (["other", "epochs"], [], []),
+    "refused": (["what", "limit"], [], []),
+    "queue_overflow": (["message"], [], []),
+    "radio_overflow": (["host", "t"], ["frames"], []),
+    "table_healed": ([], ["added", "removed"], []),
+    "link_abandoned": ([], [], []),
+    "interface": (["state"], [], []),
+    "records_lost": ([], ["records"], []),
+    "slow_sync": ([], [], ["seconds"]),
 }
 
 
@@ -102,9 +121,12 @@ def _blocks(pieces: list[Piece]) -> Iterator[Lines]:
 
 def _lines(text: list[bytes], where: list[tuple[Piece, int, int]]) -> Lines:
     counts = [count for _, _, count in where]
-    return Lines(text, np.repeat([piece.owner for piece, _, _ in where], counts),
-                 np.repeat([piece.start for piece, _, _ in where], counts),
-                 np.concatenate([np.arange(first, first + count) for _, first, count in where]))
+    return Lines(
+        text,
+        np.repeat([piece.owner for piece, _, _ in where], counts),
+        np.repeat([piece.start for piece, _, _ in where], counts),
+        np.concatenate([np.arange(first, first + count) for _, first, count in where]),
+    )
 
 
 def _chunks(piece: Piece) -> Iterator[bytes]:
@@ -178,19 +200,36 @@ def _seam(lines: Lines, parsed: Parsed) -> pa.Table:
     marks = np.flatnonzero((parsed.kind == MARKS[0]) | (parsed.kind == MARKS[1]))
     rows = [(mark, at) for mark, found in ((False, timed), (True, marks)) if len(found) for at in (found[0], found[-1])]
     at = np.array([row for _, row in rows], dtype=np.int64)
-    return pa.table({"mark": pa.array([mark for mark, _ in rows], pa.bool_()), "owner": lines.owner[at],
-                     "t": parsed.t[at],
-                     "traffic": pa.array((parsed.kind[at] == MARKS[0]).tolist(), pa.bool_())})
+    return pa.table(
+        {
+            "mark": pa.array([mark for mark, _ in rows], pa.bool_()),
+            "owner": lines.owner[at],
+            "t": parsed.t[at],
+            "traffic": pa.array((parsed.kind[at] == MARKS[0]).tolist(), pa.bool_()),
+        }
+    )
 
 
 def _handed(lines: Lines, parsed: Parsed, back: np.ndarray, hole: np.ndarray) -> Iterator[tuple[str, pa.Table]]:
     """What of a block of lines the driver needs, by name."""
-    found = pa.table({"kind": pa.array(parsed.kind, pa.string()), "node": parsed.node, "owner": lines.owner,
-                      "astray": parsed.astray, "t": parsed.t, "back": back, "hole": hole,
-                      "holes": (hole > 0).astype(np.int64)})
-    yield "found", found.group_by(["kind", "node", "owner", "astray"]).aggregate(
-        [([], "count_all"), ("t", "max"), ("back", "sum"), ("holes", "sum"), ("hole", "max")]).rename_columns(
-        ["kind", "node", "owner", "astray", "n", "last", "back", "holes", "hole"])
+    found = pa.table(
+        {
+            "kind": pa.array(parsed.kind, pa.string()),
+            "node": parsed.node,
+            "owner": lines.owner,
+            "astray": parsed.astray,
+            "t": parsed.t,
+            "back": back,
+            "hole": hole,
+            "holes": (hole > 0).astype(np.int64),
+        }
+    )
+    yield (
+        "found",
+        found.group_by(["kind", "node", "owner", "astray"])
+        .aggregate([([], "count_all"), ("t", "max"), ("back", "sum"), ("holes", "sum"), ("hole", "max")])
+        .rename_columns(["kind", "node", "owner", "astray", "n", "last", "back", "holes", "hole"]),
+    )
     if parsed.odd:
         yield "odd", pa.table({"what": list(parsed.odd), "n": list(parsed.odd.values())})
     yield "segments", _segments(lines, parsed)
@@ -228,7 +267,8 @@ def _counted(table: pa.Table, by: list[str], sums: list[str], most: list[str]) -
         one = pa.array(np.ones(len(table), dtype=np.int64))
         return table.select(["node", *by]).append_column("n", one)
     found = table.group_by(["node", *by]).aggregate(
-        [([], "count_all"), *((name, "sum") for name in sums), *((name, "max") for name in most)])
+        [([], "count_all"), *((name, "sum") for name in sums), *((name, "max") for name in most)]
+    )
     return found.rename_columns(["node", *by, "n", *sums, *most])
 
 
@@ -246,5 +286,7 @@ def _traffic(table: pa.Table) -> Iterator[tuple[str, pa.Table]]:
         sums = [field.name for field in items.type if field.name != key]
         whole = pa.table({key: pc.struct_field(items, key), **{of: pc.struct_field(items, of) for of in sums}})
         yield name, whole.group_by(key).aggregate([(of, "sum") for of in sums]).rename_columns([key, *sums])
-    yield "datagrams", \
-        pa.table({name: pa.array([pc.sum(table[name])]) for name in ("datagrams_sent", "datagrams_received")})
+    yield (
+        "datagrams",
+        pa.table({name: pa.array([pc.sum(table[name])]) for name in ("datagrams_sent", "datagrams_received")}),
+    )

@@ -6,6 +6,7 @@ the bad ones are alone. A line is read twice: once for the three fields that eve
 schema of its kind, because two kinds may give one field name two types (`from` is a host or a link). The second time
 Arrow refuses a field that the kind does not have; only where it does so is it looked for, line by line.
 """
+
 from __future__ import annotations
 
 import json
@@ -69,8 +70,10 @@ def arrow_type(of: RecordType) -> pa.DataType:
 @cache
 def schemas() -> dict[str, pa.Schema]:
     """Kind -> the fields of its records (t, node and kind not among them)."""
-    return {kind: pa.schema([(name, arrow_type(of)) for name, of in record.fields.items()])
-            for kind, record in record_kinds().items()}
+    return {
+        kind: pa.schema([(name, arrow_type(of)) for name, of in record.fields.items()])
+        for kind, record in record_kinds().items()
+    }
 
 
 def table_schema(kind: str) -> pa.Schema:
@@ -99,12 +102,21 @@ def parse(lines: Lines) -> Parsed:
 def _whole(heads: pa.Table) -> pa.ChunkedArray:
     """Whether a line has the fields that every record has; false for NaN."""
     t, node = heads["t"], heads["node"]
-    return pc.fill_null(pc.and_(pc.and_(pc.and_(pc.greater_equal(t, 0.0), pc.less_equal(t, LIFE)), pc.and_(
-        pc.greater_equal(node, -1), pc.less_equal(node, MOST_NODES))), pc.is_valid(heads["kind"])), False)
+    return pc.fill_null(
+        pc.and_(
+            pc.and_(
+                pc.and_(pc.greater_equal(t, 0.0), pc.less_equal(t, LIFE)),
+                pc.and_(pc.greater_equal(node, -1), pc.less_equal(node, MOST_NODES)),
+            ),
+            pc.is_valid(heads["kind"]),
+        ),
+        False,
+    )
 
 
-def _records(kind: str, lines: Lines, mine: np.ndarray, t: np.ndarray, node: np.ndarray,
-             odd: Counter[str]) -> tuple[pa.Table, np.ndarray]:
+def _records(
+    kind: str, lines: Lines, mine: np.ndarray, t: np.ndarray, node: np.ndarray, odd: Counter[str]
+) -> tuple[pa.Table, np.ndarray]:
     """The table of one kind from the lines `mine`, and which of these are in it. What is `odd` of them is counted."""
     fields = record_kinds()[kind].fields.items()
     found: list[pa.Table] = []
@@ -121,7 +133,7 @@ def _records(kind: str, lines: Lines, mine: np.ndarray, t: np.ndarray, node: np.
             _count_odd(kind, [lines.text[place] for place in kept[-1]], odd)
     at = np.concatenate(kept)
     where = pa.StructArray.from_arrays([pa.array(lines.block[at]), pa.array(lines.row[at])], fields=list(LINE))
-    body = pa.concat_tables(found).columns[len(_HEAD):] if found else [pa.array([], of.type) for of in schemas()[kind]]
+    body = pa.concat_tables(found).columns[len(_HEAD) :] if found else [pa.array([], of.type) for of in schemas()[kind]]
     return pa.table([pa.array(t[at]), pa.array(node[at]), where, *body], schema=table_schema(kind)), at
 
 
@@ -221,9 +233,11 @@ def _read(lines: Sequence[bytes], schema: pa.Schema, unexpected: str) -> pa.Tabl
     """A row a line, or None where one of them is not as `schema` says; `unexpected`: what to do with other fields."""
     text = b"\n".join(lines)
     try:
-        table = pa.json.read_json(pa.BufferReader(text),
-                                  pa.json.ReadOptions(use_threads=False, block_size=len(text) + 1),
-                                  pa.json.ParseOptions(explicit_schema=schema, unexpected_field_behavior=unexpected))
+        table = pa.json.read_json(
+            pa.BufferReader(text),
+            pa.json.ReadOptions(use_threads=False, block_size=len(text) + 1),
+            pa.json.ParseOptions(explicit_schema=schema, unexpected_field_behavior=unexpected),
+        )
     except pa.ArrowInvalid:
         return None
     return table if len(table) == len(lines) else None

@@ -2,6 +2,7 @@
 
 costa-epidemic-reliability. A node records `event_recovered` when an answer brings an event that it had asked for.
 """
+
 from __future__ import annotations
 
 from typing import Any
@@ -28,7 +29,15 @@ def facts(found: pd.DataFrame, sent: pd.DataFrame) -> Recovery | None:
 
 def by_giver(found: pd.DataFrame, most: int = 10) -> list[dict[str, Any]]:
     """Who gave events back, who gave most first: `giver`, `events`, `takers`, `rounds` (mean), `seconds` (median)."""
-    rows = found.groupby("giver").agg(events=("source", "size"), takers=("node", "nunique"), rounds=("rounds", "mean"),
-                                      seconds=("seconds", "median")).reset_index()
+    rows = (
+        found.groupby("giver")
+        .agg(
+            events=("source", "size"),
+            takers=("node", "nunique"),
+            rounds=("rounds", "mean"),
+            seconds=("seconds", "median"),
+        )
+        .reset_index()
+    )
     rows = rows.sort_values(["events", "giver"], ascending=[False, True]).head(most)
     return [{**row, "giver": int(row["giver"])} for row in rows.to_dict("records")]

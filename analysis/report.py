@@ -1,4 +1,5 @@
 """report.html: one file that opens offline, with everything the analysis found in one run."""
+
 from __future__ import annotations
 
 import math
@@ -33,21 +34,40 @@ def write(whole: Findings, summary: Summary) -> Path:
     n = whole.numbers
     path = whole.run.path / "report.html"
     page.write(
-        path, "report.html", _SCRIPTS, run=whole.run, headline=setting.headline(whole.run),
-        facts=setting.facts(whole.run), sections=sections,
-        lines_left_out=more, summary=summary, n=n,
+        path,
+        "report.html",
+        _SCRIPTS,
+        run=whole.run,
+        headline=setting.headline(whole.run),
+        facts=setting.facts(whole.run),
+        sections=sections,
+        lines_left_out=more,
+        summary=summary,
+        n=n,
         v={metric.key: _text(n[metric.key], metric.form) for metric in METRICS if metric.key in n},
-        name={metric.key: metric.name.capitalize() for metric in METRICS}, charts=_charts(whole),
+        name={metric.key: metric.name.capitalize() for metric in METRICS},
+        charts=_charts(whole),
         outcome=_outcome(whole),
-        fidelity=_flat(whole.run.manifest.get("fidelity")), violations=whole.violations, losses=_losses(whole),
-        sent=_sent(whole), repairs=whole.repairs.to_dict("records"), lost_links=whole.links.lost,
-        event_kinds=_groups(whole, whole.parts.kinds, "kind"), nodes=_hosts(whole, whole.parts.nodes, "node"),
-        sources=_hosts(whole, whole.parts.sources, "source"), drops=whole.drops.to_dict("records"), codes=codes,
-        traffic=whole.traffic, givers=recovery.by_giver(whole.recoveries),
-        moves=[] if whole.moves is None else roaming.by_speed(whole.moves), bin_width=whole.parts.bin_width,
-        left_out=left_out, no_map=no_map,
+        fidelity=_flat(whole.run.manifest.get("fidelity")),
+        violations=whole.violations,
+        losses=_losses(whole),
+        sent=_sent(whole),
+        repairs=whole.repairs.to_dict("records"),
+        lost_links=whole.links.lost,
+        event_kinds=_groups(whole, whole.parts.kinds, "kind"),
+        nodes=_hosts(whole, whole.parts.nodes, "node"),
+        sources=_hosts(whole, whole.parts.sources, "source"),
+        drops=whole.drops.to_dict("records"),
+        codes=codes,
+        traffic=whole.traffic,
+        givers=recovery.by_giver(whole.recoveries),
+        moves=[] if whole.moves is None else roaming.by_speed(whole.moves),
+        bin_width=whole.parts.bin_width,
+        left_out=left_out,
+        no_map=no_map,
         has_shape=bool(len(whole.shape)) and (whole.run.radio_known or not whole.run.treeless),
-        data=data)
+        data=data,
+    )
     return path
 
 
@@ -71,8 +91,10 @@ def _charts(whole: Findings) -> dict[str, figures.Chart]:
         charts["seeking"] = figures.seeking_times(whole.seeking_times)
     waited = whole.outages[whole.outages["outcome"].isin(WAITED)].sort_values("seconds")
     if len(waited):
-        charts["outages"] = figures.outages(waited["seconds"].to_numpy(float), survival(
-            waited["seconds"].to_numpy(float), (waited["outcome"] == "joined").to_numpy()))
+        charts["outages"] = figures.outages(
+            waited["seconds"].to_numpy(float),
+            survival(waited["seconds"].to_numpy(float), (waited["outcome"] == "joined").to_numpy()),
+        )
     return charts
 
 
@@ -117,8 +139,15 @@ def _plain(value: object) -> str:
 def _losses(whole: Findings) -> list[dict[str, Any]]:
     rows = whole.parts.reasons.sort_values("expected", ascending=False)
     total = rows["expected"].sum()
-    return [{"reason": r.reason.replace("_", " "), "detail": r.detail, "count": int(r.expected),
-             "share": share(r.expected, total)} for r in rows.itertuples()]
+    return [
+        {
+            "reason": r.reason.replace("_", " "),
+            "detail": r.detail,
+            "count": int(r.expected),
+            "share": share(r.expected, total),
+        }
+        for r in rows.itertuples()
+    ]
 
 
 def _sent(whole: Findings) -> dict[str, list[dict[str, Any]]]:
@@ -126,26 +155,38 @@ def _sent(whole: Findings) -> dict[str, list[dict[str, Any]]]:
     span = whole.run.ended
 
     def rows(frame: pd.DataFrame, name: str) -> list[dict[str, Any]]:
-        return [{**numbers(Sent(whole.deliveries["remote"], int(r["messages"]), int(r["bytes"]),
-                                len(whole.run.hosts), span)),
-                 "name": r[name], "family": r.get("family", ""), "bytes_per_second": share(r["bytes"], span),
-                 "cost": r["cost"]}
-                for r in frame.to_dict("records")]
+        return [
+            {
+                **numbers(
+                    Sent(whole.deliveries["remote"], int(r["messages"]), int(r["bytes"]), len(whole.run.hosts), span)
+                ),
+                "name": r[name],
+                "family": r.get("family", ""),
+                "bytes_per_second": share(r["bytes"], span),
+                "cost": r["cost"],
+            }
+            for r in frame.to_dict("records")
+        ]
 
-    families = (whole.sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]].sum(min_count=1)
-                .sort_values("bytes", ascending=False))
+    families = (
+        whole.sent.groupby("family", as_index=False)[["messages", "bytes", "cost"]]
+        .sum(min_count=1)
+        .sort_values("bytes", ascending=False)
+    )
     return {"types": rows(whole.sent, "type"), "families": rows(families, "family")}
 
 
 def _groups(whole: Findings, frame: pd.DataFrame, key: str) -> list[dict[str, Any]]:
-    return [{**numbers(delivered(row, whole.run.radio_known)), "name": row[key]}
-            for row in frame.to_dict("records") if row[key] is not None and row[key] == row[key]]
+    return [
+        {**numbers(delivered(row, whole.run.radio_known)), "name": row[key]}
+        for row in frame.to_dict("records")
+        if row[key] is not None and row[key] == row[key]
+    ]
 
 
 def _hosts(whole: Findings, frame: pd.DataFrame, key: str) -> list[dict[str, Any]]:
     names = whole.run.hosts
-    return [{**row, "name": names.get(int(row["name"]), int(row["name"]))}
-            for row in _groups(whole, frame, key)]
+    return [{**row, "name": names.get(int(row["name"]), int(row["name"]))} for row in _groups(whole, frame, key)]
 
 
 def _text(x: float, form: str) -> str:

@@ -3,6 +3,7 @@
 The one is the physical bound (bound.py), the other the path through the tree that was standing when the event
 was published, from which losses.py finds where an event ended.
 """
+
 from __future__ import annotations
 
 import numpy as np

@@ -3,6 +3,7 @@
 `scenario.toml` in a run directory is resolved (every default written out), so it is read as plain
 TOML: the checks on what people write were made before the run.
 """
+
 from __future__ import annotations
 
 import errno
@@ -27,8 +28,11 @@ LONGEST = 1e9  # s, or m: what a run can have at most, and more
 MOST_HOSTS = 100_000
 MOST_NAMED = 10  # in one note
 WORLDS = ("sim", "netns", "hwsim", "mininet", "field")
-KNOWN = {"tree": ("maodv", "none"), "strategy": ("subscription", "hierarchical", "event", "flood"),
-         "retransmission": (True, False)}
+KNOWN = {
+    "tree": ("maodv", "none"),
+    "strategy": ("subscription", "hierarchical", "event", "flood"),
+    "retransmission": (True, False),
+}
 _RECORDS = re.compile(r"(0|[1-9]\d{0,5})\.jsonl", re.ASCII)
 
 
@@ -84,8 +88,9 @@ class Run:
 
     @property
     def rules(self) -> Rules:
-        return Rules(self.window, self.grace, self.deadline, self.radio_known, self.treeless, self.retransmits,
-                     self.clocks)
+        return Rules(
+            self.window, self.grace, self.deadline, self.radio_known, self.treeless, self.retransmits, self.clocks
+        )
 
     @property
     def clocks(self) -> dict[int, float]:
@@ -161,8 +166,11 @@ class Run:
         valid = fidelity.get("valid")
         if because or valid is True or valid is None:
             return because
-        return ["its manifest says so and gives no reason" if valid is False else f"its manifest says valid = "
-                f"{str(valid)[:40]!r}"]
+        return [
+            "its manifest says so and gives no reason"
+            if valid is False
+            else f"its manifest says valid = {str(valid)[:40]!r}"
+        ]
 
 
 def read(path: Path | str) -> Run:
@@ -175,8 +183,10 @@ def read(path: Path | str) -> Run:
     try:
         run = _run(path, scenario, manifest, notes)
     except (AttributeError, IndexError, KeyError, TypeError, ValueError, OverflowError) as error:
-        raise AnalysisError(f"{path / 'scenario.toml'}: not in the form that `roamcast run` writes ({error}); "
-                            "give a run directory that it wrote") from None
+        raise AnalysisError(
+            f"{path / 'scenario.toml'}: not in the form that `roamcast run` writes ({error}); "
+            "give a run directory that it wrote"
+        ) from None
     run = _with_logs(run, notes)
     return replace(run, notes=(*notes, *_radio_notes(run), *_manifest_notes(run)))
 
@@ -191,8 +201,10 @@ def _check_folder(path: Path) -> None:
         raise AnalysisError(f"{path}: part of a run directory; give the whole one: {whole}")
     if not is_folder:
         what = "not a folder" if there else "no such folder"
-        raise AnalysisError(f"{path}: {what}; give a run directory, as `roamcast run` writes it, or `roamcast "
-                            "collect` from field records")
+        raise AnalysisError(
+            f"{path}: {what}; give a run directory, as `roamcast run` writes it, or `roamcast "
+            "collect` from field records"
+        )
     try:
         str(path.resolve()).encode()
     except UnicodeEncodeError:
@@ -202,12 +214,16 @@ def _check_folder(path: Path) -> None:
 def _radio_notes(run: Run) -> list[str]:
     """Why there is no physical bound, and of a field what is known of clocks. Raises AnalysisError."""
     if run.world == "field":
-        return ["a field run: no record says which radio links existed, so there is no physical bound",
-                *_clocks(run.path, run.manifest)]
+        return [
+            "a field run: no record says which radio links existed, so there is no physical bound",
+            *_clocks(run.path, run.manifest),
+        ]
     if run.radio_known:
         return []
-    return [f"world.jsonl is {'empty' if (run.path / 'world.jsonl').is_file() else 'missing'}: radio contacts are "
-            "unknown, so there is no physical bound"]
+    return [
+        f"world.jsonl is {'empty' if (run.path / 'world.jsonl').is_file() else 'missing'}: radio contacts are "
+        "unknown, so there is no physical bound"
+    ]
 
 
 def _manifest_notes(run: Run) -> list[str]:
@@ -215,8 +231,11 @@ def _manifest_notes(run: Run) -> list[str]:
     manifest, notes = run.manifest, list[str]()
     outcome = manifest.get("outcome")
     if manifest and outcome not in ("complete", "interrupted"):
-        why = "the run is still going on, or was killed" if outcome in (None, "running") else \
-            f"the run did not end in order ({outcome}: {str(manifest.get('reason'))[:200]})"
+        why = (
+            "the run is still going on, or was killed"
+            if outcome in (None, "running")
+            else f"the run did not end in order ({outcome}: {str(manifest.get('reason'))[:200]})"
+        )
         notes.append(f"according to manifest.json {why}: its last records may be missing")
     for said in (manifest.get("notes"), manifest.get("fidelity", {}).get("notes")):  # before the run, and in it
         if isinstance(said, list):
@@ -225,11 +244,15 @@ def _manifest_notes(run: Run) -> list[str]:
             notes.append("notes in manifest.json are not a list and were not read: open the file")
     if manifest and outcome not in (None, "running"):
         if math.isnan(run.ended):
-            notes.append(f"manifest.json says ended = {str(manifest.get('ended'))[:40]!r}, which is not a time: the "
-                         "run is taken to end with its last record")
+            notes.append(
+                f"manifest.json says ended = {str(manifest.get('ended'))[:40]!r}, which is not a time: the "
+                "run is taken to end with its last record"
+            )
         elif run.ended > run.duration + 1:
-            notes.append(f"manifest.json says that the run ended at {run.ended:g} s, scenario.toml that it lasts "
-                         f"{run.duration:g} s: the latter counts")
+            notes.append(
+                f"manifest.json says that the run ended at {run.ended:g} s, scenario.toml that it lasts "
+                f"{run.duration:g} s: the latter counts"
+            )
     return notes
 
 
@@ -239,8 +262,9 @@ def _around(path: Path) -> Path | None:
         if (path / "scenario.toml").is_file():
             return None
         above = [path.parent, path.parent.parent] if path.name not in ("", "..") else [path.resolve().parent]
-        return next((folder for folder in above if (folder / "scenario.toml").is_file()
-                     and (folder / "nodes").is_dir()), None)
+        return next(
+            (folder for folder in above if (folder / "scenario.toml").is_file() and (folder / "nodes").is_dir()), None
+        )
     except OSError:
         return None
 
@@ -263,20 +287,28 @@ def _with_logs(run: Run, notes: list[str]) -> Run:
     hosts = run.hosts
     if run.world == "field":  # whatever the scenario counts: numbers in a field need not begin at 0, nor go on
         named = run.manifest.get("nodes")
-        given = {node for node in named if type(node) is int and 0 <= node < MOST_HOSTS} \
-            if isinstance(named, list) else set()
+        given = (
+            {node for node in named if type(node) is int and 0 <= node < MOST_HOSTS}
+            if isinstance(named, list)
+            else set()
+        )
         hosts = {host: str(host) for host in sorted(found.keys() | given)}
     silent = sorted(hosts.keys() - found.keys())
     if silent:
-        notes.append(f"no records of {len(silent)} of {len(hosts)} hosts ({some([hosts[host] for host in silent])}): "
-                     "what they sent and received is unknown")
+        notes.append(
+            f"no records of {len(silent)} of {len(hosts)} hosts ({some([hosts[host] for host in silent])}): "
+            "what they sent and received is unknown"
+        )
     empty = [host for host, file in sorted(found.items()) if file.is_file() and not file.stat().st_size]
     if empty:
-        notes.append(f"the record files of {len(empty)} of {len(hosts)} hosts are empty "
-                     f"({some([hosts[host] for host in empty])}): what they did is unknown")
+        notes.append(
+            f"the record files of {len(empty)} of {len(hosts)} hosts are empty "
+            f"({some([hosts[host] for host in empty])}): what they did is unknown"
+        )
     if strange:
-        notes.append(f"files in the folder nodes that are not records of the run's hosts were left out: "
-                     f"{some(strange)}")
+        notes.append(
+            f"files in the folder nodes that are not records of the run's hosts were left out: {some(strange)}"
+        )
     logs = [found[host] for host in sorted(found)] + ([world] if world.is_file() else [])
     return replace(run, hosts=hosts, logs=tuple(logs), silent=tuple(silent))
 
@@ -291,8 +323,9 @@ def _inside(folder: Path) -> list[Path]:
 
 def some(names: Sequence[object]) -> str:
     """The first of many names, in words."""
-    return ", ".join(map(str, names[:MOST_NAMED])) + (f" and {len(names) - MOST_NAMED} more"
-                                                      if len(names) > MOST_NAMED else "")
+    return ", ".join(map(str, names[:MOST_NAMED])) + (
+        f" and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else ""
+    )
 
 
 def _run(path: Path, scenario: dict[str, Any], manifest: dict[str, Any], notes: list[str]) -> Run:
@@ -309,19 +342,38 @@ def _run(path: Path, scenario: dict[str, Any], manifest: dict[str, Any], notes: 
     if not isinstance(roam, list) or any(type(host) is not int or host not in hosts for host in roam):
         raise ValueError(f"workload.roam: found {str(roam)[:40]}; it is a list of the numbers of hosts")
     seed = table.get("seed")
-    return Run(path, str(table.get("name", path.name)), str(table.get("world", "sim")),
-               seed if type(seed) is int else 0,
-               duration, _ended(manifest), warm_up, number("grace", 5.0), deadline, window,
-               hosts, _area(scenario), scenario, manifest, ())
+    return Run(
+        path,
+        str(table.get("name", path.name)),
+        str(table.get("world", "sim")),
+        seed if type(seed) is int else 0,
+        duration,
+        _ended(manifest),
+        warm_up,
+        number("grace", 5.0),
+        deadline,
+        window,
+        hosts,
+        _area(scenario),
+        scenario,
+        manifest,
+        (),
+    )
 
 
 def _seconds(path: Path, table: dict[str, Any], notes: list[str], key: str, default: float | None = None) -> float:
     """A time of [run]. Raises AnalysisError."""
     value = table.get(key, default)
     if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value <= LONGEST:
-        raise AnalysisError(f"{path / 'scenario.toml'}: run.{key}: found {value!r}; give a number of seconds from 0 to "
-                            f"{LONGEST:g}" + ("; a host's clock was off by years when the records were "
-                            "collected: collect them again" if table.get("world") == "field" else ""))
+        raise AnalysisError(
+            f"{path / 'scenario.toml'}: run.{key}: found {value!r}; give a number of seconds from 0 to "
+            f"{LONGEST:g}"
+            + (
+                "; a host's clock was off by years when the records were collected: collect them again"
+                if table.get("world") == "field"
+                else ""
+            )
+        )
     if key not in table:
         notes.append(f"scenario.toml has no run.{key}: using {value:g} s")
     return float(value)
@@ -330,8 +382,9 @@ def _seconds(path: Path, table: dict[str, Any], notes: list[str], key: str, defa
 def _window(table: dict[str, Any], otherwise: tuple[float, float], notes: list[str]) -> tuple[float, float]:
     """The times of [run] whose events count. Raises ValueError."""
     if not table.get("window"):
-        notes.append("scenario.toml has no run.window: using the time from the end of the warm-up to one deadline "
-                     "before the end")
+        notes.append(
+            "scenario.toml has no run.window: using the time from the end of the warm-up to one deadline before the end"
+        )
     first, last = table.get("window") or otherwise
     for value in (first, last):
         if isinstance(value, bool) or not isinstance(value, int | float):
@@ -347,25 +400,37 @@ def _doubts(scenario: dict[str, Any], manifest: dict[str, Any]) -> list[str]:
     table, notes = scenario.get("run", {}), list[str]()
     seed = table.get("seed")
     if type(seed) is not int:
-        notes.append(f"run.seed in scenario.toml is {seed!r}, not a whole number: using 0, and runs with one seed "
-                     "count once")
+        notes.append(
+            f"run.seed in scenario.toml is {seed!r}, not a whole number: using 0, and runs with one seed count once"
+        )
     if not isinstance(table.get("world"), str):
         notes.append("scenario.toml has no run.world: using sim")
     elif table["world"] not in WORLDS:
-        notes.append(f"the world {table['world'][:40]!r} of scenario.toml is none of {', '.join(WORLDS)}: it counts as "
-                     "one that records its radio")
+        notes.append(
+            f"the world {table['world'][:40]!r} of scenario.toml is none of {', '.join(WORLDS)}: it counts as "
+            "one that records its radio"
+        )
     elif manifest.get("world") not in (None, table["world"]):
-        notes.append(f"the worlds of scenario.toml ({table['world']}) and manifest.json "
-                     f"({str(manifest['world'])[:40]}) differ: "
-                     "the former counts")
+        notes.append(
+            f"the worlds of scenario.toml ({table['world']}) and manifest.json "
+            f"({str(manifest['world'])[:40]}) differ: "
+            "the former counts"
+        )
     node = scenario.get("node", {})
-    if odd := [key for key, known in KNOWN.items()
-               if key in node and (type(node[key]), node[key]) not in [(type(one), one) for one in known]]:
-        notes.append(f"scenario.toml has unknown values in node.{', node.'.join(odd)}: losses are explained as with a "
-                     "tree whose links retransmit")
+    if odd := [
+        key
+        for key, known in KNOWN.items()
+        if key in node and (type(node[key]), node[key]) not in [(type(one), one) for one in known]
+    ]:
+        notes.append(
+            f"scenario.toml has unknown values in node.{', node.'.join(odd)}: losses are explained as with a "
+            "tree whose links retransmit"
+        )
     if missing := [key for key in KNOWN if key not in node]:
-        notes.append(f"scenario.toml has no node.{', node.'.join(missing)}: losses are explained as with a tree whose "
-                     "links retransmit")
+        notes.append(
+            f"scenario.toml has no node.{', node.'.join(missing)}: losses are explained as with a tree whose "
+            "links retransmit"
+        )
     return notes
 
 
@@ -374,8 +439,10 @@ def _clocks(path: Path, manifest: dict[str, Any]) -> list[str]:
     found = manifest.get("clocks")
     clocks = [clock for clock in found if isinstance(clock, dict)] if isinstance(found, list) else []
     if not clocks:
-        raise AnalysisError(f"{path / 'manifest.json'}: says nothing about clocks, and every field node writes its "
-                            f"records by its own clock; align them: roamcast collect {path / 'nodes'} --out DIR")
+        raise AnalysisError(
+            f"{path / 'manifest.json'}: says nothing about clocks, and every field node writes its "
+            f"records by its own clock; align them: roamcast collect {path / 'nodes'} --out DIR"
+        )
     wrong = [c["wrong"] for c in clocks if isinstance(c.get("wrong"), int | float) and c.get("by") != "one way"]
     placed = [c for c in clocks if type(c.get("node")) is int]
     late = _nodes(c for c in placed if c.get("by") == "one way")
@@ -384,11 +451,12 @@ def _clocks(path: Path, manifest: dict[str, Any]) -> list[str]:
     if len(wrong) > 1:
         notes.append(f"the nodes' clocks agree to {1000 * max(wrong):.1f} ms or better; latencies are no more exact")
     if late:
-        notes.append(f"the clocks of nodes {late} were aligned by one-way traffic only: they are late by its "
-                     "shortest delay, which is unknown, and times between them and others are off by as much")
+        notes.append(
+            f"the clocks of nodes {late} were aligned by one-way traffic only: they are late by its "
+            "shortest delay, which is unknown, and times between them and others are off by as much"
+        )
     if loose:
-        notes.append(f"the clocks of nodes {loose} could not be aligned: times that "
-                     "involve them mean little")
+        notes.append(f"the clocks of nodes {loose} could not be aligned: times that involve them mean little")
     return notes
 
 
@@ -414,9 +482,11 @@ def _toml(path: Path) -> dict[str, Any]:
         with open(path, "rb") as file:
             return tomllib.load(file)
     except FileNotFoundError:
-        cure = f"roamcast collect {path.parent} --out DIR makes one from these records" \
-            if any(path.parent.glob("*.jsonl")) \
+        cure = (
+            f"roamcast collect {path.parent} --out DIR makes one from these records"
+            if any(path.parent.glob("*.jsonl"))
             else "give one that `roamcast run` wrote"
+        )
         raise AnalysisError(f"{path.parent}: not a run directory, it has no {path.name}; {cure}") from None
     except (OSError, ValueError, RecursionError) as error:  # of TOML and of UTF-8, too
         raise AnalysisError(f"{path}: cannot be read: {error}") from None
@@ -443,8 +513,9 @@ def _manifest(path: Path, notes: list[str]) -> dict[str, Any]:
         return {}
     fidelity = found.get("fidelity")
     if fidelity is not None and not isinstance(fidelity, dict):
-        notes.append("fidelity in manifest.json is not in the form that a run writes: whether the run was valid "
-                     "is unknown")
+        notes.append(
+            "fidelity in manifest.json is not in the form that a run writes: whether the run was valid is unknown"
+        )
     found["fidelity"] = fidelity if isinstance(fidelity, dict) else {}
     because = found["fidelity"].get("invalid_because")
     if because is not None and not isinstance(because, list):

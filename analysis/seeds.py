@@ -3,6 +3,7 @@
 Two runs whose parameters differ are not samples of one quantity, and one seed run twice is one
 sample, because a seed decides all chance: counted twice it would only narrow the interval.
 """
+
 from __future__ import annotations
 
 import json
@@ -29,17 +30,23 @@ def samples(runs: Sequence[Run]) -> tuple[list[Run], list[str]]:
     notes = []
     for run in runs:
         if run.seed in kept:
-            notes.append(f"{run.path} was left out: it has seed {run.seed}, as has {kept[run.seed].path}, "
-                         "and one seed is one sample")
+            notes.append(
+                f"{run.path} was left out: it has seed {run.seed}, as has {kept[run.seed].path}, "
+                "and one seed is one sample"
+            )
         else:
             kept[run.seed] = run
     versions = {_version(run): run for run in kept.values()}
     if len(versions) > 1:
-        notes.append("the runs were made by different versions: "
-                     + ", ".join(f"{name} ({run.path.name})" for name, run in sorted(versions.items())))
+        notes.append(
+            "the runs were made by different versions: "
+            + ", ".join(f"{name} ({run.path.name})" for name, run in sorted(versions.items()))
+        )
     if len(kept) < FEW and len(runs) > 1:
-        notes.append(f"{len(kept)} {'runs are' if len(kept) > 1 else 'run is'} few for an interval, which assumes that "
-                     f"means over seeds are normally distributed; use {FEW} seeds or more")
+        notes.append(
+            f"{len(kept)} {'runs are' if len(kept) > 1 else 'run is'} few for an interval, which assumes that "
+            f"means over seeds are normally distributed; use {FEW} seeds or more"
+        )
     return list(kept.values()), notes
 
 
@@ -47,8 +54,9 @@ def _must_agree(first: Run, run: Run) -> None:
     one, other = fixed(first, FREE), fixed(run, FREE)
     for key in differing(one, other)[:1]:
         found, wanted = (json.dumps(keys[key], default=str) if key in keys else "nothing" for keys in (other, one))
-        raise AnalysisError(f"{run.path / 'scenario.toml'}: {key}: found {found[:60]}, and {wanted[:60]} in "
-                            f"{first.path}; {SEED_ALONE}")
+        raise AnalysisError(
+            f"{run.path / 'scenario.toml'}: {key}: found {found[:60]}, and {wanted[:60]} in {first.path}; {SEED_ALONE}"
+        )
 
 
 def _version(run: Run) -> str:

@@ -4,6 +4,7 @@ It listens on loopback, answers GET and HEAD, and gives out two things: the list
 directory that lies in the folder. It follows no link, neither a run's folder nor its report. A page of somebody else's
 that made its own name lead to this machine (DNS rebinding) sends that name as Host, and gets nothing.
 """
+
 from __future__ import annotations
 
 import json
@@ -30,10 +31,12 @@ LARGEST = 32 << 20  # bytes of a file that the list is made of
 _REPORT = "report.html"
 _HEADERS = {  # a report is one file; whatever its records say, it loads nothing and sends nothing
     "Content-Security-Policy": "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; "
-                               "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-    "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer",
+    "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    "X-Content-Type-Options": "nosniff",
+    "Referrer-Policy": "no-referrer",
     "Cross-Origin-Resource-Policy": "same-origin",
-    "Cache-Control": "no-store"}
+    "Cache-Control": "no-store",
+}
 
 
 class Listed(NamedTuple):
@@ -60,18 +63,24 @@ def server(folder: Path, port: int) -> Server:
     try:
         return Server(folder, port)
     except OSError as error:
-        raise AnalysisError(f"{HOST}:{port}: cannot be listened on ({error.strerror}); give another with --port, or "
-                            "0 for any that is free") from None
+        raise AnalysisError(
+            f"{HOST}:{port}: cannot be listened on ({error.strerror}); give another with --port, or "
+            "0 for any that is free"
+        ) from None
 
 
 def listed(folder: Path) -> tuple[list[Listed], int]:
     """The runs that lie in a folder, newest first, and how many links in it were not followed."""
     with os.scandir(folder) as entries:
         found = list(entries)
-    runs = [_listed(folder, entry.name) for entry in found
-            if entry.is_dir(follow_symlinks=False) and os.path.isfile(os.path.join(entry.path, "scenario.toml"))]
-    return sorted(runs, key=lambda run: (run.started, run.name), reverse=True), sum(entry.is_symlink()
-                                                                                    for entry in found)
+    runs = [
+        _listed(folder, entry.name)
+        for entry in found
+        if entry.is_dir(follow_symlinks=False) and os.path.isfile(os.path.join(entry.path, "scenario.toml"))
+    ]
+    return sorted(runs, key=lambda run: (run.started, run.name), reverse=True), sum(
+        entry.is_symlink() for entry in found
+    )
 
 
 class Server(ThreadingMixIn, TCPServer):
@@ -151,9 +160,12 @@ class _Handler(BaseHTTPRequestHandler):
 
     def send_error(self, code: int, message: str | None = None, explain: str | None = None) -> None:
         """Of a method that there is no do_... for, or a request that is none."""
-        self._refuse(HTTPStatus.METHOD_NOT_ALLOWED if code == HTTPStatus.NOT_IMPLEMENTED else HTTPStatus(code),
-                     "only GET and HEAD are answered" if code == HTTPStatus.NOT_IMPLEMENTED
-                     else "not a request that is understood")
+        self._refuse(
+            HTTPStatus.METHOD_NOT_ALLOWED if code == HTTPStatus.NOT_IMPLEMENTED else HTTPStatus(code),
+            "only GET and HEAD are answered"
+            if code == HTTPStatus.NOT_IMPLEMENTED
+            else "not a request that is understood",
+        )
 
     def end_headers(self) -> None:
         for name, value in _HEADERS.items():
@@ -185,16 +197,27 @@ def _report(folder: Path, name: str) -> BinaryIO:
 
 def _listed(folder: Path, name: str) -> Listed:
     path = folder / name
-    scenario, manifest, summary = _read(path / "scenario.toml"), _read(path / "manifest.json"), \
-        _read(path / "summary.json")
+    scenario, manifest, summary = (
+        _read(path / "scenario.toml"),
+        _read(path / "manifest.json"),
+        _read(path / "summary.json"),
+    )
     table = _table(scenario, "run")
     there = stat.S_ISREG(mode) if (mode := _mode(path / _REPORT)) else False
     ratio = _table(summary, "numbers").get("ratio")
     good, state = _state(manifest, summary, there)
-    return Listed(name, f"/{quote(os.fsencode(name))}/{_REPORT}" if there else "", str(table.get("name", "unknown")),
-                  str(table.get("world", "")), str(table.get("seed", "")), _date(manifest.get("started")),
-                  f"{100 * ratio:.1f}\u00a0%" if isinstance(ratio, int | float) else "–", good, state,
-                  "" if there else f"roamcast analyse {shlex.quote(str(path))}")
+    return Listed(
+        name,
+        f"/{quote(os.fsencode(name))}/{_REPORT}" if there else "",
+        str(table.get("name", "unknown")),
+        str(table.get("world", "")),
+        str(table.get("seed", "")),
+        _date(manifest.get("started")),
+        f"{100 * ratio:.1f}\u00a0%" if isinstance(ratio, int | float) else "–",
+        good,
+        state,
+        "" if there else f"roamcast analyse {shlex.quote(str(path))}",
+    )
 
 
 def _state(manifest: dict[str, Any], summary: dict[str, Any], there: bool) -> tuple[bool, str]:

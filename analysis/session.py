@@ -3,6 +3,7 @@
 Runs are small beside what Spark is built for, so the embedded one is tuned for short jobs: no web page, a compiler
 that starts fast. Nothing of it listens beyond loopback.
 """
+
 from __future__ import annotations
 
 import atexit
@@ -37,8 +38,10 @@ CLASSES = "java.jsa"  # in the environment: classes that Java need not look for 
 _STARTING, _LOADING = threading.Lock(), threading.Lock()  # one Spark at a time
 _loaded: set[tuple[str, object]] = set()  # applications, and what told their workers to load what they need
 # as SparkContext reads them (its regular expressions, and the schemes of its cluster managers)
-_MASTER = re.compile(r"local(\[([0-9]+|\*)(, *[0-9]+)?\])?|local-cluster\[ *[0-9]+ *, *[0-9]+ *, *[0-9]+ *\]|yarn"
-                     r"|spark://[^\s/:,]+:[0-9]+(,[^\s/:,]+:[0-9]+)*|k8s://\S+")
+_MASTER = re.compile(
+    r"local(\[([0-9]+|\*)(, *[0-9]+)?\])?|local-cluster\[ *[0-9]+ *, *[0-9]+ *, *[0-9]+ *\]|yarn"
+    r"|spark://[^\s/:,]+:[0-9]+(,[^\s/:,]+:[0-9]+)*|k8s://\S+"
+)
 
 # as a worker's Python says it
 _MISSING = re.compile(r"FileNotFoundError: \[Errno 2\] No such file or directory: '([^'\n]*)'")
@@ -76,8 +79,10 @@ def check_master(master: str | None) -> None:
     """Whether a master's name has the form of one; whether it is there shows when Spark starts. Raises
     AnalysisError."""
     if master is not None and not _MASTER.fullmatch(master):
-        raise AnalysisError(f"{master!r} is not a Spark master; give spark://HOST:PORT, local[N], yarn or "
-                            "k8s://HOST:PORT, or leave out --master for the embedded one")
+        raise AnalysisError(
+            f"{master!r} is not a Spark master; give spark://HOST:PORT, local[N], yarn or "
+            "k8s://HOST:PORT, or leave out --master for the embedded one"
+        )
 
 
 def session(master: str | None = None) -> SparkSession:
@@ -171,9 +176,11 @@ def reaching(master: str | None) -> Iterator[None]:
         missing = _MISSING.search(str(error))
         if missing is None or master is None or master.startswith("local"):
             raise
-        raise AnalysisError(f"a worker of {master} does not find {missing[1]}: its workers must reach the files under "
-                            "the same path; share the folder with them, or leave out --master for the embedded "
-                            "one") from None
+        raise AnalysisError(
+            f"a worker of {master} does not find {missing[1]}: its workers must reach the files under "
+            "the same path; share the folder with them, or leave out --master for the embedded "
+            "one"
+        ) from None
 
 
 def _no_interrupt(record: logging.LogRecord) -> bool:
@@ -225,15 +232,17 @@ def _answers(master: str | None) -> None:
             return
         except OSError as error:
             refused.append(f"{address}: {error.strerror or error}")
-    raise AnalysisError(f"no Spark master answers at {'; '.join(refused)}; start it, or leave out --master for the "
-                        "embedded one")
+    raise AnalysisError(
+        f"no Spark master answers at {'; '.join(refused)}; start it, or leave out --master for the embedded one"
+    )
 
 
 def _children(thread: int | None = None) -> set[int]:
     """The processes that a thread has started, this one if none is given."""
     try:
         return set(
-            map(int, Path(f"/proc/self/task/{thread or threading.get_native_id()}/children").read_text().split()))
+            map(int, Path(f"/proc/self/task/{thread or threading.get_native_id()}/children").read_text().split())
+        )
     except OSError:
         return set()
 
@@ -250,5 +259,7 @@ def _why(master: str, error: Exception, said: BinaryIO) -> str:
     said.seek(0)
     lines = [line.strip() for line in said.read(65536).decode(errors="replace").splitlines()]
     hints = [line for line in lines if line and not line.startswith(("at ", "... "))]  # no calls
-    return (f"Spark does not start on {master}: {hints[-1] if hints else 'Java ended'}; Spark 4 needs Java 17 or later "
-            "(JAVA_HOME or java on PATH)")
+    return (
+        f"Spark does not start on {master}: {hints[-1] if hints else 'Java ended'}; Spark 4 needs Java 17 or later "
+        "(JAVA_HOME or java on PATH)"
+    )

@@ -1,4 +1,5 @@
 """What was run, in words and tables for the report: the scenario, the versions, the movement."""
+
 from __future__ import annotations
 
 import json
@@ -7,8 +8,13 @@ from typing import Any
 from analysis.run import LONGEST, Run
 from analysis.sides import flat
 
-WORLDS = {"sim": "simulated (sim)", "netns": "in real time (netns)", "hwsim": "in real time (hwsim)",
-          "mininet": "in real time (mininet)", "field": "in the field"}
+WORLDS = {
+    "sim": "simulated (sim)",
+    "netns": "in real time (netns)",
+    "hwsim": "in real time (hwsim)",
+    "mininet": "in real time (mininet)",
+    "field": "in the field",
+}
 MOST_LINES = 500  # of the scenario that the page holds
 LONGEST_VALUE = 200  # characters
 
@@ -41,13 +47,21 @@ def facts(run: Run) -> list[tuple[str, str]]:
     manifest, mobility = run.manifest, _table(run, "mobility")
     commit = str(manifest.get("commit") or "")
     version = str(manifest.get("roamcast") or "not known") + (f", commit {commit}" if commit else "")
-    made = f"the trace {mobility['trace']}" if mobility.get("trace") else \
-        f"the model {mobility.get('model', '')} by the seed"
-    lines = [("version", version), ("world", WORLDS.get(run.world, run.world)), ("seed", str(run.seed)),
-             ("movement", f"{made}; as it was replayed: trace.movements.gz" if mobility else "not recorded"),
-             ("started", str(manifest.get("started") or "")), ("stopped", str(manifest.get("stopped") or "")),
-             ("machine", _pairs(manifest.get("machine"))),
-             ("packages", _pairs(manifest.get("packages")))]
+    made = (
+        f"the trace {mobility['trace']}"
+        if mobility.get("trace")
+        else f"the model {mobility.get('model', '')} by the seed"
+    )
+    lines = [
+        ("version", version),
+        ("world", WORLDS.get(run.world, run.world)),
+        ("seed", str(run.seed)),
+        ("movement", f"{made}; as it was replayed: trace.movements.gz" if mobility else "not recorded"),
+        ("started", str(manifest.get("started") or "")),
+        ("stopped", str(manifest.get("stopped") or "")),
+        ("machine", _pairs(manifest.get("machine"))),
+        ("packages", _pairs(manifest.get("packages"))),
+    ]
     return [(name, value) for name, value in lines if value]
 
 
@@ -62,7 +76,7 @@ def scenario(run: Run) -> tuple[list[tuple[str, list[tuple[str, str]]]], int]:
     for key, value in lines[:MOST_LINES]:
         section = key.partition(".")[0].partition("[")[0]
         shown = "(set; not shown)" if key == "node.secret" and value else _shown(value)
-        sections.setdefault(section, []).append((key[len(section):].lstrip(".") or section, shown))
+        sections.setdefault(section, []).append((key[len(section) :].lstrip(".") or section, shown))
     return list(sections.items()), max(0, len(lines) - MOST_LINES)
 
 

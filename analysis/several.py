@@ -3,6 +3,7 @@
 What each run did is in its own report, to which this one leads by relative paths: they hold while the folders stay
 together.
 """
+
 from __future__ import annotations
 
 import json
@@ -46,14 +47,29 @@ class Table(NamedTuple):
 def write_runs(summary: Summary, path: Path) -> None:
     """One report of the runs of one scenario. Raises AnalysisError."""
     folders = [Path(str(report)).parent for report in summary.reports]
-    entries = [Entry("", seed, folder, numbers, [])
-               for seed, folder, numbers in zip(summary.seeds, folders, summary.numbers, strict=True)]
-    known = [metric for metric in METRICS
-             if metric.key in summary and any(n[metric.key] == n[metric.key] for n in summary.numbers)]
-    rows = [[f"{metric.section}: {metric.label}", show(summary.estimate(metric.key), metric.form),
-             *(_text(numbers, metric) for numbers in summary.numbers)] for metric in known]
-    table = Table("All numbers", ["Means with 95 % confidence intervals (Student's t), and each seed's value."],
-                  ["number", "mean", *(f"seed {seed}" for seed in summary.seeds)], rows)
+    entries = [
+        Entry("", seed, folder, numbers, [])
+        for seed, folder, numbers in zip(summary.seeds, folders, summary.numbers, strict=True)
+    ]
+    known = [
+        metric
+        for metric in METRICS
+        if metric.key in summary and any(n[metric.key] == n[metric.key] for n in summary.numbers)
+    ]
+    rows = [
+        [
+            f"{metric.section}: {metric.label}",
+            show(summary.estimate(metric.key), metric.form),
+            *(_text(numbers, metric) for numbers in summary.numbers),
+        ]
+        for metric in known
+    ]
+    table = Table(
+        "All numbers",
+        ["Means with 95 % confidence intervals (Student's t), and each seed's value."],
+        ["number", "mean", *(f"seed {seed}" for seed in summary.seeds)],
+        rows,
+    )
     _write(path, summary.title, entries, [table], summary.notes, summary.invalid, summary.correct)
 
 
@@ -64,37 +80,79 @@ def write_sides(found: Sequence[compare.Comparison], path: Path) -> None:
     tables = []
     for one_ in found:
         head, *rows = compare.cells(one_)
-        tables.append(Table(compare.title(one_), compare.reading(one_), ["number", *head[2:]],
-                            [[f"{row[0]}: {row[1]}", *row[2:]] for row in rows]))
+        tables.append(
+            Table(
+                compare.title(one_),
+                compare.reading(one_),
+                ["number", *head[2:]],
+                [[f"{row[0]}: {row[1]}", *row[2:]] for row in rows],
+            )
+        )
     invalid = [f"{entry.label}, seed {entry.seed}: {reason}" for entry in entries for reason in entry.invalid]
     notes = list(dict.fromkeys(note for one_ in found for note in one_.notes))
     name = found[0].left.members[0].name
-    _write(path, f"{name}: {' | '.join(side.label for side in sides)}", entries, tables, notes, invalid,
-           all(member.correct for side in sides for member in side.members))
+    _write(
+        path,
+        f"{name}: {' | '.join(side.label for side in sides)}",
+        entries,
+        tables,
+        notes,
+        invalid,
+        all(member.correct for side in sides for member in side.members),
+    )
 
 
 def _entries(side: Side) -> list[Entry]:
-    return [Entry(side.label, member.seed, None if member.swept else member.path, member.numbers,
-                  member.invalid_because)
-            for member in side.members]
+    return [
+        Entry(side.label, member.seed, None if member.swept else member.path, member.numbers, member.invalid_because)
+        for member in side.members
+    ]
 
 
-def _write(path: Path, title: str, entries: Sequence[Entry], tables: Sequence[Table], notes: Sequence[str],
-           invalid: Sequence[str],
-           correct: bool) -> None:
+def _write(
+    path: Path,
+    title: str,
+    entries: Sequence[Entry],
+    tables: Sequence[Table],
+    notes: Sequence[str],
+    invalid: Sequence[str],
+    correct: bool,
+) -> None:
     means.check_name(path, (means.PAGE,))
-    metrics = [metric for key in COLUMNS for metric in METRICS
-               if metric.key == key and any(entry.numbers.get(key, float("nan")) == entry.numbers.get(key)
-                                            for entry in entries)]
-    runs = [{"name": entry.folder.name if entry.folder else "", "label": entry.label, "seed": entry.seed,
-             "link": _link(entry, path.parent),
-             "values": [_text(entry.numbers, metric) for metric in metrics],
-             "broken": any(entry.numbers.get(key, 0) > 0 for key in SAFETY), "invalid": "; ".join(entry.invalid)}
-            for entry in entries]
-    page.write(path, "several.html", ("charts.js",), title=title, stem=path.stem, runs=runs, metrics=metrics,
-               tables=tables, notes=notes,
-               invalid=invalid, correct=correct, charts=_charts(entries),
-               sides=len({entry.label for entry in entries}) > 1)
+    metrics = [
+        metric
+        for key in COLUMNS
+        for metric in METRICS
+        if metric.key == key
+        and any(entry.numbers.get(key, float("nan")) == entry.numbers.get(key) for entry in entries)
+    ]
+    runs = [
+        {
+            "name": entry.folder.name if entry.folder else "",
+            "label": entry.label,
+            "seed": entry.seed,
+            "link": _link(entry, path.parent),
+            "values": [_text(entry.numbers, metric) for metric in metrics],
+            "broken": any(entry.numbers.get(key, 0) > 0 for key in SAFETY),
+            "invalid": "; ".join(entry.invalid),
+        }
+        for entry in entries
+    ]
+    page.write(
+        path,
+        "several.html",
+        ("charts.js",),
+        title=title,
+        stem=path.stem,
+        runs=runs,
+        metrics=metrics,
+        tables=tables,
+        notes=notes,
+        invalid=invalid,
+        correct=correct,
+        charts=_charts(entries),
+        sides=len({entry.label for entry in entries}) > 1,
+    )
 
 
 def _charts(entries: Sequence[Entry]) -> list[tuple[str, str, figures.Chart]]:
@@ -102,22 +160,39 @@ def _charts(entries: Sequence[Entry]) -> list[tuple[str, str, figures.Chart]]:
     charts = []
     for key in SPREADS:
         metric = next(metric for metric in METRICS if metric.key == key)
-        values = {label: {e.seed: value
-                          for e in entries if e.label == label and (value := e.numbers.get(key, float("nan"))) == value}
-                  for label in dict.fromkeys(entry.label for entry in entries)}
+        values = {
+            label: {
+                e.seed: value
+                for e in entries
+                if e.label == label and (value := e.numbers.get(key, float("nan"))) == value
+            }
+            for label in dict.fromkeys(entry.label for entry in entries)
+        }
         if any(values.values()):
-            charts.append((metric.name.capitalize(), key, figures.spread(metric.name, metric.form, values, {
-                label: estimate(of.values())
-                for label, of in values.items()})))
+            charts.append(
+                (
+                    metric.name.capitalize(),
+                    key,
+                    figures.spread(
+                        metric.name, metric.form, values, {label: estimate(of.values()) for label, of in values.items()}
+                    ),
+                )
+            )
     counted = [(entry, parts) for entry in entries if (parts := _parts(entry)) is not None]
     if counted:
-        over_time = [(entry.label, f"{entry.label} seed {entry.seed}".strip(), parts.bins) for entry, parts in counted
-                     if len(parts.bins)]
+        over_time = [
+            (entry.label, f"{entry.label} seed {entry.seed}".strip(), parts.bins)
+            for entry, parts in counted
+            if len(parts.bins)
+        ]
         if over_time:
-            charts.append(("Delivery over time", "delivery",
-                           figures.delivery_of_runs(over_time, counted[0][1].bin_width)))
-        lost = [(entry.label, f"{entry.label} seed {entry.seed}".strip(),
-                 parts.reasons.groupby("reason")["expected"].sum()) for entry, parts in counted]
+            charts.append(
+                ("Delivery over time", "delivery", figures.delivery_of_runs(over_time, counted[0][1].bin_width))
+            )
+        lost = [
+            (entry.label, f"{entry.label} seed {entry.seed}".strip(), parts.reasons.groupby("reason")["expected"].sum())
+            for entry, parts in counted
+        ]
         if any(len(of) for *_, of in lost):
             charts.append(("Why pairs were lost", "losses", figures.losses_of_runs(lost)))
     return charts

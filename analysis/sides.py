@@ -4,6 +4,7 @@ What a comparison is about may differ: the world, the node's settings, how a wor
 else must be the same, the movement too: hosts, radio, workload, faults, duration, window. Runs of
 one side differ by their seed alone.
 """
+
 from __future__ import annotations
 
 import gzip
@@ -29,8 +30,10 @@ SETTINGS = ("run.world", "node.", "netns.")  # keys that a comparison may be abo
 FREE = ("run.seed", "run.journal", "run.capture", "run.capture_most", "run.fidelity.")
 COMPARED = (*SETTINGS, *FREE, "run.name")  # keys by which the sides may differ
 TRACE, LOG = "trace.movements.gz", "publications.csv"
-REPLAYED = {TRACE: "the hosts move differently from those in",  # file of a run -> what to say of two that differ
-            LOG: "the log of publications is another than that in"}
+REPLAYED = {
+    TRACE: "the hosts move differently from those in",  # file of a run -> what to say of two that differ
+    LOG: "the log of publications is another than that in",
+}
 ONE_SCENARIO = "only runs of one scenario can be compared"
 _NOTHING = object()
 
@@ -72,8 +75,12 @@ class Side:
         return {seed: value for seed, value in found.items() if not math.isnan(value)}
 
 
-def sides(left: Sequence[Path | str], right: Sequence[Path | str], needed: Sequence[str],
-          say: Callable[[str], None] = lambda sentence: None) -> list[Side]:
+def sides(
+    left: Sequence[Path | str],
+    right: Sequence[Path | str],
+    needed: Sequence[str],
+    say: Callable[[str], None] = lambda sentence: None,
+) -> list[Side]:
     """Read the runs and lay them out on two or more sides; `needed` are the numbers that each must have.
 
     Without `right`, two runs are a side each and more are parted by their settings; one folder of a study has a side
@@ -85,21 +92,28 @@ def sides(left: Sequence[Path | str], right: Sequence[Path | str], needed: Seque
         return _of_study(Path(left[0]))
     found = [(path, read(path)) for path in (*left, *right)]
     _same_scenario([run for _, run in found])
-    parts = [[run for _, run in found[:len(left)]], [run for _, run in found[len(left):]]] if right else \
-        _parted([run for _, run in found])
+    parts = (
+        [[run for _, run in found[: len(left)]], [run for _, run in found[len(left) :]]]
+        if right
+        else _parted([run for _, run in found])
+    )
     for part in parts:
         _one_kind(part)
     summaries = {run.path: _summary_of(run, needed, say) for part in parts for run in part}
     _same_window({run.path: summaries[run.path]["window"] for part in parts for run in part})
     members = [tuple(_member(run, summaries[run.path]) for run in part) for part in parts]
-    labels = _labels(members[0][0].settings, members[1][0].settings) if len(members) == 2 else \
-        _several_labels([part[0].settings for part in members])
+    labels = (
+        _labels(members[0][0].settings, members[1][0].settings)
+        if len(members) == 2
+        else _several_labels([part[0].settings for part in members])
+    )
     return [Side(label, part) for label, part in zip(labels, members, strict=True)]
 
 
 def _of_study(folder: Path) -> list[Side]:
     """A side for each setting of a study; failed runs are left out, with a note."""
     from analysis import table
+
     found = table.read(folder)
     parted: dict[str, list[Member]] = {setting: [] for setting in found.settings}
     failed: Counter[str] = Counter()
@@ -109,19 +123,33 @@ def _of_study(folder: Path) -> list[Side]:
             failed[row.setting] += 1
             continue
         correct = all(row.numbers.get(key) == 0 for key in SAFETY)
-        parted[row.setting].append(Member(folder, folder.name, row.seed, dict(row.values), dict(row.numbers), correct,
-                                          swept=True))
+        parted[row.setting].append(
+            Member(folder, folder.name, row.seed, dict(row.values), dict(row.numbers), correct, swept=True)
+        )
     if empty := [setting for setting, members in parted.items() if not members]:
         raise AnalysisError(f"{folder}: all runs of the setting {empty[0]} failed; let `roamcast sweep` run them again")
     if len(parted) < 2:
         raise AnalysisError(f"{folder}: has one setting; a comparison needs two")
-    return [Side(setting, tuple(members), (
-        *([f"{folder}: {table.EDITED}"] if found.edited else []),
-        *([f"{setting}: {failed[setting]} of {failed[setting] + len(members)} runs failed and are left out"]
-          if failed[setting] else []),
-        *([f"{setting}: {noted[setting]} of {len(members)} runs have notes, in the column notes of the table"]
-          if noted[setting] else [])))
-        for setting, members in parted.items()]
+    return [
+        Side(
+            setting,
+            tuple(members),
+            (
+                *([f"{folder}: {table.EDITED}"] if found.edited else []),
+                *(
+                    [f"{setting}: {failed[setting]} of {failed[setting] + len(members)} runs failed and are left out"]
+                    if failed[setting]
+                    else []
+                ),
+                *(
+                    [f"{setting}: {noted[setting]} of {len(members)} runs have notes, in the column notes of the table"]
+                    if noted[setting]
+                    else []
+                ),
+            ),
+        )
+        for setting, members in parted.items()
+    ]
 
 
 def differing(left: dict[str, object], right: dict[str, object]) -> list[str]:
@@ -132,8 +160,9 @@ def differing(left: dict[str, object], right: dict[str, object]) -> list[str]:
 def flat(table: object, key: str = "") -> dict[str, object]:
     """A scenario's values by dotted key; tables in a list have its place in brackets."""
     if isinstance(table, dict) and (table or not key):
-        return {k: v for name, inner in table.items()
-                for k, v in flat(inner, f"{key}.{name}" if key else str(name)).items()}
+        return {
+            k: v for name, inner in table.items() for k, v in flat(inner, f"{key}.{name}" if key else str(name)).items()
+        }
     if isinstance(table, list) and table and isinstance(table[0], dict):
         return {k: v for place, inner in enumerate(table) for k, v in flat(inner, f"{key}[{place}]").items()}
     return {key: table}
@@ -163,8 +192,10 @@ def must_replay_alike(runs: Sequence[Run], cure: str) -> None:
     of publications, a model from outside. Raises AnalysisError."""
     for run in runs:
         if (model := _model(run)) != (wanted := _model(runs[0])):
-            raise AnalysisError(f"{run.path}: mobility.name: found {_of_model(model)}, and {_of_model(wanted)} in "
-                                f"{runs[0].path}; {cure}")
+            raise AnalysisError(
+                f"{run.path}: mobility.name: found {_of_model(model)}, and {_of_model(wanted)} in "
+                f"{runs[0].path}; {cure}"
+            )
     known: dict[tuple[str, int | None], tuple[str, Run]] = {}
     for run in runs:
         # of a model each seed has its own movement; of a trace or of fixed places there is one
@@ -181,8 +212,11 @@ def must_replay_alike(runs: Sequence[Run], cure: str) -> None:
 def _model(run: Run) -> dict[str, object] | None:
     """The model from outside that made the movement, by the manifest, with code and parameters; None for any other."""
     parts = run.manifest.get("parts")
-    found = [part for part in (parts if isinstance(parts, list) else [])
-             if isinstance(part, dict) and part.get("key") == "mobility.name"]
+    found = [
+        part
+        for part in (parts if isinstance(parts, list) else [])
+        if isinstance(part, dict) and part.get("key") == "mobility.name"
+    ]
     return {key: found[0].get(key) for key in ("name", "sha256", "parameters")} if found else None
 
 
@@ -195,8 +229,10 @@ def _of_model(model: dict[str, object] | None) -> str:
 def _must_agree(first: Run, run: Run) -> None:
     one, other = fixed(first, COMPARED), fixed(run, COMPARED)
     for key in differing(one, other)[:1]:
-        raise AnalysisError(f"{run.path}: {key}: found {_shown(other, key)}, and {_shown(one, key)} in {first.path}; "
-                            f"{ONE_SCENARIO} (world and [node] may differ)")
+        raise AnalysisError(
+            f"{run.path}: {key}: found {_shown(other, key)}, and {_shown(one, key)} in {first.path}; "
+            f"{ONE_SCENARIO} (world and [node] may differ)"
+        )
 
 
 def _shown(keys: dict[str, object], key: str) -> str:
@@ -228,8 +264,10 @@ def _parted(runs: Sequence[Run]) -> list[list[Run]]:
         else:
             same.append(run)
     if len(kinds) == 1:
-        raise AnalysisError("all these runs have the same world and node settings; say which to compare with which: "
-                            "roamcast compare RUN ... --with RUN ...")
+        raise AnalysisError(
+            "all these runs have the same world and node settings; say which to compare with which: "
+            "roamcast compare RUN ... --with RUN ..."
+        )
     return [part for _, part in kinds]
 
 
@@ -247,12 +285,16 @@ def _one_kind(runs: Sequence[Run]) -> None:
     for run in runs:
         settings = _settings(flat(run.scenario))
         if run.seed in seen:
-            raise AnalysisError(f"{run.path}: run.seed: found {run.seed}, as in {seen[run.seed].path} on the "
-                                "same side; give one run of each seed")
+            raise AnalysisError(
+                f"{run.path}: run.seed: found {run.seed}, as in {seen[run.seed].path} on the "
+                "same side; give one run of each seed"
+            )
         seen[run.seed] = run
         for key in differing(first, settings)[:1]:
-            raise AnalysisError(f"{run.path}: {key}: found {_shown(settings, key)}, and {_shown(first, key)} in "
-                                f"{runs[0].path} on the same side; runs on one side may differ only in their seed")
+            raise AnalysisError(
+                f"{run.path}: {key}: found {_shown(settings, key)}, and {_shown(first, key)} in "
+                f"{runs[0].path} on the same side; runs on one side may differ only in their seed"
+            )
 
 
 def _same_window(windows: dict[Path, Sequence[float]]) -> None:
@@ -261,22 +303,33 @@ def _same_window(windows: dict[Path, Sequence[float]]) -> None:
     for path, window in others:
         if (window[0], window[1]) != (wanted[0], wanted[1]):
             some = [f"{low:g}-{high:g} s" for low, high in (window, wanted)]
-            raise AnalysisError(f"{path}: measured {some[0]}, and {first} {some[1]}: one of "
-                                "them was cut short; leave it out, or run it again")
+            raise AnalysisError(
+                f"{path}: measured {some[0]}, and {first} {some[1]}: one of "
+                "them was cut short; leave it out, or run it again"
+            )
 
 
 def _member(run: Run, found: dict[str, Any]) -> Member:
     """A run and what its analysis wrote."""
     numbers = {k: math.nan if v is None else float(v) for k, v in found["numbers"].items()}
     numbers |= metrics.numbers(families_sent(run, numbers.get("deliveries", 0)))
-    return Member(run.path, run.name, run.seed, flat(run.scenario), numbers, bool(found["correct"]),
-                  tuple(map(str, found["notes"])),
-                  run.invalid_because, (run.manifest.get("roamcast"), run.manifest.get("commit")))
+    return Member(
+        run.path,
+        run.name,
+        run.seed,
+        flat(run.scenario),
+        numbers,
+        bool(found["correct"]),
+        tuple(map(str, found["notes"])),
+        run.invalid_because,
+        (run.manifest.get("roamcast"), run.manifest.get("commit")),
+    )
 
 
 def _summary_of(run: Run, needed: Sequence[str], say: Callable[[str], None]) -> dict[str, Any]:
     """What an analysis wrote, which is made where it is not there, after `say` was told."""
     from analysis import analyse
+
     found = _summary(run, needed)
     if found is None:
         say(f"{run.path} has no analysis by this version of what is there now: analysing it first")
@@ -292,14 +345,20 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
     after it."""
     try:
         found = json.loads((run.path / "summary.json").read_text())
-        whole = found["rules"] == RULES and all(key in found["numbers"] for key in needed) \
+        whole = (
+            found["rules"] == RULES
+            and all(key in found["numbers"] for key in needed)
             and {"window", "correct", "notes"} <= found.keys()
+        )
         written = (run.path / "summary.json").stat().st_mtime
         ended = found["ended"]
     except (OSError, ValueError, TypeError, KeyError, AttributeError):
         return None
-    gone_on = not math.isnan(run.ended) and ended != min(run.duration, run.ended) \
+    gone_on = (
+        not math.isnan(run.ended)
+        and ended != min(run.duration, run.ended)
         or any(log.stat().st_mtime > written for log in run.logs if log.is_file())
+    )
     changed = found.get("scenario_sha256", run.digest) != run.digest or not _as_ingested(run)
     return found if whole and not gone_on and not changed and run.tables.is_dir() else None
 
@@ -320,19 +379,24 @@ def families_sent(run: Run, deliveries: float) -> Families:
     from pyarrow.fs import LocalFileSystem
 
     from analysis.overhead import families
+
     known = families()
     sent = dict.fromkeys(FAMILIES, (0, 0))
     path = run.tables / "traffic.parquet"
     if path.exists():  # a kind of record that was never met has no table
-        lines = compute.list_flatten(parquet.read_table(str(path.resolve()), columns=["sent"], partitioning=None,
-                                                        filesystem=LocalFileSystem())["sent"]).combine_chunks()
+        lines = compute.list_flatten(
+            parquet.read_table(str(path.resolve()), columns=["sent"], partitioning=None, filesystem=LocalFileSystem())[
+                "sent"
+            ]
+        ).combine_chunks()
         by_type = Table.from_struct_array(lines).group_by("type").aggregate([("messages", "sum"), ("bytes", "sum")])
         for row in by_type.to_pylist():
             messages, size = sent[family := known.get(row["type"], "other")]
             sent[family] = (messages + row["messages_sum"], size + row["bytes_sum"])
     hosts = len(run.hosts) - len(run.silent)
-    return Families({family: Sent(deliveries, messages, size, hosts, run.ended)
-                     for family, (messages, size) in sent.items()})
+    return Families(
+        {family: Sent(deliveries, messages, size, hosts, run.ended) for family, (messages, size) in sent.items()}
+    )
 
 
 def _labels(left: dict[str, object], right: dict[str, object]) -> tuple[str, str]:
@@ -354,8 +418,14 @@ def _several_labels(settings: Sequence[dict[str, object]]) -> list[str]:
     keys = list(dict.fromkeys(key for one in settings for other in settings for key in differing(one, other)))
     if "run.world" in keys:  # what only some worlds know goes without saying
         keys = [key for key in keys if not key.startswith("netns.")]
-    labels = [", ".join(value if isinstance(value := one.get(key), str) and value else f"{key.rpartition('.')[2]} "
-                        f"{json.dumps(value)}"
-                        for key in keys) for one in settings]
+    labels = [
+        ", ".join(
+            value
+            if isinstance(value := one.get(key), str) and value
+            else f"{key.rpartition('.')[2]} {json.dumps(value)}"
+            for key in keys
+        )
+        for one in settings
+    ]
     short = max(map(len, labels)) <= 40 and len(set(labels)) == len(labels)
     return labels if short else [f"setting {at}" for at in range(1, len(settings) + 1)]

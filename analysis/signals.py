@@ -4,6 +4,7 @@ The world hwsim captures so, and `roamcast capture --monitor` in a field. The se
 datagram, and that station's other frames from its address from then on. Frames are read as everywhere
 (analysis/frames/).
 """
+
 from __future__ import annotations
 
 import math
@@ -22,8 +23,16 @@ from analysis.frames import capture, datagrams, layers
 from analysis.local import Context
 from analysis.run import Run
 
-SCHEMA = pa.schema([("receiver", pa.int64()), ("sender", pa.int64()), ("t", pa.float64()), ("signal", pa.int64()),
-                    ("rate", pa.float64()), ("bytes", pa.int64())])
+SCHEMA = pa.schema(
+    [
+        ("receiver", pa.int64()),
+        ("sender", pa.int64()),
+        ("t", pa.float64()),
+        ("signal", pa.int64()),
+        ("rate", pa.float64()),
+        ("bytes", pa.int64()),
+    ]
+)
 WITH_SIGNALS = ("hwsim", "field")  # worlds whose captures have some, or should
 ASTRAY = 5.0  # s before or behind a run that a capture may be by its clock
 
@@ -40,8 +49,10 @@ def captured(run: Run) -> tuple[dict[int, Path], list[str]]:
         name = path.name.partition(".")[0]
         host = int(name) if name.isascii() and name.isdecimal() and str(int(name)) == name else -1
         if host not in run.hosts:
-            why = "its name is not NUMBER.pcap with the number of one of the run's " \
+            why = (
+                "its name is not NUMBER.pcap with the number of one of the run's "
                 "hosts; `roamcast frames` reads it as a sniffer's"
+            )
         else:
             link = _link(path)
             if isinstance(link, str):
@@ -55,8 +66,10 @@ def captured(run: Run) -> tuple[dict[int, Path], list[str]]:
                 continue
         notes.append(f"captures/{path.name} has no part in the signals: {why}")
     if found and run.began is None:
-        notes.append("the manifest has neither an epoch nor a start with a time zone: times in the table signals are "
-                     "those of the wall clock, in s since 1970")
+        notes.append(
+            "the manifest has neither an epoch nor a start with a time zone: times in the table signals are "
+            "those of the wall clock, in s since 1970"
+        )
     if folder.is_file():
         notes.append("captures is not a folder and was skipped")
     return dict(sorted(found.items())), notes
@@ -96,35 +109,52 @@ def signals(context: Context, run: Run, captures: dict[int, Path], out: Path) ->
     def written(host: int, path: str) -> Heard:
         rows, damaged, tells = heard(host, Path(path), began)
         columns = zip(*rows, strict=True) if rows else [()] * len(SCHEMA)
-        table = pa.table([pa.array(column, field.type) for column, field in zip(columns, SCHEMA, strict=True)],
-                         schema=SCHEMA)
+        table = pa.table(
+            [pa.array(column, field.type) for column, field in zip(columns, SCHEMA, strict=True)], schema=SCHEMA
+        )
         with (folder / f"part-{host}.parquet").open("wb") as file:
             pq.write_table(table, file)
         times = [row[2] for row in rows]
-        return Heard(Counter(row[3] for row in rows), {host: damaged} if damaged else {}, {} if rows else {host: tells},
-                     {host: (min(times), max(times))} if times else {})
+        return Heard(
+            Counter(row[3] for row in rows),
+            {host: damaged} if damaged else {},
+            {} if rows else {host: tells},
+            {host: (min(times), max(times))} if times else {},
+        )
 
     files = [(host, str(path.resolve())) for host, path in captures.items()]
     found = context.parallelize(files, len(files)).map(lambda file: written(*file)).collect()
-    return Heard(sum((one.levels for one in found), Counter()),
-                 {host: count for one in found for host, count in one.damaged.items()},
-                 {host: tells for one in found for host, tells in one.without.items()},
-                 {host: span for one in found for host, span in one.spans.items()})
+    return Heard(
+        sum((one.levels for one in found), Counter()),
+        {host: count for one in found for host, count in one.damaged.items()},
+        {host: tells for one in found for host, tells in one.without.items()},
+        {host: span for one in found for host, span in one.spans.items()},
+    )
 
 
 def broken_off(found: Heard, ended: float = math.inf) -> list[str]:
     """Notes on captures that are damaged, hold no signals after all, or were made at another time than the run."""
-    notes = [f"the capture of host {host} is damaged or cut in {count:,} place{'s' if count > 1 else ''}: what can be "
-             "read counts"
-             for host, count in sorted(found.damaged.items())]
-    notes += [f"the capture of host {host} has no signals: none of its frames "
-              + (f"is from another known host, which a datagram over UDP port {datagrams.PORT} would show"
-                 if tells else "has a radiotap header")
-              for host, tells in sorted(found.without.items())]
-    return notes + [f"the capture of host {host} was made from {first:,.0f} to {last:,.0f} s of the run, which "
-                    f"ended at {ended:g} s: its clock was wrong, or it is from another run; its signals are "
-                    "counted anyway"
-                    for host, (first, last) in sorted(found.spans.items()) if first > ended + ASTRAY or last < -ASTRAY]
+    notes = [
+        f"the capture of host {host} is damaged or cut in {count:,} place{'s' if count > 1 else ''}: what can be "
+        "read counts"
+        for host, count in sorted(found.damaged.items())
+    ]
+    notes += [
+        f"the capture of host {host} has no signals: none of its frames "
+        + (
+            f"is from another known host, which a datagram over UDP port {datagrams.PORT} would show"
+            if tells
+            else "has a radiotap header"
+        )
+        for host, tells in sorted(found.without.items())
+    ]
+    return notes + [
+        f"the capture of host {host} was made from {first:,.0f} to {last:,.0f} s of the run, which "
+        f"ended at {ended:g} s: its clock was wrong, or it is from another run; its signals are "
+        "counted anyway"
+        for host, (first, last) in sorted(found.spans.items())
+        if first > ended + ASTRAY or last < -ASTRAY
+    ]
 
 
 def facts(found: Heard | None) -> Signals | None:
@@ -151,8 +181,9 @@ def heard(receiver: int, path: Path, began: float) -> tuple[list[Row], int, bool
         if found.station not in stations and (sender := _sender(found)) is not None:
             stations[found.station] = sender
         if stations.get(found.station, receiver) != receiver:  # a host's second radio hears the first, at its antenna
-            rows.append((receiver, stations[found.station], packet.time / 1e9 - began, found.signal, found.rate,
-                         found.air or 0))
+            rows.append(
+                (receiver, stations[found.station], packet.time / 1e9 - began, found.signal, found.rate, found.air or 0)
+            )
     return rows, damaged, tells
 
 

@@ -2,6 +2,7 @@
 
 Every interval is Student's at 95%, over runs that differ in their seed alone, and SciPy computes it.
 """
+
 from __future__ import annotations
 
 import math
@@ -37,6 +38,7 @@ def estimate(values: Iterable[float]) -> Estimate:
     if len(known) < 2:
         return Estimate(mean, 0.0, len(known))
     from scipy import stats  # half a second, which one run need not wait for
+
     half = stats.t.ppf((1 + CONFIDENCE) / 2, len(known) - 1) * stats.sem(known)
     return Estimate(mean, float(half), len(known))
 
@@ -66,6 +68,7 @@ def difference(left: Mapping[int, float], right: Mapping[int, float], paired: bo
         mean = 0.0 if abs(mean) <= _STEADY * size else mean
         return Difference(mean, mean, mean, math.nan, True)
     from scipy import stats
+
     with warnings.catch_warnings():  # of a side without spread, which Welch's test allows
         warnings.simplefilter("ignore", RuntimeWarning)
         test = stats.ttest_rel(b, a) if paired else stats.ttest_ind(b, a, equal_var=False)

@@ -6,6 +6,7 @@ time was changed, and is read again; reading every byte to compare it would cost
 read again, too, after a change of node/schema/ or of the form of what is stored. `tables/ingested.parquet` has what the
 tasks that read the records handed to the command (analysis/ingest.py).
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -55,9 +56,10 @@ def state(run: Run) -> State:
 
 
 def write_state(folder: Path, found: State) -> None:
-    write_whole(folder / STATE,
-                json.dumps({"form": _form(), **{key: value for key, value in found.items() if key != "form"}},
-                           indent=1) + "\n")
+    write_whole(
+        folder / STATE,
+        json.dumps({"form": _form(), **{key: value for key, value in found.items() if key != "form"}}, indent=1) + "\n",
+    )
 
 
 def _form() -> str:
@@ -78,8 +80,11 @@ def has_records(run: Run) -> bool:
     kinds = found.get("kinds")
     if not isinstance(kinds, list) or not all(kind in schema.records() for kind in map(str, kinds)):
         return False
-    return found.get("records") == _records_state(run) and (run.tables / HANDED).is_file() and all(
-        (run.tables / f"{kind}.parquet").is_dir() for kind in kinds)
+    return (
+        found.get("records") == _records_state(run)
+        and (run.tables / HANDED).is_file()
+        and all((run.tables / f"{kind}.parquet").is_dir() for kind in kinds)
+    )
 
 
 def records(context: Context, run: Run, folder: Path) -> ingest.Ingest:
@@ -111,8 +116,11 @@ def captures(run: Run) -> tuple[list[Path], list[str]]:
             found.setdefault(file.name.partition(".")[0], file)
     here = {path.name for path in folder.iterdir()} if folder.is_dir() else set()
     others = sorted(here - {path.name for path in found.values()} - {MEDIUM})
-    notes = [f"in captures were left out, for their names or because the same host has another: {some(others)}"] \
-        if others else []
+    notes = (
+        [f"in captures were left out, for their names or because the same host has another: {some(others)}"]
+        if others
+        else []
+    )
     return list(found.values()), notes
 
 
@@ -128,8 +136,14 @@ def notes(run: Run) -> list[str]:
     if not found.get("rows") or not has_records(run) or not has_frames(run):
         return []
     bad = found.get("malformed") or {}
-    malformed = [f"{sum(bad.values()):,} of {found['rows']:,} frames in captures are malformed ("
-                 f"{some([f'{what} {count:,}' for what, count in sorted(bad.items())])})"] if bad else []
+    malformed = (
+        [
+            f"{sum(bad.values()):,} of {found['rows']:,} frames in captures are malformed ("
+            f"{some([f'{what} {count:,}' for what, count in sorted(bad.items())])})"
+        ]
+        if bad
+        else []
+    )
     return [*malformed, *map(str, found.get("disagreements") or ())]
 
 
@@ -152,9 +166,16 @@ def _link(old: str, new: str) -> None:
 def _save(handed: list[dict[str, pa.Table]], path: Path) -> None:
     rows = [(part, name, table) for part, told in enumerate(handed) for name, table in told.items()]
     with path.open("wb") as file:
-        pq.write_table(pa.table({"part": pa.array([part for part, _, _ in rows], pa.int64()),
-                                 "name": pa.array([name for _, name, _ in rows], pa.string()),
-                                 "table": pa.array([_bytes(table) for _, _, table in rows], pa.large_binary())}), file)
+        pq.write_table(
+            pa.table(
+                {
+                    "part": pa.array([part for part, _, _ in rows], pa.int64()),
+                    "name": pa.array([name for _, name, _ in rows], pa.string()),
+                    "table": pa.array([_bytes(table) for _, _, table in rows], pa.large_binary()),
+                }
+            ),
+            file,
+        )
 
 
 def _bytes(table: pa.Table) -> bytes:
@@ -194,8 +215,9 @@ def growing(run: Run) -> Iterator[Path]:
         if "No space left on device" in str(error):
             raise AnalysisError(f"{run.path}: the disk is full; make room and analyse the run again") from None
         if isinstance(error, OSError):
-            raise AnalysisError(f"{run.tables}: cannot be written: {error.strerror}; the analysis writes its "
-                                "tables there") from None
+            raise AnalysisError(
+                f"{run.tables}: cannot be written: {error.strerror}; the analysis writes its tables there"
+            ) from None
         raise
     finally:
         shutil.rmtree(new, ignore_errors=True)

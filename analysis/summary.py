@@ -2,6 +2,7 @@
 
 Over several runs of one scenario every number is a mean with its 95% confidence interval.
 """
+
 from __future__ import annotations
 
 import math
@@ -17,9 +18,15 @@ SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
 class Summary(Mapping[str, float]):
     """Headline numbers by key (METRICS); a number that a run cannot give is nan."""
 
-    def __init__(self, title: str, numbers: Sequence[Mapping[str, float]], notes: Sequence[str] = (),
-                 reports: Sequence[object] = (), seeds: Sequence[int] | None = None,
-                 invalid: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        title: str,
+        numbers: Sequence[Mapping[str, float]],
+        notes: Sequence[str] = (),
+        reports: Sequence[object] = (),
+        seeds: Sequence[int] | None = None,
+        invalid: Sequence[str] = (),
+    ) -> None:
         self.title, self.notes, self.reports = title, list(notes), list(reports)
         self.invalid = list(invalid)  # why the numbers are about the machine, not about the network
         self.numbers = [dict(n) for n in numbers]
@@ -47,8 +54,11 @@ class Summary(Mapping[str, float]):
     def rows(self) -> list[tuple[str, str, str, str]]:
         """(section, label, value, note) of everything worth a line."""
         there = [(metric, self.estimate(metric.key)) for metric in METRICS if metric.key in self]
-        return [(metric.section, metric.label, show(found, metric.form), "" if metric.plain else metric.says)
-                for metric, found in there if _worth(metric, found)]
+        return [
+            (metric.section, metric.label, show(found, metric.form), "" if metric.plain else metric.says)
+            for metric, found in there
+            if _worth(metric, found)
+        ]
 
     def _by_seed(self) -> list[str]:
         """What each of several runs said, a line a seed."""
@@ -56,10 +66,11 @@ class Summary(Mapping[str, float]):
             return []
         shown = [m for m in METRICS if m.by_seed and m.key in self]
         width = max(len(str(seed)) for seed in self.seeds)
-        return [f"{head:<12} {seed:>{width}}: " + ", ".join(
-            f"{m.name} {show(Estimate(numbers[m.key], 0.0, 1), m.form)}" for m in shown)
-            for head, seed, numbers in zip(["By seed", *[""] * len(self.seeds)], self.seeds, self.numbers,
-                                           strict=False)]
+        return [
+            f"{head:<12} {seed:>{width}}: "
+            + ", ".join(f"{m.name} {show(Estimate(numbers[m.key], 0.0, 1), m.form)}" for m in shown)
+            for head, seed, numbers in zip(["By seed", *[""] * len(self.seeds)], self.seeds, self.numbers, strict=False)
+        ]
 
     def table(self) -> str:
         """The table that is printed, as plain text."""
@@ -73,8 +84,10 @@ class Summary(Mapping[str, float]):
             lines.append(f"{head:<12} {name:<{label}}  {shown:>{value}}  {note}".rstrip())
         verdict = "holds" if self.correct else "VIOLATED, see the report"
         lines.append(f"{'Verdict':<12} safety (nothing twice, unpublished, unsubscribed) {verdict}")
-        lines += [f"{head:<12} NOT VALID, the numbers are about the machine: {reason}"
-                  for head, reason in zip(["Validity", *[""] * len(self.invalid)], self.invalid, strict=False)]
+        lines += [
+            f"{head:<12} NOT VALID, the numbers are about the machine: {reason}"
+            for head, reason in zip(["Validity", *[""] * len(self.invalid)], self.invalid, strict=False)
+        ]
         lines += self._by_seed()
         lines += [f"note: {note}" for note in self.notes]
         return "\n".join(map(one_line, lines))  # names and notes come from files

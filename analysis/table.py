@@ -7,6 +7,7 @@ and drawing.
 
 The same rows give the same bytes: no time, no machine and no order of work is in them.
 """
+
 from __future__ import annotations
 
 import csv
@@ -59,18 +60,26 @@ class Table(NamedTuple):
 
     def values(self, setting: str, metric: str) -> dict[int, float]:
         """The metric by seed, of the runs that have it."""
-        return {row.seed: value for row in self.rows
-                if row.setting == setting and not math.isnan(value := row.numbers.get(metric, math.nan))}
+        return {
+            row.seed: value
+            for row in self.rows
+            if row.setting == setting and not math.isnan(value := row.numbers.get(metric, math.nan))
+        }
 
 
 def write(folder: Path, table: Table) -> None:
     """Write the three files. Raises OSError."""
-    columns = [Column(SETTING, "", "", "label of the setting"), *table.keys,
-               Column(SEED, "", "", "seed of all random streams"),
-               *(Column(metric.key, UNITS[metric.form], metric.better,
-                        f"{metric.section}: {metric.label}: {metric.says}")
-                 for metric in METRICS), Column(FAILED, "", "", "why the run failed; empty where it did not"),
-               Column(NOTES, "", "", "what the analysis of the run notes, a line each")]
+    columns = [
+        Column(SETTING, "", "", "label of the setting"),
+        *table.keys,
+        Column(SEED, "", "", "seed of all random streams"),
+        *(
+            Column(metric.key, UNITS[metric.form], metric.better, f"{metric.section}: {metric.label}: {metric.says}")
+            for metric in METRICS
+        ),
+        Column(FAILED, "", "", "why the run failed; empty where it did not"),
+        Column(NOTES, "", "", "what the analysis of the run notes, a line each"),
+    ]
     cells: dict[str, list[Any]] = {SETTING: [row.setting for row in table.rows]}
     for key in table.keys:
         cells[key.name] = _alike([row.values.get(key.name) for row in table.rows])
@@ -80,18 +89,34 @@ def write(folder: Path, table: Table) -> None:
         cells[metric.key] = [None if math.isnan(value) else float(value) for value in numbers]
     cells[FAILED] = [row.failed for row in table.rows]
     cells[NOTES] = [row.notes for row in table.rows]
-    kinds = {SEED: pa.int64(), FAILED: pa.string(), NOTES: pa.string(), SETTING: pa.string(),
-             **{metric.key: pa.float64() for metric in METRICS}}
+    kinds = {
+        SEED: pa.int64(),
+        FAILED: pa.string(),
+        NOTES: pa.string(),
+        SETTING: pa.string(),
+        **{metric.key: pa.float64() for metric in METRICS},
+    }
     arrays = [pa.array(cells[column.name], kinds.get(column.name)) for column in columns]
-    fields = [pa.field(column.name, array.type,
-                       metadata={"unit": column.unit, "better": column.better, "says": column.says,
-                                 "is": "key" if column in table.keys else ""})
-              for column, array in zip(columns, arrays, strict=True)]
+    fields = [
+        pa.field(
+            column.name,
+            array.type,
+            metadata={
+                "unit": column.unit,
+                "better": column.better,
+                "says": column.says,
+                "is": "key" if column in table.keys else "",
+            },
+        )
+        for column, array in zip(columns, arrays, strict=True)
+    ]
     stream = io.BytesIO()
     pq.write_table(pa.Table.from_arrays(arrays, schema=pa.schema(fields)), stream)
     write_whole(folder / NAME, stream.getvalue())
-    write_whole(folder / "runs.csv", _csv([column.name for column in columns],
-                                          zip(*(cells[column.name] for column in columns), strict=True)))
+    write_whole(
+        folder / "runs.csv",
+        _csv([column.name for column in columns], zip(*(cells[column.name] for column in columns), strict=True)),
+    )
     write_whole(folder / "columns.csv", _csv(["column", "unit", "better", "meaning"], columns))
 
 
@@ -104,8 +129,15 @@ def _csv(head: Sequence[str], rows: Any) -> str:
 
 
 def _shown(cell: object) -> object:
-    return repr(cell).removesuffix(".0") if isinstance(cell, float) else "" if cell is None else \
-        json.dumps(cell) if isinstance(cell, bool) else cell
+    return (
+        repr(cell).removesuffix(".0")
+        if isinstance(cell, float)
+        else ""
+        if cell is None
+        else json.dumps(cell)
+        if isinstance(cell, bool)
+        else cell
+    )
 
 
 def _alike(values: list[Any]) -> list[Any]:
@@ -113,8 +145,9 @@ def _alike(values: list[Any]) -> list[Any]:
     its JSON."""
     there = [value for value in values if value is not None]
     for kind in (bool, int, str):
-        if all(type(value) is kind for value in there) and all(kind is not int or abs(value) < 2**63
-                                                               for value in there):
+        if all(type(value) is kind for value in there) and all(
+            kind is not int or abs(value) < 2**63 for value in there
+        ):
             return values
     if all(type(value) in (int, float) for value in there):
         return [None if value is None else float(value) for value in values]
@@ -127,20 +160,37 @@ def read(folder: Path) -> Table:
     try:
         with path.open("rb") as file:
             found = pq.read_table(file)
-        keys = [Column(field.name,
-                       *((field.metadata or {}).get(name, b"").decode() for name in (b"unit", b"better", b"says")))
-                for field in found.schema if (field.metadata or {}).get(b"is") == b"key"]
+        keys = [
+            Column(
+                field.name, *((field.metadata or {}).get(name, b"").decode() for name in (b"unit", b"better", b"says"))
+            )
+            for field in found.schema
+            if (field.metadata or {}).get(b"is") == b"key"
+        ]
         columns = found.to_pydict()
-        rows = [Row(columns[SETTING][at], {key.name: columns[key.name][at] for key in keys}, columns[SEED][at],
-                    {metric.key: math.nan if (value := columns[metric.key][at]) is None else value for metric in METRICS
-                     if metric.key in columns}, columns[FAILED][at], columns[NOTES][at])
-                for at in range(found.num_rows)]
+        rows = [
+            Row(
+                columns[SETTING][at],
+                {key.name: columns[key.name][at] for key in keys},
+                columns[SEED][at],
+                {
+                    metric.key: math.nan if (value := columns[metric.key][at]) is None else value
+                    for metric in METRICS
+                    if metric.key in columns
+                },
+                columns[FAILED][at],
+                columns[NOTES][at],
+            )
+            for at in range(found.num_rows)
+        ]
     except FileNotFoundError:
-        raise AnalysisError(f"{folder}: has no {NAME}; give the folder of a study, as `roamcast sweep` "
-                            "writes it") from None
+        raise AnalysisError(
+            f"{folder}: has no {NAME}; give the folder of a study, as `roamcast sweep` writes it"
+        ) from None
     except (OSError, pa.ArrowException, KeyError, TypeError, ValueError) as error:
-        raise AnalysisError(f"{path}: cannot be read ({' '.join(str(error).split())[:200]}); let `roamcast sweep` "
-                            "write it again") from None
+        raise AnalysisError(
+            f"{path}: cannot be read ({' '.join(str(error).split())[:200]}); let `roamcast sweep` write it again"
+        ) from None
     written = _csv(found.column_names, zip(*columns.values(), strict=True))
     return Table(keys, rows, _edited(folder / "runs.csv", written))
 

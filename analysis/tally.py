@@ -6,6 +6,7 @@ here. tests/analysis/test_tally.py holds that the numbers are equal to those of 
 (analysis/findings.py). Why events were lost and what moves of clients cost it does not tell. For worlds that record the
 radio's truth: `sim`.
 """
+
 from __future__ import annotations
 
 from collections import Counter, defaultdict
@@ -30,16 +31,33 @@ if TYPE_CHECKING:
 # kind -> (family, field of a, field of b, field of the name, field of the hash, whether it rises); "": the record's
 # node
 CHANGES = {
-    "host_up": ("life", "host", None, None, None, True), "host_down": ("life", "host", None, None, None, False),
-    "node_started": ("life", "", None, None, None, True), "node_stopped": ("life", "", None, None, None, False),
-    "radio_up": ("radio", "from", "to", None, None, True), "radio_down": ("radio", "from", "to", None, None, False),
+    "host_up": ("life", "host", None, None, None, True),
+    "host_down": ("life", "host", None, None, None, False),
+    "node_started": ("life", "", None, None, None, True),
+    "node_stopped": ("life", "", None, None, None, False),
+    "radio_up": ("radio", "from", "to", None, None, True),
+    "radio_down": ("radio", "from", "to", None, None, False),
     "link_gained": ("tree", "", "neighbor", "link", None, True),
     "link_lost": ("tree", "", "neighbor", "link", None, False),
     "subscribed": ("want", "", None, "client", "hash", True),
     "unsubscribed": ("want", "", None, "client", "hash", False),
 }
-KEPT = {*CHANGES, "published", "delivered", "duplicate", "forwarded", "event_dropped", "repair_ended", "traffic",
-        "radio_traffic", "moved_in", "moved_out", "session_opened", "session_closed", "buffer_dropped"}
+KEPT = {
+    *CHANGES,
+    "published",
+    "delivered",
+    "duplicate",
+    "forwarded",
+    "event_dropped",
+    "repair_ended",
+    "traffic",
+    "radio_traffic",
+    "moved_in",
+    "moved_out",
+    "session_opened",
+    "session_closed",
+    "buffer_dropped",
+}
 Record = tuple[float, int, dict[str, Any]]  # t in s, node, fields
 Span = tuple[float, float]  # s
 
@@ -91,26 +109,44 @@ class Tally:
         spans = self._intervals()
         due = list(self._expected(spans))
         whole, paid = self._overhead(-1.0, spans), self._overhead(self.warm_up, spans)
-        return {**metrics.numbers(self._delivered(due, spans, known or Known()), self._breaches(spans), *whole,
-                                  *([] if self.treeless else [Repairs(self._repairs())]), unknown=(Repairs,)),
-                "losses": whole[1].lost_links, "healed": self.counts["table_healed"], "paid_losses": paid[1].lost_links,
-                **{f"paid_{key}": value for key, value in metrics.numbers(*paid).items()}}
+        return {
+            **metrics.numbers(
+                self._delivered(due, spans, known or Known()),
+                self._breaches(spans),
+                *whole,
+                *([] if self.treeless else [Repairs(self._repairs())]),
+                unknown=(Repairs,),
+            ),
+            "losses": whole[1].lost_links,
+            "healed": self.counts["table_healed"],
+            "paid_losses": paid[1].lost_links,
+            **{f"paid_{key}": value for key, value in metrics.numbers(*paid).items()},
+        }
 
     # ---- intervals ----------------------------------------------------------------------------------------
     def _intervals(self) -> Intervals:
-        stops = {(node if kind == "node_stopped" else fields["host"], t)
-                 for kind in ("node_stopped", "host_down") for t, node, fields in self._of[kind]}
+        stops = {
+            (node if kind == "node_stopped" else fields["host"], t)
+            for kind in ("node_stopped", "host_down")
+            for t, node, fields in self._of[kind]
+        }
         changes: dict[tuple[str, int, int, str, str], list[tuple[float, bool]]] = defaultdict(list)
         for kind, (t, node, fields) in self._changes:
             if kind == "unsubscribed" and (node, t) in stops:
                 continue  # the host's end, not the client's will
             family, a, b, name, hash_, rises = CHANGES[kind]
-            key = (family, fields[a] if a else node, fields[b] if b else -1, fields[name] if name else "",
-                   fields[hash_] if hash_ else "")
+            key = (
+                family,
+                fields[a] if a else node,
+                fields[b] if b else -1,
+                fields[name] if name else "",
+                fields[hash_] if hash_ else "",
+            )
             changes[key].append((t, rises))
         rows = [(*key, *span) for key, told in changes.items() for span in _paired(key[0], told, self.ended)]
-        rows += [("told", node, -1, fields["client"], fields["hash"], t, t)
-                 for t, node, fields in self._of["subscribed"]]
+        rows += [
+            ("told", node, -1, fields["client"], fields["hash"], t, t) for t, node, fields in self._of["subscribed"]
+        ]
         return put_together(pd.DataFrame(rows, columns=["family", "a", "b", "name", "hash", "up", "down"]))
 
     # ---- delivery -----------------------------------------------------------------------------------------
@@ -155,8 +191,9 @@ class Tally:
     def _delivered(self, due: list[Pair], spans: Intervals, known: Known) -> Delivered:
         first: dict[tuple[str, int, str], tuple[float, int, bool]] = {}
         for t, node, fields in self._of["delivered"]:
-            first.setdefault((fields["event"], node, fields["client"]),
-                             (t, fields["hops"], bool(fields.get("recovered"))))
+            first.setdefault(
+                (fields["event"], node, fields["client"]), (t, fields["hops"], bool(fields.get("recovered")))
+            )
         bounds = known.bounds(due, spans.radio_links, self.hosts, self.deadline)
         latencies, hops, reachable, beyond, recovered = [], [], 0, 0, 0
         for pair, bound in zip(due, bounds, strict=True):
@@ -167,8 +204,15 @@ class Tally:
                 hops.append(got[1])
                 beyond += bool(got[0] < bound - RECORDED)
                 recovered += got[2]
-        return Delivered(len(due), len(latencies), reachable, beyond,
-                         np.percentile(latencies, PERCENTS) if latencies else None, sum(hops), recovered)
+        return Delivered(
+            len(due),
+            len(latencies),
+            reachable,
+            beyond,
+            np.percentile(latencies, PERCENTS) if latencies else None,
+            sum(hops),
+            recovered,
+        )
 
     def _breaches(self, spans: Intervals) -> Breaches:
         """correctness.py for one run."""
@@ -181,8 +225,11 @@ class Tally:
             seen[node, client, event] += 1
             if event not in events or events[event].at > t:
                 early += 1
-            if event in events and not any(who == (node, client) and up <= t <= down for hash_ in events[event].filters
-                                           for who, (up, down) in held.get(hash_, ())):
+            if event in events and not any(
+                who == (node, client) and up <= t <= down
+                for hash_ in events[event].filters
+                for who, (up, down) in held.get(hash_, ())
+            ):
                 unwanted += 1
         return Breaches(sum(seen.values()) - len(seen), early, unwanted)
 
@@ -197,13 +244,20 @@ class Tally:
         for t, _, fields in self._of["link_lost"]:
             lost.setdefault(fields["link"], t)
         losses = sum(t > since for t in lost.values())
-        remote = len({(node, fields["client"], fields["event"]) for t, node, fields in self._of["delivered"]
-                      if int(fields["event"].partition(".")[0]) != node and t > since})
+        remote = len(
+            {
+                (node, fields["client"], fields["event"])
+                for t, node, fields in self._of["delivered"]
+                if int(fields["event"].partition(".")[0]) != node and t > since
+            }
+        )
         span = self.ended - max(since, 0.0)
         airtime = sum(fields["airtime"] for t, _, fields in self._of["radio_traffic"] if t > since)
         duplicates = sum(t > since for t, _, _ in self._of["duplicate"])
-        return (Sent(remote, messages, octets, self.hosts, span),
-                Cost(cost, losses, over, wasted, duplicates, airtime, span))
+        return (
+            Sent(remote, messages, octets, self.hosts, span),
+            Cost(cost, losses, over, wasted, duplicates, airtime, span),
+        )
 
     def _misrouted(self, since: float, spans: Intervals) -> tuple[int, int]:
         """(messages, misrouted ones) of events published after `since` s."""
@@ -211,8 +265,11 @@ class Tally:
         ways: dict[str, list[tuple[int, str | None, str]]] = defaultdict(list)
         for t, node, fields in self._of["forwarded"]:
             ways[fields["event"]] += [(node, link, "sent") for link in fields["to"]]
-        for event, node in self._wanted(spans) if self.roams else ((fields["event"], node)
-                                                                   for _, node, fields in self._of["delivered"]):
+        for event, node in (
+            self._wanted(spans)
+            if self.roams
+            else ((fields["event"], node) for _, node, fields in self._of["delivered"])
+        ):
             ways[event].append((node, None, "wanted"))
         for t, node, fields in self._of["event_dropped"]:
             ways[fields["event"]].append((node, fields["link"], "lost"))
@@ -220,20 +277,23 @@ class Tally:
             for t, node, fields in self._of["forwarded"]:
                 if fields["from"] is None:
                     ways[fields["event"]].append((node, None, "begun"))
-        counted = [misrouted.count(int(event.partition(".")[0]), of) for event, of in ways.items()
-                   if since < 0 or event in events and events[event].at > since]
+        counted = [
+            misrouted.count(int(event.partition(".")[0]), of)
+            for event, of in ways.items()
+            if since < 0 or event in events and events[event].at > since
+        ]
         return sum(sent for sent, _ in counted), sum(wasted for _, wasted in counted)
 
     def _wanted(self, spans: Intervals) -> Iterator[tuple[str, int]]:
         """(event, broker that had a client that wants it), where clients roam; see misrouted.py."""
         at, held = defaultdict(list), defaultdict(list)
         for device, broker, _, up, down in roaming.attached(
-                self._told("moved_in", "moved_out", ["turn", "broker"]), spans.lives,
-                self.ended).itertuples(index=False):
+            self._told("moved_in", "moved_out", ["turn", "broker"]), spans.lives, self.ended
+        ).itertuples(index=False):
             at[device].append((broker, up, down))
         for device, broker, up, down in roaming.held(
-                self._told("session_opened", "session_closed", ["device"]), spans.lives,
-                self.ended).itertuples(index=False):
+            self._told("session_opened", "session_closed", ["device"]), spans.lives, self.ended
+        ).itertuples(index=False):
             held[device].append((broker, up, down))
         for t, node, fields in self._of["delivered"]:
             brokers = [broker for broker, up, down in at[node] if up <= t <= down] or [node]
@@ -242,13 +302,17 @@ class Tally:
         yield from ((fields["event"], node) for _, node, fields in self._of["buffer_dropped"])
 
     def _told(self, begins: str, ends: str, names: list[str]) -> pd.DataFrame:
-        rows = [(node, t, *(fields[name] for name in names), kind == begins)
-                for kind in (begins, ends) for t, node, fields in self._of[kind]]
+        rows = [
+            (node, t, *(fields[name] for name in names), kind == begins)
+            for kind in (begins, ends)
+            for t, node, fields in self._of[kind]
+        ]
         return pd.DataFrame(rows, columns=["node", "t", *names, "rises"])
 
     def _repairs(self) -> int:
-        return sum(fields["cause"] == "repair" and fields["outcome"] == "joined"
-                   for _, _, fields in self._of["repair_ended"])
+        return sum(
+            fields["cause"] == "repair" and fields["outcome"] == "joined" for _, _, fields in self._of["repair_ended"]
+        )
 
 
 class Known:

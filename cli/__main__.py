@@ -3,6 +3,7 @@
 SIGTERM ends a command as Ctrl-C does, so that what it has started ends with it. A Ctrl-C while libraries are being
 loaded comes out of them as whatever they make of it, a failed import or worse. It is told as what it was.
 """
+
 from __future__ import annotations
 
 import sys

@@ -1,4 +1,5 @@
 """`roamcast analyse`: tables, figures and the report of runs that were recorded before."""
+
 from __future__ import annotations
 
 import argparse
@@ -19,13 +20,23 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.epilog = "exit codes: 0 done; 2 nothing to analyse; 3 analysed, but a run was " \
-        "not valid, and the table says why"
-    parser.add_argument("runs", type=Path, nargs="+", metavar="RUN",
-                        help="run directory; give several of one scenario to get means with confidence intervals")
-    parser.add_argument("--out", type=Path, metavar="FILE",
-                        help="also write every number's mean, half-width, n and value per seed, "
-                        "as .json or .csv, or one report of all runs, as .html")
+    parser.epilog = (
+        "exit codes: 0 done; 2 nothing to analyse; 3 analysed, but a run was not valid, and the table says why"
+    )
+    parser.add_argument(
+        "runs",
+        type=Path,
+        nargs="+",
+        metavar="RUN",
+        help="run directory; give several of one scenario to get means with confidence intervals",
+    )
+    parser.add_argument(
+        "--out",
+        type=Path,
+        metavar="FILE",
+        help="also write every number's mean, half-width, n and value per seed, "
+        "as .json or .csv, or one report of all runs, as .html",
+    )
     add_master(parser)
     add_talk(parser)
 

@@ -3,6 +3,7 @@
 Its own say "argument --seed: invalid int value: 'x'" below several lines of usage, and its numbers are Python's, which
 may be nan, 1_000 or digits of any script.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -18,18 +19,27 @@ from cli.errors import UserError
 N = TypeVar("N")
 LONGEST_SHOWN = 60  # characters of what was typed
 # What argparse says, and the sentence in its place.
-_SAYINGS = tuple((re.compile(pattern, re.DOTALL), sentence) for pattern, sentence in (
-    (r"argument (?P<key>\S+): expected .*argument", "{key}: found nothing after it; give a value"),
-    (r"argument (?P<key>\S+): not allowed with argument (?P<other>\S+)",
-     "{key}: found together with {other}; use one of the two"),
-    (r"argument (?P<key>\S+): invalid choice: (?P<value>.*) \(choose from (?P<known>.*)\)",
-     "{key}: found {value}; give one of {known}"),
-    (r"argument (?P<key>\S+): ignored explicit argument (?P<value>.*)",
-     "{key}: found {value} after it; it takes no value"),
-    (r"argument (?P<key>\S+): (?P<told>.*)", "{key}: {told}"),
-    (r"one of the arguments (?P<known>.*) is required", "found none of {known}; give one of them"),
-    (r"the following arguments are required: (?P<known>.*)", "found no {known}; give it"),
-))
+_SAYINGS = tuple(
+    (re.compile(pattern, re.DOTALL), sentence)
+    for pattern, sentence in (
+        (r"argument (?P<key>\S+): expected .*argument", "{key}: found nothing after it; give a value"),
+        (
+            r"argument (?P<key>\S+): not allowed with argument (?P<other>\S+)",
+            "{key}: found together with {other}; use one of the two",
+        ),
+        (
+            r"argument (?P<key>\S+): invalid choice: (?P<value>.*) \(choose from (?P<known>.*)\)",
+            "{key}: found {value}; give one of {known}",
+        ),
+        (
+            r"argument (?P<key>\S+): ignored explicit argument (?P<value>.*)",
+            "{key}: found {value} after it; it takes no value",
+        ),
+        (r"argument (?P<key>\S+): (?P<told>.*)", "{key}: {told}"),
+        (r"one of the arguments (?P<known>.*) is required", "found none of {known}; give one of them"),
+        (r"the following arguments are required: (?P<known>.*)", "found no {known}; give it"),
+    )
+)
 
 
 class Parser(argparse.ArgumentParser):
@@ -48,8 +58,9 @@ class Parser(argparse.ArgumentParser):
         self._passes_on = passes_on
 
     @overload
-    def parse_known_args(self, args: Iterable[str] | None = None, namespace: None = None
-                         ) -> tuple[argparse.Namespace, list[str]]: ...
+    def parse_known_args(
+        self, args: Iterable[str] | None = None, namespace: None = None
+    ) -> tuple[argparse.Namespace, list[str]]: ...
     @overload
     def parse_known_args(self, args: Iterable[str] | None, namespace: N) -> tuple[N, list[str]]: ...
     @overload
@@ -76,8 +87,9 @@ class Parser(argparse.ArgumentParser):
         if not word.startswith("-"):
             return "which is one too many; leave it out, or put quotes around words that belong together"
         known, word = self._option_string_actions, word.partition("=")[0]
-        near = [option for option in known
-                if option.startswith(word) and word != "--"] or get_close_matches(word, known, 1)
+        near = [option for option in known if option.startswith(word) and word != "--"] or get_close_matches(
+            word, known, 1
+        )
         return f"an unknown option; {'did you mean ' + ' or '.join(near) + '?' if near else 'leave it out'}"
 
 
@@ -91,17 +103,25 @@ def _once(action: argparse.Action, parser: argparse.ArgumentParser, option: str 
 
 
 class _StoreOnce(argparse._StoreAction):
-    def __call__(self, parser: argparse.ArgumentParser, namespace: argparse.Namespace,
-                 values: str | Sequence[Any] | None,
-                 option_string: str | None = None) -> None:
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: str | Sequence[Any] | None,
+        option_string: str | None = None,
+    ) -> None:
         _once(self, parser, option_string)
         super().__call__(parser, namespace, values, option_string)
 
 
 class _TrueOnce(argparse._StoreTrueAction):
-    def __call__(self, parser: argparse.ArgumentParser, namespace: argparse.Namespace,
-                 values: str | Sequence[Any] | None,
-                 option_string: str | None = None) -> None:
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: str | Sequence[Any] | None,
+        option_string: str | None = None,
+    ) -> None:
         _once(self, parser, option_string)
         super().__call__(parser, namespace, values, option_string)
 
@@ -139,11 +159,12 @@ def _whole(text: str) -> int:
 
 
 def _finite(text: str) -> float:
-    if re.fullmatch(r"[-+]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][-+]?[0-9]+)?", text,
-                    re.ASCII) and math.isfinite(value := float(text)):
+    if re.fullmatch(r"[-+]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][-+]?[0-9]+)?", text, re.ASCII) and math.isfinite(
+        value := float(text)
+    ):
         return value
     raise argparse.ArgumentTypeError(f"found {_shown(text)}; give a number")
 
 
 def _shown(text: str) -> str:
-    return json.dumps(text if len(text) <= LONGEST_SHOWN else text[:LONGEST_SHOWN - 3] + "...", ensure_ascii=False)
+    return json.dumps(text if len(text) <= LONGEST_SHOWN else text[: LONGEST_SHOWN - 3] + "...", ensure_ascii=False)

@@ -1,5 +1,6 @@
 """`--batch` of `roamcast run` and `roamcast reproduce overlay`: many runs of one simulator, a file of numbers for
 each."""
+
 from __future__ import annotations
 
 import os
@@ -13,8 +14,10 @@ FAILED = 1  # exit code: some runs of the batch failed
 
 
 def batch_help(example: str) -> str:
-    return f"do the runs that FILE lists (- for standard input), a line {example} each, " \
+    return (
+        f"do the runs that FILE lists (- for standard input), a line {example} each, "
         "and write their numbers; needs --out"
+    )
 
 
 def run_batch(file: str, out: Path, name: str, at_once: int | None = None) -> int:

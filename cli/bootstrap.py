@@ -5,6 +5,7 @@ file, or lacks Java. The environment is built next to its place and renamed into
 the lock file inside, so `.venv` is always complete. One set-up runs at a time. Standard
 library only; every failure is one sentence.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -38,17 +39,25 @@ CERTIFICATE_SETTINGS = ("PIP_CERT", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL
 ASTRAY = ("target", "prefix", "root")  # of pip's configuration: would lead packages out of the environment
 PIP_FAULTS = (  # a sign in pip's output, what it means
     (r"No space left|Errno 28", "the disk is full; free some space and start again"),
-    (r"CERTIFICATE_VERIFY_FAILED|SSLError|TLS CA certificate bundle",
-     "this machine does not trust the package index's certificate; install ca-certificates, or set PIP_CERT to "
-     "your own"),
-    (r"DO NOT MATCH THE HASHES",
-     "a package differs from the one that requirements.lock names, so it was not installed; find out who changed it"),
-    (r"NewConnectionError|Name or service not known|name resolution|ConnectTimeout|Read timed out|"
-     r"Network is unreachable|Connection refused|ProxyError|Connection aborted",
-     "pip cannot reach the package index; check the network, or pip's settings for an index or a proxy"),
-    (r"No matching distribution",
-     f"a package of requirements.lock has no build for this machine ({os.uname().machine}, "
-     f"Python {sys.version_info[0]}.{sys.version_info[1]}); use x86_64 or aarch64"),
+    (
+        r"CERTIFICATE_VERIFY_FAILED|SSLError|TLS CA certificate bundle",
+        "this machine does not trust the package index's certificate; install ca-certificates, or set PIP_CERT to "
+        "your own",
+    ),
+    (
+        r"DO NOT MATCH THE HASHES",
+        "a package differs from the one that requirements.lock names, so it was not installed; find out who changed it",
+    ),
+    (
+        r"NewConnectionError|Name or service not known|name resolution|ConnectTimeout|Read timed out|"
+        r"Network is unreachable|Connection refused|ProxyError|Connection aborted",
+        "pip cannot reach the package index; check the network, or pip's settings for an index or a proxy",
+    ),
+    (
+        r"No matching distribution",
+        f"a package of requirements.lock has no build for this machine ({os.uname().machine}, "
+        f"Python {sys.version_info[0]}.{sys.version_info[1]}); use x86_64 or aarch64",
+    ),
 )
 
 
@@ -93,8 +102,10 @@ def _reason(error: OSError) -> str:
     if error.errno == 28:
         return "the disk is full; free some space and start again"
     if error.errno in (1, 13, 30):
-        return (f"cannot write {error.filename or ROOT} ({error.strerror}); "
-                f"copy the checkout to a folder of your own and start there")
+        return (
+            f"cannot write {error.filename or ROOT} ({error.strerror}); "
+            f"copy the checkout to a folder of your own and start there"
+        )
     return f"{error.filename or ROOT}: {error.strerror or error}"
 
 
@@ -117,8 +128,7 @@ class _guard:
 def _whole() -> bool:
     """Whether `.venv` is there, works and was made from this lock file."""
     mark = VENV / LOCK.name
-    return (os.access(VENV / "bin/python", os.X_OK) and mark.is_file()
-            and filecmp.cmp(mark, LOCK, shallow=False))
+    return os.access(VENV / "bin/python", os.X_OK) and mark.is_file() and filecmp.cmp(mark, LOCK, shallow=False)
 
 
 def _make_environment() -> None:
@@ -128,8 +138,10 @@ def _make_environment() -> None:
         shutil.rmtree(leftover, ignore_errors=True)
     free = shutil.disk_usage(ROOT).free
     if free < SPACE:
-        raise Failed(f"{ROOT} has {free / 2**30:.1f} GiB free, but set-up needs {SPACE / 2**30:.0f} GiB; free some "
-                     "space and start again")
+        raise Failed(
+            f"{ROOT} has {free / 2**30:.1f} GiB free, but set-up needs {SPACE / 2**30:.0f} GiB; free some "
+            "space and start again"
+        )
     _say(f"setting up {VENV} from {LOCK.name}; this happens once and takes a few minutes.")
     try:
         _fill(PART)
@@ -150,8 +162,17 @@ def _fill(venv: Path) -> None:
     with tempfile.TemporaryDirectory(prefix="setup-", dir=venv) as scratch:
         pip = _pip(venv, Path(scratch))
         environment = _pip_environment(pip, Path(scratch))
-        options = ["install", "--require-hashes", "--no-deps", "--no-cache-dir", "--progress-bar=off",
-                   "--only-binary=:all:", f"--no-binary={SOURCE_ONLY}", "--use-pep517", "--no-build-isolation"]
+        options = [
+            "install",
+            "--require-hashes",
+            "--no-deps",
+            "--no-cache-dir",
+            "--progress-bar=off",
+            "--only-binary=:all:",
+            f"--no-binary={SOURCE_ONLY}",
+            "--use-pep517",
+            "--no-build-isolation",
+        ]
         builder = Path(scratch, "setuptools.txt")
         builder.write_text(_entry("setuptools"))
         _run("the builder", [*pip, *options, "-r", str(builder)], environment)
@@ -192,20 +213,35 @@ def _pip(venv: Path, scratch: Path) -> list[str]:
 
 def _pip_environment(pip: list[str], scratch: Path) -> dict[str, str]:
     """pip's surroundings: the user's own settings, less what would lead it out of the environment."""
-    environment = {name: value for name, value in os.environ.items()
-                   if name not in ("PYTHONPATH", "PYTHONHOME", "PIP_TARGET", "PIP_PREFIX", "PIP_ROOT",
-                                   "PIP_CONSTRAINT")}
+    environment = {
+        name: value
+        for name, value in os.environ.items()
+        if name not in ("PYTHONPATH", "PYTHONHOME", "PIP_TARGET", "PIP_PREFIX", "PIP_ROOT", "PIP_CONSTRAINT")
+    }
     builds = scratch / "tmp"  # a small /tmp in memory would not hold what is built
     builds.mkdir()
-    environment.update(TMPDIR=str(builds), PIP_NO_INPUT="1", PIP_DISABLE_PIP_VERSION_CHECK="1",
-                       PIP_ROOT_USER_ACTION="ignore", PIP_USER="0", PIP_REQUIRE_VIRTUALENV="0", LC_ALL="C.UTF-8")
+    environment.update(
+        TMPDIR=str(builds),
+        PIP_NO_INPUT="1",
+        PIP_DISABLE_PIP_VERSION_CHECK="1",
+        PIP_ROOT_USER_ACTION="ignore",
+        PIP_USER="0",
+        PIP_REQUIRE_VIRTUALENV="0",
+        LC_ALL="C.UTF-8",
+    )
     configured = _configured(pip, environment)
     for key in ASTRAY:
         if key in configured:
-            raise Failed(f"pip's configuration sets {key}, which would install packages outside {VENV.name}; remove it "
-                         f"(pip config debug shows where), or start once with PIP_CONFIG_FILE={os.devnull}")
-    if (not CERTIFICATES.exists() and debian.present() and "cert" not in configured
-            and not any(environment.get(name) for name in CERTIFICATE_SETTINGS)):
+            raise Failed(
+                f"pip's configuration sets {key}, which would install packages outside {VENV.name}; remove it "
+                f"(pip config debug shows where), or start once with PIP_CONFIG_FILE={os.devnull}"
+            )
+    if (
+        not CERTIFICATES.exists()
+        and debian.present()
+        and "cert" not in configured
+        and not any(environment.get(name) for name in CERTIFICATE_SETTINGS)
+    ):
         _say("downloading certificates of public authorities from Debian.")
         try:
             debian.fetch(["ca-certificates"], scratch / "certificates")
@@ -223,8 +259,14 @@ def _pip_environment(pip: list[str], scratch: Path) -> dict[str, str]:
 def _configured(pip: list[str], environment: dict[str, str]) -> set[str]:
     """The keys that pip's configuration sets for an installation, by pip's own word; none where it cannot be read,
     of which the installation then complains."""
-    told = subprocess.run([*pip, "config", "list"], env=environment, stdin=subprocess.DEVNULL, text=True,
-                          capture_output=True, errors="replace")
+    told = subprocess.run(
+        [*pip, "config", "list"],
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        text=True,
+        capture_output=True,
+        errors="replace",
+    )
     found = re.findall(r"^(?:global|install|:env:)\.([\w-]+)=(.*)$", told.stdout, re.MULTILINE)
     return {key for key, value in found if value.strip("'\"")}
 
@@ -232,8 +274,16 @@ def _configured(pip: list[str], environment: dict[str, str]) -> set[str]:
 def _run(title: str, command: list[str], environment: dict[str, str]) -> None:
     """Run one step, with its state shown on a terminal. Raises Failed with the fault in plain words."""
     output: list[str] = []
-    process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                               stderr=subprocess.STDOUT, text=True, errors="replace", close_fds=False)
+    process = subprocess.Popen(
+        command,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
+        close_fds=False,
+    )
     assert process.stdout is not None
     try:
         with _Ticker(title) as ticker:

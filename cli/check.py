@@ -1,4 +1,5 @@
 """`roamcast check`: is this scenario in order, and what would a run of it start? Nothing is started."""
+
 from __future__ import annotations
 
 import argparse
@@ -22,8 +23,10 @@ def run(args: Arguments) -> int:
 
     for path in args.scenarios:
         scenario = load(path, {})
-        print(f"{path}: OK: {len(scenario.names)} hosts, {scenario.run.duration:g} s in {scenario.run.world}, "
-              f"{expected(scenario)}")
+        print(
+            f"{path}: OK: {len(scenario.names)} hosts, {scenario.run.duration:g} s in {scenario.run.world}, "
+            f"{expected(scenario)}"
+        )
         for command in commands(scenario):
             print(f"{path}: {command}; `roamcast run` starts it only with --allow-commands")
         for note in runner.notes(scenario):

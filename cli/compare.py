@@ -1,4 +1,5 @@
 """`roamcast compare`: runs of one scenario side by side, and which differences are noise."""
+
 from __future__ import annotations
 
 import argparse
@@ -18,14 +19,30 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("runs", type=Path, nargs="+", metavar="RUN",
-                        help="run directories of one scenario: two make one side each, more are divided by their "
-                             "world and node settings, and each setting is compared with the first; or the folder of "
-                        "one study")
-    parser.add_argument("--with", dest="right", type=Path, nargs="+", default=[], metavar="RUN",
-                        help="the runs of the right side, where settings do not differ")
-    parser.add_argument("--out", type=Path, metavar="FILE",
-                        help="also write the numbers, as .json or .csv, or one report of all runs, as .html")
+    parser.add_argument(
+        "runs",
+        type=Path,
+        nargs="+",
+        metavar="RUN",
+        help="run directories of one scenario: two make one side each, more are divided by their "
+        "world and node settings, and each setting is compared with the first; or the folder of "
+        "one study",
+    )
+    parser.add_argument(
+        "--with",
+        dest="right",
+        type=Path,
+        nargs="+",
+        default=[],
+        metavar="RUN",
+        help="the runs of the right side, where settings do not differ",
+    )
+    parser.add_argument(
+        "--out",
+        type=Path,
+        metavar="FILE",
+        help="also write the numbers, as .json or .csv, or one report of all runs, as .html",
+    )
 
 
 def run(args: Arguments) -> int:

@@ -1,4 +1,5 @@
 """`roamcast completion SHELL`: prints what a shell needs to complete this command's words (by shtab)."""
+
 from __future__ import annotations
 
 import argparse
@@ -16,8 +17,10 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("shell", choices=SHELLS, help="shell to complete for")
-    parser.epilog = ("bash: roamcast completion bash > ~/.local/share/bash-completion/completions/roamcast; "
-                     "zsh: write it to a file _roamcast in a folder of $fpath")
+    parser.epilog = (
+        "bash: roamcast completion bash > ~/.local/share/bash-completion/completions/roamcast; "
+        "zsh: write it to a file _roamcast in a folder of $fpath"
+    )
 
 
 def run(args: Arguments) -> int:

@@ -4,6 +4,7 @@ As root, packages are installed. As an ordinary user they are downloaded with ap
 (its mirrors, keys and proxies), with lists of our own, and unpacked into a folder. Standard
 library only: this runs before there is an environment.
 """
+
 from __future__ import annotations
 
 import os
@@ -21,8 +22,15 @@ class NoSuchPackage(Unavailable):
     """This release of Debian has no package of that name."""
 
 
-NO_NETWORK = ("Could not resolve", "Temporary failure", "Unable to connect", "Network is unreachable",
-              "Connection timed out", "Could not connect", "Connection refused")
+NO_NETWORK = (
+    "Could not resolve",
+    "Temporary failure",
+    "Unable to connect",
+    "Network is unreachable",
+    "Connection timed out",
+    "Could not connect",
+    "Connection refused",
+)
 ENVIRONMENT = {"DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8"}
 PATIENCE = ["-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=30", "-o", "Acquire::https::Timeout=30"]
 
@@ -50,8 +58,7 @@ def fetch(packages: list[str], into: Path) -> None:
         lists, cache = Path(scratch, "lists"), Path(scratch, "cache")
         (lists / "partial").mkdir(parents=True)
         (cache / "archives/partial").mkdir(parents=True)
-        private = ["-o", f"Dir::State::Lists={lists}", "-o", f"Dir::Cache={cache}",
-                   "-o", "Acquire::Languages=none"]
+        private = ["-o", f"Dir::State::Lists={lists}", "-o", f"Dir::Cache={cache}", "-o", "Acquire::Languages=none"]
         if os.geteuid() == 0:  # root's apt would drop its rights, and with them its way into `into`
             private += ["-o", "APT::Sandbox::User=root"]
         _apt([*private, "update", "-o", "APT::Update::Error-Mode=any"], packages)
@@ -66,23 +73,33 @@ def fetch(packages: list[str], into: Path) -> None:
 def _apt(arguments: list[str], packages: list[str], cwd: str | None = None) -> None:
     """One call of apt-get; Unavailable says what its failure means for `packages`."""
     try:
-        done = subprocess.run(["apt-get", "-q", *PATIENCE, *arguments], cwd=cwd, text=True, errors="replace",
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              env={**os.environ, **ENVIRONMENT})
+        done = subprocess.run(
+            ["apt-get", "-q", *PATIENCE, *arguments],
+            cwd=cwd,
+            text=True,
+            errors="replace",
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env={**os.environ, **ENVIRONMENT},
+        )
     except OSError as error:
         raise Unavailable(f"cannot start apt-get: {error}") from None
     if done.returncode == 0:
         return
     names = " ".join(packages)
     if any(sign in done.stdout for sign in NO_NETWORK):
-        raise Unavailable(f"cannot download Debian's {names}, because apt cannot reach its server; "
-                          f"check the network (apt-get update shows the fault)")
+        raise Unavailable(
+            f"cannot download Debian's {names}, because apt cannot reach its server; "
+            f"check the network (apt-get update shows the fault)"
+        )
     if "Unable to locate" in done.stdout or "no installation candidate" in done.stdout:
         raise NoSuchPackage(f"apt has no package {names}")
     if "No space left" in done.stdout or "enough free space" in done.stdout:
         raise Unavailable(f"cannot download Debian's {names}, because the disk is full; free some space")
-    raise Unavailable(f"apt-get {' '.join(a for a in arguments if a[:1] != '-' and '::' not in a)} failed: "
-                      f"{_last_line(done.stdout)}")
+    raise Unavailable(
+        f"apt-get {' '.join(a for a in arguments if a[:1] != '-' and '::' not in a)} failed: {_last_line(done.stdout)}"
+    )
 
 
 def _last_line(output: str) -> str:

@@ -1,4 +1,5 @@
 """`roamcast dissect`: a capture on the screen, a line a frame, or the dissector that Wireshark and tshark load."""
+
 from __future__ import annotations
 
 import argparse
@@ -17,8 +18,12 @@ class Arguments(argparse.Namespace):
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     what = parser.add_mutually_exclusive_group(required=True)
     what.add_argument("capture", type=Path, nargs="?", help="capture to print, such as captures/N.pcap of a run")
-    what.add_argument("--out", type=Path, metavar="FILE",
-                      help="write the dissector (Lua) to FILE, for example in Wireshark's plug-in folder")
+    what.add_argument(
+        "--out",
+        type=Path,
+        metavar="FILE",
+        help="write the dissector (Lua) to FILE, for example in Wireshark's plug-in folder",
+    )
 
 
 def run(args: Arguments) -> int:
@@ -39,8 +44,9 @@ def run(args: Arguments) -> int:
     except BrokenPipeError:
         raise
     except OSError as error:
-        cure = "choose another with --out" if args.out is not None \
-            else "give captures/N.pcap of a run, or another capture"
+        cure = (
+            "choose another with --out" if args.out is not None else "give captures/N.pcap of a run, or another capture"
+        )
         raise UserError(f"{error.filename}: {error.strerror}; {cure}") from None
     except ValueError as error:
         raise UserError(str(error)) from None

@@ -1,4 +1,5 @@
 """How a command ends: exit codes, and errors for people."""
+
 from __future__ import annotations
 
 import json

@@ -1,4 +1,5 @@
 """`roamcast exec`: run a command inside a host of a run that goes on, such as ping, tcpdump or a shell."""
+
 from __future__ import annotations
 
 import argparse
@@ -16,8 +17,9 @@ class Arguments(argparse.Namespace):
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("run", type=Path, metavar="RUN", help="run directory")
     parser.add_argument("host", metavar="HOST", help="id or name of the host")
-    parser.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND",
-                        help="command and its arguments (default: a shell)")
+    parser.add_argument(
+        "command", nargs=argparse.REMAINDER, metavar="-- COMMAND", help="command and its arguments (default: a shell)"
+    )
 
 
 def run(args: Arguments) -> int:
@@ -33,8 +35,15 @@ def run(args: Arguments) -> int:
     try:
         live = LiveRun(args.run)
         host = host_of(args.run, args.host)
-        return live.execute(host, command or [os.environ.get("SHELL", "/bin/sh")], {
-            "ROAMCAST_HOST": str(host), "ROAMCAST_INTERFACE": addresses.INTERFACE,
-            "ROAMCAST_ADDRESS": str(addresses.ipv4(host)), "ROAMCAST_RUN": str(args.run.resolve())})
+        return live.execute(
+            host,
+            command or [os.environ.get("SHELL", "/bin/sh")],
+            {
+                "ROAMCAST_HOST": str(host),
+                "ROAMCAST_INTERFACE": addresses.INTERFACE,
+                "ROAMCAST_ADDRESS": str(addresses.ipv4(host)),
+                "ROAMCAST_RUN": str(args.run.resolve()),
+            },
+        )
     except NotLive as error:
         raise UserError(str(error)) from None

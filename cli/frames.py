@@ -1,4 +1,5 @@
 """`roamcast frames`: what captures tell without any records, and where they contradict those of their run."""
+
 from __future__ import annotations
 
 import argparse
@@ -19,10 +20,16 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", type=Path, nargs="+", metavar="CAPTURE|RUN",
-                        help="captures, analysed together, or run directories, each compared with its records")
-    parser.add_argument("--out", type=Path, metavar="DIR",
-                        help="also write all rows of the tables, as Parquet, into this new folder")
+    parser.add_argument(
+        "what",
+        type=Path,
+        nargs="+",
+        metavar="CAPTURE|RUN",
+        help="captures, analysed together, or run directories, each compared with its records",
+    )
+    parser.add_argument(
+        "--out", type=Path, metavar="DIR", help="also write all rows of the tables, as Parquet, into this new folder"
+    )
     add_master(parser)
     add_talk(parser)
 

@@ -1,4 +1,5 @@
 """The hosts of a run directory by id or name, and the control sockets of a run that goes on."""
+
 from __future__ import annotations
 
 import argparse
@@ -72,10 +73,15 @@ class AtNode(argparse.Namespace):
 def add_node(parser: argparse.ArgumentParser) -> None:
     """Options that say which node is meant: --control PATH, --run RUN --host HOST, or neither for this host's own."""
     where = parser.add_mutually_exclusive_group()
-    where.add_argument("--control", type=Path, metavar="PATH",
-                       help=f"control socket of the node (default: ${VARIABLE}, or else {DEFAULT})")
-    where.add_argument("--run", type=Path, metavar="RUN", dest="live",
-                       help="instead: directory of a live run, with --host")
+    where.add_argument(
+        "--control",
+        type=Path,
+        metavar="PATH",
+        help=f"control socket of the node (default: ${VARIABLE}, or else {DEFAULT})",
+    )
+    where.add_argument(
+        "--run", type=Path, metavar="RUN", dest="live", help="instead: directory of a live run, with --host"
+    )
     parser.add_argument("--host", metavar="HOST", help="host of that run, by id or name")
 
 

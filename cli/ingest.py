@@ -1,4 +1,5 @@
 """`roamcast ingest`: the records and captures of runs into Parquet, once."""
+
 from __future__ import annotations
 
 import argparse
@@ -18,8 +19,10 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.epilog = ("A run whose files have not changed since (by size and time of change) is not read again. "
-                     "`analyse` and `frames` use what is there.")
+    parser.epilog = (
+        "A run whose files have not changed since (by size and time of change) is not read again. "
+        "`analyse` and `frames` use what is there."
+    )
     parser.add_argument("runs", type=Path, nargs="+", metavar="RUN", help="run directory, with or without captures")
     add_master(parser)
     add_talk(parser)

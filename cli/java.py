@@ -4,6 +4,7 @@ Spark 4.3 needs Java 17 or later with the module `jdk.incubator.vector`, which D
 have. Only analyses need it, so its absence is reported but is not a failure. Standard library only:
 this runs before there is an environment.
 """
+
 from __future__ import annotations
 
 import os
@@ -52,8 +53,15 @@ def keep_classes(venv: Path, root: Path) -> None:
     environment = {**os.environ, "PYTHONPATH": str(root), "JAVA_HOME": str(venv / "java")}
     kept.unlink(missing_ok=True)  # of another Java, which this one would not read
     try:
-        subprocess.run([venv / "bin/python", "-P", "-m", "analysis.classes", growing], env=environment, cwd=root,
-                       stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE, check=True)
+        subprocess.run(
+            [venv / "bin/python", "-P", "-m", "analysis.classes", growing],
+            env=environment,
+            cwd=root,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=PATIENCE,
+            check=True,
+        )
         growing.replace(kept)
     except (OSError, subprocess.SubprocessError):
         growing.unlink(missing_ok=True)
@@ -84,8 +92,13 @@ def fits(home: Path) -> bool:
     if not os.access(program, os.X_OK):
         return False
     try:
-        shown = subprocess.run([program, "--add-modules=jdk.incubator.vector", "-version"], text=True,
-                               capture_output=True, timeout=60, errors="replace")
+        shown = subprocess.run(
+            [program, "--add-modules=jdk.incubator.vector", "-version"],
+            text=True,
+            capture_output=True,
+            timeout=60,
+            errors="replace",
+        )
     except (OSError, subprocess.TimeoutExpired):
         return False
     version = re.search(r'version "(\d+)', shown.stderr)

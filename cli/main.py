@@ -3,6 +3,7 @@
 A subcommand is a module of this package with what `Command` names.
 Only the module that was asked for is imported, and what is heavy it imports inside run().
 """
+
 from __future__ import annotations
 
 import argparse
@@ -27,15 +28,40 @@ GROUPS = {  # of commands, as the help lists them
 }
 MOVED = {"measure": "run SCENARIO --measure", "overlay": "reproduce overlay"}  # former commands -> what does it now
 MEANT = {  # words that people try -> the command that does it
-    "list": "runs", "ls": "runs", "rm": "runs remove", "clean": "runs remove", "delete": "runs remove",
-    "remove": "runs remove", "du": "runs size",
-    "size": "runs size", "show": "runs show", "publish": "pub", "subscribe": "sub", "start": "run", "simulate": "run",
+    "list": "runs",
+    "ls": "runs",
+    "rm": "runs remove",
+    "clean": "runs remove",
+    "delete": "runs remove",
+    "remove": "runs remove",
+    "du": "runs size",
+    "size": "runs size",
+    "show": "runs show",
+    "publish": "pub",
+    "subscribe": "sub",
+    "start": "run",
+    "simulate": "run",
     "sim": "run",
-    "validate": "check", "verify": "check", "lint": "check", "report": "analyse", "analyze": "analyse",
-    "analysis": "analyse", "diff": "compare",
-    "figure": "plot", "graph": "plot", "draw": "plot", "pcap": "dissect", "tshark": "dissect", "sniff": "capture",
+    "validate": "check",
+    "verify": "check",
+    "lint": "check",
+    "report": "analyse",
+    "analyze": "analyse",
+    "analysis": "analyse",
+    "diff": "compare",
+    "figure": "plot",
+    "graph": "plot",
+    "draw": "plot",
+    "pcap": "dissect",
+    "tshark": "dissect",
+    "sniff": "capture",
     "record": "capture",
-    "batch": "sweep", "study": "sweep", "import": "ingest", "shell": "exec", "broker": "node", "daemon": "node",
+    "batch": "sweep",
+    "study": "sweep",
+    "import": "ingest",
+    "shell": "exec",
+    "broker": "node",
+    "daemon": "node",
     "gather": "collect",
 }
 # a module missing there is a fault
@@ -70,8 +96,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except ModuleNotFoundError as error:  # a Pi has the node alone
         if error.name is None or error.name.partition(".")[0] in OURS:
             raise
-        complain(f"roamcast: this command needs the Python package {error.name}, which is not installed here; "
-                 "run ./roamcast in a checkout, or pip install '.[lab]' there")
+        complain(
+            f"roamcast: this command needs the Python package {error.name}, which is not installed here; "
+            "run ./roamcast in a checkout, or pip install '.[lab]' there"
+        )
         return USAGE_ERROR
     except ImportError as error:
         if type(error).__name__ != "OutsideError":  # of node/schema/outside.py, which is imported late
@@ -133,8 +161,10 @@ def _nearest(name: str, known: list[str]) -> str:
 
 
 def _print_help() -> None:
-    print("usage: roamcast COMMAND ...\n\nEmulate publish-subscribe on mobile ad hoc networks, from simulation to "
-          "real radios.")
+    print(
+        "usage: roamcast COMMAND ...\n\nEmulate publish-subscribe on mobile ad hoc networks, from simulation to "
+        "real radios."
+    )
     for title, names in GROUPS.items():
         print(f"\n{title}:")
         for name in names:

@@ -1,4 +1,5 @@
 """`roamcast node`: the node of a real host, in the foreground until SIGTERM or Ctrl-C."""
+
 from __future__ import annotations
 
 import argparse
@@ -30,9 +31,13 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--config", type=Path, metavar="FILE",
-                        help="read all of this from FILE (node.toml), and from its table [node] the network's "
-                             "settings, on which all nodes must agree; flags override it")
+    parser.add_argument(
+        "--config",
+        type=Path,
+        metavar="FILE",
+        help="read all of this from FILE (node.toml), and from its table [node] the network's "
+        "settings, on which all nodes must agree; flags override it",
+    )
     parser.add_argument("--id", type=int, help="id of this node, unique in the network")
     where = parser.add_mutually_exclusive_group()
     where.add_argument("--interface", metavar="NAME", help="interface of the radio; the node uses its addresses")
@@ -40,22 +45,32 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--family", choices=("ipv4", "ipv6"), help="address family (default: ipv4)")
     parser.add_argument("--broadcast", metavar="ADDRESS", help="broadcast address (default: the interface's)")
     parser.add_argument("--port", type=int, help="UDP port (default: 4710)")
-    parser.add_argument("--control", type=Path, metavar="PATH",
-                        help="serve local programs at this socket: roamcast pub, roamcast sub, `from roamcast "
-                        "import Client`")
+    parser.add_argument(
+        "--control",
+        type=Path,
+        metavar="PATH",
+        help="serve local programs at this socket: roamcast pub, roamcast sub, `from roamcast import Client`",
+    )
     parser.add_argument("--records", type=Path, metavar="FILE", help="append the node's records to FILE, as JSON Lines")
-    parser.add_argument("--journal", type=Path, metavar="FILE",
-                        help="append the node's inputs to FILE, for roamcast replay")
-    parser.add_argument("--disk", type=int, metavar="MB",
-                        help="keep records and journal together below MB; the oldest go first (default: no "
-                             "limit)")
-    parser.add_argument("--state", type=Path, metavar="FILE",
-                        help="keep the boot epoch in FILE (default: node-ID.json in /var/lib/roamcast or "
-                             "~/.local/state)")
-    parser.add_argument("--began", type=float, metavar="UNIXTIME",
-                        help="count the time of records from here (default: now)")
-    parser.add_argument("--unit", action="store_true",
-                        help="print a systemd unit for this --config and start nothing")
+    parser.add_argument(
+        "--journal", type=Path, metavar="FILE", help="append the node's inputs to FILE, for roamcast replay"
+    )
+    parser.add_argument(
+        "--disk",
+        type=int,
+        metavar="MB",
+        help="keep records and journal together below MB; the oldest go first (default: no limit)",
+    )
+    parser.add_argument(
+        "--state",
+        type=Path,
+        metavar="FILE",
+        help="keep the boot epoch in FILE (default: node-ID.json in /var/lib/roamcast or ~/.local/state)",
+    )
+    parser.add_argument(
+        "--began", type=float, metavar="UNIXTIME", help="count the time of records from here (default: now)"
+    )
+    parser.add_argument("--unit", action="store_true", help="print a systemd unit for this --config and start nothing")
 
 
 def run(args: Arguments) -> int:
@@ -88,8 +103,21 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     from node.settings import Settings, clash, fault
     from node.shell import say
 
-    flags = {"node": args.id, "address": args.bind} | {key: getattr(args, key) for key in (
-        "interface", "family", "broadcast", "port", "control", "records", "journal", "disk", "state", "began")}
+    flags = {"node": args.id, "address": args.bind} | {
+        key: getattr(args, key)
+        for key in (
+            "interface",
+            "family",
+            "broadcast",
+            "port",
+            "control",
+            "records",
+            "journal",
+            "disk",
+            "state",
+            "began",
+        )
+    }
     flags = {key: value for key, value in flags.items() if value is not None}
     plain = {("id" if key == "node" else key): value for key, value in flags.items() if not isinstance(value, Path)}
     if (wrong := fault(plain)) is not None:
@@ -103,11 +131,13 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     keys |= flags
     where = args.config or "roamcast node"
     if "node" not in keys:
-        raise UserError(f"{where}: id: not found; say `id = 1` in node.toml or give --id 1, a different "
-                        "one for each node")
+        raise UserError(
+            f"{where}: id: not found; say `id = 1` in node.toml or give --id 1, a different one for each node"
+        )
     if "interface" not in keys and "address" not in keys:
-        raise UserError(f"{where}: interface: not found; say `interface = \"wlan0\"` in node.toml or give "
-                        "--interface wlan0")
+        raise UserError(
+            f'{where}: interface: not found; say `interface = "wlan0"` in node.toml or give --interface wlan0'
+        )
     together: dict[str, Any] = {key: keys[key] for key in ("family", "address", "broadcast") if key in keys}
     if (wrong := fault(together)) is not None:
         raise UserError(f"{where}: {wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
@@ -127,8 +157,9 @@ def _print_unit(config: Path | None) -> int:
     from cli.errors import UserError
 
     if config is None:
-        raise UserError("--unit: a unit needs the node's file; give it, as in roamcast node --config "
-                        "/etc/roamcast/node.toml --unit")
+        raise UserError(
+            "--unit: a unit needs the node's file; give it, as in roamcast node --config /etc/roamcast/node.toml --unit"
+        )
     unit = Template(resources.files(node).joinpath("roamcast.service").read_text(encoding="utf-8"))
     installed, checkout = Path(sys.executable).parent / "roamcast", Path(__file__).parent.parent / "roamcast"
     command = installed if installed.is_file() else checkout

@@ -1,5 +1,6 @@
 """What a command prints, whichever: where it cannot be written, that is a sentence and an exit code, and no
 traceback."""
+
 from __future__ import annotations
 
 import contextlib

@@ -1,4 +1,5 @@
 """`roamcast reproduce overlay`: the papers' simulator, one run told to a person, or a batch."""
+
 from __future__ import annotations
 
 import argparse
@@ -16,8 +17,12 @@ ABOUT = "run the papers' simulator once: a given tree, links replaced on a sched
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = f"{_keys()}more in docs/reproduction.md"
-    parser.add_argument("parameters", nargs="*", metavar="KEY=VALUE",
-                        help="parameter, such as protocol=informed rate=30 (default: Table I without events)")
+    parser.add_argument(
+        "parameters",
+        nargs="*",
+        metavar="KEY=VALUE",
+        help="parameter, such as protocol=informed rate=30 (default: Table I without events)",
+    )
     parser.add_argument("--json", action="store_true", help="print all counts as JSON")
     parser.add_argument("--batch", metavar="FILE", help=batch_help('{"key": "a", "parameters": {"rate": 30, ...}}'))
     parser.add_argument("--out", type=Path, metavar="DIR", help="folder for the KEY.json files of a batch")
@@ -29,8 +34,11 @@ def _keys() -> str:
         from emulation.studies.overlay import Parameters
     except ModuleNotFoundError:
         return ""
-    return "keys and their defaults: " + ", ".join(
-        f"{field.name}={str(field.default).lower()}" for field in dataclasses.fields(Parameters)) + "; "
+    return (
+        "keys and their defaults: "
+        + ", ".join(f"{field.name}={str(field.default).lower()}" for field in dataclasses.fields(Parameters))
+        + "; "
+    )
 
 
 def run(parameters: list[str], as_json: bool, batch: str | None, out: Path | None) -> int:
@@ -80,14 +88,17 @@ def _told(result: Mapping[str, Any], costs: list[tuple[str, float, float]], norm
 
     parameters, changes = result["parameters"], result["reconfigurations"]
     each = "per reconfiguration" if changes else "in the whole run"
-    lines = [f"{parameters['protocol']}, {parameters['dispatchers']} dispatchers, seed {parameters['seed']}: "
-             f"{result['reconfigurations']} reconfigurations, {result['link_messages']:,} messages, "
-             f"{result['cpu']:.2f} s"]
+    lines = [
+        f"{parameters['protocol']}, {parameters['dispatchers']} dispatchers, seed {parameters['seed']}: "
+        f"{result['reconfigurations']} reconfigurations, {result['link_messages']:,} messages, "
+        f"{result['cpu']:.2f} s"
+    ]
     if parameters["tree"] != "balanced":
         lines.append(f"tree: {parameters['tree']}, {TREES[parameters['tree']]}")
     lines += ["", f"{each:<20}{'messages':>10}{'normalized':>12}"]
-    lines += [f"{name:<20}{messages / (changes or 1):>10.2f}{cost / (changes or 1):>12.2f}"
-              for name, messages, cost in costs]
+    lines += [
+        f"{name:<20}{messages / (changes or 1):>10.2f}{cost / (changes or 1):>12.2f}" for name, messages, cost in costs
+    ]
     lines.append(f"{'all':<20}{'':>10}{normalized / (changes or 1):>12.2f}")
     if changes:
         lines.append(f"dispatchers involved: {100 * involved:.1f} %")
@@ -101,7 +112,9 @@ def _told(result: Mapping[str, Any], costs: list[tuple[str, float, float]], norm
 
 def _recovery(result: Mapping[str, Any]) -> list[str]:
     lines = ["", f"{'recovery':<20}{'messages':>10}{'kbit':>12}"]
-    lines += [f"{name:<20}{counts['messages']:>10,}{counts['bits'] / 1000:>12,.0f}"
-              for name, counts in result["recovery"].items()]
+    lines += [
+        f"{name:<20}{counts['messages']:>10,}{counts['bits'] / 1000:>12,.0f}"
+        for name, counts in result["recovery"].items()
+    ]
     late = f", half of them within {result['late'][0]:.2f} s" if result["late"] else ""
     return [*lines, f"recovered: {sum(result['recovered']):,}{late}"]

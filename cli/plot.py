@@ -1,5 +1,6 @@
 """`roamcast plot`: draw the table of a study, means with 95 % intervals or differences paired by seed, as SVG, PDF and
 PNG; or what runs delivered over time, speed, distance or the time since the tree changed."""
+
 from __future__ import annotations
 
 import argparse
@@ -21,14 +22,26 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("study", type=Path, nargs="+", metavar="DIR",
-                        help="folder of a study, as `roamcast sweep` writes it; with --over, run directories")
-    parser.add_argument("--over", choices=OVER,
-                        help="draw what these runs delivered over the time of publication, the subscriber's speed, the "
-                        "radio hops between the two, or the time since the last reconfiguration (change); needs --out")
-    parser.add_argument("--metric", action="append", default=[], metavar="KEY",
-                        help="what to draw, a metric of the study's columns.csv; may be repeated, a figure each "
-                        "(default: ratio)")
+    parser.add_argument(
+        "study",
+        type=Path,
+        nargs="+",
+        metavar="DIR",
+        help="folder of a study, as `roamcast sweep` writes it; with --over, run directories",
+    )
+    parser.add_argument(
+        "--over",
+        choices=OVER,
+        help="draw what these runs delivered over the time of publication, the subscriber's speed, the "
+        "radio hops between the two, or the time since the last reconfiguration (change); needs --out",
+    )
+    parser.add_argument(
+        "--metric",
+        action="append",
+        default=[],
+        metavar="KEY",
+        help="what to draw, a metric of the study's columns.csv; may be repeated, a figure each (default: ratio)",
+    )
     parser.add_argument("--x", metavar="KEY", help="key on the x axis (default: the one with most numbers)")
     parser.add_argument("--against", metavar="NAME", help="draw differences, seed by seed, from this line or setting")
     parser.add_argument("--out", type=Path, metavar="DIR", help="folder for the figures (default: the study's)")
@@ -39,8 +52,9 @@ def run(args: Arguments) -> int:
     if args.over is not None:
         return _over(args, args.over)
     if len(args.study) > 1:
-        raise UserError(f"{args.study[1]}: found a second folder without --over; give one study, or run "
-                        "directories with --over")
+        raise UserError(
+            f"{args.study[1]}: found a second folder without --over; give one study, or run directories with --over"
+        )
     return _study(args, args.study[0])
 
 
@@ -52,15 +66,19 @@ def _over(args: Arguments, what: str) -> int:
         if given is not None:
             raise UserError(f"{option}: found together with --over, which draws runs and no study; leave it out")
     if args.out is None or not args.out.is_dir():
-        raise UserError(f"--over: found {'no --out' if args.out is None else f'--out {args.out}, which is no folder'}; "
-                        "give the folder for the figures")
+        raise UserError(
+            f"--over: found {'no --out' if args.out is None else f'--out {args.out}, which is no folder'}; "
+            "give the folder for the figures"
+        )
     try:
         for chart in over.charts(args.study, what, tuple(dict.fromkeys(args.metric or ["ratio"]))):
             paths = plot.draw(chart, args.out / f"figure-{chart.metric.key}-over-{what}")
             seeds = sorted({point.runs for of in chart.lines.values() for point in of})
-            print(f"{chart.metric.name} over {chart.xlabel}: "
-                  f"{seeds[0] if len(seeds) == 1 else f'{seeds[0]} to {seeds[-1]}'} seeds each, bars are 95 % "
-                  f"intervals over seeds: {', '.join(map(str, paths))}")
+            print(
+                f"{chart.metric.name} over {chart.xlabel}: "
+                f"{seeds[0] if len(seeds) == 1 else f'{seeds[0]} to {seeds[-1]}'} seeds each, bars are 95 % "
+                f"intervals over seeds: {', '.join(map(str, paths))}"
+            )
             if chart.missing:
                 print(f"note: not drawn, for want of a value: {'; '.join(chart.missing)}")
             if seeds[0] == 1:
@@ -76,8 +94,9 @@ def _study(args: Arguments, study: Path) -> int:
     folder = args.out or study
     try:
         if not folder.is_dir():
-            raise AnalysisError(f"{folder}: no such folder; "
-                                f"{'make it' if args.out else 'give one that `roamcast sweep` wrote'}")
+            raise AnalysisError(
+                f"{folder}: no such folder; {'make it' if args.out else 'give one that `roamcast sweep` wrote'}"
+            )
         found = table.read(study)
         metrics = dict.fromkeys(args.metric or ["ratio"])
         charts = [plot.chart(found, metric, args.x, args.against) for metric in metrics]
@@ -86,9 +105,11 @@ def _study(args: Arguments, study: Path) -> int:
             paths = plot.draw(chart, folder / stem)
             runs = sorted({point.runs for of in chart.lines.values() for point in of})
             drawn = sum(map(len, chart.lines.values()))
-            print(f"{chart.metric.name}: {drawn} setting{'s' if drawn > 1 else ''}, "
-                  f"{runs[0] if len(runs) == 1 else f'{runs[0]} to {runs[-1]}'} {'pairs' if args.against else 'seeds'} "
-                  f"each, bars are 95 % intervals: {', '.join(map(str, paths))}")
+            print(
+                f"{chart.metric.name}: {drawn} setting{'s' if drawn > 1 else ''}, "
+                f"{runs[0] if len(runs) == 1 else f'{runs[0]} to {runs[-1]}'} {'pairs' if args.against else 'seeds'} "
+                f"each, bars are 95 % intervals: {', '.join(map(str, paths))}"
+            )
             if chart.missing:
                 print(f"note: not drawn, for want of a value: {'; '.join(chart.missing)}")
             if runs[0] == 1:

@@ -3,6 +3,7 @@ line now and then in a log; and how much of all this is wanted (`-q`, `-v`).
 
 Results go to stdout. Errors, and notes that change what a number means, stay with `-q`.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -24,10 +25,15 @@ _quiet = False
 def add_talk(parser: argparse.ArgumentParser) -> None:
     """The options -q and -v, for a command that talks while it works."""
     one = parser.add_mutually_exclusive_group()
-    one.add_argument("-q", "--quiet", action="store_true",
-                     help="print results and errors alone, and notes that change what a number means")
-    one.add_argument("-v", "--verbose", action="store_true",
-                     help="also say which stages the work had, and the seconds of each")
+    one.add_argument(
+        "-q",
+        "--quiet",
+        action="store_true",
+        help="print results and errors alone, and notes that change what a number means",
+    )
+    one.add_argument(
+        "-v", "--verbose", action="store_true", help="also say which stages the work had, and the seconds of each"
+    )
 
 
 @contextmanager
@@ -78,6 +84,7 @@ def _bar(stream: TextIO) -> Iterator[Report]:
 
     layout = "{desc}{percentage:3.0f}% |{bar}| {n:.0f}/{total:.0f} s, {postfix[0]} delivered, {remaining} left"
     with tqdm(total=1.0, file=stream, bar_format=layout, postfix=["0"], leave=False, dynamic_ncols=True) as bar:
+
         def report(progress: Progress) -> None:
             bar.total = progress.duration
             bar.postfix[0] = f"{progress.delivered:,}"
@@ -98,8 +105,11 @@ def _lines(stream: TextIO) -> Iterator[Report]:
             return
         told = share
         left = (time.monotonic() - began) * (1 / share - 1)
-        print(f"{progress.now:.0f} of {progress.duration:g} s, {progress.delivered:,} delivered, "
-              f"{left:.0f} s left", file=stream, flush=True)
+        print(
+            f"{progress.now:.0f} of {progress.duration:g} s, {progress.delivered:,} delivered, {left:.0f} s left",
+            file=stream,
+            flush=True,
+        )
 
     yield report
 
@@ -120,6 +130,7 @@ def _bar_of_runs(stream: TextIO) -> Iterator[Counted]:
 
     layout = "{percentage:3.0f}% |{bar}| {n} of {total} runs{postfix}, {remaining} left"
     with tqdm(total=1, file=stream, bar_format=layout, leave=False, dynamic_ncols=True) as bar:
+
         def report(done: int, whole: int, failed: int) -> None:
             if done < bar.n or whole != bar.total:  # the next ones, where a stopping rule asks for more
                 bar.reset(whole)
@@ -141,7 +152,10 @@ def _lines_of_runs(stream: TextIO) -> Iterator[Counted]:
         elif done / whole >= told + 1 / LINES or done == whole:
             told = done / whole
             left = (time.monotonic() - began) * (whole / done - 1)
-            print(f"{done} of {whole} runs{f', {failed} failed' if failed else ''}, {left:.0f} s left",
-                  file=stream, flush=True)
+            print(
+                f"{done} of {whole} runs{f', {failed} failed' if failed else ''}, {left:.0f} s left",
+                file=stream,
+                flush=True,
+            )
 
     yield report

@@ -1,4 +1,5 @@
 """`roamcast pub`: publish events through the node of this host and print their ids."""
+
 from __future__ import annotations
 
 import argparse
@@ -26,17 +27,29 @@ class Arguments(AtNode):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_node(parser)
-    parser.add_argument("--synced", action="store_true",
-                        help="return only when the node's record is on disk, safe from a power cut")
-    parser.add_argument("-l", dest="lines", action="store_true",
-                        help="publish an event for each line of standard input: attributes as here, or a JSON object; "
-                             "those given here are added to each")
-    parser.add_argument("--json", dest="as_json", action="store_true",
-                        help='print {"event": ID, "recorded": true} instead of the id')
-    parser.add_argument("attributes", nargs="*", metavar="NAME=TEXT | NAME:=NUMBER | NAME:=true",
-                        help='attributes of the event: kind=temp value:=31 open:=false note="two words"')
-    parser.epilog = "Exit codes: 0 published, 2 not published (an attribute, the node); " \
+    parser.add_argument(
+        "--synced", action="store_true", help="return only when the node's record is on disk, safe from a power cut"
+    )
+    parser.add_argument(
+        "-l",
+        dest="lines",
+        action="store_true",
+        help="publish an event for each line of standard input: attributes as here, or a JSON object; "
+        "those given here are added to each",
+    )
+    parser.add_argument(
+        "--json", dest="as_json", action="store_true", help='print {"event": ID, "recorded": true} instead of the id'
+    )
+    parser.add_argument(
+        "attributes",
+        nargs="*",
+        metavar="NAME=TEXT | NAME:=NUMBER | NAME:=true",
+        help='attributes of the event: kind=temp value:=31 open:=false note="two words"',
+    )
+    parser.epilog = (
+        "Exit codes: 0 published, 2 not published (an attribute, the node); "
         "with -l, 2 at the first bad line, which it names."
+    )
 
 
 def run(args: Arguments) -> int:
@@ -118,8 +131,9 @@ def _object(line: str) -> Attributes:
         raise UserError(f"{_shown(line.strip())}: no attributes; an event has one at least")
     for name, value in found.items():
         if not isinstance(value, str | int | float) or isinstance(value, float) and not math.isfinite(value):
-            raise UserError(f"{_shown(name)}: found {_shown(json.dumps(value))}; give a text, a finite number, true "
-                            "or false")
+            raise UserError(
+                f"{_shown(name)}: found {_shown(json.dumps(value))}; give a text, a finite number, true or false"
+            )
     return found
 
 
@@ -135,8 +149,9 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
         if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
             yield f"{name}={value} is text with its quotes; write {name}={value[1:-1]} for the text without them"
         if value.startswith("="):
-            yield f"{name}={value} is the text {json.dumps(value)}; write {name}{value} " \
-                "for the text without the second ="
+            yield (
+                f"{name}={value} is the text {json.dumps(value)}; write {name}{value} for the text without the second ="
+            )
         try:
             typed = isinstance(json.loads(value), int | float)
         except (ValueError, RecursionError):
@@ -152,13 +167,14 @@ def _held(word: str, number: str) -> float:
     from node.schema.numbers import beyond_doubles
 
     if beyond_doubles(number):
-        raise UserError(f"{_shown(word)}: a number cannot hold all these digits and would be {float(number)!r}; write "
-                        "that, or text")
+        raise UserError(
+            f"{_shown(word)}: a number cannot hold all these digits and would be {float(number)!r}; write that, or text"
+        )
     return float(number)
 
 
 def _shown(text: str) -> str:
-    return text if len(text) <= LONGEST_SHOWN else text[:LONGEST_SHOWN - 3] + "..."
+    return text if len(text) <= LONGEST_SHOWN else text[: LONGEST_SHOWN - 3] + "..."
 
 
 def parse_attributes(words: list[str]) -> Attributes:
@@ -194,6 +210,7 @@ def _value(word: str, name: str, text: str) -> int | float | bool:
     if isinstance(value, float) and not math.isfinite(value):
         raise UserError(f"{_shown(word)}: a number is finite; give another, or text as {_shown(name)}={_shown(text)}")
     if not isinstance(value, int | float):
-        raise UserError(f"{_shown(word)}: := takes a number, true or false; for text write "
-                        f"{_shown(name)}={_shown(text)}")
+        raise UserError(
+            f"{_shown(word)}: := takes a number, true or false; for text write {_shown(name)}={_shown(text)}"
+        )
     return value

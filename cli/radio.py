@@ -2,6 +2,7 @@
 
 It says which commands of `ip` and `iw` it will run, and runs them; what they are is decided in node/wireless.py.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -35,25 +36,37 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", choices=("up", "down"),
-                        help="join the network, or leave it and go back to managed mode")
-    parser.add_argument("interface", nargs="?",
-                        help="interface of the radio, such as wlan0 (default: that of --config)")
+    parser.add_argument(
+        "what", choices=("up", "down"), help="join the network, or leave it and go back to managed mode"
+    )
+    parser.add_argument(
+        "interface", nargs="?", help="interface of the radio, such as wlan0 (default: that of --config)"
+    )
     network = parser.add_mutually_exclusive_group()
     network.add_argument("--ibss", metavar="NAME", help="join or start this ad hoc network")
-    network.add_argument("--mesh", metavar="NAME",
-                         help="join or start this 802.11s mesh; the mesh does not forward")
+    network.add_argument("--mesh", metavar="NAME", help="join or start this 802.11s mesh; the mesh does not forward")
     parser.add_argument("--channel", type=whole(1, 233, "a channel"), help="channel, the same at every node, such as 1")
-    parser.add_argument("--address", metavar="ADDRESS/LENGTH", action="append", default=[],
-                        help="give the interface this IPv4 or IPv6 address; without an IPv4 address it gets "
-                             "a link-local one")
-    parser.add_argument("--bssid",
-                        help="BSSID of the ad hoc cell; Raspberry Pi radios ignore it (default: the cell's own)")
+    parser.add_argument(
+        "--address",
+        metavar="ADDRESS/LENGTH",
+        action="append",
+        default=[],
+        help="give the interface this IPv4 or IPv6 address; without an IPv4 address it gets a link-local one",
+    )
+    parser.add_argument(
+        "--bssid", help="BSSID of the ad hoc cell; Raspberry Pi radios ignore it (default: the cell's own)"
+    )
     parser.add_argument("--country", help="set this regulatory domain first, such as DE")
-    parser.add_argument("--config", type=Path, metavar="FILE",
-                        help="read all of this from the table [radio] of FILE (node.toml)")
-    parser.add_argument("--wait", type=number(0.1, 3600, "seconds"), metavar="S", default=20.0,
-                        help="give the radio S seconds to join (default: 20)")
+    parser.add_argument(
+        "--config", type=Path, metavar="FILE", help="read all of this from the table [radio] of FILE (node.toml)"
+    )
+    parser.add_argument(
+        "--wait",
+        type=number(0.1, 3600, "seconds"),
+        metavar="S",
+        default=20.0,
+        help="give the radio S seconds to join (default: 20)",
+    )
     parser.add_argument("--dry-run", action="store_true", help="print the commands without running them")
 
 
@@ -85,13 +98,13 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
     mode = "ibss" if args.ibss is not None else "mesh" if args.mesh is not None else None
     if mode is None:
         if file is None and args.what == "up":
-            raise UserError("which network? give --ibss NAME or --mesh NAME, the same at every node, or "
-                            "--config node.toml")
+            raise UserError(
+                "which network? give --ibss NAME or --mesh NAME, the same at every node, or --config node.toml"
+            )
         return name, file.network if file else None
     if args.channel is None:
         raise UserError("which channel? give --channel, the same at every node, such as 1")
-    network = wireless.Network(mode, getattr(args, mode), args.channel, tuple(args.address), args.bssid,
-                               args.country)
+    network = wireless.Network(mode, getattr(args, mode), args.channel, tuple(args.address), args.bssid, args.country)
     wireless.check(network)
     return name, network
 
@@ -133,8 +146,10 @@ def _down(args: Arguments, name: str) -> int:
     _tell(steps)
     if not args.dry_run:
         _do(steps)
-        print(f"{name} is in managed mode and off; `nmcli device set {name} managed yes` or a restart "
-              "gives it back to an access point")
+        print(
+            f"{name} is in managed mode and off; `nmcli device set {name} managed yes` or a restart "
+            "gives it back to an access point"
+        )
     return 0
 
 
@@ -148,16 +163,18 @@ def _interface(args: Arguments, name: str) -> Interface:
 
     for program in ("iw", "ip"):
         if shutil.which(program) is None:
-            raise UserError(f"{program} is not installed here; `apt install "
-                            f"{'iw' if program == 'iw' else 'iproute2'}` brings it")
+            raise UserError(
+                f"{program} is not installed here; `apt install {'iw' if program == 'iw' else 'iproute2'}` brings it"
+            )
     found = wireless.interfaces(_ask("iw", "dev")[1])
     interface = wireless.choose(found, name, [other for _, other in socket.if_nameindex()])
     holder = wireless.manager(interface, found, *_managers())
     if holder is not None and args.what == "up":
         raise UserError(holder)
     if os.geteuid() != 0 and not args.dry_run:
-        raise UserError(f"setting up {name} needs root: sudo roamcast radio {args.what} ..., or --dry-run to "
-                        "see the commands")
+        raise UserError(
+            f"setting up {name} needs root: sudo roamcast radio {args.what} ..., or --dry-run to see the commands"
+        )
     return interface
 
 
@@ -212,7 +229,8 @@ def _join(name: str, network: Network, wait: float) -> None:
                 f"{name} has not joined {network.name} on channel {network.channel} in {wait:g} s; see what "
                 "the kernel says "
                 "(`dmesg | tail`): another program that scans, a driver without ad hoc mode, a blocked radio "
-                "(`rfkill`)")
+                "(`rfkill`)"
+            )
         time.sleep(0.2)
     addresses = [line.split()[3] for line in _ask("ip", "-o", "address", "show", "dev", name)[1].splitlines()]
     print(f"{name} is in {network.name} on channel {network.channel}: {', '.join(addresses)}")
@@ -225,9 +243,17 @@ def _ask(*command: str) -> tuple[int, str]:
     from cli.errors import UserError
 
     try:
-        done = subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=PATIENCE,
-                              env={**os.environ, "LC_ALL": "C"})
+        done = subprocess.run(
+            command,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=PATIENCE,
+            env={**os.environ, "LC_ALL": "C"},
+        )
     except subprocess.TimeoutExpired:
-        raise UserError(f"`{' '.join(command)}` did not end within {PATIENCE:g} s; perhaps the driver hangs: "
-                        "see `dmesg | tail`, or restart the host") from None
+        raise UserError(
+            f"`{' '.join(command)}` did not end within {PATIENCE:g} s; perhaps the driver hangs: "
+            "see `dmesg | tail`, or restart the host"
+        ) from None
     return done.returncode, done.stdout if done.returncode == 0 else done.stderr + done.stdout

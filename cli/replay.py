@@ -1,4 +1,5 @@
 """`roamcast replay`: run one node again from its input journal and print its records."""
+
 from __future__ import annotations
 
 import argparse
@@ -13,8 +14,10 @@ from cli.progress import say
 
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
-JOURNALS = ("a journal holds all inputs of a node, so that it can run again; "
-            "`roamcast run --journal` keeps journals/N.journal for each node, `roamcast node --journal FILE` its own")
+JOURNALS = (
+    "a journal holds all inputs of a node, so that it can run again; "
+    "`roamcast run --journal` keeps journals/N.journal for each node, `roamcast node --journal FILE` its own"
+)
 
 
 class Arguments(argparse.Namespace):
@@ -26,8 +29,12 @@ class Arguments(argparse.Namespace):
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("journal", type=Path, help="journal: journals/N.journal of a run, or a field node's")
     parser.add_argument("--until", type=float, metavar="T", help="stop at T seconds of the run")
-    parser.add_argument("--check", type=Path, metavar="RECORDS",
-                        help="compare with the original records (nodes/N.jsonl) instead of printing")
+    parser.add_argument(
+        "--check",
+        type=Path,
+        metavar="RECORDS",
+        help="compare with the original records (nodes/N.jsonl) instead of printing",
+    )
 
 
 def run(args: Arguments) -> int:
@@ -91,4 +98,3 @@ def _check(replayed: Iterator[Record], originals: Iterator[Record], path: Path) 
 
 def _show(record: Record | None) -> str:
     return "nothing" if record is None else json.dumps(record)
-

@@ -1,4 +1,5 @@
 """`roamcast run`: run a scenario, analyse what it recorded, print the delivery table."""
+
 from __future__ import annotations
 
 import argparse
@@ -54,33 +55,65 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     what = parser.add_mutually_exclusive_group(required=True)
-    what.add_argument("scenario", type=Path, nargs="?", metavar="SCENARIO",
-                      help="scenario, a TOML file such as topologies/park-30.toml")
-    what.add_argument("--batch", metavar="FILE",
-                      help=batch_help('{"key": "a", "parameters": {"hosts.count": 50, ...}}'))
-    parser.add_argument("--measure", action="store_true",
-                        help="simulate, and print only the numbers, as JSON; no run directory, no analysis")
-    parser.add_argument("--world", metavar="W",
-                        help="world to run in (default: the scenario's): sim, netns, hwsim, mininet")
+    what.add_argument(
+        "scenario",
+        type=Path,
+        nargs="?",
+        metavar="SCENARIO",
+        help="scenario, a TOML file such as topologies/park-30.toml",
+    )
+    what.add_argument(
+        "--batch", metavar="FILE", help=batch_help('{"key": "a", "parameters": {"hosts.count": 50, ...}}')
+    )
+    parser.add_argument(
+        "--measure",
+        action="store_true",
+        help="simulate, and print only the numbers, as JSON; no run directory, no analysis",
+    )
+    parser.add_argument(
+        "--world", metavar="W", help="world to run in (default: the scenario's): sim, netns, hwsim, mininet"
+    )
     parser.add_argument("--seed", type=int, metavar="N", help="seed of all random streams (default: the scenario's)")
-    parser.add_argument("--seeds", metavar="LIST",
-                        help="several runs, such as 1-30 or 1,4,10-12: a run directory each, and their means")
-    parser.add_argument("-j", dest="at_once", type=whole(1, 4096, "runs at once"), metavar="N",
-                        help="with --seeds or --batch: runs at once, in sim (default: one for each processor)")
-    parser.add_argument("--set", dest="values", action="append", default=[], metavar="KEY=VALUE",
-                        help="a value in place of the scenario's, such as node.reconcile=path or mobility.speed=[1,2]; "
-                        "may be repeated")
+    parser.add_argument(
+        "--seeds", metavar="LIST", help="several runs, such as 1-30 or 1,4,10-12: a run directory each, and their means"
+    )
+    parser.add_argument(
+        "-j",
+        dest="at_once",
+        type=whole(1, 4096, "runs at once"),
+        metavar="N",
+        help="with --seeds or --batch: runs at once, in sim (default: one for each processor)",
+    )
+    parser.add_argument(
+        "--set",
+        dest="values",
+        action="append",
+        default=[],
+        metavar="KEY=VALUE",
+        help="a value in place of the scenario's, such as node.reconcile=path or mobility.speed=[1,2]; may be repeated",
+    )
     parser.add_argument("--journal", action="store_true", help="keep the inputs of every node, for `roamcast replay`")
-    parser.add_argument("--no-capture", action="store_true",
-                        help="write no pcap, about three quarters of a run directory")
-    parser.add_argument("--capture-most", type=whole(1024, 10**15, "bytes"), metavar="BYTES",
-                        help="end each radio's pcap there; the run's notes say so")
-    parser.add_argument("--allow-commands", action="store_true",
-                        help="start the commands that the scenario gives its hosts, with your rights; `roamcast check` "
-                             "lists them")
-    parser.add_argument("--out", type=Path, metavar="DIR",
-                        help="run directory to create (default: runs/NAME-sSEED-DATE-TIME); with --seeds, folder for "
-                             "the run directories; with --batch, for the KEY.json files")
+    parser.add_argument(
+        "--no-capture", action="store_true", help="write no pcap, about three quarters of a run directory"
+    )
+    parser.add_argument(
+        "--capture-most",
+        type=whole(1024, 10**15, "bytes"),
+        metavar="BYTES",
+        help="end each radio's pcap there; the run's notes say so",
+    )
+    parser.add_argument(
+        "--allow-commands",
+        action="store_true",
+        help="start the commands that the scenario gives its hosts, with your rights; `roamcast check` lists them",
+    )
+    parser.add_argument(
+        "--out",
+        type=Path,
+        metavar="DIR",
+        help="run directory to create (default: runs/NAME-sSEED-DATE-TIME); with --seeds, folder for "
+        "the run directories; with --batch, for the KEY.json files",
+    )
     parser.add_argument("--watch", action="store_true", help="show a live line per host (in every world but sim)")
     parser.add_argument("--no-analysis", action="store_true", help="record only; `roamcast analyse` does the rest")
     add_master(parser, " for the analysis")
@@ -108,14 +141,29 @@ def run(args: Arguments) -> int:
     return _run(args, args.scenario)
 
 
-def _refuse_beside(word: str, args: Arguments, *more: str,
-                   only: tuple[str, ...] = ("journal", "no_capture", "capture_most", "allow_commands", "watch",
-                                            "no_analysis", "master", "quiet", "verbose")) -> None:
+def _refuse_beside(
+    word: str,
+    args: Arguments,
+    *more: str,
+    only: tuple[str, ...] = (
+        "journal",
+        "no_capture",
+        "capture_most",
+        "allow_commands",
+        "watch",
+        "no_analysis",
+        "master",
+        "quiet",
+        "verbose",
+    ),
+) -> None:
     """Options that change nothing there: `only` those where numbers alone are kept, and more. Raises UserError."""
     for key in (*only, *more):
         if getattr(args, key) not in (None, False, []):
-            raise UserError(f"{OPTIONS.get(key, '--' + key.replace('_', '-'))}: found together with {word}, where it "
-                            "changes nothing; leave it out")
+            raise UserError(
+                f"{OPTIONS.get(key, '--' + key.replace('_', '-'))}: found together with {word}, where it "
+                "changes nothing; leave it out"
+            )
 
 
 def _measure(args: Arguments, path: Path) -> int:
@@ -137,8 +185,13 @@ def _measure(args: Arguments, path: Path) -> int:
 def _overrides(args: Arguments) -> dict[str, object]:
     from topologies.file import value_of
 
-    given = {"run.world": args.world, "run.seed": args.seed, "run.journal": args.journal or None,
-             "run.capture": False if args.no_capture else None, "run.capture_most": args.capture_most}
+    given = {
+        "run.world": args.world,
+        "run.seed": args.seed,
+        "run.journal": args.journal or None,
+        "run.capture": False if args.no_capture else None,
+        "run.capture_most": args.capture_most,
+    }
     found: dict[str, object] = {key: value for key, value in given.items() if value is not None}
     for text in args.values:
         key, is_one, value = text.partition("=")
@@ -150,9 +203,11 @@ def _overrides(args: Arguments) -> dict[str, object]:
         try:
             found[key] = value_of(value.strip())
         except ValueError:
-            raise UserError(f"--set {key}: found {json.dumps(value)}; give a value as it stands in a scenario: 3, "
-                            "true, [1, 2], a word, "
-                            'or a text in quotes (\'"a text"\')') from None
+            raise UserError(
+                f"--set {key}: found {json.dumps(value)}; give a value as it stands in a scenario: 3, "
+                "true, [1, 2], a word, "
+                "or a text in quotes ('\"a text\"')"
+            ) from None
     return found
 
 
@@ -179,11 +234,15 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
         check_analysis(args.master)
     scenario = load(file, _overrides(args) | {"run.seed": seeds[0]})
     if scenario.run.world != "sim":
-        raise UserError(f"--seeds: found together with world {scenario.run.world}, which has the machine to itself; "
-                        "start its runs one after the other, with --seed")
+        raise UserError(
+            f"--seeds: found together with world {scenario.run.world}, which has the machine to itself; "
+            "start its runs one after the other, with --seed"
+        )
     if len(seeds) > several.MOST:
-        raise UserError(f"--seeds: found {len(seeds):,} runs; a run directory each, at most {several.MOST:,}: "
-                        "`roamcast sweep` keeps numbers alone")
+        raise UserError(
+            f"--seeds: found {len(seeds):,} runs; a run directory each, at most {several.MOST:,}: "
+            "`roamcast sweep` keeps numbers alone"
+        )
     for sentence in runner.notes(scenario):
         note(sentence)
     try:
@@ -193,8 +252,11 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
         raise UserError(str(error)) from None
     for seed, why in failed.items():
         print(f"failed: seed {seed}: {why}", file=sys.stderr)
-    print(f"Recorded {len(made)} runs in {', '.join(map(str, dict.fromkeys(path.parent for path in made)))}"
-          if made else "No run was recorded")
+    print(
+        f"Recorded {len(made)} runs in {', '.join(map(str, dict.fromkeys(path.parent for path in made)))}"
+        if made
+        else "No run was recorded"
+    )
     valid = args.no_analysis or not made or analyse(made, args.master)
     return CUT_SHORT if failed else 0 if valid else INVALID
 
@@ -313,8 +375,9 @@ def _told(path: Path, manifest: Manifest) -> str:
     """One line on how the run went and where it lies."""
     took = f"{manifest['ended']:g} s in {manifest['seconds']:.1f} s"
     if manifest["outcome"] == "disk_full":
-        return (f"The disk is full ({manifest['reason']}): the run stopped after {took}; "
-                f"what was written is kept in {path}")
+        return (
+            f"The disk is full ({manifest['reason']}): the run stopped after {took}; what was written is kept in {path}"
+        )
     if manifest["outcome"] == "interrupted":
         return f"Interrupted: the run stopped after {took}; what was recorded is in {path}"
     if manifest["outcome"] == "failed":
@@ -328,8 +391,15 @@ def _judged(manifest: Manifest) -> str:
     if not because or manifest["outcome"] == "failed":
         return ""
     bar = "=" * 78
-    return "\n".join([bar, "THIS RUN IS NOT VALID: its numbers are about the machine, not about the network.",
-                      *(f"  - {reason}" for reason in because), bar, ""])
+    return "\n".join(
+        [
+            bar,
+            "THIS RUN IS NOT VALID: its numbers are about the machine, not about the network.",
+            *(f"  - {reason}" for reason in because),
+            bar,
+            "",
+        ]
+    )
 
 
 def check_analysis(master: str | None) -> None:

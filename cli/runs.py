@@ -1,4 +1,5 @@
 """`roamcast runs`: the run directories of a folder: list them, show one, sum their sizes, remove some by rule."""
+
 from __future__ import annotations
 
 import argparse
@@ -55,21 +56,36 @@ class Found:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.epilog = ("exit codes: 0 done; 1 not confirmed, or something could not be removed; 2 no such run. Only "
-                     "folders with a manifest.json of ours count; symbolic links are passed over; a run that goes on "
-                     "is never removed")
-    parser.add_argument("what", nargs="?", choices=("list", "show", "size", "remove"), default="list",
-                        metavar="list | show | size | remove",
-                        help="what to do (default: list)")
-    parser.add_argument("runs", nargs="*", type=Path, metavar="RUN",
-                        help="run directories (default: all of the folder; for remove, those of the rules)")
-    parser.add_argument("--folder", type=Path, default=Path("runs"), metavar="DIR",
-                        help="folder of run directories (default: runs)")
-    parser.add_argument("--older", type=number(0, 1e6, "days"), metavar="DAYS",
-                        help="only runs that started longer ago than this")
+    parser.epilog = (
+        "exit codes: 0 done; 1 not confirmed, or something could not be removed; 2 no such run. Only "
+        "folders with a manifest.json of ours count; symbolic links are passed over; a run that goes on "
+        "is never removed"
+    )
+    parser.add_argument(
+        "what",
+        nargs="?",
+        choices=("list", "show", "size", "remove"),
+        default="list",
+        metavar="list | show | size | remove",
+        help="what to do (default: list)",
+    )
+    parser.add_argument(
+        "runs",
+        nargs="*",
+        type=Path,
+        metavar="RUN",
+        help="run directories (default: all of the folder; for remove, those of the rules)",
+    )
+    parser.add_argument(
+        "--folder", type=Path, default=Path("runs"), metavar="DIR", help="folder of run directories (default: runs)"
+    )
+    parser.add_argument(
+        "--older", type=number(0, 1e6, "days"), metavar="DAYS", help="only runs that started longer ago than this"
+    )
     parser.add_argument("--invalid", action="store_true", help="only runs that are not valid, failed or were cut short")
-    parser.add_argument("--keep", type=whole(0, 10**6, "runs"), metavar="N",
-                        help="for remove: not the latest N of those")
+    parser.add_argument(
+        "--keep", type=whole(0, 10**6, "runs"), metavar="N", help="for remove: not the latest N of those"
+    )
     parser.add_argument("--captures", action="store_true", help="for remove: only their captures")
     parser.add_argument("--yes", action="store_true", help="for remove: do not ask")
     parser.add_argument("--json", dest="as_json", action="store_true", help="for list, show and size: JSON")
@@ -107,8 +123,12 @@ def look(path: Path) -> Found | None:
         with open(descriptor, "rb") as file:
             is_file, text = stat.S_ISREG(os.fstat(file.fileno()).st_mode), file.read(MOST_MANIFEST)
         manifest = json.loads(text)
-        if path.is_symlink() or not is_file or not isinstance(manifest, dict) or not all(key in manifest
-                                                                                         for key in OURS):
+        if (
+            path.is_symlink()
+            or not is_file
+            or not isinstance(manifest, dict)
+            or not all(key in manifest for key in OURS)
+        ):
             return None
         started = datetime.fromisoformat(str(manifest["started"]))
         parts = {name: size_of(path / name) for name in PARTS}
@@ -144,14 +164,21 @@ def _chosen(args: Arguments) -> list[Found]:
         try:
             paths = [path for path in args.folder.iterdir() if path.is_dir()]
         except OSError as error:
-            raise UserError(f"{args.folder}: {(error.strerror or 'cannot be read').lower()}; give the folder of run "
-                            "directories with --folder") from None
+            raise UserError(
+                f"{args.folder}: {(error.strerror or 'cannot be read').lower()}; give the folder of run "
+                "directories with --folder"
+            ) from None
         found = [one for path in paths if (one := look(path)) is not None]
     now = datetime.now(UTC)
-    return sorted((one for one in found
-                   if (args.older is None or (now - one.started).total_seconds() > args.older * DAY)
-                   and (not args.invalid or one.state not in ("complete", "running"))),
-                  key=lambda one: (one.started, one.path.name))
+    return sorted(
+        (
+            one
+            for one in found
+            if (args.older is None or (now - one.started).total_seconds() > args.older * DAY)
+            and (not args.invalid or one.state not in ("complete", "running"))
+        ),
+        key=lambda one: (one.started, one.path.name),
+    )
 
 
 def _remove(args: Arguments) -> int:
@@ -161,7 +188,7 @@ def _remove(args: Arguments) -> int:
         raise UserError("found nothing that says which runs to remove; give runs, --older DAYS, --invalid or --keep N")
     found = _chosen(args)
     if args.keep is not None:
-        found = found[:max(len(found) - args.keep, 0)]
+        found = found[: max(len(found) - args.keep, 0)]
     for one in (one for one in found if one.state == "running"):
         say(f"{one.path}: goes on, or was killed; not removed (if nothing runs there, remove it by hand)")
     found = [one for one in found if one.state != "running" and (not args.captures or one.parts["captures"])]
@@ -170,8 +197,9 @@ def _remove(args: Arguments) -> int:
         return 0
     print("\n".join(_lines(found)))
     size = sum(one.parts["captures"] if args.captures else one.bytes for one in found)
-    what = f"{'the captures of ' if args.captures else ''}{len(found)} " \
-        f"run{'s' if len(found) > 1 else ''}, {_bytes(size)}"
+    what = (
+        f"{'the captures of ' if args.captures else ''}{len(found)} run{'s' if len(found) > 1 else ''}, {_bytes(size)}"
+    )
     if not args.yes and not _confirmed(f"Remove {what}? [y/N] "):
         print("nothing was removed; answer y, or give --yes", file=sys.stderr)
         return FAILED
@@ -202,8 +230,10 @@ def _gone(path: Path) -> bool:
 
 def _lines(found: Sequence[Found]) -> Iterator[str]:
     for one in found:
-        yield (f"{one.started.astimezone():%Y-%m-%d %H:%M}  {one.state:<11}  {str(one.manifest.get('world')):<7}  "
-               f"{_bytes(one.bytes):>8}  {one.path}")
+        yield (
+            f"{one.started.astimezone():%Y-%m-%d %H:%M}  {one.state:<11}  {str(one.manifest.get('world')):<7}  "
+            f"{_bytes(one.bytes):>8}  {one.path}"
+        )
 
 
 def _sizes(found: Sequence[Found]) -> Iterator[str]:
@@ -222,13 +252,24 @@ def _shown(one: Found) -> str:
     because = fidelity.get("invalid_because") if isinstance(fidelity, dict) else None
     notes = [*_texts(because), *_texts(manifest.get("notes"))]
     report = "report.html" if (one.path / "report.html").is_file() else f"none; roamcast analyse {one.path}"
-    rows = {"state": one.state, "world": manifest.get("world"), "started": manifest.get("started"),
-            "ran": f"{manifest.get('ended')} s", "reason": manifest.get("reason"),
-            "version": f"{manifest.get('roamcast')} {str(manifest.get('commit') or '')[:12]}".strip(),
-            "size": _bytes(one.bytes),
-            "captures": _bytes(one.parts["captures"]), "report": report}
-    return "\n".join([str(one.path), *(f"  {key:<9} {value}" for key, value in rows.items() if value not in (None, "")),
-                      *(f"  note      {note}" for note in notes)])
+    rows = {
+        "state": one.state,
+        "world": manifest.get("world"),
+        "started": manifest.get("started"),
+        "ran": f"{manifest.get('ended')} s",
+        "reason": manifest.get("reason"),
+        "version": f"{manifest.get('roamcast')} {str(manifest.get('commit') or '')[:12]}".strip(),
+        "size": _bytes(one.bytes),
+        "captures": _bytes(one.parts["captures"]),
+        "report": report,
+    }
+    return "\n".join(
+        [
+            str(one.path),
+            *(f"  {key:<9} {value}" for key, value in rows.items() if value not in (None, "")),
+            *(f"  note      {note}" for note in notes),
+        ]
+    )
 
 
 def _texts(value: object) -> list[str]:
@@ -236,9 +277,15 @@ def _texts(value: object) -> list[str]:
 
 
 def _told(one: Found) -> dict[str, object]:
-    return {"path": str(one.path), "state": one.state, "world": one.manifest.get("world"),
-            "started": one.started.isoformat(), "bytes": one.bytes,
-            "parts": one.parts, "notes": one.manifest.get("notes")}
+    return {
+        "path": str(one.path),
+        "state": one.state,
+        "world": one.manifest.get("world"),
+        "started": one.started.isoformat(),
+        "bytes": one.bytes,
+        "parts": one.parts,
+        "notes": one.manifest.get("notes"),
+    }
 
 
 def _bytes(size: int) -> str:

@@ -1,4 +1,5 @@
 """`roamcast serve`: a folder of runs in the browser, for this machine alone, until Ctrl-C."""
+
 from __future__ import annotations
 
 import argparse
@@ -18,10 +19,21 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = "exit codes: 0 ended by Ctrl-C; 2 no such folder, or the port is taken"
-    parser.add_argument("folder", type=Path, nargs="?", default=Path("runs"), metavar="DIR",
-                        help="the folder that the runs lie in (default: runs)")
-    parser.add_argument("--port", type=whole(0, 65535, "a port"), default=PORT, metavar="N",
-                        help=f"port on 127.0.0.1; 0 for any that is free (default: {PORT})")
+    parser.add_argument(
+        "folder",
+        type=Path,
+        nargs="?",
+        default=Path("runs"),
+        metavar="DIR",
+        help="the folder that the runs lie in (default: runs)",
+    )
+    parser.add_argument(
+        "--port",
+        type=whole(0, 65535, "a port"),
+        default=PORT,
+        metavar="N",
+        help=f"port on 127.0.0.1; 0 for any that is free (default: {PORT})",
+    )
 
 
 def run(args: Arguments) -> int:
@@ -35,8 +47,10 @@ def run(args: Arguments) -> int:
         raise UserError(str(error)) from None
     with serving:
         try:
-            print(f"{len(listed(args.folder)[0])} runs in {args.folder}: http://{HOST}:{serving.port}/ (Ctrl-C ends)",
-                  flush=True)
+            print(
+                f"{len(listed(args.folder)[0])} runs in {args.folder}: http://{HOST}:{serving.port}/ (Ctrl-C ends)",
+                flush=True,
+            )
             serving.serve_forever()
         except KeyboardInterrupt:
             pass

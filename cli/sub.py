@@ -1,4 +1,5 @@
 """`roamcast sub`: print the events that match, one JSON object a line, until Ctrl-C, a count or a time."""
+
 from __future__ import annotations
 
 import argparse
@@ -25,13 +26,24 @@ class Arguments(AtNode):
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_node(parser)
     parser.add_argument("-C", dest="count", type=whole(1, 10**9, "events"), metavar="N", help="end after N events")
-    parser.add_argument("-W", dest="seconds", type=number(0.001, 1e7, "seconds"), metavar="S",
-                        help="end S seconds after the subscription")
-    parser.epilog = ("Exit codes: 0 ended by Ctrl-C, by -C, or by -W after an event if there is no -C; 1 ended by -W "
-                     "before that; 2 the node cannot be reached, went away or refuses a filter. Each line is a "
-                     "JSON object.")
-    parser.add_argument("filters", nargs="+", metavar="FILTER",
-                        help="""filter, such as 'kind = "temp" and value > 30' (docs/filters.md)""")
+    parser.add_argument(
+        "-W",
+        dest="seconds",
+        type=number(0.001, 1e7, "seconds"),
+        metavar="S",
+        help="end S seconds after the subscription",
+    )
+    parser.epilog = (
+        "Exit codes: 0 ended by Ctrl-C, by -C, or by -W after an event if there is no -C; 1 ended by -W "
+        "before that; 2 the node cannot be reached, went away or refuses a filter. Each line is a "
+        "JSON object."
+    )
+    parser.add_argument(
+        "filters",
+        nargs="+",
+        metavar="FILTER",
+        help="""filter, such as 'kind = "temp" and value > 30' (docs/filters.md)""",
+    )
 
 
 def run(args: Arguments) -> int:
@@ -78,9 +90,17 @@ def _line(event: Received) -> str:
 
     from node.lines import attributes_out
 
-    return json.dumps({"event": event.id, "attributes": attributes_out(event.attributes), "bytes": len(event.payload),
-                       "hops": event.hops, "published": event.published, "recovered": event.recovered},
-                      ensure_ascii=False)
+    return json.dumps(
+        {
+            "event": event.id,
+            "attributes": attributes_out(event.attributes),
+            "bytes": len(event.payload),
+            "hops": event.hops,
+            "published": event.published,
+            "recovered": event.recovered,
+        },
+        ensure_ascii=False,
+    )
 
 
 def doubts(text: str) -> Iterator[str]:
@@ -92,8 +112,10 @@ def doubts(text: str) -> Iterator[str]:
         yield f"no event can ever match it: {why}"
     for value in (value for constraint in wanted for value in constraint.values if isinstance(value, bytes)):
         if 0 < len(value) <= MOST_BYTES:
-            yield f"0x{value.hex()} is {len(value)} byte{'' if len(value) == 1 else 's'}; the number is " \
+            yield (
+                f"0x{value.hex()} is {len(value)} byte{'' if len(value) == 1 else 's'}; the number is "
                 f"{int(value.hex(), 16)}"
+            )
 
 
 def _events(number: int) -> str:

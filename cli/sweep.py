@@ -1,4 +1,5 @@
 """`roamcast sweep`: run a study, one scenario in several settings with many seeds, and write one table of all runs."""
+
 from __future__ import annotations
 
 import argparse
@@ -32,21 +33,35 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("study", type=Path, metavar="STUDY",
-                        help="study, a TOML file such as topologies/studies/park-beacons.toml (docs/studies.md)")
-    parser.add_argument("--out", type=Path, metavar="DIR",
-                        help="folder of the table and of a file for each run; what is there is not run again (default: "
-                        "studies/NAME)")
+    parser.add_argument(
+        "study",
+        type=Path,
+        metavar="STUDY",
+        help="study, a TOML file such as topologies/studies/park-beacons.toml (docs/studies.md)",
+    )
+    parser.add_argument(
+        "--out",
+        type=Path,
+        metavar="DIR",
+        help="folder of the table and of a file for each run; what is there is not run again (default: studies/NAME)",
+    )
     add_engine(parser)
     add_talk(parser)
-    parser.epilog = "exit codes: 0 done; 1 some runs failed or violated safety, and the table names them; 2 nothing " \
+    parser.epilog = (
+        "exit codes: 0 done; 1 some runs failed or violated safety, and the table names them; 2 nothing "
         "was started; 130 Ctrl-C"
+    )
 
 
 def add_engine(parser: argparse.ArgumentParser) -> None:
     """Where runs are done, and how many at once."""
-    parser.add_argument("-j", dest="at_once", type=whole(1, MOST_AT_ONCE, "runs at once"), metavar="N",
-                        help="runs at once (default: one for each processor)")
+    parser.add_argument(
+        "-j",
+        dest="at_once",
+        type=whole(1, MOST_AT_ONCE, "runs at once"),
+        metavar="N",
+        help="runs at once (default: one for each processor)",
+    )
     add_master(parser)
 
 
@@ -89,8 +104,10 @@ def load(path: Path) -> Study:
 
 def counted(study: Study) -> str:
     some = f"{len(study.settings)} setting{'s' if len(study.settings) > 1 else ''}"
-    return f"{some}, {'up to ' if study.stop else ''}{len(study.seeds)} seeds each: " \
+    return (
+        f"{some}, {'up to ' if study.stop else ''}{len(study.seeds)} seeds each: "
         f"{'at most ' if study.stop else ''}{study.runs:,} runs"
+    )
 
 
 def _tell(study: Study, found: Outcome, out: Path) -> int:
@@ -101,17 +118,28 @@ def _tell(study: Study, found: Outcome, out: Path) -> int:
     print(f"{found.done} runs done{other}; {found.found} results reused")
     if study.stop is not None:
         width = "no interval yet" if math.isinf(found.widest) else f"± {found.widest:.3g}"
-        reached = "" if found.widest <= study.stop.half_width \
+        reached = (
+            ""
+            if found.widest <= study.stop.half_width
             else f", still wider than the requested {study.stop.half_width:g}, with no seeds left"
+        )
         print(f"{found.seeds} seeds each: {study.stop.metric} {width} at the widest{reached}")
     _first("failed", [f"{row.setting}, seed {row.seed}: {row.failed}" for row in failed], "failed")
     wrong = [row for row in found.table.rows if not row.failed and any(row.numbers.get(key, 0) for key in SAFETY)]
-    _first("safety VIOLATED",
-           [f"{row.setting}, seed {row.seed}: "
+    _first(
+        "safety VIOLATED",
+        [
+            f"{row.setting}, seed {row.seed}: "
             f"{', '.join(f'{row.numbers[key]:g} {key}' for key in SAFETY if row.numbers[key])}"
-            for row in wrong], ", ".join(SAFETY))
-    _first("note", [f"{row.setting}, seed {row.seed}: {note}" for row in found.table.rows
-                    for note in row.notes.splitlines()], "notes")
+            for row in wrong
+        ],
+        ", ".join(SAFETY),
+    )
+    _first(
+        "note",
+        [f"{row.setting}, seed {row.seed}: {note}" for row in found.table.rows for note in row.notes.splitlines()],
+        "notes",
+    )
     print(f"Table: {out / 'runs.parquet'}, {out / 'runs.csv'} ({len(found.table.rows)} rows; columns.csv has units)")
     hint(f"Draw it: roamcast plot {out}")
     return SHORT if failed or wrong else 0

@@ -4,6 +4,7 @@ Texts come from the air, from records, scenarios and traces of other people: an 
 screen or answer for the person at it, a bidi override could turn a line around. What does not print is written out as
 JSON would write it, so that a line of JSON stays one.
 """
+
 from __future__ import annotations
 
 import contextlib

@@ -2,6 +2,7 @@
 
 Arguments that are not ours go to pytest; its closing line is the last that is printed.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -28,9 +29,13 @@ PROGRAMS = {  # what tests start besides Python (their marker `needs`), and Debi
 # What --fast runs: no Spark, no real time, no program besides Python, no search for random examples, and not these
 # files, which take seconds each.
 FAST = ("tests/test_references.py", "tests/topologies", "tests/mobility", "tests/node", "tests/emulation")
-FAST_WITHOUT = (*(f"tests/node/test_{name}.py" for name in (
-    "floods", "maodv_histories", "oracle", "programs", "recovery_bad_input", "recovery_histories")),
-    "tests/topologies/test_hostile_scenarios.py")
+FAST_WITHOUT = (
+    *(
+        f"tests/node/test_{name}.py"
+        for name in ("floods", "maodv_histories", "oracle", "programs", "recovery_bad_input", "recovery_histories")
+    ),
+    "tests/topologies/test_hostile_scenarios.py",
+)
 FAST_MARKERS = "not slow and not hwsim and not real_time and not needs and not hypothesis"
 ADMINISTRATION = ("/usr/sbin", "/sbin")  # where Debian has babeld, and where a user's PATH does not look
 
@@ -46,23 +51,36 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.usage = "roamcast test [--fast | --slow | --hwsim] [--seed N] [PYTEST ARGUMENTS]\n" \
+    parser.usage = (
+        "roamcast test [--fast | --slow | --hwsim] [--seed N] [PYTEST ARGUMENTS]\n"
         "       roamcast test --mutants [--sample N] [--seed N] [ROOM ...]"
+    )
     which = parser.add_mutually_exclusive_group()
-    which.add_argument("--fast", action="store_true",
-                       help="only what you run before each commit, under a minute; a path narrows it")
+    which.add_argument(
+        "--fast", action="store_true", help="only what you run before each commit, under a minute; a path narrows it"
+    )
     which.add_argument("--slow", action="store_true", help="also the long sweeps (marker slow)")
-    which.add_argument("--hwsim", action="store_true",
-                       help="only real 802.11, in a guest that it builds first: takes minutes, needs root "
-                       "(marker hwsim)")
-    which.add_argument("--mutants", action="store_true",
-                       help="whether the tests notice faults: make small changes of meaning in a copy of the node, "
-                       "one at a time, and run the tests of their room until one fails; exit code 1 where more "
-                       "than 5 %% survive")
-    parser.add_argument("--sample", type=whole(1, 10000), metavar="N",
-                        help="with --mutants: N changes of operators drawn by the seed, in place of those by name")
-    parser.add_argument("--seed", type=whole(0, 2**32 - 1), metavar="N",
-                        help="seed of the order and the examples (default: a new one)")
+    which.add_argument(
+        "--hwsim",
+        action="store_true",
+        help="only real 802.11, in a guest that it builds first: takes minutes, needs root (marker hwsim)",
+    )
+    which.add_argument(
+        "--mutants",
+        action="store_true",
+        help="whether the tests notice faults: make small changes of meaning in a copy of the node, "
+        "one at a time, and run the tests of their room until one fails; exit code 1 where more "
+        "than 5 %% survive",
+    )
+    parser.add_argument(
+        "--sample",
+        type=whole(1, 10000),
+        metavar="N",
+        help="with --mutants: N changes of operators drawn by the seed, in place of those by name",
+    )
+    parser.add_argument(
+        "--seed", type=whole(0, 2**32 - 1), metavar="N", help="seed of the order and the examples (default: a new one)"
+    )
 
 
 def run(args: Arguments) -> int:
@@ -84,8 +102,7 @@ def run(args: Arguments) -> int:
     if not args.fast:
         _programs()
     seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
-    command = [sys.executable, "-m", "pytest", f"--randomly-seed={seed}",
-               f"--hypothesis-seed={seed}", "-rfE"]
+    command = [sys.executable, "-m", "pytest", f"--randomly-seed={seed}", f"--hypothesis-seed={seed}", "-rfE"]
     if not any(argument.startswith(("-n", "--numprocesses", "--pdb")) for argument in args.others):
         # each takes a stretch of the order, in which the tests of a file, that share runs, stand together
         command += ["--dist", "worksteal", "-n", "0" if args.hwsim else str(min(PROCESSES, 1 + (os.cpu_count() or 1)))]
@@ -95,8 +112,9 @@ def run(args: Arguments) -> int:
         command += ["-m", "not hwsim"]
     if args.hwsim:  # one guest at a time, and what was measured is shown
         command += ["-m", "hwsim", "-s", "tests/hwsim"]
-    print(f"roamcast test: seed {seed}; `roamcast test --seed {seed}` repeats this order and these examples",
-          flush=True)
+    print(
+        f"roamcast test: seed {seed}; `roamcast test --seed {seed}` repeats this order and these examples", flush=True
+    )
     os.chdir(ROOT)
     os.execv(sys.executable, [*command, *args.others])
 
@@ -124,5 +142,9 @@ def _programs() -> None:
             reason = f"{error}; "
     else:
         reason = ""
-    print(f"roamcast test: {reason}the tests that need {', '.join(missing)} are skipped; to run them too, "
-          f"as root: apt-get install {' '.join(packages)}", file=sys.stderr, flush=True)
+    print(
+        f"roamcast test: {reason}the tests that need {', '.join(missing)} are skipped; to run them too, "
+        f"as root: apt-get install {' '.join(packages)}",
+        file=sys.stderr,
+        flush=True,
+    )

@@ -1,4 +1,5 @@
 """A live line for each host of a run in real time."""
+
 from __future__ import annotations
 
 import shutil
@@ -34,5 +35,7 @@ def for_terminal(stream: TextIO, names: list[str]) -> Iterator[Report]:
 
 
 def _row(name: str, host: Mapping[str, object]) -> str:
-    return (f"{name[:12]:<12} {host['state']:<9} {host['epoch']:>4} {host['neighbors']:>9} {host['published']:>9} "
-            f"{host['delivered']:>9} {host['unsent']:>6}")
+    return (
+        f"{name[:12]:<12} {host['state']:<9} {host['epoch']:>4} {host['neighbors']:>9} {host['published']:>9} "
+        f"{host['delivered']:>9} {host['unsent']:>6}"
+    )

@@ -1,10 +1,11 @@
 """The address plan: what host h is called on layers 2 and 3. The same in every world that has frames.
 
-    Ethernet  02:00 and h in four bytes (locally administered)
-    IPv4      10.0.0.1 + h in 10.0.0.0/8, broadcast 10.255.255.255
-    IPv6      fe80:: with the interface identifier of that Ethernet address (RFC 4291, appendix A),
-              and fd72:6f61:6d63::1 + h in a /64
+Ethernet  02:00 and h in four bytes (locally administered)
+IPv4      10.0.0.1 + h in 10.0.0.0/8, broadcast 10.255.255.255
+IPv6      fe80:: with the interface identifier of that Ethernet address (RFC 4291, appendix A),
+          and fd72:6f61:6d63::1 + h in a /64
 """
+
 from __future__ import annotations
 
 from ipaddress import IPv4Address, IPv6Address

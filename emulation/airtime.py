@@ -3,6 +3,7 @@
 A datagram costs more than its bytes: headers, the preamble, the gap before, the acknowledgement
 after. The standard's constants are in node/schema/air.py; the back-off is drawn per frame by the medium.
 """
+
 from __future__ import annotations
 
 import math

@@ -13,6 +13,7 @@ contradicts the fewest (Marzullo's algorithm, which NTP uses to tell truechimers
 Lives that heard nobody are placed by their wall clocks, as far as those can be believed (`_placed`); the others are
 left out, and named.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -152,8 +153,10 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
             _spread(root, clocks, edges)
     for name in _twice(clocks, lives):
         del clocks[name]
-        left_out[name] = "it exchanged no datagram with the others, and its wall clock " \
+        left_out[name] = (
+            "it exchanged no datagram with the others, and its wall clock "
             "puts it at the time of another life of its node"
+        )
     start = min(clock.run_time(lives[name].first) for name, clock in clocks.items())
     clocks = {name: clock._replace(offsets=tuple(o - start for o in clock.offsets)) for name, clock in clocks.items()}
     return Aligned(clocks, left_out, disagreeing, walks, next(one.number for one in walks if one.lives == walk))
@@ -161,21 +164,32 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
 
 def _twice(clocks: Mapping[LifeId, Clock], lives: Mapping[LifeId, Life]) -> list[LifeId]:
     """Lives that their wall clocks put where another life of the same node is, as no node can live twice."""
+
     def span(name: LifeId) -> tuple[float, float]:
         return clocks[name].run_time(lives[name].first), clocks[name].run_time(lives[name].last)
 
     found = []
-    for name in sorted((name for name, clock in clocks.items() if clock.by == WALL),
-                       key=lambda name: span(name)[0] - span(name)[1]):
+    for name in sorted(
+        (name for name, clock in clocks.items() if clock.by == WALL), key=lambda name: span(name)[0] - span(name)[1]
+    ):
         begins, ends = span(name)
-        if any(other[0] == name[0] and other != name and other not in found
-               and min(ends, span(other)[1]) - max(begins, span(other)[0]) > APART for other in clocks):
+        if any(
+            other[0] == name[0]
+            and other != name
+            and other not in found
+            and min(ends, span(other)[1]) - max(begins, span(other)[0]) > APART
+            for other in clocks
+        ):
             found.append(name)
     return found
 
 
-def _walks(groups: Sequence[list[LifeId]], walk: list[LifeId], lives: Mapping[LifeId, Life],
-           edges: Mapping[LifeId, Mapping[LifeId, _Edge]]) -> list[Walk]:
+def _walks(
+    groups: Sequence[list[LifeId]],
+    walk: list[LifeId],
+    lives: Mapping[LifeId, Life],
+    edges: Mapping[LifeId, Mapping[LifeId, _Edge]],
+) -> list[Walk]:
     """Groups of two nodes or more, and where the walk itself is of one node, all; those whose time is not known come
     last."""
     found = []
@@ -217,29 +231,37 @@ def _longest(group: Sequence[LifeId], lives: Mapping[LifeId, Life]) -> LifeId:
     return min(group, key=lambda name: (lives[name].first - lives[name].last, name))
 
 
-def _weight(group: Sequence[LifeId], groups: Sequence[Sequence[LifeId]],
-            lives: Mapping[LifeId, Life]) -> tuple[int, int, bool, float]:
+def _weight(
+    group: Sequence[LifeId], groups: Sequence[Sequence[LifeId]], lives: Mapping[LifeId, Life]
+) -> tuple[int, int, bool, float]:
     """The walk is the group of the most nodes; of several the one whose wall clocks most others confirm, and then the
     longest."""
     times = _times(group, lives)
-    confirmed = sum(any(_meet(mine, other) for mine in times for other in _times(one, lives))
-                    for one in groups if one is not group)
-    return (len({node for node, _ in group}), confirmed, bool(times),
-            max(lives[name].last - lives[name].first for name in group))
+    confirmed = sum(
+        any(_meet(mine, other) for mine in times for other in _times(one, lives)) for one in groups if one is not group
+    )
+    return (
+        len({node for node, _ in group}),
+        confirmed,
+        bool(times),
+        max(lives[name].last - lives[name].first for name in group),
+    )
 
 
 def _times(group: Sequence[LifeId], lives: Mapping[LifeId, Life]) -> list[tuple[float, float]]:
     """When its lives were, by each of their wall clocks that can be believed."""
-    return [(wall + lives[name].first, wall + lives[name].last)
-            for name in group if (wall := lives[name].wall) is not None]
+    return [
+        (wall + lives[name].first, wall + lives[name].last) for name in group if (wall := lives[name].wall) is not None
+    ]
 
 
 def _meet(a: tuple[float, float], b: tuple[float, float]) -> bool:
     return a[0] <= b[1] and b[0] <= a[1]
 
 
-def _placed(group: Sequence[LifeId], walk: Sequence[LifeId], lives: Mapping[LifeId, Life],
-            clocks: Mapping[LifeId, Clock]) -> tuple[LifeId, float] | str:
+def _placed(
+    group: Sequence[LifeId], walk: Sequence[LifeId], lives: Mapping[LifeId, Life], clocks: Mapping[LifeId, Clock]
+) -> tuple[LifeId, float] | str:
     """A life of the group and its clock's offset against the walk's, or why the group cannot be placed.
 
     A wall clock is believed when it puts its life, in part at least, into the time of the walk by a wall clock of the
@@ -262,8 +284,11 @@ def _placed(group: Sequence[LifeId], walk: Sequence[LifeId], lives: Mapping[Life
         if _meet(own, (begins + apart, ends + apart)):
             return root, told[root] - apart
     early = begins + known[0] - own[1]
-    when = f"ended {_span(early)} before they began" if early > 0 else \
-        f"began {_span(own[0] - ends - known[0])} after they ended"
+    when = (
+        f"ended {_span(early)} before they began"
+        if early > 0
+        else f"began {_span(own[0] - ends - known[0])} after they ended"
+    )
     return alone + f"by its wall clock ({_date(own[0])}) it {when}"
 
 
@@ -303,8 +328,12 @@ def _spread(root: LifeId, clocks: dict[LifeId, Clock], edges: Mapping[LifeId, Ma
 def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edge]], Disagreeing]:
     edges: dict[LifeId, dict[LifeId, _Edge]] = {name: {} for name in lives}
     disagreeing: Disagreeing = {}
-    pairs = {tuple(sorted((name, other))) for name, life in lives.items()
-             for other in (*life.heard, *life.followed) if other in lives and other != name}
+    pairs = {
+        tuple(sorted((name, other)))
+        for name, life in lives.items()
+        for other in (*life.heard, *life.followed)
+        if other in lives and other != name
+    }
     for a, b in sorted(pairs):
         back = [(t, -difference) for t, difference in _delays(lives[b], b, lives[a], there=True)]
         highest, lowest, thrown = _agreeing(_delays(lives[a], a, lives[b]), back)
@@ -337,8 +366,9 @@ def _agreeing(highest: list[Bound], lowest: list[Bound]) -> tuple[list[Bound], l
     return highest, lowest, thrown
 
 
-def _uncontradicted(highest: Sequence[Bound], lowest: Sequence[Bound], width: float,
-                    thrown: list[float]) -> tuple[list[Bound], list[Bound]]:
+def _uncontradicted(
+    highest: Sequence[Bound], lowest: Sequence[Bound], width: float, thrown: list[float]
+) -> tuple[list[Bound], list[Bound]]:
     """The bounds that agree with most of those near them; by how much the others are off goes into `thrown`."""
     tops, floors = _by_window(highest, width), _by_window(lowest, width)
     slack = 3 * width * DRIFT  # s that true bounds may contradict each other

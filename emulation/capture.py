@@ -7,6 +7,7 @@ UDP port is the one of node/schema/header.toml at both ends, and broadcasts go t
 10.255.255.255 and ff:ff:ff:ff:ff:ff. Checksums are right. A frame is stamped when it began for
 its sender and when it was complete for its receivers; retries are not repeated.
 """
+
 from __future__ import annotations
 
 import struct
@@ -52,10 +53,28 @@ def ethernet_frame(sender: int, destination: int | None, port: int, datagram: by
     ip_sum = (pseudo + 0x4500 + 20 + _DO_NOT_FRAGMENT + (_TTL << 8)) % 0xFFFF
     udp_sum = (pseudo + length + 2 * port + data) % 0xFFFF
     # a remainder of 0 stands for the sum 0xFFFF, whose checksum is 0, which UDP writes as 0xFFFF
-    return _HEADERS.pack(target_mac, mac, _IPV4,
-                         0x45, 0, 20 + length, 0, _DO_NOT_FRAGMENT, _TTL, _PROTOCOL_UDP,
-                         0xFFFF - ip_sum if ip_sum else 0, source, target,
-                         port, port, length, 0xFFFF - udp_sum) + datagram
+    return (
+        _HEADERS.pack(
+            target_mac,
+            mac,
+            _IPV4,
+            0x45,
+            0,
+            20 + length,
+            0,
+            _DO_NOT_FRAGMENT,
+            _TTL,
+            _PROTOCOL_UDP,
+            0xFFFF - ip_sum if ip_sum else 0,
+            source,
+            target,
+            port,
+            port,
+            length,
+            0xFFFF - udp_sum,
+        )
+        + datagram
+    )
 
 
 @lru_cache(maxsize=4096)
@@ -74,8 +93,15 @@ def datagrams(port: int) -> Callable[[Frame], bytes]:
 class Captures:
     """One pcap file per radio in a folder; implements what the medium calls a capture."""
 
-    def __init__(self, folder: Path, hosts: int, epoch: float, bytes_of: Callable[[Frame], bytes],
-                 link_type: int = ETHERNET, most: int | None = None) -> None:
+    def __init__(
+        self,
+        folder: Path,
+        hosts: int,
+        epoch: float,
+        bytes_of: Callable[[Frame], bytes],
+        link_type: int = ETHERNET,
+        most: int | None = None,
+    ) -> None:
         """`epoch`: the wall clock (s since 1970) at time 0 of the run; `bytes_of(frame)`: what is written of it;
         `most`: bytes of one file, at which it ends."""
         head = file_header(link_type)

@@ -5,6 +5,7 @@ more. Here a draw is a hash of (seed, purpose, ids, time), so that two protocols
 the same moment meet the same channel, whatever they sent before. The hash is the finaliser of
 SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", 2014).
 """
+
 from __future__ import annotations
 
 import random

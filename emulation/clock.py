@@ -3,6 +3,7 @@
 Actions of one instant run in the order in which they were asked for, so that a run depends on
 nothing but its input.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -77,8 +78,7 @@ class Clock:
     def sweep(self) -> None:
         """Take the cancelled timers out, so that they cost no more memory than those that live."""
         before = len(self._heap)
-        self._heap[:] = [item for item in self._heap
-                         if type(item[2]) is not Timer or item[2].action is not None]
+        self._heap[:] = [item for item in self._heap if type(item[2]) is not Timer or item[2].action is not None]
         heapify(self._heap)
         self._swept += before - len(self._heap)
         self._cancelled = 0

@@ -5,6 +5,7 @@ aligned (`emulation.alignment`), and every time is written anew, in s since the 
 radio links existed, so there is no world.jsonl and no physical bound. The manifest and the command's output say
 what was left out: `left_out` lists lives, `notes` all of it in sentences.
 """
+
 from __future__ import annotations
 
 import json
@@ -39,8 +40,10 @@ NAMED = 6  # kinds, lives or files that a sentence names
 RHYTHM = 1.5
 QUIET = 2.0  # intervals of its reports on traffic that a living node may be without a record, with some to spare
 DEADLINE, GRACE = (float(Run.model_fields[key].default) for key in ("deadline", "grace"))  # s
-UNTOLD = ("the nodes' settings were not given: [node] in the report shows the defaults, and reasons for losses depend "
-          "on them; pass the real ones with collect --config node.toml")
+UNTOLD = (
+    "the nodes' settings were not given: [node] in the report shows the defaults, and reasons for losses depend "
+    "on them; pass the real ones with collect --config node.toml"
+)
 
 
 class CollectError(Exception):
@@ -77,8 +80,11 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
             aligned = align(gathered.lives, walk)
     except NoSuchWalk as error:
         raise CollectError(_no_walk(walk, error.walks)) from None
-    left_out = dict(sorted((aligned.left_out | {name: why for found in surveys.values()
-                                                for name, why in found.mixed.items()}).items()))
+    left_out = dict(
+        sorted(
+            (aligned.left_out | {name: why for found in surveys.values() for name, why in found.mixed.items()}).items()
+        )
+    )
     clocks = aligned.clocks
     duration = max(clock.run_time(gathered.lives[name].last) for name, clock in clocks.items())
     nodes = sorted({node for node, _ in clocks})
@@ -89,9 +95,16 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
         with stage("write the records in the run's time"):
             for node in nodes:
                 writer.write(surveys[node], out / "nodes" / f"{node}.jsonl")
-        notes = [*_walks(aligned), *_lives(left_out), *_forgotten(gathered, surveys, clocks), *_slept(gathered, clocks),
-                 *_short(duration), *_notes(surveys, aligned, writer), *unread,
-                 *(_against(surveys, config) if told else [UNTOLD])]
+        notes = [
+            *_walks(aligned),
+            *_lives(left_out),
+            *_forgotten(gathered, surveys, clocks),
+            *_slept(gathered, clocks),
+            *_short(duration),
+            *_notes(surveys, aligned, writer),
+            *unread,
+            *(_against(surveys, config) if told else [UNTOLD]),
+        ]
         made.manifest["started"] = _wall(gathered.lives, clocks)
         lives = [{"node": node, "epoch": epoch, "why": why} for (node, epoch), why in left_out.items()]
         made.finish(COMPLETE, duration, clocks=_told(clocks), nodes=nodes, left_out=lives, notes=notes)
@@ -100,9 +113,18 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
         raise
     wrong = sum(bool(why) for found in surveys.values() for why in found.wrong.values())
     # the analysis finds the early ends, too, and says them: they are not in the manifest
-    return Collected(out, nodes, duration, clocks, left_out, wrong, writer.moved, notes,
-                     _when(aligned.walks[aligned.walk - 1]),
-                     list(_early(surveys, gathered.lives, clocks, duration, config)))
+    return Collected(
+        out,
+        nodes,
+        duration,
+        clocks,
+        left_out,
+        wrong,
+        writer.moved,
+        notes,
+        _when(aligned.walks[aligned.walk - 1]),
+        list(_early(surveys, gathered.lives, clocks, duration, config)),
+    )
 
 
 def _gather(sources: Sequence[Path], surveys: dict[NodeId, Survey]) -> _Gathered:
@@ -140,11 +162,14 @@ def _files(sources: Sequence[Path]) -> dict[NodeId, Path]:
             _refuse_part(path)
             node = _node(path)
             if node in found:
-                raise CollectError(f"{path}: records of node {node}, and so has {found[node]}; give one file per "
-                                   "node, and each node its own id")
+                raise CollectError(
+                    f"{path}: records of node {node}, and so has {found[node]}; give one file per "
+                    "node, and each node its own id"
+                )
             if node > MOST_ID:
-                raise CollectError(f"{path}: records of node {node}; the analysis takes ids up to {MOST_ID}: give "
-                                   "the nodes lower ones")
+                raise CollectError(
+                    f"{path}: records of node {node}; the analysis takes ids up to {MOST_ID}: give the nodes lower ones"
+                )
             found[node] = path
     return dict(sorted(found.items()))
 
@@ -154,8 +179,10 @@ def _refuse_part(path: Path) -> None:
     file."""
     whole = path.with_suffix("")
     if path.suffix[1:].isdecimal() and (whole.exists() or len(pieces(whole)) > 1):
-        raise CollectError(f"{path}: a piece of {whole}; give {whole}, which brings its pieces along "
-                           "(if it is lost, make an empty one)")
+        raise CollectError(
+            f"{path}: a piece of {whole}; give {whole}, which brings its pieces along "
+            "(if it is lost, make an empty one)"
+        )
     for piece in (path, *pieces(path)):
         if piece.exists() and not piece.is_file():
             raise CollectError(f"{piece}: not a regular file; give files that roamcast node --records wrote")
@@ -176,15 +203,18 @@ def _refuse_mixed_nodes(found: Survey) -> None:
     others = found.nodes.total() - found.nodes[found.node]
     if others >= MIXED[0] and others >= MIXED[1] * found.nodes.total():
         both = " and ".join(map(str, sorted(found.nodes)[:NAMED]))
-        raise CollectError(f"{found.path}: mixes records of nodes {both}; give each node's records in a file of "
-                           "its own")
+        raise CollectError(
+            f"{found.path}: mixes records of nodes {both}; give each node's records in a file of its own"
+        )
 
 
 def _no_life(sources: Sequence[Path], surveys: dict[NodeId, Survey]) -> str:
     mixed = [name for found in surveys.values() for name in found.mixed]
     if mixed:
-        return (f"{_names(sources)}: no life can be analysed: the file of {_several(mixed)} mixes its records with "
-                "those of another life; two nodes wrote it at once")
+        return (
+            f"{_names(sources)}: no life can be analysed: the file of {_several(mixed)} mixes its records with "
+            "those of another life; two nodes wrote it at once"
+        )
     return f"{_names(sources)}: found no record of a life; give files that roamcast node --records wrote"
 
 
@@ -297,8 +327,16 @@ class _Writer:
 
 def _scenario(name: str, nodes: Sequence[NodeId], duration: float, config: NodeConfig) -> str:
     """The scenario that the field was, as far as anybody knows."""
-    run = {"name": name, "world": "field", "seed": 0, "duration": duration, "warm_up": 0.0, "deadline": DEADLINE,
-           "grace": GRACE, "window": [0.0, max(duration - DEADLINE, 0.0)]}
+    run = {
+        "name": name,
+        "world": "field",
+        "seed": 0,
+        "duration": duration,
+        "warm_up": 0.0,
+        "deadline": DEADLINE,
+        "grace": GRACE,
+        "window": [0.0, max(duration - DEADLINE, 0.0)],
+    }
     return tomli_w.dumps({"run": run, "hosts": {"count": len(nodes)}, "node": asdict(config) | {"secret": ""}})
 
 
@@ -310,15 +348,20 @@ def _walks(aligned: Aligned) -> Iterator[str]:
         taken = aligned.walks[aligned.walk - 1]
         some = "; ".join(f"{one.number}, {_walk(one)}" for one in others[:NAMED])
         more = f"; and {len(others) - NAMED} more" if len(others) > NAMED else ""
-        yield (f"these records hold {len(aligned.walks)} walks; this is number {taken.number}, {_walk(taken)}; left "
-               f"out: {some}{more}; "
-               "choose another with --walk NUMBER")
+        yield (
+            f"these records hold {len(aligned.walks)} walks; this is number {taken.number}, {_walk(taken)}; left "
+            f"out: {some}{more}; "
+            "choose another with --walk NUMBER"
+        )
 
 
 def _no_walk(number: int | None, walks: Sequence[Walk]) -> str:
     there = "; ".join(f"{one.number}, {_walk(one)}" for one in walks[:NAMED])
-    return f"--walk {number}: the records hold {_count(len(walks), 'walk')}: {there}" + (
-        f"; and {len(walks) - NAMED} more" if len(walks) > NAMED else "") + "; give one of these numbers"
+    return (
+        f"--walk {number}: the records hold {_count(len(walks), 'walk')}: {there}"
+        + (f"; and {len(walks) - NAMED} more" if len(walks) > NAMED else "")
+        + "; give one of these numbers"
+    )
 
 
 def _walk(walk: Walk) -> str:
@@ -329,34 +372,56 @@ def _when(walk: Walk) -> str:
     if walk.began is None:
         return f"{walk.seconds:,.0f} s at an unknown time (no wall clock can be believed)"
     began, ended = (datetime.fromtimestamp(t, UTC) for t in (walk.began, walk.began + walk.seconds))
-    return f"{began:%Y-%m-%d %H:%M:%S} to " \
+    return (
+        f"{began:%Y-%m-%d %H:%M:%S} to "
         f"{ended:{'%H:%M:%S' if began.date() == ended.date() else '%Y-%m-%d %H:%M:%S'}} UTC"
+    )
 
 
-def _early(surveys: dict[NodeId, Survey], lives: dict[LifeId, Life], clocks: dict[LifeId, Clock], duration: float,
-           config: NodeConfig) -> Iterator[str]:
+def _early(
+    surveys: dict[NodeId, Survey],
+    lives: dict[LifeId, Life],
+    clocks: dict[LifeId, Clock],
+    duration: float,
+    config: NodeConfig,
+) -> Iterator[str]:
     """Nodes whose records break off: the last life has no end on record, and is over before the walk is."""
     for node, found in surveys.items():
-        ends = [(clocks[life.name].run_time(lives[life.name].last), life.stopped)
-                for life in found.lives if life.name in clocks]
-        if ends and not ends[-1][1] and ends[-1][0] < duration - QUIET * max(config.traffic_interval,
-                                                                             config.hello_interval):
-            yield (f"host {node}'s records end at {ends[-1][0]:.1f} s of {duration:.1f} s, without the end of its "
-                   "life: the power failed, or the file is not complete. Its life counts as ended there")
+        ends = [
+            (clocks[life.name].run_time(lives[life.name].last), life.stopped)
+            for life in found.lives
+            if life.name in clocks
+        ]
+        if (
+            ends
+            and not ends[-1][1]
+            and ends[-1][0] < duration - QUIET * max(config.traffic_interval, config.hello_interval)
+        ):
+            yield (
+                f"host {node}'s records end at {ends[-1][0]:.1f} s of {duration:.1f} s, without the end of its "
+                "life: the power failed, or the file is not complete. Its life counts as ended there"
+            )
 
 
 def _against(surveys: dict[NodeId, Survey], config: NodeConfig) -> Iterator[str]:
     """Settings that are not those of the nodes by their records: another walk's, or another device's."""
-    rhythms = {node: median(between) for node, found in surveys.items()
-               if len(between := [b - a for life in found.lives for a, b in pairwise(life.reports)]) >= fieldlog.FEW}
+    rhythms = {
+        node: median(between)
+        for node, found in surveys.items()
+        if len(between := [b - a for life in found.lives for a, b in pairwise(life.reports)]) >= fieldlog.FEW
+    }
     others = [node for node, rhythm in rhythms.items() if not 1 / RHYTHM < rhythm / config.traffic_interval < RHYTHM]
     cure = "reasons for losses depend on them; pass the node.toml of these nodes with --config"
     if others:
-        yield (f"the settings that were given are not those of {_of(others)}: node.traffic_interval = "
-               f"{config.traffic_interval:g}, and a report on traffic each {rhythms[others[0]]:.3g} s; {cure}")
+        yield (
+            f"the settings that were given are not those of {_of(others)}: node.traffic_interval = "
+            f"{config.traffic_interval:g}, and a report on traffic each {rhythms[others[0]]:.3g} s; {cure}"
+        )
     if config.tree == "none" and (trees := [node for node, found in surveys.items() if found.kinds["link_gained"]]):
-        yield (f'the settings that were given are not those of {_of(trees)}: node.tree = "none", and tree links on '
-               f"record; {cure}")
+        yield (
+            f'the settings that were given are not those of {_of(trees)}: node.tree = "none", and tree links on '
+            f"record; {cure}"
+        )
 
 
 def _lives(left_out: dict[LifeId, str]) -> list[str]:
@@ -373,8 +438,10 @@ def _forgotten(gathered: _Gathered, surveys: dict[NodeId, Survey], clocks: dict[
     for node in sorted({node for node, _ in by}):
         lives = sorted(life for life in by if life[0] == node)
         what = f"node {node}" if node not in surveys else _several(lives)
-        yield (f"{what}: heard by {_of(sorted(set().union(*(by[life] for life in lives))))}, and no records of it are "
-               "here: what it published and received is missing; give its file, too")
+        yield (
+            f"{what}: heard by {_of(sorted(set().union(*(by[life] for life in lives))))}, and no records of it are "
+            "here: what it published and received is missing; give its file, too"
+        )
 
 
 def _slept(gathered: _Gathered, clocks: dict[LifeId, Clock]) -> Iterator[str]:
@@ -384,20 +451,25 @@ def _slept(gathered: _Gathered, clocks: dict[LifeId, Clock]) -> Iterator[str]:
         if name not in gathered.steps:
             continue
         (at, step), life = gathered.steps[name], gathered.lives[name]
-        came = [t for heard in life.heard.values() for _, t in heard] + [t for followed in life.followed.values()
-                                                                         for _, t in followed]
+        came = [t for heard in life.heard.values() for _, t in heard] + [
+            t for followed in life.followed.values() for _, t in followed
+        ]
         if came and max(came) < at < life.last:
-            yield (f"node {name[0]}: its wall clock jumped ahead by {step:.1f} s before {clock.run_time(at):.1f} s, "
-                   "and it heard nobody after that: the clock was set, or the host slept; if it slept, all that it "
-                   "recorded later lies that much too early here")
+            yield (
+                f"node {name[0]}: its wall clock jumped ahead by {step:.1f} s before {clock.run_time(at):.1f} s, "
+                "and it heard nobody after that: the clock was set, or the host slept; if it slept, all that it "
+                "recorded later lies that much too early here"
+            )
 
 
 def _short(duration: float) -> list[str]:
     """What has no time left to be delivered in is not counted: of a short run, nothing is."""
     if duration > DEADLINE:
         return []
-    return [f"the records cover {duration:.1f} s, and an event counts only if {DEADLINE:g} s remain to deliver it: "
-            "none counts; let the nodes run longer"]
+    return [
+        f"the records cover {duration:.1f} s, and an event counts only if {DEADLINE:g} s remain to deliver it: "
+        "none counts; let the nodes run longer"
+    ]
 
 
 def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer) -> Iterator[str]:
@@ -405,46 +477,64 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer) -> 
         nodes = [node for node, found in surveys.items() if why in found.wrong.values()]
         yield f"{_count(count, 'line')} of {_of(nodes)} left out: {why}"
     for (a, b), (count, worst) in aligned.disagreeing.items():
-        yield (f"{_count(count, 'record')} of when nodes {a[0]} and {b[0]} heard each other left out of the alignment "
-               f"of their clocks: up to {worst:.3g} s off from the rest")
+        yield (
+            f"{_count(count, 'record')} of when nodes {a[0]} and {b[0]} heard each other left out of the alignment "
+            f"of their clocks: up to {worst:.3g} s off from the rest"
+        )
     if writer.moved:
-        yield (f"{_count(writer.moved, 'delivery', 'deliveries')} moved to the time of publication: clocks that are "
-               f"a little off put them up to {1000 * writer.furthest:,.1f} ms before it")
+        yield (
+            f"{_count(writer.moved, 'delivery', 'deliveries')} moved to the time of publication: clocks that are "
+            f"a little off put them up to {1000 * writer.furthest:,.1f} ms before it"
+        )
     if writer.untold:
-        yield (f"{_count(writer.untold, 'delivery', 'deliveries')} of events from lives that are not here: their time "
-               "of publication is by a clock that nothing aligns with the others")
+        yield (
+            f"{_count(writer.untold, 'delivery', 'deliveries')} of events from lives that are not here: their time "
+            "of publication is by a clock that nothing aligns with the others"
+        )
     for node, found in surveys.items():
         yield from _notes_of(node, found)
         yield from _holes(node, found, aligned.clocks)
     if len(aligned.clocks) > MOST_CLOCKS:
-        yield f"the manifest names the clocks of {MOST_CLOCKS} lives; there are " \
-            f"{len(aligned.clocks) - MOST_CLOCKS} more"
+        yield (
+            f"the manifest names the clocks of {MOST_CLOCKS} lives; there are {len(aligned.clocks) - MOST_CLOCKS} more"
+        )
 
 
 def _notes_of(node: NodeId, found: Survey) -> Iterator[str]:
     if found.begun_late:
-        yield (f"node {node}: its oldest records were removed to keep within its disk limit; what it did then is "
-               "unknown")
+        yield (
+            f"node {node}: its oldest records were removed to keep within its disk limit; what it did then is unknown"
+        )
     if found.missing:
-        yield (f"node {node}: {_several([f'{found.path.name}.{k}' for k in found.missing])} missing among the "
-               "pieces of its records; what it did then is unknown")
+        yield (
+            f"node {node}: {_several([f'{found.path.name}.{k}' for k in found.missing])} missing among the "
+            "pieces of its records; what it did then is unknown"
+        )
     if found.lost:
         yield f"node {node}: {_count(found.lost, 'record')} could not be written; what they said is unknown"
     if found.kinds["identity_conflict"]:
         yield f"node {node}: two living nodes had this id; their records of each other are mixed up"
     if found.unknown:
-        yield (f"node {node}: {_count(found.unknown.total(), 'record')} from another version of Roamcast "
-               f"({_several(sorted(found.unknown))}): what this version does not know is ignored")
+        yield (
+            f"node {node}: {_count(found.unknown.total(), 'record')} from another version of Roamcast "
+            f"({_several(sorted(found.unknown))}): what this version does not know is ignored"
+        )
 
 
 def _holes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iterator[str]:
-    holes = [tuple(map(clocks[life.name].run_time, hole)) for life in found.lives if life.name in clocks
-             for hole in fieldlog.pauses(life)]
+    holes = [
+        tuple(map(clocks[life.name].run_time, hole))
+        for life in found.lives
+        if life.name in clocks
+        for hole in fieldlog.pauses(life)
+    ]
     if holes:
         some = ", ".join(f"{a:.1f} to {b:.1f} s" for a, b in holes[:NAMED])
-        yield (f"node {node}: no records from {some}"
-               + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
-               + ": it stood still, or records are missing, and what it did then is unknown")
+        yield (
+            f"node {node}: no records from {some}"
+            + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
+            + ": it stood still, or records are missing, and what it did then is unknown"
+        )
 
 
 def _count(number: int, one: str, more: str = "") -> str:
@@ -462,15 +552,24 @@ def _several(names: Sequence[object]) -> str:
 
 def _told(clocks: dict[LifeId, Clock]) -> list[dict[str, object]]:
     """For the manifest."""
-    return [{"node": node, "epoch": epoch, "by": clock.by,
-             "wrong": None if math.isnan(clock.wrong) else round(clock.wrong, 6)}
-            for (node, epoch), clock in sorted(clocks.items())[:MOST_CLOCKS]]
+    return [
+        {
+            "node": node,
+            "epoch": epoch,
+            "by": clock.by,
+            "wrong": None if math.isnan(clock.wrong) else round(clock.wrong, 6),
+        }
+        for (node, epoch), clock in sorted(clocks.items())[:MOST_CLOCKS]
+    ]
 
 
 def _wall(lives: dict[LifeId, Life], clocks: dict[LifeId, Clock]) -> str | None:
     """The wall clock at time 0 of the run by the latest of the nodes' clocks: one that stood still is late."""
-    walls = [wall - clock.offset(lives[name].first) for name, clock in clocks.items()
-             if (wall := lives[name].wall) is not None and clock.by != WALL]
+    walls = [
+        wall - clock.offset(lives[name].first)
+        for name, clock in clocks.items()
+        if (wall := lives[name].wall) is not None and clock.by != WALL
+    ]
     return datetime.fromtimestamp(max(walls), UTC).isoformat(timespec="seconds") if walls else None
 
 

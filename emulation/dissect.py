@@ -9,6 +9,7 @@ looking.
 
     tshark -X lua_script:roamcast.lua -r captures/0.pcap -Y 'roamcast.type == "EVENT"'
 """
+
 from __future__ import annotations
 
 import gzip
@@ -48,15 +49,26 @@ from topologies.problems import one_line
 
 GZIP = b"\x1f\x8b"  # how a file begins that gzip packed
 _HEADER = schema.header()
-_DEFAULTS = {"bool": False, "f64": 0.0, "text": "", "bytes": b"", "attributes": {}, "epoch": 1,
-             "optional": None, "list": (), "tuple": (), "filter": (), "message": None}
+_DEFAULTS = {
+    "bool": False,
+    "f64": 0.0,
+    "text": "",
+    "bytes": b"",
+    "attributes": {},
+    "epoch": 1,
+    "optional": None,
+    "list": (),
+    "tuple": (),
+    "filter": (),
+    "message": None,
+}
 
 
 def _take(data: bytes) -> tuple[Any, bytes]:
     """The CBOR item at the start of `data`, and what follows it."""
     stream = BytesIO(data)
     value = cbor2.CBORDecoder(stream, max_depth=_HEADER.max_depth, allow_indefinite=False).decode()
-    return value, data[stream.tell():]
+    return value, data[stream.tell() :]
 
 
 def shown(kind: schema.Type, value: Any) -> str:
@@ -121,7 +133,7 @@ class _Head(Field[int, int]):
         self._code, self._head = code, head
 
     def getfield(self, pkt: Packet, s: bytes) -> tuple[bytes, int]:
-        return s[len(self._head):], self._code
+        return s[len(self._head) :], self._code
 
     def addfield(self, pkt: Packet, s: bytes, val: int | None) -> bytes:
         return s + self._head
@@ -134,7 +146,7 @@ class _Count(Field[int | None, int | None]):
         size = {24: 1, 25: 2}.get(s[0] & 31, 0)
         if s[0] >> 5 != 4 or s[0] & 31 > 25 or len(s) <= size:
             raise ValueError("the body is no array")
-        return s[1 + size:], int.from_bytes(s[1:1 + size], "big") if size else s[0] & 31
+        return s[1 + size :], int.from_bytes(s[1 : 1 + size], "big") if size else s[0] & 31
 
     def addfield(self, pkt: Packet, s: bytes, val: int | None) -> bytes:
         return s + _array_head(len(pkt.messages) if val is None else val)
@@ -155,11 +167,20 @@ class Message(Packet):
 
 def _message_class(table: schema.MessageSchema) -> type[Message]:
     head = _array_head(len(table.fields) + 1) + cbor2.dumps(table.code)
-    fields = [PacketField(_free_name(field.name), None, _message) if field.type.kind == "message"
-              else _Value(field) for field in table.fields]
-    found = type(f"Roamcast{table.class_name}", (Message,), {
-        "name": table.name, "__doc__": table.doc, "__module__": __name__,
-        "fields_desc": [_Head(table.code, head), *fields]})
+    fields = [
+        PacketField(_free_name(field.name), None, _message) if field.type.kind == "message" else _Value(field)
+        for field in table.fields
+    ]
+    found = type(
+        f"Roamcast{table.class_name}",
+        (Message,),
+        {
+            "name": table.name,
+            "__doc__": table.doc,
+            "__module__": __name__,
+            "fields_desc": [_Head(table.code, head), *fields],
+        },
+    )
     _BY_HEAD[head] = found
     return found
 
@@ -174,8 +195,7 @@ def _message(data: bytes, **keys: Any) -> Packet:
 
 
 _BY_HEAD: dict[bytes, type[Message]] = {}
-ROAMCAST: dict[int, type[Message]] = {
-    table.code: _message_class(table) for table in schema.messages().values()}
+ROAMCAST: dict[int, type[Message]] = {table.code: _message_class(table) for table in schema.messages().values()}
 
 
 def _header_field(name: str, form: str) -> Field[Any, Any]:
@@ -200,8 +220,9 @@ class Roamcast(Packet):
         *(_header_field(name, form) for name, form, _ in _HEADER.fields),
         _Count("count", None),
         PacketListField("messages", [], next_cls_cb=_next_message, max_count=_HEADER.max_datagram),
-        ConditionalField(XStrFixedLenField("tag", bytes(_HEADER.tag_bytes), _HEADER.tag_bytes),
-                         lambda pkt: bool(pkt.flags & 1)),
+        ConditionalField(
+            XStrFixedLenField("tag", bytes(_HEADER.tag_bytes), _HEADER.tag_bytes), lambda pkt: bool(pkt.flags & 1)
+        ),
     ]
 
     @classmethod
@@ -248,8 +269,9 @@ def lines(path: Path) -> Iterator[str]:
             raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run") from None
         file.cut = True
     if file.cut:
-        raise ValueError(f"{path}: ends within a frame; the last one shown may be incomplete, and what came after "
-                         "is missing")
+        raise ValueError(
+            f"{path}: ends within a frame; the last one shown may be incomplete, and what came after is missing"
+        )
     if not last:
         raise ValueError(f"{path}: a capture without frames")
 
@@ -291,22 +313,30 @@ def wireshark_lua() -> str:
     offset, header = 0, []
     for name, form, doc in _HEADER.fields:
         size = int(form[:-1]) if form.endswith("s") else {"B": 1, "H": 2, "I": 4, "Q": 8}[form]
-        header.append(f"  {{name = {_lua(name)}, offset = {offset}, size = {size}, "
-                      f"text = {_lua(form.endswith('s'))}, doc = {_lua(doc)}}},\n")
+        header.append(
+            f"  {{name = {_lua(name)}, offset = {offset}, size = {size}, "
+            f"text = {_lua(form.endswith('s'))}, doc = {_lua(doc)}}},\n"
+        )
         offset += size
     messages = []
     for table in schema.messages().values():
         fields = "".join(
             f"    {{name = {_lua(field.name)}, unit = {_lua(field.unit)}, doc = {_lua(field.doc)},\n"
-            f"     type = {_lua_type(field.type)}}},\n" for field in table.fields)
-        messages.append(f"  [{table.code}] = {{name = {_lua(table.name)}, doc = {_lua(table.doc)},\n"
-                        f"   fields = {{\n{fields}  }}}},\n")
+            f"     type = {_lua_type(field.type)}}},\n"
+            for field in table.fields
+        )
+        messages.append(
+            f"  [{table.code}] = {{name = {_lua(table.name)}, doc = {_lua(table.doc)},\n"
+            f"   fields = {{\n{fields}  }}}},\n"
+        )
     body = Path(__file__).with_name("dissect.lua").read_text(encoding="utf-8")
     magic = _lua(_HEADER.magic.decode())
-    return (f"-- Made from node/schema/ by Roamcast's emulation/dissect.py; version {_HEADER.version}.\n"
-            f"local MAGIC, VERSION, PORT = {magic}, {_HEADER.version}, {_HEADER.port}\n"
-            f"local TAG_BYTES, MAX_DEPTH, HEADER_BYTES = {_HEADER.tag_bytes}, {_HEADER.max_depth}, {offset}\n"
-            f"local HEADER = {{\n{''.join(header)}}}\nlocal MESSAGES = {{\n{''.join(messages)}}}\n\n{body}")
+    return (
+        f"-- Made from node/schema/ by Roamcast's emulation/dissect.py; version {_HEADER.version}.\n"
+        f"local MAGIC, VERSION, PORT = {magic}, {_HEADER.version}, {_HEADER.port}\n"
+        f"local TAG_BYTES, MAX_DEPTH, HEADER_BYTES = {_HEADER.tag_bytes}, {_HEADER.max_depth}, {offset}\n"
+        f"local HEADER = {{\n{''.join(header)}}}\nlocal MESSAGES = {{\n{''.join(messages)}}}\n\n{body}"
+    )
 
 
 def _lua(value: str | bool) -> str:

@@ -3,6 +3,7 @@
 The tables of a scenario are looked at in topologies/notes/workload.py and emulation/workload.py; a log says the same
 things row by row.
 """
+
 from __future__ import annotations
 
 from collections import Counter, defaultdict
@@ -31,12 +32,16 @@ def of_log(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:
     run, spans = scenario.run, down(scenario)
     low, high = run.window[0], run.last_measured
     if not run.is_short and not any(low <= row.time <= high for row in rows):
-        yield (f"workload.log: all of its rows are outside {low:g} to {high:g} s, so none is measured; check "
-               "run.window and the times, which are in s")
+        yield (
+            f"workload.log: all of its rows are outside {low:g} to {high:g} s, so none is measured; check "
+            "run.window and the times, which are in s"
+        )
     missed = Counter(row.host for row in rows if any(begin <= row.time < end for begin, end in spans.get(row.host, ())))
     if missed:
-        yield (f"workload.log: {missed.total():,} of its rows {_is(missed.total())} due while "
-               f"{_down(scenario, missed)}, so they are not published")
+        yield (
+            f"workload.log: {missed.total():,} of its rows {_is(missed.total())} due while "
+            f"{_down(scenario, missed)}, so they are not published"
+        )
     yield from _at_once(rows)
     yield from _unwanted(scenario, rows, drawn)
 
@@ -47,12 +52,17 @@ def _unwanted(scenario: Scenario, rows: Sequence[Publication], drawn: Collection
     if not (wanted or drawn) or len(wanted) * len(looked) > MOST_PAIRS:  # which is told by itself
         return
     filters = list(map(parse, wanted))
-    unmet = [row for row in looked
-             if row.event.get("kind") not in drawn and not any(found.matches(row.event) for found in filters)]
+    unmet = [
+        row
+        for row in looked
+        if row.event.get("kind") not in drawn and not any(found.matches(row.event) for found in filters)
+    ]
     if unmet:
-        yield (f"workload.log: {len(unmet):,} of {'its' if len(looked) == len(rows) else 'the first'} {len(looked):,} "
-               f"rows {'matches' if len(unmet) == 1 else 'match'} no subscription (the first at {unmet[0].time:g} s), "
-               f"so {'it is' if len(unmet) == 1 else 'they are'} delivered to nobody")
+        yield (
+            f"workload.log: {len(unmet):,} of {'its' if len(looked) == len(rows) else 'the first'} {len(looked):,} "
+            f"rows {'matches' if len(unmet) == 1 else 'match'} no subscription (the first at {unmet[0].time:g} s), "
+            f"so {'it is' if len(unmet) == 1 else 'they are'} delivered to nobody"
+        )
 
 
 def _at_once(rows: Sequence[Publication]) -> Iterator[str]:
@@ -64,8 +74,10 @@ def _at_once(rows: Sequence[Publication]) -> Iterator[str]:
     if crowded:
         worst = max(crowded, key=lambda time: (len(hosts[time]), -time))
         others = f", and {MANY_AT_ONCE} or more at {len(crowded) - 1:,} other times" if len(crowded) > 1 else ""
-        yield (f"workload.log: {len(hosts[worst]):,} hosts publish at one time, {worst:g} s{others}: they wait for "
-               "each other on the air, which adds to their latency; give times as exactly as they are known")
+        yield (
+            f"workload.log: {len(hosts[worst]):,} hosts publish at one time, {worst:g} s{others}: they wait for "
+            "each other on the air, which adds to their latency; give times as exactly as they are known"
+        )
 
 
 def only_of_log(scenario: Scenario, row: Subscribe, found: Filter) -> str:
@@ -77,8 +89,10 @@ def only_of_log(scenario: Scenario, row: Subscribe, found: Filter) -> str:
     if run.is_short or begin > end or not rows:  # which is told by itself
         return ""
     if not any(begin <= one.time <= end for one in rows):
-        return (f"every row of the log that matches {found} is published less than run.grace = {run.grace:g} s after "
-                "the subscription, or too late for run.deadline: none is expected there")
+        return (
+            f"every row of the log that matches {found} is published less than run.grace = {run.grace:g} s after "
+            "the subscription, or too late for run.deadline: none is expected there"
+        )
     subscribers = set(range(len(scenario.names)) if row.hosts is None else row.hosts)
     if len(subscribers | {one.host for one in rows}) == 1:
         return f"only its own host publishes what matches {found}: such deliveries are local and do not count"
@@ -99,8 +113,10 @@ def at_random(scenario: Scenario) -> Iterator[str]:
                 left -= len(times)
                 missed[host] += sum(any(begin <= time < end for begin, end in spans[host]) for time in times)
         if missed.total():
-            yield (f"workload.publish[{number}]: {missed.total():,} of its events {_is(missed.total())} due while "
-                   f"{_down(scenario, +missed)}, so they are not published")
+            yield (
+                f"workload.publish[{number}]: {missed.total():,} of its events {_is(missed.total())} due while "
+                f"{_down(scenario, +missed)}, so they are not published"
+            )
 
 
 def _down(scenario: Scenario, missed: Counter[int]) -> str:

@@ -1,4 +1,5 @@
 """Draws values from the distributions of a scenario (topologies/draws.py), each from the stream it is given."""
+
 from __future__ import annotations
 
 import random

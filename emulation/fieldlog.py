@@ -5,6 +5,7 @@ are a life's; they were written in the order of its clock, so what stands out of
 One line that is wrong is left out and counted. Many mean that two nodes wrote one file: such lives cannot be told
 apart and are left out whole.
 """
+
 from __future__ import annotations
 
 import json
@@ -31,9 +32,14 @@ HOLE = 3.0  # intervals of its reports on traffic without any record: some are m
 FEW = 10  # records that such a pause cuts off from all others at an end of their life, and that are not believed
 MIXED = (3, 0.02)  # lines out of order, at least so many and this share: the records of two lives
 TORN, ODD, FOREIGN, DISORDER, LIFELESS, BEHIND, OTHERS = (
-    "cut short", "not records, or with impossible values", "from another node", "out of order by their life's clock",
-    "before the start of the first life", "between the end of one life and the start of the next",
-    "from another life than the lines around them")
+    "cut short",
+    "not records, or with impossible values",
+    "from another node",
+    "out of order by their life's clock",
+    "before the start of the first life",
+    "between the end of one life and the start of the next",
+    "from another life than the lines around them",
+)
 
 _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
@@ -93,8 +99,12 @@ def _checked(raw: bytes) -> Line:
     if not isinstance(record, dict) or not isinstance(record.get("kind"), str):
         return Line(None, ODD)
     t, node = record.get("t"), record.get("node")
-    if (type(t) is not int and type(t) is not float) or not abs(t) <= LIFE or type(node) is not int \
-            or not 0 <= node <= ID[1]:
+    if (
+        (type(t) is not int and type(t) is not float)
+        or not abs(t) <= LIFE
+        or type(node) is not int
+        or not 0 <= node <= ID[1]
+    ):
         return Line(None, ODD)
     if record["kind"] not in schema.records():
         return Line(record, unknown=True)  # of another version; said, and the analysis passes it over
@@ -220,8 +230,13 @@ class Survey:
         life.times.append(record["t"])
         if kind == "traffic":
             life.reports.append(record["t"])
-        named = publisher(record["event"]) if kind == "published" else (self.node, record["epoch"]) \
-            if kind == "node_stopped" else None
+        named = (
+            publisher(record["event"])
+            if kind == "published"
+            else (self.node, record["epoch"])
+            if kind == "node_stopped"
+            else None
+        )
         if named is not None and named != life.name:
             life.others.add(named)
             life.foreign += 1
@@ -315,5 +330,3 @@ def _longest_rise(times: array[float]) -> list[int]:
 def first_node(path: Path) -> NodeId | None:
     """Whose records a file holds, by its first."""
     return next((line.record["node"] for line in read(path) if line.record is not None), None)
-
-

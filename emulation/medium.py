@@ -11,6 +11,7 @@ The medium has no clock of its own: a scheduler with now() and call_at(time, act
 the simulator's heap or a real-time loop. What becomes of frames it tells whoever asked: `deliver` of each
 reception, a capture of what radios sent and received, `tried` of each try, `done` of the end of each frame.
 """
+
 from __future__ import annotations
 
 from collections import deque
@@ -93,10 +94,22 @@ class _Radio:
 class Medium:
     """The air between the hosts of one run. All times in s, sizes in bytes, rates in bit/s."""
 
-    def __init__(self, scheduler: Scheduler, movement: Movement, radio: UnitDiskRadio | LogDistanceRadio, seed: int,
-                 deliver: Deliver, record: Callable[..., None], *,
-                 end: float | None = None, off: Iterable[int] = (), overhead: int = OVERHEAD_BYTES,
-                 capture: Capture | None = None, tried: Tried | None = None, done: Done | None = None) -> None:
+    def __init__(
+        self,
+        scheduler: Scheduler,
+        movement: Movement,
+        radio: UnitDiskRadio | LogDistanceRadio,
+        seed: int,
+        deliver: Deliver,
+        record: Callable[..., None],
+        *,
+        end: float | None = None,
+        off: Iterable[int] = (),
+        overhead: int = OVERHEAD_BYTES,
+        capture: Capture | None = None,
+        tried: Tried | None = None,
+        done: Done | None = None,
+    ) -> None:
         """`deliver(receiver, frame)` is called when a frame has arrived; `record(kind, **fields)` takes the
         world's records; `radio` is the scenario's table [radio]; the hosts of `off` begin with their radios
         off; `overhead` bytes are on the air with each payload. `tried(transmission, arrived)` is told of every
@@ -133,8 +146,15 @@ class Medium:
         off = set(off)
         for host in off:
             self._radios[host].on = False
-        self.neighborhood = Neighborhood(scheduler, movement, self._propagation, self._loss_of, record,
-                                         movement.duration if end is None else end, off)
+        self.neighborhood = Neighborhood(
+            scheduler,
+            movement,
+            self._propagation,
+            self._loss_of,
+            record,
+            movement.duration if end is None else end,
+            off,
+        )
 
     # ---- what hosts and faults do --------------------------------------------------------------
     def transmit(self, sender: int, destination: int | None, payload: bytes) -> None:
@@ -267,8 +287,12 @@ class Medium:
                     self._occupy(receiver, transmission, now)
                 else:
                     on_air[receiver] = transmission
-        self._call_at(now + airtime, partial(self._broadcast_ends, radio, radio.life, transmission) if to is None else
-                      partial(self._unicast_ends, radio, radio.life, transmission, to))
+        self._call_at(
+            now + airtime,
+            partial(self._broadcast_ends, radio, radio.life, transmission)
+            if to is None
+            else partial(self._unicast_ends, radio, radio.life, transmission, to),
+        )
 
     def _occupy(self, host: int, transmission: Transmission, now: float) -> None:
         heard = self._on_air[host]
@@ -373,8 +397,16 @@ def propagation_of(radio: UnitDiskRadio | LogDistanceRadio, movement: Movement, 
     """The propagation model that the scenario's table [radio] asks for."""
     if isinstance(radio, UnitDiskRadio):
         return UnitDisk(radio.range)
-    return LogDistance(Locator(movement.trajectories), seed, tx_power=radio.tx_power,
-                       reference_loss=radio.reference_loss, reference_distance=radio.reference_distance,
-                       exponent=radio.exponent, sigma=radio.shadowing, coherence=radio.coherence,
-                       fading=radio.fading, sensitivity=radio.sensitivity,
-                       data_sensitivity=radio.data_sensitivity)
+    return LogDistance(
+        Locator(movement.trajectories),
+        seed,
+        tx_power=radio.tx_power,
+        reference_loss=radio.reference_loss,
+        reference_distance=radio.reference_distance,
+        exponent=radio.exponent,
+        sigma=radio.shadowing,
+        coherence=radio.coherence,
+        fading=radio.fading,
+        sensitivity=radio.sensitivity,
+        data_sensitivity=radio.data_sensitivity,
+    )

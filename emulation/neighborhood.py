@@ -4,6 +4,7 @@ The sets are kept from the exact contacts of the movement (mobility), one change
 that their cost grows with the changes and not with hosts squared. Cut links and hosts that are
 down take pairs out. Every change of a direction is recorded as radio_up or radio_down.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
@@ -21,9 +22,16 @@ TRUTH_INTERVAL = 0.5  # s between two looks at links whose quality varies
 class Neighborhood:
     """Who hears whom, by position and faults; `of[host]` is an ordered tuple of host ids."""
 
-    def __init__(self, scheduler: Scheduler, movement: Movement, propagation: UnitDisk | LogDistance,
-                 losses: Callable[[int, int], float],
-                 record: Callable[..., None], end: float, down: Iterable[int] = ()) -> None:
+    def __init__(
+        self,
+        scheduler: Scheduler,
+        movement: Movement,
+        propagation: UnitDisk | LogDistance,
+        losses: Callable[[int, int], float],
+        record: Callable[..., None],
+        end: float,
+        down: Iterable[int] = (),
+    ) -> None:
         """`losses(from, to)`: share of frames lost beside what propagation loses; `end` in s; `down`: off."""
         count = len(movement.names)
         self.of: list[tuple[int, ...]] = [()] * count
@@ -81,9 +89,11 @@ class Neighborhood:
     def _refresh(self, pairs: list[tuple[int, int]]) -> None:
         """Rebuild the sets of the hosts of these pairs, and record what became true of the pairs."""
         for host in dict.fromkeys(host for pair in pairs for host in pair):
-            self.of[host] = tuple(
-                other for other in self._reach[host]
-                if self._is_open(host, other)) if host not in self._down else ()
+            self.of[host] = (
+                tuple(other for other in self._reach[host] if self._is_open(host, other))
+                if host not in self._down
+                else ()
+            )
         for a, b in pairs:
             self._compare(a, b)
             self._compare(b, a)
@@ -104,7 +114,9 @@ class Neighborhood:
         heard = self._heard[sender]
         exists = receiver in self.of[sender] and (
             self._propagation.probability(sender, receiver, self._scheduler.now(), True)
-            * (1.0 - self._losses(sender, receiver)) >= LINK_EXISTS)
+            * (1.0 - self._losses(sender, receiver))
+            >= LINK_EXISTS
+        )
         if exists and receiver not in heard:
             heard.add(receiver)
             self._record("radio_up", **{"from": sender, "to": receiver})
@@ -120,8 +132,9 @@ def _pair(a: int, b: int) -> tuple[int, int]:
 def contact_changes(contacts: np.ndarray) -> Iterator[tuple[float, bool, int, int]]:
     """(time, begins, i, j) in order of time; a contact that begins comes before one that ends."""
     ends: list[tuple[float, int, int]] = []
-    for i, j, up, down in zip(contacts["i"].tolist(), contacts["j"].tolist(), contacts["up"].tolist(),
-                              contacts["down"].tolist(), strict=True):
+    for i, j, up, down in zip(
+        contacts["i"].tolist(), contacts["j"].tolist(), contacts["up"].tolist(), contacts["down"].tolist(), strict=True
+    ):
         while ends and ends[0][0] < up:
             time, a, b = heappop(ends)
             yield time, False, a, b

@@ -5,6 +5,7 @@ shadowing (Rappaport, "Wireless communications", section 4.9), whose shadowing d
 whose reception probability falls smoothly with the distance. A model gives the probability that
 one frame is received; the medium draws.
 """
+
 from __future__ import annotations
 
 import math
@@ -68,9 +69,21 @@ class LogDistance:
 
     varies = True
 
-    def __init__(self, locator: Locator, seed: int, *, tx_power: float, reference_loss: float,
-                 reference_distance: float, exponent: float, sigma: float, coherence: float,
-                 fading: float, sensitivity: float, data_sensitivity: float) -> None:
+    def __init__(
+        self,
+        locator: Locator,
+        seed: int,
+        *,
+        tx_power: float,
+        reference_loss: float,
+        reference_distance: float,
+        exponent: float,
+        sigma: float,
+        coherence: float,
+        fading: float,
+        sensitivity: float,
+        data_sensitivity: float,
+    ) -> None:
         self._locator = locator
         self._seed = seed
         self._budget = tx_power - reference_loss

@@ -2,6 +2,7 @@
 
 A little-endian header of 8 bytes says which fields follow, each aligned to its size.
 """
+
 from __future__ import annotations
 
 import struct

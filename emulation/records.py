@@ -4,6 +4,7 @@ A file is opened only while a piece is written, so that a run may have more host
 may have open files. When the disk is full the writer says so once and for all: what was written
 stays, and a torn last line is what readers of these files tolerate.
 """
+
 from __future__ import annotations
 
 import errno
@@ -33,6 +34,8 @@ class Flushable(Protocol):
 
     def flush(self) -> None:
         """Write it out. Raises DiskFull."""
+
+
 # in a run directory, while the run goes on: names of the captures that reached their cap, a line each
 CUT = "captures.cut"
 
@@ -87,7 +90,7 @@ class AppendOnly:
         try:
             with open(self._again(), "ab", buffering=0) as file:
                 while data:
-                    data = data[file.write(data):]
+                    data = data[file.write(data) :]
         except OSError as error:
             if not is_full(error):
                 raise

@@ -1,11 +1,12 @@
 """The run directory: all that a run leaves behind, in one folder (docs: the run directory).
 
-    scenario.toml   resolved, with the seed        world.jsonl      what the world did, the radio's truth
-    manifest.json   versions, machine, outcome     nodes/N.jsonl    the records of node N
-    trace.movements.gz  the movement of all hosts  captures/N.pcap  what node N's radio saw
-    publications.csv    the log as replayed, if the scenario names one
-    parts/*.py      the text of parts from outside the checkout
+scenario.toml   resolved, with the seed        world.jsonl      what the world did, the radio's truth
+manifest.json   versions, machine, outcome     nodes/N.jsonl    the records of node N
+trace.movements.gz  the movement of all hosts  captures/N.pcap  what node N's radio saw
+publications.csv    the log as replayed, if the scenario names one
+parts/*.py      the text of parts from outside the checkout
 """
+
 from __future__ import annotations
 
 import json
@@ -45,15 +46,17 @@ def default_path(name: str, seed: int) -> Path:
 class RunDirectory:
     """The folder of one run and its open files. Times are the run's, in s."""
 
-    def __init__(self, path: Path, scenario_toml: str, *, world: str, now: Callable[[], float],
-                 notes: Sequence[str] = ()) -> None:
+    def __init__(
+        self, path: Path, scenario_toml: str, *, world: str, now: Callable[[], float], notes: Sequence[str] = ()
+    ) -> None:
         """Makes the folder; `notes` on the scenario are for its report, as many as fit. Raises RunDirError when it
         exists, or cannot be created."""
         try:
             str(path.absolute()).encode()
         except UnicodeEncodeError:
-            raise RunDirError(f"{path}: its name is not UTF-8, and the analysis cannot open such a folder; choose "
-                              "another with --out") from None
+            raise RunDirError(
+                f"{path}: its name is not UTF-8, and the analysis cannot open such a folder; choose another with --out"
+            ) from None
         self.path = path
         self._now = now
         self._files: list[RecordWriter | AppendOnly | Captures] = []
@@ -65,10 +68,20 @@ class RunDirectory:
                 raise RunDirError(f"{path}: exists already; choose another with --out, or remove it") from None
             raise _cannot_be_made(path, error) from None
         self.manifest: dict[str, object] = {
-            "roamcast": __version__, "commit": _commit(Path(__file__).parent.parent / ".git"), "world": world,
-            "outcome": RUNNING, "reason": None,
-            "ended": 0.0, "started": _wall(), "stopped": None, "seconds": None, "machine": _machine(),
-            "packages": _versions(), "fidelity": {}, "notes": _fitting(notes)}
+            "roamcast": __version__,
+            "commit": _commit(Path(__file__).parent.parent / ".git"),
+            "world": world,
+            "outcome": RUNNING,
+            "reason": None,
+            "ended": 0.0,
+            "started": _wall(),
+            "stopped": None,
+            "seconds": None,
+            "machine": _machine(),
+            "packages": _versions(),
+            "fidelity": {},
+            "notes": _fitting(notes),
+        }
         self._began = time.monotonic()
         try:
             for folder in ("nodes", "captures", "journals"):
@@ -118,8 +131,14 @@ class RunDirectory:
         for folder in ("captures", "journals"):
             if not any((self.path / folder).iterdir()):
                 (self.path / folder).rmdir()
-        self.manifest.update(outcome=outcome, reason=reason, ended=round(ended, 6), stopped=_wall(),
-                             seconds=round(time.monotonic() - self._began, 3), **more)
+        self.manifest.update(
+            outcome=outcome,
+            reason=reason,
+            ended=round(ended, 6),
+            stopped=_wall(),
+            seconds=round(time.monotonic() - self._began, 3),
+            **more,
+        )
         self._write_manifest(last=True)
         return outcome
 
@@ -130,13 +149,16 @@ class RunDirectory:
             (self.path / CUT).unlink()
         except OSError:
             return
-        shown = ", ".join(names[:MOST_NOTES]) + (f" and {len(names) - MOST_NOTES} more"
-                                                 if len(names) > MOST_NOTES else "")
+        shown = ", ".join(names[:MOST_NOTES]) + (
+            f" and {len(names) - MOST_NOTES} more" if len(names) > MOST_NOTES else ""
+        )
         self.manifest["captures_cut"] = len(names)
         notes = self.manifest["notes"]
         assert isinstance(notes, list)
-        notes.append(f"captures that reached run.capture_most and lack all later frames: {shown}; frames and records "
-                     "are not compared")
+        notes.append(
+            f"captures that reached run.capture_most and lack all later frames: {shown}; frames and records "
+            "are not compared"
+        )
 
     def copy(self, file: Path, name: str) -> None:
         """A file that the scenario names, into the folder. Raises DiskFull."""
@@ -170,7 +192,7 @@ class RunDirectory:
             with open(descriptor, "wb", buffering=0) as file:
                 data = memoryview(text.ljust(MANIFEST_BYTES))
                 while data:  # what fits is written without a complaint
-                    data = data[file.write(data):]
+                    data = data[file.write(data) :]
                 if last:
                     os.ftruncate(file.fileno(), len(text))
         except OSError as error:
@@ -186,8 +208,11 @@ def _fitting(notes: Sequence[str]) -> list[str]:
         while len(json.dumps(kept[k])) > LONGEST_NOTE:
             note = note[: len(note) * 3 // 4]
             kept[k] = note + " ..."
-    return kept + ([f"and {len(notes) - MOST_NOTES} more notes on the scenario; see `roamcast check`"]
-                   if len(notes) > MOST_NOTES else [])
+    return kept + (
+        [f"and {len(notes) - MOST_NOTES} more notes on the scenario; see `roamcast check`"]
+        if len(notes) > MOST_NOTES
+        else []
+    )
 
 
 def _cannot_be_made(path: Path, error: Exception) -> RunDirError:
@@ -200,8 +225,13 @@ def _wall() -> str:
 
 
 def _machine() -> dict[str, object]:
-    return {"system": platform.system(), "release": platform.release(), "architecture": platform.machine(),
-            "cpus": os.cpu_count(), "python": sys.version.split()[0]}
+    return {
+        "system": platform.system(),
+        "release": platform.release(),
+        "architecture": platform.machine(),
+        "cpus": os.cpu_count(),
+        "python": sys.version.split()[0],
+    }
 
 
 def _commit(git: Path) -> str | None:

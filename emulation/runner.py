@@ -3,6 +3,7 @@
 Ctrl-C stops a run in order: what was recorded is kept. So does a full disk. The second Ctrl-C
 does not wait.
 """
+
 from __future__ import annotations
 
 import json
@@ -48,8 +49,9 @@ def notes(scenario: Scenario) -> list[str]:
     return [*topologies.notes(scenario), *workload_notes(scenario)]
 
 
-def run(scenario: Scenario, out: Path | None = None, progress: Report | None = None,
-        say: Say = lambda sentence: None) -> Path:
+def run(
+    scenario: Scenario, out: Path | None = None, progress: Report | None = None, say: Say = lambda sentence: None
+) -> Path:
     """Run a scenario to its end, Ctrl-C or a full disk; returns the run directory.
 
     `manifest.json` there says which of them it was. `progress` hears of every second of the run, `say`
@@ -64,8 +66,9 @@ def run(scenario: Scenario, out: Path | None = None, progress: Report | None = N
         movement = scenario.movement()
     run = world.prepare(scenario, movement, progress, say)
     path = out or rundir.default_path(scenario.run.name, scenario.run.seed)
-    directory = RunDirectory(path, scenario.to_toml("trace.movements.gz", LOG), world=scenario.run.world, now=run.now,
-                             notes=notes(scenario))
+    directory = RunDirectory(
+        path, scenario.to_toml("trace.movements.gz", LOG), world=scenario.run.world, now=run.now, notes=notes(scenario)
+    )
     outcome, reason = rundir.FAILED, None
     try:
         _keep_parts(scenario, directory)
@@ -88,8 +91,9 @@ def run(scenario: Scenario, out: Path | None = None, progress: Report | None = N
         reason = f"{type(error).__name__}: {error}"
         raise
     finally:
-        directory.finish(outcome, run.now(), reason, **run.told(),
-                         truth={"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL})
+        directory.finish(
+            outcome, run.now(), reason, **run.told(), truth={"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL}
+        )
     return path
 
 
@@ -128,8 +132,10 @@ def _stop_on_interrupt(run: Run) -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    usual: dict[int, Callable[..., Any] | signal.Handlers] = {signal.SIGINT: signal.default_int_handler,
-                                                              signal.SIGTERM: signal.SIG_DFL}
+    usual: dict[int, Callable[..., Any] | signal.Handlers] = {
+        signal.SIGINT: signal.default_int_handler,
+        signal.SIGTERM: signal.SIG_DFL,
+    }
 
     def stop(*_: object) -> None:
         run.stopping = True

@@ -1,4 +1,5 @@
 """What drives the medium: the simulator's heap of actions, or a loop that follows the machine's clock."""
+
 from __future__ import annotations
 
 from collections.abc import Callable

@@ -3,6 +3,7 @@
 A host's times come from (seed, "workload.times", table, host), its spans of being on from "workload.on", its values
 from "workload.values", so that an attribute more changes no time, and no host's draws depend on another's.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -17,8 +18,9 @@ from topologies.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe
 LOOKS = 60  # halvings of a span of time, until nothing is left of it
 
 
-def spans(seed: int, key: str, on: Amount | None, off: Amount | None, begin: float, end: float,
-          anywhere: bool) -> Iterator[tuple[float, float]]:
+def spans(
+    seed: int, key: str, on: Amount | None, off: Amount | None, begin: float, end: float, anywhere: bool
+) -> Iterator[tuple[float, float]]:
     """(from, to) of each span of being on between `begin` and `end`, in s. `key` names the table and the host.
     `anywhere`: the first cycle is entered at a random moment."""
     if on is None or off is None:

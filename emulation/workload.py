@@ -4,6 +4,7 @@ Every host has one local client, `app`. What the generator does is drawn from st
 what a table says from those of emulation/timing.py, never from the nodes' own, so that two protocols, or two worlds,
 meet the same workload.
 """
+
 from __future__ import annotations
 
 import math
@@ -80,8 +81,11 @@ def _possible(value: Scalar | Draw) -> Iterable[Scalar]:
     """The values themselves, where they are named, or numbers at the bounds."""
     if isinstance(value, Zipf | Choice):
         return value.values
-    return [value] if not isinstance(value, Draw) else [bound if math.isfinite(bound) else value.mean()
-                                                        for bound in value.bounds()]
+    return (
+        [value]
+        if not isinstance(value, Draw)
+        else [bound if math.isfinite(bound) else value.mean() for bound in value.bounds()]
+    )
 
 
 def check_log(scenario: Scenario) -> None:
@@ -119,16 +123,24 @@ def _oversized(scenario: Scenario) -> Iterator[str]:
     sent, kept = (max(map(size, events)) for size in (lambda event: len(wire.encode_message(event)), size_of))
     for key, size, matters, then in (
         ("channel_queue", sent, node.tree != "none", "no link ever takes it, so nobody else gets it"),
-        ("cache_bytes", kept, node.recovery != "none",
-         "it is never kept for others, and node.recovery does not bring it back"),
+        (
+            "cache_bytes",
+            kept,
+            node.recovery != "none",
+            "it is never kept for others, and node.recovery does not bring it back",
+        ),
         ("client_buffer", sent, bool(scenario.workload.roam), "it is never held for a roaming client"),
     ):
         if key == "channel_queue" and node.strategy == "flood" and sent > MAX_EVENT:
-            yield (f"node.strategy: a flood carries events of at most {MAX_EVENT} bytes, but one of the workload "
-                   f"takes {sent} with its header: its own node refuses it")
+            yield (
+                f"node.strategy: a flood carries events of at most {MAX_EVENT} bytes, but one of the workload "
+                f"takes {sent} with its header: its own node refuses it"
+            )
         if matters and size > (most := getattr(node, key)):
-            yield f"node.{key}: {most} bytes, but an event of the workload takes {size} " \
+            yield (
+                f"node.{key}: {most} bytes, but an event of the workload takes {size} "
                 f"with its header: {then}; raise it, or publish smaller events"
+            )
 
 
 def _samples(scenario: Scenario) -> Iterator[wire.Event]:
@@ -136,8 +148,15 @@ def _samples(scenario: Scenario) -> Iterator[wire.Event]:
     workload, last = scenario.workload, len(scenario.names) - 1
     if workload.kinds and workload.publish_interval:
         number = _numbered(scenario.run.duration / workload.publish_interval)
-        yield wire.Event(last, 1, number, 0.0, 1, {"kind": kind_name(workload.kinds - 1), **_largest(workload.event)},
-                         bytes(workload.payload))
+        yield wire.Event(
+            last,
+            1,
+            number,
+            0.0,
+            1,
+            {"kind": kind_name(workload.kinds - 1), **_largest(workload.event)},
+            bytes(workload.payload),
+        )
     for row in workload.publish:
         number = _numbered(row.expected(1, scenario.run.duration))
         most = min(max(bounds(row.payload)[1], 0), MOST_PAYLOAD)
@@ -169,8 +188,10 @@ def _unmet(scenario: Scenario) -> Iterator[str]:
     workload = scenario.workload
     if not workload.subscribe and not workload.publish:
         return
-    published = [_some(row.event, chance.stream(scenario.run.seed, "workload.check", k))
-                 for k, row in enumerate(workload.publish)]
+    published = [
+        _some(row.event, chance.stream(scenario.run.seed, "workload.check", k))
+        for k, row in enumerate(workload.publish)
+    ]
     generator, others = _generator(scenario), _others(scenario)
     filters = [(k, key, parse(text)) for k, row in enumerate(workload.subscribe) for key, text in _filters(row)]
     if len(filters) * (sum(map(len, published)) + len(others)) > MOST_PAIRS:
@@ -186,25 +207,35 @@ def _unmet(scenario: Scenario) -> Iterator[str]:
         if never(found):  # which is told by itself
             continue
         if any(map(found.matches, others)):
-            if not matching and not any(map(found.matches, generator)) \
-                    and (why := doubts.only_of_log(scenario, row, found)):
+            if (
+                not matching
+                and not any(map(found.matches, generator))
+                and (why := doubts.only_of_log(scenario, row, found))
+            ):
                 yield f"{place}: {why}"
             continue
         events = [workload.publish[number] for number in matching]
         if not events and (workload.publish or others):
-            yield f"{place}.{key}: no event of the workload matches {found}{_as_tried(scenario)}; check names, types " \
+            yield (
+                f"{place}.{key}: no event of the workload matches {found}{_as_tried(scenario)}; check names, types "
                 "and case of the events' attributes"
+            )
         elif events and not scenario.run.is_short and not any(_in_time(scenario, row, event) for event in events):
-            yield (f"{place}: every event that matches {found} is published less than run.grace = "
-                   f"{scenario.run.grace:g} s after the "
-                   "subscription, or after its end: none is expected there")
+            yield (
+                f"{place}: every event that matches {found} is published less than run.grace = "
+                f"{scenario.run.grace:g} s after the "
+                "subscription, or after its end: none is expected there"
+            )
         elif events and not any(_elsewhere(scenario, row, event) for event in events):
-            yield f"{place}: only its own host publishes what matches {found}: such " \
-                "deliveries are local and do not count"
+            yield (
+                f"{place}: only its own host publishes what matches {found}: such deliveries are local and do not count"
+            )
     for k in range(len(workload.publish)):
         if not wanted[k] and (filters or drawn) and not any(event.get("kind") in drawn for event in published[k]):
-            yield f"workload.publish[{k}].event: no subscription of the workload matches " \
+            yield (
+                f"workload.publish[{k}].event: no subscription of the workload matches "
                 f"it{_as_tried(scenario)}, so it is delivered to nobody"
+            )
 
 
 def _some(event: Mapping[str, Scalar | Draw], draw: random.Random) -> list[dict[str, Scalar]]:
@@ -218,7 +249,7 @@ def _some(event: Mapping[str, Scalar | Draw], draw: random.Random) -> list[dict[
 
 def _others(scenario: Scenario) -> list[Mapping[str, Scalar]]:
     """Events of the generator and of the log."""
-    return _generator(scenario) + [row.event for row in logged.of(scenario)[:doubts.MOST_LOGGED]]
+    return _generator(scenario) + [row.event for row in logged.of(scenario)[: doubts.MOST_LOGGED]]
 
 
 def _generator(scenario: Scenario) -> list[Mapping[str, Scalar]]:
@@ -232,8 +263,11 @@ def _as_tried(scenario: Scenario) -> str:
     """What a note about events that match nothing rests on, where not all of them were looked at."""
     workload = scenario.workload
     tried = []
-    if any(isinstance(value, Draw) for event in (workload.event, *(row.event for row in workload.publish))
-           for value in event.values()):
+    if any(
+        isinstance(value, Draw)
+        for event in (workload.event, *(row.event for row in workload.publish))
+        for value in event.values()
+    ):
         tried.append(f"{MOST_TRIED} draws")
     if len(logged.of(scenario)) > doubts.MOST_LOGGED:
         tried.append(f"the first {doubts.MOST_LOGGED:,} rows of the log")
@@ -250,8 +284,10 @@ def _in_time(scenario: Scenario, row: Subscribe, event: Publish) -> bool:
 def _elsewhere(scenario: Scenario, row: Subscribe, event: Publish) -> bool:
     """Whether a host other than the subscriber publishes it."""
     everybody = range(len(scenario.names))
-    subscribers, publishers = set(everybody if row.hosts is None else row.hosts), \
-        set(everybody if event.hosts is None else event.hosts)
+    subscribers, publishers = (
+        set(everybody if row.hosts is None else row.hosts),
+        set(everybody if event.hosts is None else event.hosts),
+    )
     return len(subscribers | publishers) > 1
 
 
@@ -275,17 +311,21 @@ def _repeated(scenario: Scenario) -> Iterator[str]:
             until = f", and both end at {min(ends):g} s" if ends else ""
             if any(row.on is not None or row.pick is not None for row in (first, second)):
                 until = ", and whichever table withdraws it first ends both"
-            yield (f"workload.subscribe[{one}] and [{other}]: {scenario.naming.who(host)} subscribes to {found} twice "
-                   f"at the same time; it counts once{until}")
+            yield (
+                f"workload.subscribe[{one}] and [{other}]: {scenario.naming.who(host)} subscribes to {found} twice "
+                f"at the same time; it counts once{until}"
+            )
 
 
 def _late(scenario: Scenario) -> Iterator[str]:
     """Rows of a log that come after the end of the run."""
     rows, duration = logged.of(scenario), scenario.run.duration
     if late := sum(row.time >= duration for row in rows):
-        yield f"workload.log: {late:,} of its {len(rows):,} rows " \
-            f"{'is' if late == 1 else 'are'} at or after the end of " \
+        yield (
+            f"workload.log: {late:,} of its {len(rows):,} rows "
+            f"{'is' if late == 1 else 'are'} at or after the end of "
             f"the run, {duration:g} s, and not replayed"
+        )
 
 
 def kind_name(kind: int) -> str:
@@ -386,9 +426,18 @@ class Workload:
     down. A host that is down publishes nothing; its client subscribes again when it returns.
     """
 
-    def __init__(self, clock: Scheduler, workload: Plan, hosts: int, seed: int, end: float,
-                 broker_of: Callable[[int], Any], only: Collection[int] | None = None, counts: Counts | None = None,
-                 log: Sequence[Publication] = ()) -> None:
+    def __init__(
+        self,
+        clock: Scheduler,
+        workload: Plan,
+        hosts: int,
+        seed: int,
+        end: float,
+        broker_of: Callable[[int], Any],
+        only: Collection[int] | None = None,
+        counts: Counts | None = None,
+        log: Sequence[Publication] = (),
+    ) -> None:
         """`only`: the hosts that are driven from here; all of them by default. `log`: publications that are replayed,
         by time."""
         self.counts = OwnCounts() if counts is None else counts

@@ -2,6 +2,7 @@
 
 `emulation.runner` runs them; `emulation.worlds` has the table of all worlds by name.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable

@@ -99,30 +99,40 @@ def read(path: Path, dimensions: int | None = None) -> Movement:
     else:
         raise NotUnderstood(path, None, "found no node; expected a line of `t x y ...` for each node")
     if parameters.nodes not in (None, len(trajectories)):
-        raise TraceError(path, None, f"found {len(trajectories)} nodes, but nn={parameters.nodes} in "
-                         f"{parameters.path.name} next to it; "
-                         "use files from one BonnMotion run")
+        raise TraceError(
+            path,
+            None,
+            f"found {len(trajectories)} nodes, but nn={parameters.nodes} in "
+            f"{parameters.path.name} next to it; "
+            "use files from one BonnMotion run",
+        )
     last = max(t.times[-1] for t in trajectories)
     notes += [*marks.nowhere(trajectories), *marks.places(trajectories), *marks.clock(trajectories)]
     notes += _partial(trajectories, last if parameters.duration is None else -math.inf)
     notes += _beside(trajectories, parameters)
     names = [str(k) for k in range(len(trajectories))]
     if parameters.duration is None:
-        return Movement(names, trajectories, last, notes,
-                        f"from its last waypoint; a line duration=SECONDS in {parameters.path.name} next to it "
-                        "declares more")
+        return Movement(
+            names,
+            trajectories,
+            last,
+            notes,
+            f"from its last waypoint; a line duration=SECONDS in {parameters.path.name} next to it declares more",
+        )
     return Movement(names, trajectories, parameters.duration, notes, f"from duration= in {parameters.path.name}")
 
 
-def _from_singles(path: Path, lines: _Lines, parameters: _Parameters, told: int | None,
-                  notes: list[str]) -> list[Trajectory]:
+def _from_singles(
+    path: Path, lines: _Lines, parameters: _Parameters, told: int | None, notes: list[str]
+) -> list[Trajectory]:
     """The nodes of a file with one number a line, and notes on them. Raises TraceError."""
     if told == 3:
         raise TraceError(path, None, "found one number per line (DisasterArea) in 3D; expected 2D, `t x y status`")
     nodes = _disaster_area(path, lines, parameters)
     trajectories = [Trajectory(node[:, 0], node[:, 1:3], _lives(node)) for node in nodes]
-    notes.append("one number per line is read as DisasterArea's dialect, `t x y status`, with a new node "
-                 "wherever t decreases")
+    notes.append(
+        "one number per line is read as DisasterArea's dialect, `t x y status`, with a new node wherever t decreases"
+    )
     notes += [*comments.doubts(lines.comments, 4, status=True), *_there_already(nodes)]
     if parameters.nodes is None:
         notes += [*_unparted(lines, nodes), *doubts.order(trajectories)]
@@ -143,8 +153,11 @@ def _from_rows(path: Path, lines: _Lines, parameters: _Parameters, width: int, n
         notes += _blank(lines)
         notes += _off(lines)
         notes += doubts.names(trajectories, lines.numbers[0])
-        notes += [*doubts.header(trajectories, lines.numbers[0]), *doubts.counting(trajectories),
-                  *doubts.contacts(trajectories)]
+        notes += [
+            *doubts.header(trajectories, lines.numbers[0]),
+            *doubts.counting(trajectories),
+            *doubts.contacts(trajectories),
+        ]
         notes += doubts.order(trajectories)
     return trajectories
 
@@ -152,31 +165,39 @@ def _from_rows(path: Path, lines: _Lines, parameters: _Parameters, width: int, n
 def _blank(lines: _Lines) -> Iterator[str]:
     """Lines that may stand for nodes without waypoints: those after them have other numbers then."""
     if lines.blank:
-        yield (f"{len(lines.blank)} blank line{'s' if len(lines.blank) > 1 else ''} between those of nodes (line "
-               f"{lines.blank[0]}) {'are' if len(lines.blank) > 1 else 'is'} ignored and not counted as a host")
+        yield (
+            f"{len(lines.blank)} blank line{'s' if len(lines.blank) > 1 else ''} between those of nodes (line "
+            f"{lines.blank[0]}) {'are' if len(lines.blank) > 1 else 'is'} ignored and not counted as a host"
+        )
 
 
 def _off(lines: _Lines) -> Iterator[str]:
     """Nodes that somebody made comments of: those after them have other numbers now."""
     if lines.off and lines.off[0] < lines.numbers[-1]:
-        yield (f"{len(lines.off)} comment{'s' if len(lines.off) > 1 else ''} of numbers only (line {lines.off[0]}): "
-               "ignored and not counted as a host, so later hosts are numbered as if it were not there")
+        yield (
+            f"{len(lines.off)} comment{'s' if len(lines.off) > 1 else ''} of numbers only (line {lines.off[0]}): "
+            "ignored and not counted as a host, so later hosts are numbered as if it were not there"
+        )
 
 
 def _unparted(lines: _Lines, nodes: list[np.ndarray]) -> Iterator[str]:
     """Blank lines and comments that may part nodes of DisasterArea's dialect, where no time falls."""
     begins = {0, *np.cumsum([node.size for node in nodes]).tolist()}
     if idle := [line for count, line in lines.breaks.items() if count not in begins]:
-        yield (f"found a blank line or a node's comment where no time decreases (line {idle[0]}, {len(idle)} in all): "
-               "no new node begins there")
+        yield (
+            f"found a blank line or a node's comment where no time decreases (line {idle[0]}, {len(idle)} in all): "
+            "no new node begins there"
+        )
 
 
 def _statuses(trajectories: list[Trajectory]) -> Iterator[str]:
     """Heights that may be DisasterArea's statuses, four numbers a waypoint."""
     heights = [t.points[:, 2] for t in trajectories]
     if any(z.any() for z in heights) and all(np.isin(z, (0.0, RETURNS, LEAVES)).all() for z in heights):
-        yield ("all heights are 0, 1 or 2, like a status (DisasterArea, `t x y status`): they are read as z in m; "
-               "write one number per line if they are statuses")
+        yield (
+            "all heights are 0, 1 or 2, like a status (DisasterArea, `t x y status`): they are read as z in m; "
+            "write one number per line if they are statuses"
+        )
 
 
 def _partial(trajectories: list[Trajectory], last: float) -> Iterator[str]:
@@ -187,13 +208,20 @@ def _partial(trajectories: list[Trajectory], last: float) -> Iterator[str]:
     first = min(t.times[0] for t in trajectories)
     late = [(t.times[0], k) for k, t in enumerate(trajectories) if t.times[0] > first and t.always_present]
     if late:
-        yield (f"{len(late)} of {len(trajectories)} hosts {'begin' if len(late) > 1 else 'begins'} later than the "
-               f"first (host {min(late)[1]} at {min(late)[0]:.15g} s): until then a host stays at its first place")
-    early = [(t.times[-1], k) for k, t in enumerate(trajectories)
-             if t.times[-1] < last and t.always_present and (t.points != t.points[0]).any()]
+        yield (
+            f"{len(late)} of {len(trajectories)} hosts {'begin' if len(late) > 1 else 'begins'} later than the "
+            f"first (host {min(late)[1]} at {min(late)[0]:.15g} s): until then a host stays at its first place"
+        )
+    early = [
+        (t.times[-1], k)
+        for k, t in enumerate(trajectories)
+        if t.times[-1] < last and t.always_present and (t.points != t.points[0]).any()
+    ]
     if early:
-        yield (f"{len(early)} of {len(trajectories)} hosts {'end' if len(early) > 1 else 'ends'} before the last (host "
-               f"{min(early)[1]} at {min(early)[0]:.15g} s): from then on a host stays at its last place")
+        yield (
+            f"{len(early)} of {len(trajectories)} hosts {'end' if len(early) > 1 else 'ends'} before the last (host "
+            f"{min(early)[1]} at {min(early)[0]:.15g} s): from then on a host stays at its last place"
+        )
 
 
 def _beside(trajectories: list[Trajectory], parameters: _Parameters) -> Iterator[str]:
@@ -203,18 +231,22 @@ def _beside(trajectories: list[Trajectory], parameters: _Parameters) -> Iterator
     yield from parameters.doubts
     last = max(float(t.times[-1]) for t in trajectories)
     if parameters.duration is not None and last > parameters.duration + _AFTER:
-        yield (f"the last waypoint is at {last:.15g} s, but {parameters.path.name} next to it says "
-               f"duration={parameters.duration:.15g}; check that "
-               "both are from one run")
+        yield (
+            f"the last waypoint is at {last:.15g} s, but {parameters.path.name} next to it says "
+            f"duration={parameters.duration:.15g}; check that "
+            "both are from one run"
+        )
     for axis, (name, most) in enumerate(zip("xyz", parameters.area)):
         if most is None or axis >= trajectories[0].points.shape[1]:
             continue
         low = min(float(t.points[:, axis].min()) for t in trajectories)
         high = max(float(t.points[:, axis].max()) for t in trajectories)
         if (farthest := outside(low, high, most)) is not None:
-            yield (f"hosts reach {name} = {farthest:.15g} m, but {parameters.path.name} next to it says "
-                   f"{name}={most:.15g}; check that "
-                   "both are from one run")
+            yield (
+                f"hosts reach {name} = {farthest:.15g} m, but {parameters.path.name} next to it says "
+                f"{name}={most:.15g}; check that "
+                "both are from one run"
+            )
 
 
 def _take(path: Path) -> _Lines:
@@ -236,8 +268,9 @@ def _take(path: Path) -> _Lines:
                 continue
         values = _floats(path, number, line)
         if lines.singles:
-            raise NotUnderstood(path, number,
-                                f"found {len(values)} numbers in a line; expected one, as in the lines before")
+            raise NotUnderstood(
+                path, number, f"found {len(values)} numbers in a line; expected one, as in the lines before"
+            )
         if len(lines.rows) == MOST_NODES:
             raise TraceError(path, number, f"found more than {MOST_NODES} nodes; give at most that many")
         if len(lines.first) < _FIRST:
@@ -259,15 +292,18 @@ def _take_comment(lines: _Lines, number: int, line: str) -> None:
     elif (match := _NAMED.match(line)) and lines.singles:
         lines.breaks[len(lines.singles)] = number
     elif match and int(match[2]) != len(lines.rows) and not lines.misnamed:
-        lines.misnamed.append(f"the comment in line {number} names {match[1].lower()} {match[2]}, but the host after "
-                              f"it is {len(lines.rows)}: hosts are "
-                              "numbered by their lines, from 0")
+        lines.misnamed.append(
+            f"the comment in line {number} names {match[1].lower()} {match[2]}, but the host after "
+            f"it is {len(lines.rows)}: hosts are "
+            "numbered by their lines, from 0"
+        )
     # a head may have a date, a size
     elif len(words := line[:4096].strip("# \t").split()) > (2 if lines.rows else 5) and all(map(_is_number, words)):
         lines.off.append(number)
     elif match := _SAYING.match(line):
-        lines.asides.append(f"the comment in line {number} about {match[1]} is ignored; put it into the .params next "
-                            "to the trace")
+        lines.asides.append(
+            f"the comment in line {number} about {match[1]} is ignored; put it into the .params next to the trace"
+        )
 
 
 def _told_dimensions(path: Path, lines: _Lines, parameters: _Parameters, option: int | None) -> int | None:
@@ -396,14 +432,16 @@ def _disaster_area(path: Path, lines: _Lines, parameters: _Parameters) -> list[n
     strange = np.flatnonzero(~np.isin(table[:, 3], (0.0, RETURNS, LEAVES)))
     if len(strange):
         row = int(strange[0])
-        raise NotUnderstood(path, lines.at[4 * row + 3],
-                            f"found status {table[row, 3]:g}; expected 0, 1 or 2 (DisasterArea)")
+        raise NotUnderstood(
+            path, lines.at[4 * row + 3], f"found status {table[row, 3]:g}; expected 0, 1 or 2 (DisasterArea)"
+        )
     at_once = np.flatnonzero((np.diff(table[:, 0]) == 0) & (np.diff(table[:, 1:3], axis=0) != 0).any(axis=1))
     if len(at_once) and parameters.nodes is None:
         raise TraceError(
-            path, lines.at[4 * int(at_once[0]) + 4],
+            path,
+            lines.at[4 * int(at_once[0]) + 4],
             f"found a second place at {table[at_once[0], 0]:g} s: either the node jumps, or "
-            f"the next node begins; put the number of nodes, nn=, into {parameters.path.name} next to it"
+            f"the next node begins; put the number of nodes, nn=, into {parameters.path.name} next to it",
         )
     borders = np.flatnonzero(np.diff(table[:, 0]) < 0) + 1
     if len(borders) >= MOST_NODES:
@@ -441,9 +479,11 @@ def _there_already(nodes: list[np.ndarray]) -> Iterator[str]:
                 idle.append((t, host))
             there = status == RETURNS
     if idle:
-        yield (f"found status 1 (is back) of a host that had not left, {len(idle)} in all (the first: host "
-               f"{min(idle)[1]} at {min(idle)[0]:.15g} s): "
-               "the host is present all along")
+        yield (
+            f"found status 1 (is back) of a host that had not left, {len(idle)} in all (the first: host "
+            f"{min(idle)[1]} at {min(idle)[0]:.15g} s): "
+            "the host is present all along"
+        )
 
 
 def _parameters(path: Path) -> _Parameters:
@@ -460,16 +500,25 @@ def _parameters(path: Path) -> _Parameters:
             elif key in ("duration", "nn", "j", "x", "y", "z") and found.setdefault(key, value) != value:
                 raise TraceError(beside, number, f"found {key} a second time, with another value; keep one of them")
     idle = beside.is_file() and not found
-    doubts = [f"{key}={found[key][:40]} in {beside.name} next to it is not a length in m, so places are not "
-              "compared with it"
-              for key in "xyz" if key in found and _side(found[key]) is None
-              and not (key == "z" and found[key] in ("0", "0.0"))]
+    doubts = [
+        f"{key}={found[key][:40]} in {beside.name} next to it is not a length in m, so places are not compared with it"
+        for key in "xyz"
+        if key in found and _side(found[key]) is None and not (key == "z" and found[key] in ("0", "0.0"))
+    ]
     if strange and not idle:
-        doubts.append(f"{len(strange)} {'lines' if len(strange) > 1 else 'line'} of {beside.name} next to it (line "
-                      f"{strange[0]}) {'are' if len(strange) > 1 else 'is'} ignored; expected key=value")
-    return _Parameters(beside, _declared_duration(beside, found.get("duration")),
-                       _declared_nodes(beside, found.get("nn")), _declared_dimensions(beside, found.get("j")),
-                       tuple(_side(found.get(key)) for key in "xyz"), idle, tuple(doubts))
+        doubts.append(
+            f"{len(strange)} {'lines' if len(strange) > 1 else 'line'} of {beside.name} next to it (line "
+            f"{strange[0]}) {'are' if len(strange) > 1 else 'is'} ignored; expected key=value"
+        )
+    return _Parameters(
+        beside,
+        _declared_duration(beside, found.get("duration")),
+        _declared_nodes(beside, found.get("nn")),
+        _declared_dimensions(beside, found.get("j")),
+        tuple(_side(found.get(key)) for key in "xyz"),
+        idle,
+        tuple(doubts),
+    )
 
 
 def _side(text: str | None) -> float | None:
@@ -510,15 +559,12 @@ def write(movement: Movement, path: Path) -> None:
     """
     absent = not all(t.always_present for t in movement.trajectories)
     if absent and movement.dimensions == 3:
-        raise TraceError(path, None, "found absent hosts in 3D, which BonnMotion cannot express together; use 2D, or "
-                         "hosts that stay")
+        raise TraceError(
+            path, None, "found absent hosts in 3D, which BonnMotion cannot express together; use 2D, or hosts that stay"
+        )
     lines = ["#3D"] if movement.dimensions == 3 else []
     for trajectory in movement.trajectories:
-        lines += (
-            _status_lines(trajectory, movement.duration)
-            if absent
-            else [_line(trajectory, movement.dimensions)]
-        )
+        lines += _status_lines(trajectory, movement.duration) if absent else [_line(trajectory, movement.dimensions)]
     write_text(path, "\n".join(lines) + "\n")
     parameters = [f"nn={len(movement)}", f"duration={movement.duration!r}", f"J={movement.dimensions}D"]
     write_text(path.with_name(base_name(path, ".movements") + ".params"), "\n".join(parameters) + "\n")

@@ -14,7 +14,10 @@ _SEVERAL = 3  # hosts, from which on comments before each are no accident
 _READ = ("t", "x", "y", "z")
 # a word for a column -> what it is
 _COLUMNS = {
-    **dict.fromkeys(("t", "time", "times", "timestamp"), "t"), "x": "x", "y": "y", "z": "z",
+    **dict.fromkeys(("t", "time", "times", "timestamp"), "t"),
+    "x": "x",
+    "y": "y",
+    "z": "z",
     **dict.fromkeys(("lat", "latitude", "lon", "lng", "longitude"), "degrees"),
     **dict.fromkeys(("id", "node", "host", "user", "vehicle"), "id"),
     **dict.fromkeys(("speed", "v", "velocity", "heading", "bearing", "angle", "status", "state"), "other"),
@@ -32,11 +35,13 @@ def doubts(comments: Sequence[tuple[int, str]], width: int, status: bool = False
             yield f"its comment in line {number} speaks of {unit}: times are read in s and places in m all the same"
             return
         words = _columns(text[:_LONGEST])
-        read = [*_READ[:width - status], *["other"] * status]
+        read = [*_READ[: width - status], *["other"] * status]
         if len(words) >= 3 and [_COLUMNS[word.lower()] for word in words] != read:
-            yield (f"its comment in line {number} names columns {', '.join(words)}: they are read as "
-                   f"{', '.join([*_READ[:width - status], *['status'] * status])} all the same; reorder the columns if "
-                   "that is wrong")
+            yield (
+                f"its comment in line {number} names columns {', '.join(words)}: they are read as "
+                f"{', '.join([*_READ[: width - status], *['status'] * status])} all the same; reorder the columns if "
+                "that is wrong"
+            )
             return
 
 
@@ -51,8 +56,10 @@ def labels(comments: Sequence[tuple[int, str]], hosts: Sequence[int]) -> Iterato
         return
     numbers = [re.findall(r"\d+", text)[-1:] for text in before]
     if numbers != [[str(host)] for host in range(len(before))]:
-        yield (f"a comment stands before each host, as its name could (line {hosts[0] - 1}): it is not read, and hosts "
-               "are called 0, 1, 2, .. in the order of their lines")
+        yield (
+            f"a comment stands before each host, as its name could (line {hosts[0] - 1}): it is not read, and hosts "
+            "are called 0, 1, 2, .. in the order of their lines"
+        )
 
 
 def _columns(text: str) -> list[str]:
@@ -66,4 +73,4 @@ def _columns(text: str) -> list[str]:
             continue
         longest, row = max(longest, row, key=len), []
     kinds = [_COLUMNS[word.lower()] for word in longest]
-    return longest[:kinds.index(kinds[0], 1)] if kinds[:1] and kinds[0] in kinds[1:] else longest
+    return longest[: kinds.index(kinds[0], 1)] if kinds[:1] and kinds[0] in kinds[1:] else longest

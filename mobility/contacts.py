@@ -92,10 +92,7 @@ def _slab(pieces: Pieces, low: np.ndarray, start: float, end: float) -> _Slab:
     index = _ranges(low, spans)
     begin, until = np.maximum(pieces.begin[index], start), np.minimum(pieces.end[index], end)
     ends = np.stack(
-        [
-            pieces.origin[index] + pieces.velocity[index] * (t - pieces.reference[index])[:, None]
-            for t in (begin, until)
-        ]
+        [pieces.origin[index] + pieces.velocity[index] * (t - pieces.reference[index])[:, None] for t in (begin, until)]
     )
     offset = np.concatenate(([0], np.cumsum(spans)[:-1]))
     # fmin and fmax pass over the NaN of absent pieces
@@ -142,8 +139,10 @@ def _candidates(slab: _Slab, radius: float) -> np.ndarray:
     slack = 1 + 1e-9  # rounding in the discs must not lose a touch
     tree, near = cKDTree(centre), (radius + 2 * reach.max()) * slack
     if len(present) > np.sqrt(2 * MOST_PAIRS) and tree.count_neighbors(tree, near) > 2 * MOST_PAIRS:
-        raise TooDense(f"at {slab.start:g} s more than {MOST_PAIRS:,} pairs of hosts are within {near:g} m of each "
-                       "other, too many to track; use fewer hosts, a larger area or a shorter range")
+        raise TooDense(
+            f"at {slab.start:g} s more than {MOST_PAIRS:,} pairs of hosts are within {near:g} m of each "
+            "other, too many to track; use fewer hosts, a larger area or a shorter range"
+        )
     pairs = tree.query_pairs(near, output_type="ndarray")
     apart = np.linalg.norm(centre[pairs[:, 0]] - centre[pairs[:, 1]], axis=1)
     pairs = pairs[apart <= (radius + reach[pairs].sum(axis=1)) * slack]
@@ -152,16 +151,20 @@ def _candidates(slab: _Slab, radius: float) -> np.ndarray:
 
 def _candidates_of(slab: _Slab, radius: float, of: np.ndarray) -> np.ndarray:
     """The same for pairs in which one of these hosts is. Raises TooDense."""
-    present, sought = (hosts[~np.isnan(slab.centre[hosts, 0])]
-                       for hosts in (np.arange(len(slab.centre)), np.asarray(of, dtype=np.intp)))
+    present, sought = (
+        hosts[~np.isnan(slab.centre[hosts, 0])]
+        for hosts in (np.arange(len(slab.centre)), np.asarray(of, dtype=np.intp))
+    )
     if len(present) < 2 or not len(sought):
         return np.empty((0, 2), dtype=np.intp)
     tree, most = cKDTree(slab.centre[present]), slab.reach[present].max()
     near = (radius + slab.reach[sought] + most) * (1 + 1e-9)
     counts = tree.query_ball_point(slab.centre[sought], near, return_length=True)
     if counts.sum() > MOST_PAIRS:
-        raise TooDense(f"at {slab.start:g} s more than {MOST_PAIRS:,} pairs of hosts are near each other, too many to "
-                       "track; use fewer hosts, a larger area or a shorter range")
+        raise TooDense(
+            f"at {slab.start:g} s more than {MOST_PAIRS:,} pairs of hosts are near each other, too many to "
+            "track; use fewer hosts, a larger area or a shorter range"
+        )
     others = present[np.concatenate(tree.query_ball_point(slab.centre[sought], near)).astype(np.intp)]
     pairs = np.sort(np.column_stack((np.repeat(sought, counts), others)), axis=1)
     pairs = np.unique(pairs[pairs[:, 0] != pairs[:, 1]], axis=0)
@@ -185,9 +188,7 @@ def _solve(pieces: Pieces, slab: _Slab, pairs: np.ndarray, radius: float) -> np.
     return found
 
 
-def _common_spans(
-    pieces: Pieces, slab: _Slab, pairs: np.ndarray
-) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+def _common_spans(pieces: Pieces, slab: _Slab, pairs: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Row of `pairs`, piece of its one host, piece of its other: once for each piece that begins.
 
     Every common span begins where one of the two hosts turns; the piece of the other one at that
@@ -214,8 +215,9 @@ def _bisect(values: np.ndarray, low: np.ndarray, high: np.ndarray, wanted: np.nd
     return low
 
 
-def _within(offset: np.ndarray, velocity: np.ndarray, radius: float,
-            lasts: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+def _within(
+    offset: np.ndarray, velocity: np.ndarray, radius: float, lasts: np.ndarray
+) -> tuple[np.ndarray, np.ndarray]:
     """When |offset + velocity * t| <= radius for 0 <= t <= lasts: (enter, leave), enter > leave if never."""
     a = (velocity * velocity).sum(axis=1)
     b = (offset * velocity).sum(axis=1)

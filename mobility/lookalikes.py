@@ -21,26 +21,47 @@ _N = r"[-+]?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 
 # A file whose text holds this ..: what it is, and what to do. The first that fits is told.
 _SIGNS: tuple[tuple[str, str, str], ...] = (
-    (r"<fcd-export|<timestep\b", "SUMO's floating car data (FCD, XML)",
-     "convert it to ns-2 with SUMO's traceExporter.py --ns2mobility-output"),
-    (r"<(routes|vehicle|net|trips)\b", "a SUMO file that is not the output of a simulation",
-     "run sumo with --fcd-output, then convert that to ns-2 with traceExporter.py --ns2mobility-output"),
+    (
+        r"<fcd-export|<timestep\b",
+        "SUMO's floating car data (FCD, XML)",
+        "convert it to ns-2 with SUMO's traceExporter.py --ns2mobility-output",
+    ),
+    (
+        r"<(routes|vehicle|net|trips)\b",
+        "a SUMO file that is not the output of a simulation",
+        "run sumo with --fcd-output, then convert that to ns-2 with traceExporter.py --ns2mobility-output",
+    ),
     (r"<gpx\b", "GPX, a GPS track", _DEGREES),
     (r"<kml\b|<gx:Track", "KML, a GPS track", _DEGREES),
     (r"<wiseml|<timestamp>|<snapshot\b", "WiseML or Shawn's snapshots", _BONNMOTION),
-    (r"<simulation|<position_change>|<mobility>", "ANSim's XML",
-     f"export it from BonnMotion again, without SPPXml, or {_BONNMOTION}"),
-    (r"<xmlns:xsi|<waypoint\b|<create\b", "SUMO's trace for OMNeT++",
-     "convert it to ns-2 with SUMO's traceExporter.py --ns2mobility-output"),
+    (
+        r"<simulation|<position_change>|<mobility>",
+        "ANSim's XML",
+        f"export it from BonnMotion again, without SPPXml, or {_BONNMOTION}",
+    ),
+    (
+        r"<xmlns:xsi|<waypoint\b|<create\b",
+        "SUMO's trace for OMNeT++",
+        "convert it to ns-2 with SUMO's traceExporter.py --ns2mobility-output",
+    ),
     (r'^\s*\{?\s*"type"\s*:\s*"Feature', "GeoJSON", _DEGREES),
     (r"\A(Geolife trajectory|WGS 84)\b", "Geolife's track (PLT)", _DEGREES),
-    (r"\A\s*(MULTI)?(LINESTRING|POINT|POLYGON)\b", "WKT, a map such as The ONE's",
-     f"a map has no times; {_BONNMOTION}"),
-    (r"(?m)^node n\d+ \{", "CORE's scenario (.imn)",
-     "give the mobility script that it names (.scen), which is an ns-2 file"),
+    (
+        r"\A\s*(MULTI)?(LINESTRING|POINT|POLYGON)\b",
+        "WKT, a map such as The ONE's",
+        f"a map has no times; {_BONNMOTION}",
+    ),
+    (
+        r"(?m)^node n\d+ \{",
+        "CORE's scenario (.imn)",
+        "give the mobility script that it names (.scen), which is an ns-2 file",
+    ),
     (r"^\$G[A-Z]{4},", "NMEA, a GPS track", _DEGREES),
-    (r"^timestep_time;", "SUMO's floating car data (FCD, CSV)",
-     "run sumo with --fcd-output FILE.xml, then convert that to ns-2 with traceExporter.py --ns2mobility-output"),
+    (
+        r"^timestep_time;",
+        "SUMO's floating car data (FCD, CSV)",
+        "run sumo with --fcd-output FILE.xml, then convert that to ns-2 with traceExporter.py --ns2mobility-output",
+    ),
     (rf"^{_N}\s+nem:\d+\s", "EMANE's event log (EEL)", _DEGREES),
     (rf"^now=\+?{_N}ns node=\d+ pos=", "ns-3's ascii mobility trace", _BONNMOTION),
     (rf"^\d+\s+{_N}S?\s+\({_N},", "GloMoSim's or QualNet's mobility", _BONNMOTION),
@@ -48,12 +69,15 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
     (rf"^@{_N}\s+\S+\s+<->\s+\S+\s+(up|down)\b", "DTNSim2's connectivity trace (contacts)", _CONTACTS),
     (rf"^\S+\t\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d\t{_N}\t", "SUMO's gpsdat", _BONNMOTION),
     (r"^#X\s[^\n]*\n#Y\s", "BonnMotion's interval format", "use the .movements file that it was made from"),
-    (r"(?i)^\W{0,2}(no|id|name|lat|lon|latitude|longitude|time|timestamp|date|node|node_?id|user|device|x|y)\W{0,2}"
-     r"[,;\t|][^\n]*[,;\t|]?", "CSV with a header", _BONNMOTION),
+    (
+        r"(?i)^\W{0,2}(no|id|name|lat|lon|latitude|longitude|time|timestamp|date|node|node_?id|user|device|x|y)\W{0,2}"
+        r"[,;\t|][^\n]*[,;\t|]?",
+        "CSV with a header",
+        _BONNMOTION,
+    ),
     (r'^\s*[\[{]\s*("|\{|\[|$)', "JSON", _BONNMOTION),
     (r"^\s*<(\?xml|!DOCTYPE|!--|\w)", "other XML", _BONNMOTION),
-    (r'(?m)^\s*(\$\w+\([^)]*\)\s+set\s+[XYZ]_\s|\$\w+\s+at\s+\S+\s+["{])', "an ns-2 file",
-     'give format = "ns2"'),
+    (r'(?m)^\s*(\$\w+\([^)]*\)\s+set\s+[XYZ]_\s|\$\w+\s+at\s+\S+\s+["{])', "an ns-2 file", 'give format = "ns2"'),
 )
 
 
@@ -80,8 +104,10 @@ def _table(rows: Sequence[str], own: str) -> tuple[str, str] | None:
         return "CSV, a table with separators", _BONNMOTION
     words = [row.split() for row in rows]
     widths = {len(row) for row in words}
-    if widths == {5} and all(all(map(_whole, row[:3])) for row in words) and not all(
-        _number(word) for row in words for word in row
+    if (
+        widths == {5}
+        and all(all(map(_whole, row[:3])) for row in words)
+        and not all(_number(word) for row in words for word in row)
     ):
         return "SocioPatterns' contacts, `t i j Ci Cj`", _CONTACTS
     if len(words) > 1 and len(words[0]) in (6, 8) and {len(row) for row in words[1:]} <= {4, len(words[0]) // 2 + 1}:
@@ -122,7 +148,8 @@ def columns(words: Sequence[Sequence[str]], begins: Collection[float] = ()) -> t
     if width == 3 and several and not steady:
         if all(whole) and all(row[1] >= 0 and row[2] >= 0 and row[1] != row[2] for row in table):
             return "contacts `t i j` (SocioPatterns), or one node's track, `t x y` per line", (
-                f"{_CONTACTS}; a track is one line of a BonnMotion file, with all its waypoints")
+                f"{_CONTACTS}; a track is one line of a BonnMotion file, with all its waypoints"
+            )
         return "one node's track, `t x y` per line", "join its lines into one, which is one node of a BonnMotion file"
     if len(table) > 2 and not steady and 1 < width <= 12:
         return "a table whose lines have equal length and begin with different numbers", _BONNMOTION
@@ -139,8 +166,9 @@ def _counted(table: Sequence[Sequence[float]]) -> bool:
     Their ids are not 0, as a rule. Where the first is 0, as the time 0 of a host would be, one line may be so by
     chance; of several, the contacts of each pair must be counted.
     """
-    if not any(row[4] == 1 for row in table) or not all(row[4] >= 1 and (row[4] == 1) == (row[5] == 0)
-                                                        for row in table):
+    if not any(row[4] == 1 for row in table) or not all(
+        row[4] >= 1 and (row[4] == 1) == (row[5] == 0) for row in table
+    ):
         return False
     if table[0][0] != 0 or len(table) > 1 and all(row[4] == 1 for row in table):
         return True

@@ -26,8 +26,10 @@ def nowhere(trajectories: Sequence[Trajectory]) -> Iterator[str]:
             return
         count, total = count + int(away.sum()), total + len(points)
     if count:
-        yield (f"{count} of {total} places {'are' if count > 1 else 'is'} -1, -1 and no others are below 0: read as "
-               "places in m, not as absence; use DisasterArea's dialect for absence")
+        yield (
+            f"{count} of {total} places {'are' if count > 1 else 'is'} -1, -1 and no others are below 0: read as "
+            "places in m, not as absence; use DisasterArea's dialect for absence"
+        )
 
 
 def places(trajectories: Sequence[Trajectory]) -> Iterator[str]:
@@ -42,16 +44,21 @@ def places(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         rest = [way for k in some if len(way := ways[k][~at[k]])]
         others = np.concatenate([np.delete(low, some, axis=0), np.delete(high, some, axis=0), *rest])
         if total - count >= _OTHERS and _beyond(np.array(place), others) and _comes_and_goes(list(at.values()), place):
-            yield (f"{count} of {total} places are {place[0]:.15g}, {place[1]:.15g}, "
-                   f"{'far from' if any(place) else 'below'} all others: they are read "
-                   "as places in m, not as absence or a missing fix, which DisasterArea's dialect can say")
+            yield (
+                f"{count} of {total} places are {place[0]:.15g}, {place[1]:.15g}, "
+                f"{'far from' if any(place) else 'below'} all others: they are read "
+                "as places in m, not as absence or a missing fix, which DisasterArea's dialect can say"
+            )
             return
 
 
 def _corners(ways: Sequence[np.ndarray], low: np.ndarray, high: np.ndarray) -> set[tuple[float, ...]]:
     """The places farthest out in each direction; `low` and `high` are those of each way."""
-    return {tuple(ways[k][at(ways[k][:, axis])].tolist()) for axis in (0, 1)
-            for at, k in ((np.argmin, int(low[:, axis].argmin())), (np.argmax, int(high[:, axis].argmax())))}
+    return {
+        tuple(ways[k][at(ways[k][:, axis])].tolist())
+        for axis in (0, 1)
+        for at, k in ((np.argmin, int(low[:, axis].argmin())), (np.argmax, int(high[:, axis].argmax())))
+    }
 
 
 def _beyond(place: np.ndarray, others: np.ndarray) -> bool:
@@ -82,8 +89,10 @@ def heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         behind += int(np.isclose(t.points[:-1, 2][moves], speed, rtol=_LIKE, atol=0.01).sum())
         before += int(np.isclose(t.points[1:, 2][moves], speed, rtol=_LIKE, atol=0.01).sum())
     if legs >= _ENOUGH and max(behind, before) > 0.8 * legs:
-        yield ("the fourth numbers of its waypoints are the speeds of its legs: they are read as z in m; leave them "
-               "out, or every host flies")
+        yield (
+            "the fourth numbers of its waypoints are the speeds of its legs: they are read as z in m; leave them "
+            "out, or every host flies"
+        )
 
 
 def other_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
@@ -91,26 +100,41 @@ def other_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     signals."""
     heights = [t.points[:, 2] for t in trajectories]
     first = [float(z[0]) for z in heights]
-    if len(first) > 2 and all((z == z[0]).all() for z in heights) \
-            and sorted(first) == [min(first) + k for k in range(len(first))]:
-        yield (f"the fourth numbers of its waypoints are one for each host, {min(first):.15g} to {max(first):.15g}, as "
-               "ids are: they are read as z in m")
+    if (
+        len(first) > 2
+        and all((z == z[0]).all() for z in heights)
+        and sorted(first) == [min(first) + k for k in range(len(first))]
+    ):
+        yield (
+            f"the fourth numbers of its waypoints are one for each host, {min(first):.15g} to {max(first):.15g}, as "
+            "ids are: they are read as z in m"
+        )
         return
     along = sum(float(np.hypot(*np.diff(t.points[:, :2], axis=0).T).sum()) for t in trajectories)
     up = sum(float(np.abs(np.diff(z)).sum()) for z in heights)
     if up > along > 0:
-        yield (f"its hosts go up and down {up:.4g} m on {along:.4g} m of way: the fourth numbers of its waypoints are "
-               "read as z in m; leave them out if they are headings, accuracies or the like")
+        yield (
+            f"its hosts go up and down {up:.4g} m on {along:.4g} m of way: the fourth numbers of its waypoints are "
+            "read as z in m; leave them out if they are headings, accuracies or the like"
+        )
 
 
 def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     """Times such as 120059, 120100: hours, minutes and seconds in one number, as NMEA writes them."""
-    times = np.unique(np.concatenate([t.times[:_MOST_TIMES] for t in trajectories[:_MOST_TIMES // 100]]))
+    times = np.unique(np.concatenate([t.times[:_MOST_TIMES] for t in trajectories[: _MOST_TIMES // 100]]))
     minutes, seconds = np.floor(times / 100), times % 100
-    if (len(times) < _READINGS or times[0] < 0 or times[-1] >= 240_000 or minutes[0] == minutes[-1]
+    if (
+        len(times) < _READINGS
+        or times[0] < 0
+        or times[-1] >= 240_000
+        or minutes[0] == minutes[-1]
         or times[-1] < 10_000
-            or not ((seconds < 60) & (minutes % 100 < 60)).all() or len(np.unique(np.floor(seconds))) < _SECONDS):
+        or not ((seconds < 60) & (minutes % 100 < 60)).all()
+        or len(np.unique(np.floor(seconds))) < _SECONDS
+    ):
         return
-    yield (f"its times could be those of a clock, hours, minutes and seconds in one number ({times[0]:.15g} to "
-           f"{times[-1]:.15g}): they are read "
-           "in s, with a pause behind each minute")
+    yield (
+        f"its times could be those of a clock, hours, minutes and seconds in one number ({times[0]:.15g} to "
+        f"{times[-1]:.15g}): they are read "
+        "in s, with a pause behind each minute"
+    )

@@ -84,8 +84,9 @@ class Movement:
             here = self.positions(t)
             there = np.flatnonzero(~np.isnan(here[:, 0]))
             if len(there) > 1:
-                found[there] |= cKDTree(here[there]).query(here[there], k=2,
-                                                           distance_upper_bound=radius)[0][:, 1] < np.inf
+                found[there] |= (
+                    cKDTree(here[there]).query(here[there], k=2, distance_upper_bound=radius)[0][:, 1] < np.inf
+                )
         try:
             contacts = find_contacts(self.pieces, radius, 0.0, self.duration, np.flatnonzero(~found))
         except TooDense:
@@ -100,9 +101,7 @@ class Movement:
 
     def first(self, count: int, names: Sequence[str] | None = None) -> Movement:
         """The first `count` hosts, under other names if given."""
-        return Movement(
-            names or self.names[:count], self.trajectories[:count], self.duration, self.notes, self.lasts
-        )
+        return Movement(names or self.names[:count], self.trajectories[:count], self.duration, self.notes, self.lasts)
 
     def _seek(self, t: float) -> None:
         """Find the piece of every host that holds at `t`, from the last ones if time went on."""

@@ -106,11 +106,17 @@ def read(path: Path, zero_speed: str = "stop") -> Movement:
     low = np.min([t.points.min(axis=0) for t in trajectories], axis=0).tolist()
     high = np.max([t.points.max(axis=0) for t in trajectories], axis=0).tolist()
     legs = {name: nodes[name].legs for name in names}
-    notes = [*script.doubts, *_remarks(script, zero_speed, last), *nsdoubts.order(legs),
-             *nsdoubts.unfinished(script.left, sum(map(len, legs.values()))),
-             *nsdoubts.places({name: nodes[name].origin for name in names}, legs),
-             *_comings(path, script, activity, lives), *_outside(script, low, high),
-             *beside.notes(low, high), *_beyond(script, beside)]
+    notes = [
+        *script.doubts,
+        *_remarks(script, zero_speed, last),
+        *nsdoubts.order(legs),
+        *nsdoubts.unfinished(script.left, sum(map(len, legs.values()))),
+        *nsdoubts.places({name: nodes[name].origin for name in names}, legs),
+        *_comings(path, script, activity, lives),
+        *_outside(script, low, high),
+        *beside.notes(low, high),
+        *_beyond(script, beside),
+    ]
     return Movement(names, trajectories, duration, notes, lasts)
 
 
@@ -139,9 +145,13 @@ def _refuse_heights(path: Path, script: _Script) -> None:
     for node in script.nodes.values():
         for _, numbers, line in node.legs:
             if len(numbers) == 4 and numbers[3] not in _STATUS:
-                raise TraceError(path, line, f"found setdest with four numbers, the last of them {numbers[3]:g}, in a "
-                                 "file without Z_; for x y z speed, `set Z_` of the nodes; for a status "
-                                 "(DisasterArea), use 0, 1 or 2")
+                raise TraceError(
+                    path,
+                    line,
+                    f"found setdest with four numbers, the last of them {numbers[3]:g}, in a "
+                    "file without Z_; for x y z speed, `set Z_` of the nodes; for a status "
+                    "(DisasterArea), use 0, 1 or 2",
+                )
 
 
 def _take(path: Path, number: int, said: tcl.Said, script: _Script) -> None:
@@ -198,20 +208,27 @@ def _activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[float, 
         for number, line in tcl.joined(beside, read_lines(beside)):
             for said in tcl.understand(beside, number, line):
                 if not isinstance(said, tcl.Switch):
-                    raise TraceError(beside, number, 'found a line that is not of an activity file; expected `$ns_ at '
-                                     'TIME "$g(ID) start"`')
+                    raise TraceError(
+                        beside,
+                        number,
+                        'found a line that is not of an activity file; expected `$ns_ at TIME "$g(ID) start"`',
+                    )
                 switches.append((_name(said.node), said.time, said.on, number))
     if file is None:
         return {}, None
     lives: dict[str, list[list[float]]] = {name: [] for name in script.nodes}
     for name, time, on, number in sorted(switches, key=lambda switch: switch[1]):
         if name not in lives:
-            raise TraceError(file, number,
-                             f"found host {name}, which {path.name} does not move; use files from one SUMO run")
+            raise TraceError(
+                file, number, f"found host {name}, which {path.name} does not move; use files from one SUMO run"
+            )
         spans = lives[name]
         if on == bool(spans and spans[-1][1] == math.inf):
-            raise TraceError(file, number, f"host {name} {'starts' if on else 'stops'} twice in a row; expected start "
-                             "and stop in turn")
+            raise TraceError(
+                file,
+                number,
+                f"host {name} {'starts' if on else 'stops'} twice in a row; expected start and stop in turn",
+            )
         if on:
             spans.append([time if time > 0 else -math.inf, math.inf])
         else:
@@ -242,19 +259,27 @@ def _remarks(script: _Script, zero_speed: str, last: float) -> list[str]:
     if unplaced := [name for name, node in nodes.items() if None in node.place[:2]]:
         notes.append(f"{_some(unplaced)} without X_ or Y_: 0 is used, as in ns-2")
     if script.twice:
-        notes.append(f"{_some(list(dict.fromkeys(script.twice)))} placed a second time before the start: "
-                     "the later line applies")
+        notes.append(
+            f"{_some(list(dict.fromkeys(script.twice)))} placed a second time before the start: the later line applies"
+        )
     arrays = Counter(_array_and_name(node.word)[0] for node in nodes.values())
     if len(arrays) > 1:
-        notes.append("hosts are written as " + " and ".join(f"${array} ({n})" for array, n in arrays.items())
-                     + ": all are used as hosts, by their ids")
+        notes.append(
+            "hosts are written as "
+            + " and ".join(f"${array} ({n})" for array, n in arrays.items())
+            + ": all are used as hosts, by their ids"
+        )
     if script.still and zero_speed == "stop":
         legs = sum(len(node.legs) for node in nodes.values())
-        notes.append(f'{script.still} of {legs} setdest {"have" if script.still > 1 else "has"} speed 0 and a new '
-                     'place: the node stops, as in ns-2; use zero_speed = "jump" to have it jump there, as in CORE')
+        notes.append(
+            f"{script.still} of {legs} setdest {'have' if script.still > 1 else 'has'} speed 0 and a new "
+            'place: the node stops, as in ns-2; use zero_speed = "jump" to have it jump there, as in CORE'
+        )
     if len(script.shares) >= _FEW and max(script.shares) < _HASTY:
-        notes.append(f"every leg takes at most {max(script.shares):.2g} of the time until the node's next one; "
-                     "expected speeds in m/s and places in m, not km or degrees")
+        notes.append(
+            f"every leg takes at most {max(script.shares):.2g} of the time until the node's next one; "
+            "expected speeds in m/s and places in m, not km or degrees"
+        )
     if script.high and (low := [name for name, node in nodes.items() if node.place[2] is None]):
         notes.append(f"{_some(low)} without Z_, while others have one: 0 is used, as in ns-2")
     return [*notes, *_setdest_remarks(script), *_missing(script, last)]
@@ -263,26 +288,35 @@ def _remarks(script: _Script, zero_speed: str, last: float) -> list[str]:
 def _setdest_remarks(script: _Script) -> list[str]:
     """What of setdest lines was read one way and may be meant another, and lines that are no movement."""
     notes, nodes = list[str](), script.nodes
-    again = [name for name, node in nodes.items()
-             if len({leg[0] for leg in node.legs}) < len({leg[:2] for leg in node.legs})]
+    again = [
+        name for name, node in nodes.items() if len({leg[0] for leg in node.legs}) < len({leg[:2] for leg in node.legs})
+    ]
     if again:
         notes.append(f"{_some(again)} with two setdest at one instant: the later line applies, as in ns-2")
     widths = {len(leg[1]) for node in nodes.values() for leg in node.legs}
     if len(widths) > 1:
-        notes.append("some setdest have three numbers and some four: three are read as x y speed, four as x y "
-                     + ("z speed, because the file has Z_" if script.high else "speed status"))
+        notes.append(
+            "some setdest have three numbers and some four: three are read as x y speed, four as x y "
+            + ("z speed, because the file has Z_" if script.high else "speed status")
+        )
     lasts = [leg[1][3] for node in nodes.values() for leg in node.legs if len(leg[1]) == 4]
     if script.high and 0 in lasts and all(last in _STATUS for last in lasts):
-        notes.append("setdest with four numbers are read as x y z speed, because the file has Z_; all these speeds are "
-                     "0, 1 or 2, like a status (DisasterArea, `x y speed status`); remove the Z_ lines if they "
-                     "are statuses")
+        notes.append(
+            "setdest with four numbers are read as x y z speed, because the file has Z_; all these speeds are "
+            "0, 1 or 2, like a status (DisasterArea, `x y speed status`); remove the Z_ lines if they "
+            "are statuses"
+        )
     if lasts and not script.high or tcl.STATUS in script.asides:
-        notes.append("the status of nodes (DisasterArea: who has left) is ignored, so all hosts stay; use the "
-                     ".movements file of the same run, which has it")
+        notes.append(
+            "the status of nodes (DisasterArea: who has left) is ignored, so all hosts stay; use the "
+            ".movements file of the same run, which has it"
+        )
     for what, count in script.asides.items():
         if what != tcl.STATUS:
-            notes.append(f"{count} {'lines are' if count > 1 else 'line is'} not movement and ignored: {what} "
-                         f"(line {script.first_aside[what]})")
+            notes.append(
+                f"{count} {'lines are' if count > 1 else 'line is'} not movement and ignored: {what} "
+                f"(line {script.first_aside[what]})"
+            )
     return notes
 
 
@@ -293,8 +327,10 @@ def _missing(script: _Script, last: float) -> Iterator[str]:
     if unplaced := [word for word in script.made if word not in written]:
         named = [_name(match[2] or match[3]) if (match := tcl.NODE.fullmatch(word)) else word for word in unplaced]
         shown = [word if name in script.nodes else name for name, word in zip(named, unplaced)]
-        yield (f"{_some(shown)} made (line {script.made[unplaced[0]]}) but neither placed nor moved: not used "
-               "as a host, while ns-2 puts such a node at 0, 0; place it if it should take part")
+        yield (
+            f"{_some(shown)} made (line {script.made[unplaced[0]]}) but neither placed nor moved: not used "
+            "as a host, while ns-2 puts such a node at 0, 0; place it if it should take part"
+        )
     for said, count in [item for item in script.counts.items() if item[1] != there][:_MOST_COUNTS]:
         yield f"{said} says {count} nodes, but the file has {there}: those take part"
     if script.header and script.header[0] != there:
@@ -314,23 +350,32 @@ def _beyond(script: _Script, beside: nsparams.Parameters) -> Iterator[str]:
     """Legs that begin after the end that the file of parameters declares."""
     last = max((leg[0] for node in script.nodes.values() for leg in node.legs), default=0.0)
     if beside.duration is not None and last > beside.duration:
-        yield (f"its last setdest is at {last:.15g} s, and {beside.path.name} beside it says that it lasts "
-               f"{beside.duration:.15g} s: is it of the "
-               "same run?")
+        yield (
+            f"its last setdest is at {last:.15g} s, and {beside.path.name} beside it says that it lasts "
+            f"{beside.duration:.15g} s: is it of the "
+            "same run?"
+        )
 
 
-def _comings(path: Path, script: _Script, activity: Path | None,
-             lives: dict[str, list[tuple[float, float]]]) -> list[str]:
+def _comings(
+    path: Path, script: _Script, activity: Path | None, lives: dict[str, list[tuple[float, float]]]
+) -> list[str]:
     """Cars that come late and leave, as SUMO writes them: by its activity file, or assumed."""
     if activity:
         where = "lines in the file" if activity == path else f"{activity.name} next to it"
         notes = [f"hosts are present from their `start` to their `stop`, according to {where}"]
-        away = [(leg[0], name) for name, node in script.nodes.items() for leg in node.legs
-                if not any(since <= leg[0] < until for since, until in lives[name])]
+        away = [
+            (leg[0], name)
+            for name, node in script.nodes.items()
+            for leg in node.legs
+            if not any(since <= leg[0] < until for since, until in lives[name])
+        ]
         if away:
-            notes.append(f"{len(away)} setdest {'move' if len(away) > 1 else 'moves'} a host while it is absent (the "
-                         f"first: host {min(away)[1]} at {min(away)[0]:.15g} s); "
-                         "check that movement and activity are from one SUMO run")
+            notes.append(
+                f"{len(away)} setdest {'move' if len(away) > 1 else 'moves'} a host while it is absent (the "
+                f"first: host {min(away)[1]} at {min(away)[0]:.15g} s); "
+                "check that movement and activity are from one SUMO run"
+            )
         if activity == path and (other := _activity_file(path)) and os.path.isfile(other):
             notes.append(f"{other.name} next to it is ignored, because the file itself has such lines")
         return notes
@@ -339,12 +384,20 @@ def _comings(path: Path, script: _Script, activity: Path | None,
     beside = _activity_file(path)
     if not late and not (beside and "ns2mobility" in path.name.lower()):
         return []
-    cure = f"{beside.name} next to it" if beside else (
-        "SUMO's activity file next to it, with `activity` in place of `mobility` in its name,")
-    who = f"{_some(late)} with a first setdest to where they are, as SUMO writes for a car that appears then" if late \
+    cure = (
+        f"{beside.name} next to it"
+        if beside
+        else ("SUMO's activity file next to it, with `activity` in place of `mobility` in its name,")
+    )
+    who = (
+        f"{_some(late)} with a first setdest to where they are, as SUMO writes for a car that appears then"
+        if late
         else "hosts that appear late or leave"
-    return [f"{who}: they stay at their first place until their first leg, and at their last place after their "
-            f"last one; add {cure} to say when they are present"]
+    )
+    return [
+        f"{who}: they stay at their first place until their first leg, and at their last place after their "
+        f"last one; add {cure} to say when they are present"
+    ]
 
 
 def _comes(node: _Node) -> bool:
@@ -361,8 +414,9 @@ def _some(names: list[str]) -> str:
     return f"{len(names)} host{'s' if len(names) > 1 else ''} ({shown})"
 
 
-def _drive(path: Path, node: _Node, script: _Script, dimensions: int, jump: bool,
-           lives: list[tuple[float, float]] | None) -> Trajectory:
+def _drive(
+    path: Path, node: _Node, script: _Script, dimensions: int, jump: bool, lives: list[tuple[float, float]] | None
+) -> Trajectory:
     """Carry out a node's legs in order of time; sorting is stable, so the later line comes last."""
     place = node.origin
     legs = sorted(node.legs, key=lambda leg: leg[0])
@@ -388,17 +442,16 @@ def _drive(path: Path, node: _Node, script: _Script, dimensions: int, jump: bool
             _reach(times, points, time, place)
         origin, left, arrival = place, time, time + (math.dist(place, target) / speed if speed else 0.0)
         if arrival > FARTHEST:
-            raise TraceError(path, line,
-                             f"found speed {speed:g}, too slow to ever arrive; use 0 m/s (stop) or a higher speed")
+            raise TraceError(
+                path, line, f"found speed {speed:g}, too slow to ever arrive; use 0 m/s (stop) or a higher speed"
+            )
     if target != points[-1]:
         _reach(times, points, arrival, target)
     alive = () if lives is None else (np.array(lives).reshape(-1, 2),)
     return Trajectory(np.array(times), np.array(points)[:, :dimensions], *alive)
 
 
-def _reach(
-    times: list[float], points: list[tuple[float, ...]], time: float, place: tuple[float, ...]
-) -> None:
+def _reach(times: list[float], points: list[tuple[float, ...]], time: float, place: tuple[float, ...]) -> None:
     if time > times[-1] or place != points[-1]:
         times.append(time)
         points.append(place)
@@ -415,9 +468,13 @@ def _leg(numbers: tuple[float, ...], place: tuple[float, ...], high: bool) -> tu
 def _duration(path: Path, script: _Script, beside: nsparams.Parameters, last: float) -> tuple[float, str]:
     """How long the trace lasts, and where that comes from."""
     if beside.nodes is not None and beside.nodes[0] != len(script.nodes):
-        raise TraceError(path, None, f"found {len(script.nodes)} nodes, but {beside.nodes[0]:.12g} in line "
-                         f"{beside.nodes[1]} of {beside.path.name} "
-                         "next to it; use files from one BonnMotion run")
+        raise TraceError(
+            path,
+            None,
+            f"found {len(script.nodes)} nodes, but {beside.nodes[0]:.12g} in line "
+            f"{beside.nodes[1]} of {beside.path.name} "
+            "next to it; use files from one BonnMotion run",
+        )
     if beside.duration is not None:
         return beside.duration, f"from {beside.path.name}"
     more = f"a line `set val(duration) SECONDS` in {beside.path.name} next to it declares more"
@@ -437,9 +494,7 @@ def write(movement: Movement, path: Path) -> None:
     lines = []
     for host, (name, trajectory) in enumerate(zip(movement.names, movement.trajectories)):
         if not trajectory.always_present:
-            raise TraceError(
-                path, None, f"host {name} is absent at times, which ns-2 cannot express; use BonnMotion"
-            )
+            raise TraceError(path, None, f"host {name} is absent at times, which ns-2 cannot express; use BonnMotion")
         node = f"$node_({name if plain else host})"
         lines += _node_lines(path, name, node, trajectory, movement.dimensions)
     write_text(path, "\n".join(lines) + "\n")
@@ -456,9 +511,7 @@ def _node_lines(path: Path, name: str, node: str, trajectory: Trajectory, dimens
         if origin == target:
             continue
         if until == t:
-            raise TraceError(
-                path, None, f"host {name} jumps at {t:g} s, which ns-2 cannot express; use BonnMotion"
-            )
+            raise TraceError(path, None, f"host {name} jumps at {t:g} s, which ns-2 cannot express; use BonnMotion")
         speed = math.dist(origin, target) / (until - t)
         where = " ".join(map(repr, target))
         lines.append(f'$ns_ at {t!r} "{node} setdest {where} {speed!r}"')

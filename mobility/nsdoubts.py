@@ -21,23 +21,31 @@ Written = tuple[float, tuple[float, ...], int]  # of a leg: s, its numbers, its 
 def order(legs: Mapping[str, Sequence[Written]]) -> Iterator[str]:
     """Nodes whose legs do not stand in the order of time, as where a recording passes midnight or two files are
     joined."""
-    back = [(later[2], name, before[0], later[0]) for name, of in legs.items() for before, later in pairwise(of)
-            if later[0] < before[0]]
+    back = [
+        (later[2], name, before[0], later[0])
+        for name, of in legs.items()
+        for before, later in pairwise(of)
+        if later[0] < before[0]
+    ]
     hosts = {name for _, name, _, _ in back}
     if back:
         line, name, before, time = min(back)
-        yield (f"{len(hosts)} host{'s' if len(hosts) > 1 else ''} with setdest that step back in time (the first: host "
-               f"{name}, from {before:.15g} to {time:.15g} s in line {line}): they are carried out in the order of "
-               "their times, as in ns-2; two files in one, or times of a clock that passed midnight, mix then")
+        yield (
+            f"{len(hosts)} host{'s' if len(hosts) > 1 else ''} with setdest that step back in time (the first: host "
+            f"{name}, from {before:.15g} to {time:.15g} s in line {line}): they are carried out in the order of "
+            "their times, as in ns-2; two files in one, or times of a clock that passed midnight, mix then"
+        )
 
 
 def unfinished(left: Sequence[float], legs: int) -> Iterator[str]:
     """Speeds that do not take nodes to where they are sent before they are sent elsewhere. `left`: m, of each leg that
     is replaced."""
     if len(left) >= _FEW and 2 * len(left) > legs and float(np.mean(left)) > _BEHIND:
-        yield (f"{len(left)} of {legs} setdest are replaced before the node arrives, {float(np.mean(left)):.4g} m away "
-               "on average: nodes fall behind the places in the file, as in ns-2; expected speeds in m/s, with which "
-               "they arrive")
+        yield (
+            f"{len(left)} of {legs} setdest are replaced before the node arrives, {float(np.mean(left)):.4g} m away "
+            "on average: nodes fall behind the places in the file, as in ns-2; expected speeds in m/s, with which "
+            "they arrive"
+        )
 
 
 def places(origins: Mapping[str, tuple[float, ...]], legs: Mapping[str, Sequence[Written]]) -> Iterator[str]:
@@ -47,7 +55,11 @@ def places(origins: Mapping[str, tuple[float, ...]], legs: Mapping[str, Sequence
     for name, of in legs.items():
         ordered = sorted(of, key=lambda leg: leg[0])
         first = min(0.0, ordered[0][0]) if ordered else 0.0
-        ways.append(Trajectory(np.array([first, *(time for time, _, _ in ordered)]),
-                               np.array([origins[name][:2], *(numbers[:2] for _, numbers, _ in ordered)])))
+        ways.append(
+            Trajectory(
+                np.array([first, *(time for time, _, _ in ordered)]),
+                np.array([origins[name][:2], *(numbers[:2] for _, numbers, _ in ordered)]),
+            )
+        )
     if ways:
         yield from (*marks.nowhere(ways), *marks.places(ways), *marks.clock(ways))

@@ -36,19 +36,28 @@ class Parameters:
 
         low, high: m, the smallest and largest coordinate of each axis.
         """
-        told = [f"hosts reach {'xyz'[axis]} = {farthest:.15g} m, but {self.path.name} next to it says {side:.15g}; "
-                "check that both are from one run" for axis, side in self.area.items()
-                if axis < len(low) and (farthest := outside(low[axis], high[axis], side)) is not None]
+        told = [
+            f"hosts reach {'xyz'[axis]} = {farthest:.15g} m, but {self.path.name} next to it says {side:.15g}; "
+            "check that both are from one run"
+            for axis, side in self.area.items()
+            if axis < len(low) and (farthest := outside(low[axis], high[axis], side)) is not None
+        ]
         if self.idle and not self.ignored:
-            told.append(f"{self.path.name} next to it is ignored, because it has no line `set val(duration) ..` or "
-                        "`set val(nn) ..`")
+            told.append(
+                f"{self.path.name} next to it is ignored, because it has no line `set val(duration) ..` or "
+                "`set val(nn) ..`"
+            )
         if self.other:
-            told.append(f"{self.other} next to it is ignored, because it is for a BonnMotion file; use "
-                        f"{self.path.name} for this one")
+            told.append(
+                f"{self.other} next to it is ignored, because it is for a BonnMotion file; use "
+                f"{self.path.name} for this one"
+            )
         if count := len(self.ignored):
-            told.append(f"{count} {'lines' if count > 1 else 'line'} of {self.path.name} next to it "
-                        f"{'are' if count > 1 else 'is'} ignored (line {self.ignored[0]}); expected `set val(NAME) "
-                        "NUMBER` with duration, stop, nn, x, y or z")
+            told.append(
+                f"{count} {'lines' if count > 1 else 'line'} of {self.path.name} next to it "
+                f"{'are' if count > 1 else 'is'} ignored (line {self.ignored[0]}); expected `set val(NAME) "
+                "NUMBER` with duration, stop, nn, x, y or z"
+            )
         return told
 
 
@@ -75,8 +84,9 @@ def _take(found: Parameters, number: int, command: str) -> None:
     match = _SET.fullmatch(re.sub(r"\s#.*", "", command))
     if match is None:
         if _KNOWN.match(command):
-            raise TraceError(found.path, number,
-                             f'found "{command[:40]}"; expected `set val(NAME) NUMBER` with one number')
+            raise TraceError(
+                found.path, number, f'found "{command[:40]}"; expected `set val(NAME) NUMBER` with one number'
+            )
         found.ignored.append(number)
         return
     name = match[1] or match[2]
@@ -89,13 +99,17 @@ def _take(found: Parameters, number: int, command: str) -> None:
             raise TraceError(found.path, number, f"found a second {name}, {value:g} after {known:g}; keep one of them")
     elif name == "nn":
         if found.nodes is not None and found.nodes[0] != value:
-            raise TraceError(found.path, number,
-                             f"found a second number of nodes, {value:g} after {found.nodes[0]:g}; keep one of them")
+            raise TraceError(
+                found.path,
+                number,
+                f"found a second number of nodes, {value:g} after {found.nodes[0]:g}; keep one of them",
+            )
         found.nodes = value, number
     else:
         if found.duration not in (None, value):
-            raise TraceError(found.path, number,
-                             f"found a second duration, {value:g} after {found.duration:g}; keep one of them")
+            raise TraceError(
+                found.path, number, f"found a second duration, {value:g} after {found.duration:g}; keep one of them"
+            )
         if value < 0:
             raise TraceError(found.path, number, f"found a duration of {value:g}; expected 0 s or more")
         found.duration = value

@@ -19,8 +19,9 @@ def models() -> dict[str, Part]:
         given = part.value if isinstance(part.value, dict) else {part.name: part.value}
         for name, model in given.items():
             if not callable(model):
-                raise OutsideError(f"{part.source}: {name}: found no function; a model is move(hosts, duration, seed, "
-                                   "**parameters)")
+                raise OutsideError(
+                    f"{part.source}: {name}: found no function; a model is move(hosts, duration, seed, **parameters)"
+                )
             if name in found:
                 raise OutsideError(f"{part.source}: {name}: found in {found[name].source}, too; rename one of them")
             found[name] = part._replace(name=name, value=model)

@@ -36,9 +36,7 @@ def pieces(trajectories: Sequence[Trajectory], dimensions: int) -> Pieces:
     counts = np.array([len(part[0]) for part in parts], dtype=np.intp)
     first = np.concatenate(([0], np.cumsum(counts)))
     empty = (np.empty(0),) * 3 + (np.empty((0, dimensions)),) * 2
-    begin, end, reference, origin, velocity = (
-        (np.concatenate(column) for column in zip(*parts)) if parts else empty
-    )
+    begin, end, reference, origin, velocity = (np.concatenate(column) for column in zip(*parts)) if parts else empty
     return Pieces(first, np.repeat(np.arange(len(parts)), counts), begin, end, reference, origin, velocity)
 
 
@@ -60,8 +58,9 @@ def _of_one(trajectory: Trajectory, dimensions: int) -> tuple[np.ndarray, ...]:
     return _with_absence(trajectory.lives, begin, reference, origin, velocity)
 
 
-def _with_absence(lives: np.ndarray, begin: np.ndarray, reference: np.ndarray, origin: np.ndarray,
-                  velocity: np.ndarray) -> tuple[np.ndarray, ...]:
+def _with_absence(
+    lives: np.ndarray, begin: np.ndarray, reference: np.ndarray, origin: np.ndarray, velocity: np.ndarray
+) -> tuple[np.ndarray, ...]:
     """Cut the pieces at the borders of the lives and blank those outside of any."""
     borders = lives[np.isfinite(lives)]
     cuts = np.union1d(begin, borders)

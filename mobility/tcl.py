@@ -35,31 +35,50 @@ _WORD = r"[^\s$\[\]{}\";]+"  # of Tcl, in which nothing is put in place of anyth
 _ID = rf"\$\w+(?:\({_WORD}\))?"
 # Commands that are no movement, matched as a whole. Those of the first list are as usual in such a file as
 # movement is; the others are reported.
-_USUAL = tuple(map(re.compile, (
-    r"set\s+god_?\s+\[\s*God\s+instance\s*\]",
-    r"\$god_?\s+(?:set-dist|new_node)\s.*",
-    rf"{_NODE}\s+random-motion\s+0",
-    rf"\$\w+\s+initial_node_pos\s+{_NODE}\s+{_WORD}",
-)))
+_USUAL = tuple(
+    map(
+        re.compile,
+        (
+            r"set\s+god_?\s+\[\s*God\s+instance\s*\]",
+            r"\$god_?\s+(?:set-dist|new_node)\s.*",
+            rf"{_NODE}\s+random-motion\s+0",
+            rf"\$\w+\s+initial_node_pos\s+{_NODE}\s+{_WORD}",
+        ),
+    )
+)
 _MADE = re.compile(rf"set\s+(\w+(?:\({_WORD}\))?)\s+\[\s*\$\w+\s+node\s*\]")
 _COUNT = re.compile(r"(create-god|set\s+\w+\((?:nn|num_?nodes)\))\s+(\d{1,9})", re.IGNORECASE)
 _GOD = re.compile(r"(?:\$\w+\s+at\s+\S+\s+\"\s*)?\$god_?\s+set-dist\s+\d+\s+\d+\s+\d+\s*\"?")
 # SUMO's traceExporter: when a car is there, by an array of its own
 _SWITCH = re.compile(
-    rf"\$\w+\s+at\s+(\S+)\s+[\"{{]\s*\\?\$g\(({_WORD[:-2]}()]+)\)\s+(start|stop)\s*[\"}}]\s*(?:;\s*)?(?:#.*)?")
-_STATUS = (re.compile(rf"set\s+RoutingAgent\s+\[{_NODE}\s+agent\s+\d+\]"),
-           re.compile(r"\$RoutingAgent\s+(?:de)?activate"))
-_NO_MOVEMENT = tuple((re.compile(sign), what) for sign, what in (
-    (rf"set\s+{_WORD}\s+{_WORD}", "settings"),
-    (rf"set\s+\w+(?:\({_WORD}\))?\s+\[\s*new\s+\S+(?:\s+{_WORD})*\s*\]", "objects"),
-    (r"puts\s+(?:-nonewline\s+)?(?:stdout\s+|stderr\s+)?(?:\"[^\"\[]*\"|\{[^{}]*\}|" + _WORD + ")", "output"),
-    (rf"{_ID}\s+(?:start|stop|reset|halt|run|flush-trace|label|color|shape|add-mark|delete-mark)(?:\s+{_WORD})*",
-     "starts and stops of traffic and nodes (all hosts stay throughout), labels, the end"),
-    (rf"{_ID}\s+(?:attach|attach-agent|connect|node-config|duplex-link|simplex-link|trace-all|namtrace-all|"
-     r"namtrace-all-wireless|load_flatgrid|use-newtrace)(?:\s+[^\[\]{}\";]+)?", "agents and links"),
-    (rf"{_ID}\s+set\s+(?![XYZxyz]_?\s)\w+\s+{_WORD}", "settings of objects"),
-    (rf"(?:Phy|Mac|Antenna|Propagation|Agent|Queue|LL|Application|ErrorModel)/\S+\s+set\s+\w+\s+{_WORD}", "settings"),
-))
+    rf"\$\w+\s+at\s+(\S+)\s+[\"{{]\s*\\?\$g\(({_WORD[:-2]}()]+)\)\s+(start|stop)\s*[\"}}]\s*(?:;\s*)?(?:#.*)?"
+)
+_STATUS = (
+    re.compile(rf"set\s+RoutingAgent\s+\[{_NODE}\s+agent\s+\d+\]"),
+    re.compile(r"\$RoutingAgent\s+(?:de)?activate"),
+)
+_NO_MOVEMENT = tuple(
+    (re.compile(sign), what)
+    for sign, what in (
+        (rf"set\s+{_WORD}\s+{_WORD}", "settings"),
+        (rf"set\s+\w+(?:\({_WORD}\))?\s+\[\s*new\s+\S+(?:\s+{_WORD})*\s*\]", "objects"),
+        (r"puts\s+(?:-nonewline\s+)?(?:stdout\s+|stderr\s+)?(?:\"[^\"\[]*\"|\{[^{}]*\}|" + _WORD + ")", "output"),
+        (
+            rf"{_ID}\s+(?:start|stop|reset|halt|run|flush-trace|label|color|shape|add-mark|delete-mark)(?:\s+{_WORD})*",
+            "starts and stops of traffic and nodes (all hosts stay throughout), labels, the end",
+        ),
+        (
+            rf"{_ID}\s+(?:attach|attach-agent|connect|node-config|duplex-link|simplex-link|trace-all|namtrace-all|"
+            r"namtrace-all-wireless|load_flatgrid|use-newtrace)(?:\s+[^\[\]{}\";]+)?",
+            "agents and links",
+        ),
+        (rf"{_ID}\s+set\s+(?![XYZxyz]_?\s)\w+\s+{_WORD}", "settings of objects"),
+        (
+            rf"(?:Phy|Mac|Antenna|Propagation|Agent|Queue|LL|Application|ErrorModel)/\S+\s+set\s+\w+\s+{_WORD}",
+            "settings",
+        ),
+    )
+)
 
 
 @dataclass(slots=True)
@@ -122,8 +141,11 @@ def joined(path: Path, lines: Iterable[str]) -> Iterator[tuple[int, str]]:
             begin, length = begin or number, length + len(line)
             parts.append(line[:-1])
             if length > MOST_JOINED:
-                raise TraceError(path, begin, f"found more than {MOST_JOINED >> 20} MiB in lines continued by a "
-                                 "backslash; shorten them")
+                raise TraceError(
+                    path,
+                    begin,
+                    f"found more than {MOST_JOINED >> 20} MiB in lines continued by a backslash; shorten them",
+                )
             continue
         yield (begin, " ".join((*parts, line))) if begin else (number, line)
         begin, parts, length = 0, [], 0
@@ -171,7 +193,7 @@ def _split(path: Path, number: int, text: str) -> Iterator[str]:
         if not match:
             raise NotUnderstood(path, number, f"found unclosed quotes or braces; {PLAIN}")
         command = re.sub(r"\s#.*", "", match[0]) if '"' not in match[0] else match[0]
-        rest = rest[match.end():]
+        rest = rest[match.end() :]
         if rest and not rest.startswith(";"):
             if set(rest) <= set('" ;') and match[0].lstrip().startswith("$"):  # one quote too many at the end
                 rest = ""
@@ -204,8 +226,9 @@ def _other(path: Path, number: int, command: str) -> Said:
     verbs = words[3:] if timed else words
     if "setdest" in words:
         if not timed or words.index("setdest") != 4:
-            raise NotUnderstood(path, number,
-                                'found setdest out of place; expected `$ns_ at TIME "$node_(ID) setdest X Y SPEED"`')
+            raise NotUnderstood(
+                path, number, 'found setdest out of place; expected `$ns_ at TIME "$node_(ID) setdest X Y SPEED"`'
+            )
         return _leg(path, number, words[2], words[3], words[5:])
     if len(verbs) >= 3 and verbs[1] == "set" and verbs[2] in ("X_", "Y_", "Z_"):
         if len(verbs) == 3:

@@ -27,10 +27,16 @@ ALWAYS_UNPACKED = 1 << 23  # bytes that may be unpacked whatever the ratio
 FARTHEST = 1e12  # of times (s) and coordinates (m): sums and squares of them are still numbers
 MOST_NODES = 100_000  # of a trace
 # what str.splitlines ends a line at, besides the ends that every program knows
-_BREAKS = {"\x0b": "a vertical tab", "\x0c": "a form feed", "\x1c": "a file separator (U+001C)",
-           "\x1d": "a group separator (U+001D)",
-           "\x1e": "a record separator (U+001E)", "\x85": "a next line (U+0085)", "\u2028": "a line separator (U+2028)",
-           "\u2029": "a paragraph separator (U+2029)"}
+_BREAKS = {
+    "\x0b": "a vertical tab",
+    "\x0c": "a form feed",
+    "\x1c": "a file separator (U+001C)",
+    "\x1d": "a group separator (U+001D)",
+    "\x1e": "a record separator (U+001E)",
+    "\x85": "a next line (U+0085)",
+    "\u2028": "a line separator (U+2028)",
+    "\u2029": "a paragraph separator (U+2029)",
+}
 # what a packed file that is not gzip begins with
 _PACKED = {b"PK\x03\x04": "zip", b"BZh": "bzip2", b"\xfd7zXZ": "xz", b"\x28\xb5\x2f\xfd": "zstd", b"7z\xbc\xaf": "7z"}
 
@@ -93,9 +99,7 @@ def read_lines(path: Path, doubts: list[str] | None = None) -> Iterator[str]:
     except OSError as error:
         raise TraceError(path, None, f"cannot be read: {error.strerror}; give a trace file") from None
     except UnicodeDecodeError:
-        raise TraceError(
-            path, None, "not a UTF-8 text file; give a BonnMotion or ns-2 trace, saved as UTF-8"
-        ) from None
+        raise TraceError(path, None, "not a UTF-8 text file; give a BonnMotion or ns-2 trace, saved as UTF-8") from None
     except ValueError:  # a zero byte in the name
         raise TraceError(path, None, "not a valid file name; check it") from None
 
@@ -121,8 +125,10 @@ def _lines(path: Path, file: io.BufferedReader, doubts: list[str] | None) -> Ite
                 path, number, f"found a line of more than {MOST_LINE >> 20} MiB; give a trace, whose lines are shorter"
             )
         if doubts is not None and not line.endswith("\n"):
-            doubts.append(f"the last line ({number}) has no line end, so the file may be truncated and its last number "
-                          "may lack digits; add a line end if the file is complete")
+            doubts.append(
+                f"the last line ({number}) has no line end, so the file may be truncated and its last number "
+                "may lack digits; add a line end if the file is complete"
+            )
         line = line.removesuffix("\n")
         parts = line.splitlines()  # faster than a search for each of them
         if line and not told and (len(parts) > 1 or len(parts[0]) < len(line)):
@@ -135,10 +141,15 @@ def _tell_break(path: Path, number: int, line: str, doubts: list[str] | None) ->
     """Say that a line holds a character that ends a line for some programs, or refuse it."""
     found = next(name for sign, name in _BREAKS.items() if sign in line)
     if doubts is None:
-        raise TraceError(path, number, f"found {found}, which some programs read as a line end; replace it with a line "
-                         "end or a blank")
-    doubts.append(f"line {number} contains {found}, which some programs read as a line end, but this reader does not; "
-                  "replace it with a line end or a blank")
+        raise TraceError(
+            path,
+            number,
+            f"found {found}, which some programs read as a line end; replace it with a line end or a blank",
+        )
+    doubts.append(
+        f"line {number} contains {found}, which some programs read as a line end, but this reader does not; "
+        "replace it with a line end or a blank"
+    )
 
 
 def write_text(path: Path, text: str) -> None:

@@ -138,8 +138,9 @@ def _one_host(stream: random.Random, area: Pair, speed: Pair, pause: Pair, durat
     return Trajectory(np.array(times), np.array(points))
 
 
-def _steady_state(stream: random.Random, area: Pair, speed: Pair,
-                  pause: Pair) -> tuple[Pair, float, Pair | None, float]:
+def _steady_state(
+    stream: random.Random, area: Pair, speed: Pair, pause: Pair
+) -> tuple[Pair, float, Pair | None, float]:
     """Place, residual pause (s), and, for a host under way, where it goes and how fast (m/s)."""
     if stream.random() >= moving_share(area, speed, pause):
         # a host is met in a long pause more often: density p on [p0, p1], and at a uniform point of it

@@ -4,6 +4,7 @@ A file is written under another name in the target folder, synced to disk, and t
 file stays. If the name is a link, or anything but a file, nothing is written: the link may lead to a file of whoever
 started the program.
 """
+
 from __future__ import annotations
 
 import errno
@@ -23,8 +24,9 @@ def check_place(path: Path) -> None:
     except FileNotFoundError:
         return
     if stat.S_ISLNK(there):
-        raise OSError(errno.ELOOP, "it is a symbolic link, and files are not written through links; remove it",
-                      str(path))
+        raise OSError(
+            errno.ELOOP, "it is a symbolic link, and files are not written through links; remove it", str(path)
+        )
     if not stat.S_ISREG(there):
         what = "a folder" if stat.S_ISDIR(there) else "not an ordinary file"
         raise OSError(errno.EEXIST, f"it is {what}; remove it, or choose another name", str(path))

@@ -4,6 +4,7 @@ The rule of the design: one radio broadcast to several tree neighbors "where tha
 bystanders' work counted in". The constants are the standard's (node/schema/air.py), and those of the emulated medium
 too; what the rule makes of them need not be exact, because it only compares.
 """
+
 from __future__ import annotations
 
 from node.schema.air import ACK_BYTES, CW_MIN, DIFS, OVERHEAD_BYTES, PREAMBLE, SIFS, SLOT
@@ -23,8 +24,7 @@ def broadcast_cost(size: int, base_rate: float) -> float:
     return CONTENTION + PREAMBLE + (size + OVERHEAD_BYTES) * 8 / base_rate
 
 
-def broadcast_is_cheaper(size: int, missing: list[float], bystanders: int,
-                         base_rate: float, data_rate: float) -> bool:
+def broadcast_is_cheaper(size: int, missing: list[float], bystanders: int, base_rate: float, data_rate: float) -> bool:
     """Whether one broadcast costs less than a unicast to each addressee.
 
     `size`: bytes of the datagram. `missing`: for each addressee the share of broadcasts that did not reach it

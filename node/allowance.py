@@ -7,6 +7,7 @@ channel (links.py), in order.
 The limits lie far above what protocols do: a program that starts with 1,024 filters, and stops, makes as many messages
 of one filter each.
 """
+
 from __future__ import annotations
 
 import math

@@ -8,6 +8,7 @@ receiver believes never rests on which beacons came, and an answer takes no data
 A neighbor that is heard no more is not told so by an answer, because it hears no question: a list that became shorter
 is said in TOLD beacons on end.
 """
+
 from __future__ import annotations
 
 from hashlib import blake2s
@@ -45,8 +46,15 @@ class Said:
             self._check = check(hello)
         self._whole -= 1
         # who is new in the list knows nothing yet; a list that rotates is another one each time
-        if before is None or self.asked or self._whole <= 0 or before.interval != hello.interval \
-                or rotates(before) or rotates(hello) or not set(hello.heard) <= set(before.heard):
+        if (
+            before is None
+            or self.asked
+            or self._whole <= 0
+            or before.interval != hello.interval
+            or rotates(before)
+            or rotates(hello)
+            or not set(hello.heard) <= set(before.heard)
+        ):
             self.asked, self._whole, self._listed = False, WHOLE, 0
             return hello
         if before.heard != hello.heard:

@@ -5,6 +5,7 @@ do not see each other. What parts may call of each other, and the rule, is in `s
 `datagram_received`, the client operations, `start`, `stop`, `flush_records`; they are handled one
 at a time, so nothing called back from here may come in again.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -46,8 +47,9 @@ class Broker:
 
     channels: type[Links] = Links  # a world may watch what is sent
 
-    def __init__(self, node: NodeId, epoch: Epoch, config: NodeConfig, env: Environment,
-                 decode: Decode = wire.decode) -> None:
+    def __init__(
+        self, node: NodeId, epoch: Epoch, config: NodeConfig, env: Environment, decode: Decode = wire.decode
+    ) -> None:
         for wrong in config.mismatches():
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config = config
@@ -59,22 +61,35 @@ class Broker:
         self.courier = Courier(self.station, self.relay, self)
         self.links = self.channels(self.station, self.neighbors, self)
         self.tree: Tree = TREES[config.tree](
-            trees.Surroundings(self.station, self.neighbors, self.relay, self.links, self))
+            trees.Surroundings(self.station, self.neighbors, self.relay, self.links, self)
+        )
         self.relay.begin({**self.tree.relayed_messages, **self.courier.relayed_messages})
         table, seen = SubscriptionTable(), SeenEvents()
         self.recovery: Recovery | None = None
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](
-                recovery.Surroundings(self.station, self.links, self.courier, table, seen, self))
+                recovery.Surroundings(self.station, self.links, self.courier, table, seen, self)
+            )
         self.routing = STRATEGIES[config.strategy](
-            Surroundings(self.station, self.links, self.tree, self, table, seen, self.recovery))
+            Surroundings(self.station, self.links, self.tree, self, table, seen, self.recovery)
+        )
         self.reconciler = self._reconciler()
         self.clients = Clients(self.station, self.routing)
         self.sessions = Sessions(self.station, self.neighbors, self.links, self.routing, self.tree)
-        self._hop = {**self.neighbors.hop_messages, **self.links.hop_messages, **self.relay.hop_messages,
-                     **self.tree.hop_messages, **self.routing.hop_messages, **self.sessions.hop_messages}
-        self._link = {**self.routing.link_messages, **self.tree.link_messages, **self.reconciler.link_messages,
-                      **self.sessions.link_messages}
+        self._hop = {
+            **self.neighbors.hop_messages,
+            **self.links.hop_messages,
+            **self.relay.hop_messages,
+            **self.tree.hop_messages,
+            **self.routing.hop_messages,
+            **self.sessions.hop_messages,
+        }
+        self._link = {
+            **self.routing.link_messages,
+            **self.tree.link_messages,
+            **self.reconciler.link_messages,
+            **self.sessions.link_messages,
+        }
         if self.recovery is not None:
             self._link |= self.recovery.link_messages
 
@@ -84,8 +99,7 @@ class Broker:
         common = self.station, self.links, self.courier
         if "tables" in keys()["strategy"].choices[self.config.strategy].supplies:
             routing = cast(Routing, self.routing)  # config.toml says so of ours; trial.py looks at those from outside
-            return RECONCILERS[self.config.reconcile](
-                reconcile.Surroundings(*common, routing, self.routing.table))
+            return RECONCILERS[self.config.reconcile](reconcile.Surroundings(*common, routing, self.routing.table))
         return Strawman(reconcile.Surroundings(*common, self.routing, self.routing.table))
 
     # ---- inputs ---------------------------------------------------------------------------
@@ -214,10 +228,15 @@ class Broker:
         self.links.close(link)
         self.reconciler.lost(link)
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId,
-                 path: Route | None, role: str) -> None:
-        self.env.record("link_replaced", rid=str(rid), lost=str(lost), new=str(new),
-                        path=None if path is None else list(path), role=role)
+    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
+        self.env.record(
+            "link_replaced",
+            rid=str(rid),
+            lost=str(lost),
+            new=str(new),
+            path=None if path is None else list(path),
+            role=role,
+        )
         if role in reconcile.NEW_ENDS:
             self.routing.replaces(new)
         self.reconciler.replaced(rid, lost, new, path, role)

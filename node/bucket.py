@@ -1,4 +1,5 @@
 """A bucket that fills with time: so much at once, and so much a second on and on."""
+
 from __future__ import annotations
 
 

@@ -5,6 +5,7 @@ over datagrams: sequence numbers, cumulative and selective acknowledgement, the 
 Karn's rule, and retransmission as soon as something sent later has been acknowledged (the order of RFC 8985).
 It knows neither clock nor air: `links.Links` tells it the time and carries its messages.
 """
+
 from __future__ import annotations
 
 import math
@@ -72,8 +73,7 @@ class Parcel:
 
     __slots__ = ("event", "last", "message", "piece", "size")
 
-    def __init__(self, message: wire.Message | None, piece: bytes, last: bool, size: int,
-                 event: str | None) -> None:
+    def __init__(self, message: wire.Message | None, piece: bytes, last: bool, size: int, event: str | None) -> None:
         self.message = message  # None for a piece of a larger one
         self.piece = piece
         self.last = last

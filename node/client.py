@@ -8,6 +8,7 @@
 
 A client is for one thread. Its subscriptions end with it.
 """
+
 from __future__ import annotations
 
 import socket
@@ -67,13 +68,16 @@ class Client:
             if greeting.get("ok") is False:
                 raise ClientError(f"{path}: {greeting.get('error', 'refused')}")
             if greeting.get("roamcast") != lines.PROTOCOL:
-                raise ClientError(f"{path}: not the control socket of a node of this version; use one version for node "
-                                  "and client")
+                raise ClientError(
+                    f"{path}: not the control socket of a node of this version; use one version for node and client"
+                )
             self.node, self.epoch, self.name = greeting["node"], greeting["epoch"], greeting["client"]
         except OSError as error:
             self._socket.close()
-            raise ClientError(f"{path}: no node listens here ({error.strerror or error}); "
-                              "start `roamcast node --control` with this path") from None
+            raise ClientError(
+                f"{path}: no node listens here ({error.strerror or error}); "
+                "start `roamcast node --control` with this path"
+            ) from None
         except BaseException:
             self._socket.close()
             raise
@@ -94,8 +98,9 @@ class Client:
                 return self._socket.connect(str(self._path))
             except BlockingIOError:  # its queue of those who knock is full
                 if time.monotonic() > deadline:
-                    raise ClientError(f"{self._path}: the node is too busy to accept within {self._timeout:g} s; try "
-                                      "again later") from None
+                    raise ClientError(
+                        f"{self._path}: the node is too busy to accept within {self._timeout:g} s; try again later"
+                    ) from None
                 time.sleep(RETRY)
 
     def subscribe(self, filter: str) -> str:
@@ -163,8 +168,9 @@ class Client:
         try:
             raw = lines.encode(request)
         except TypeError as error:
-            raise ClientError(f"found an attribute of another type ({error}); give text, int, float, bool or "
-                              "bytes") from None
+            raise ClientError(
+                f"found an attribute of another type ({error}); give text, int, float, bool or bytes"
+            ) from None
         if len(raw) > lines.LONGEST:
             raise ClientError(f"found a request of {len(raw)} bytes; expected at most {lines.LONGEST}")
         try:
@@ -175,8 +181,9 @@ class Client:
                 if time.monotonic() > deadline:  # events without end are no answer
                     raise TimeoutError
         except TimeoutError:
-            raise ClientError(f"{self._path}: the node did not answer within {self._timeout:g} s; try again "
-                              "later") from None
+            raise ClientError(
+                f"{self._path}: the node did not answer within {self._timeout:g} s; try again later"
+            ) from None
         except OSError as error:
             raise ClientError(f"{self._path}: the node went away ({error.strerror or error})") from None
         if not answer["ok"]:
@@ -189,9 +196,16 @@ class Client:
             if len(self._events) >= WAITING:
                 self._skipped(1)
                 return
-            self._events.append(Received(line["event"], lines.attributes_in(line["attributes"]),
-                                         lines.binary_in("payload", line["payload"]), line["hops"],
-                                         line["published"], line.get("recovered", False)))
+            self._events.append(
+                Received(
+                    line["event"],
+                    lines.attributes_in(line["attributes"]),
+                    lines.binary_in("payload", line["payload"]),
+                    line["hops"],
+                    line["published"],
+                    line.get("recovered", False),
+                )
+            )
         else:
             self._skipped(int(line.get("lost", 0)))
 
@@ -219,9 +233,10 @@ class Client:
                 raise ClientError(f"{self._path}: the node went away")
             self._buffer += more
         raw = bytes(self._buffer[:end])
-        del self._buffer[:end + 1]
+        del self._buffer[: end + 1]
         try:
             return lines.decode(raw)
         except lines.BadLine:
-            raise ClientError(f"{self._path}: found a program that is not a node; give a node's control "
-                              "socket") from None
+            raise ClientError(
+                f"{self._path}: found a program that is not a node; give a node's control socket"
+            ) from None

@@ -4,6 +4,7 @@ cugola-murphy-picco-mobile-environment, section 2 (the broker's side of a client
 name and a callback; the routing knows it as a hop by its name. Nothing is queued here: whoever
 attaches a slow client brings the queue.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -79,8 +80,9 @@ class Clients:
         own[wanted.hash] = wanted
         self._bytes[client] += len(wanted.key)
         self._since[client, wanted.hash] = self._env.now()
-        self._env.record("subscribed", client=client, filter=str(wanted), hash=wanted.hash.hex(),
-                              constraints=wanted.as_record())
+        self._env.record(
+            "subscribed", client=client, filter=str(wanted), hash=wanted.hash.hex(), constraints=wanted.as_record()
+        )
         self._routing.subscribe(client, wanted)
         return wanted
 
@@ -102,21 +104,24 @@ class Clients:
         check_attributes(attributes)
         checked = cast(Attributes, dict(attributes))  # a copy, since the caller may change its own
         if len(payload) > MAX_PAYLOAD:
-            raise ClientError(f"payload: found {len(payload)} bytes; expected at most {MAX_PAYLOAD}, or publish a "
-                              "reference instead")
+            raise ClientError(
+                f"payload: found {len(payload)} bytes; expected at most {MAX_PAYLOAD}, or publish a reference instead"
+            )
         self._sequence += 1
         name = EventId(*self._me, self._sequence)
         event = wire.Event(*name, self._env.now(), 0, checked, payload)
-        self._env.record("published", client=client, event=str(name),
-                              attributes=attributes_as_record(checked), bytes=len(payload))
+        self._env.record(
+            "published", client=client, event=str(name), attributes=attributes_as_record(checked), bytes=len(payload)
+        )
         self._routing.publish(event)
         return name
 
     def wanted_at(self, client: str, attributes: Attributes, born: float) -> bool:
         """Whether the client subscribed to such an event before it was published, at `born` (s by this node's
         clock)."""
-        return any(wanted.matches(attributes) and self._since[client, key] <= born
-                   for key, wanted in self._own(client).items())
+        return any(
+            wanted.matches(attributes) and self._since[client, key] <= born for key, wanted in self._own(client).items()
+        )
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         """Deliver an event that the client wants and has not had, from the routing or late from a recovery."""
@@ -124,8 +129,9 @@ class Clients:
         if self._deliver[client][recovered](event) is False:
             self._env.record("undelivered", client=client, event=str(name))
             return
-        self._env.record("delivered", client=client, event=str(name), hops=event.hops,
-                              published=event.published, recovered=recovered)
+        self._env.record(
+            "delivered", client=client, event=str(name), hops=event.hops, published=event.published, recovered=recovered
+        )
 
     def _check_room(self, client: str, size: int) -> None:
         """Raises ClientError when another filter of so many bytes finds no room."""

@@ -9,6 +9,7 @@ UNUSUAL), and wire does it the long way and names the fault. tests/node/test_cod
 The functions are written as source text, as `namedtuple` does it: a call for each field would take longer than
 the fields.
 """
+
 from __future__ import annotations
 
 import math
@@ -29,8 +30,12 @@ Writer = Callable[[bytearray, Any], None]
 _ARRAY, _BYTES, _TEXT, _MAP = 0x80, 0x40, 0x60, 0xA0  # first byte of an empty one (RFC 8949, section 3)
 _NULL, _DOUBLE = 0xF6, 0xFB
 _BOOLS = {0xF4: False, 0xF5: True}
-_FORMS = {24: (struct.Struct(">B"), 24), 25: (struct.Struct(">H"), 2**8),  # and the least number of each
-          26: (struct.Struct(">I"), 2**16), 27: (struct.Struct(">Q"), 2**32)}
+_FORMS = {
+    24: (struct.Struct(">B"), 24),
+    25: (struct.Struct(">H"), 2**8),  # and the least number of each
+    26: (struct.Struct(">I"), 2**16),
+    27: (struct.Struct(">Q"), 2**32),
+}
 _HEAD_8, _HEAD_16, _HEAD_32, _HEAD_64 = map(struct.Struct, (">BB", ">BH", ">BI", ">BQ"))
 _FLOAT = struct.Struct(">d")
 _TAGGED = struct.Struct(">Bd")
@@ -47,15 +52,24 @@ UNUSUAL = (Unusual, IndexError, KeyError, ValueError, TypeError, AttributeError,
 def reader(cls: type[tuple[Any, ...]], types: list[schema.Type], inside: Mapping[int, Reader]) -> Reader | None:
     """Reads the fields of a message behind its code. None for a message that takes the long way always.
     `inside`: by code what fields of type `message` may hold."""
-    return _function("read(data, at)", types, _reading, [], [f"return make(cls, ({_names(types)})), at"],
-                     cls=cls, make=tuple.__new__, inside=inside)
+    return _function(
+        "read(data, at)",
+        types,
+        _reading,
+        [],
+        [f"return make(cls, ({_names(types)})), at"],
+        cls=cls,
+        make=tuple.__new__,
+        inside=inside,
+    )
 
 
 def writer(code: int, types: list[schema.Type], inside: Mapping[type, Writer]) -> Writer | None:
     """Appends a message with its code to bytes; None as for `reader`."""
     head = bytes([_ARRAY + len(types) + 1]) + cbor2.dumps(code)
-    return _function("write(out, message)", types, _writing,
-                     [f"out += {head!r}", f"{_names(types)} = message"], [], inside=inside)
+    return _function(
+        "write(out, message)", types, _writing, [f"out += {head!r}", f"{_names(types)} = message"], [], inside=inside
+    )
 
 
 def read_code(data: bytes, at: int) -> tuple[int, int, int]:
@@ -67,8 +81,14 @@ def read_code(data: bytes, at: int) -> tuple[int, int, int]:
     return count, code, at
 
 
-def _function(head: str, types: list[schema.Type], body: Callable[[schema.Type, str], list[str]],
-              before: list[str], after: list[str], **names: object) -> Callable[..., Any] | None:
+def _function(
+    head: str,
+    types: list[schema.Type],
+    body: Callable[[schema.Type, str], list[str]],
+    before: list[str],
+    after: list[str],
+    **names: object,
+) -> Callable[..., Any] | None:
     if not types or any(kind.contains("filter") for kind in types):
         return None
     lines = [*before, *(line for i, kind in enumerate(types) for line in body(kind, f"v{i}")), *after]
@@ -93,28 +113,47 @@ def _reading(kind: schema.Type, into: str) -> list[str]:
     """Lines that read a value at `at` into a variable."""
     if kind.kind in schema.UNSIGNED:
         least, bits = kind.kind == "epoch", schema.UNSIGNED[kind.kind]
-        return [f"{into} = data[at]", "at += 1",
-                f"if {into} > 23: {into}, at = _long(data, at, {into}, {2**bits - 1})",
-                *([f"if not {into}: raise Unusual"] if least else [])]
+        return [
+            f"{into} = data[at]",
+            "at += 1",
+            f"if {into} > 23: {into}, at = _long(data, at, {into}, {2**bits - 1})",
+            *([f"if not {into}: raise Unusual"] if least else []),
+        ]
     if kind.kind == "list":
-        return [f"{into}_n = data[at] - {_ARRAY}", "at += 1",
-                f"if {into}_n > 23: {into}_n, at = _long(data, at, {into}_n)",
-                f"if not 0 <= {into}_n <= {kind.bound}: raise Unusual",
-                f"{into} = []",
-                f"for _ in range({into}_n):", *_indented(_reading(kind.items[0], into + "_")),
-                f"    {into}.append({into}_)", f"{into} = tuple({into})"]
+        return [
+            f"{into}_n = data[at] - {_ARRAY}",
+            "at += 1",
+            f"if {into}_n > 23: {into}_n, at = _long(data, at, {into}_n)",
+            f"if not 0 <= {into}_n <= {kind.bound}: raise Unusual",
+            f"{into} = []",
+            f"for _ in range({into}_n):",
+            *_indented(_reading(kind.items[0], into + "_")),
+            f"    {into}.append({into}_)",
+            f"{into} = tuple({into})",
+        ]
     if kind.kind == "tuple":
-        return [f"if data[at] != {_ARRAY + len(kind.items)}: raise Unusual", "at += 1",
-                *(line for i, item in enumerate(kind.items) for line in _reading(item, f"{into}{i}")),
-                f"{into} = ({_names(kind.items, into)})"]
+        return [
+            f"if data[at] != {_ARRAY + len(kind.items)}: raise Unusual",
+            "at += 1",
+            *(line for i, item in enumerate(kind.items) for line in _reading(item, f"{into}{i}")),
+            f"{into} = ({_names(kind.items, into)})",
+        ]
     if kind.kind == "optional":
-        return [f"if data[at] == {_NULL}:", f"    {into} = None", "    at += 1",
-                "else:", *_indented(_reading(kind.items[0], into))]
+        return [
+            f"if data[at] == {_NULL}:",
+            f"    {into} = None",
+            "    at += 1",
+            "else:",
+            *_indented(_reading(kind.items[0], into)),
+        ]
     if kind.kind == "bool":
         return [f"{into} = _BOOLS[data[at]]", "at += 1"]
     if kind.kind == "message":
-        return ["count, code, at = read_code(data, at)", f"{into}, at = inside[code](data, at)",
-                f"if count != len({into}) + 1: raise Unusual"]
+        return [
+            "count, code, at = read_code(data, at)",
+            f"{into}, at = inside[code](data, at)",
+            f"if count != len({into}) + 1: raise Unusual",
+        ]
     bound = f", {kind.bound}" if kind.bound else ""
     return [f"{into}, at = _read_{kind.kind}(data, at{bound})"]
 
@@ -122,7 +161,7 @@ def _reading(kind: schema.Type, into: str) -> list[str]:
 def _long(data: bytes, at: int, form: int, most: int = 2**64 - 1) -> tuple[int, int]:
     """A number that does not fit into the first byte, whose lower bits are `form`."""
     packed, least = _FORMS[form]
-    number, = packed.unpack_from(data, at)
+    (number,) = packed.unpack_from(data, at)
     if not least <= number <= most:
         raise Unusual
     return number, at + packed.size
@@ -147,7 +186,7 @@ def _read_text(data: bytes, at: int, bound: int) -> tuple[str, int]:
 def _read_f64(data: bytes, at: int) -> tuple[float, int]:
     if data[at] != _DOUBLE:
         raise Unusual
-    value, = _FLOAT.unpack_from(data, at + 1)
+    (value,) = _FLOAT.unpack_from(data, at + 1)
     if not math.isfinite(value):
         raise Unusual
     return value, at + 9
@@ -194,17 +233,24 @@ def _writing(kind: schema.Type, value: str) -> list[str]:
     """Lines that append the value of a variable to `out`."""
     if kind.kind in schema.UNSIGNED:
         least, bits = int(kind.kind == "epoch"), schema.UNSIGNED[kind.kind]
-        return [f"if type({value}) is not int or not {least} <= {value} <= {2**bits - 1}: raise Unusual",
-                f"out += _SMALL[{value}] if {value} < 256 else _head(0, {value})"]
+        return [
+            f"if type({value}) is not int or not {least} <= {value} <= {2**bits - 1}: raise Unusual",
+            f"out += _SMALL[{value}] if {value} < 256 else _head(0, {value})",
+        ]
     if kind.kind == "list":
-        return [f"if not isinstance({value}, (tuple, list)) or len({value}) > {kind.bound}: raise Unusual",
-                f"out.append({_ARRAY} + len({value}))" if kind.bound < 24 else f"out += _head({_ARRAY}, len({value}))",
-                f"for {value}_ in {value}:", *_indented(_writing(kind.items[0], value + "_"))]
+        return [
+            f"if not isinstance({value}, (tuple, list)) or len({value}) > {kind.bound}: raise Unusual",
+            f"out.append({_ARRAY} + len({value}))" if kind.bound < 24 else f"out += _head({_ARRAY}, len({value}))",
+            f"for {value}_ in {value}:",
+            *_indented(_writing(kind.items[0], value + "_")),
+        ]
     if kind.kind == "tuple":
-        return [f"if not isinstance({value}, (tuple, list)): raise Unusual",
-                f"{_names(kind.items, value)} = {value}",
-                f"out.append({_ARRAY + len(kind.items)})",
-                *(line for i, item in enumerate(kind.items) for line in _writing(item, f"{value}{i}"))]
+        return [
+            f"if not isinstance({value}, (tuple, list)): raise Unusual",
+            f"{_names(kind.items, value)} = {value}",
+            f"out.append({_ARRAY + len(kind.items)})",
+            *(line for i, item in enumerate(kind.items) for line in _writing(item, f"{value}{i}")),
+        ]
     if kind.kind == "optional":
         return [f"if {value} is None: out.append({_NULL})", "else:", *_indented(_writing(kind.items[0], value))]
     if kind.kind == "bool":

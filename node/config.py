@@ -3,6 +3,7 @@
 The keys with their types are in schema/keys.py, which is written from there; what of them cannot be is judged in
 schema/config.py, for a scenario as well.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -33,13 +34,18 @@ class NodeConfig(Keys):
         """(key, what comes of it) of each timer with which next to nothing happens: in order, and hardly meant."""
         first = self.hello_interval * self.hello_up
         if first > LONG:
-            yield "hello_interval", f"{self.hello_up} beacons at {self.hello_interval:g} " \
-                f"s make a neighbor, so there is none for {first:g} s"
+            yield (
+                "hello_interval",
+                f"{self.hello_up} beacons at {self.hello_interval:g} "
+                f"s make a neighbor, so there is none for {first:g} s",
+            )
         if self.tree == "none":
             return
-        for key, then in (("leader_interval", "a tree is told so seldom of its leader"),
-                          ("request_wait", "a seeker waits so long before it joins"),
-                          ("merge_wait", "two trees that meet wait so long to become one")):
+        for key, then in (
+            ("leader_interval", "a tree is told so seldom of its leader"),
+            ("request_wait", "a seeker waits so long before it joins"),
+            ("merge_wait", "two trees that meet wait so long to become one"),
+        ):
             if (seconds := getattr(self, key)) > LONG:
                 yield key, f"{seconds:g} s: {then}"
 

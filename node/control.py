@@ -5,6 +5,7 @@ Programs are not trusted: connections, line lengths and queues for slow readers 
 refused gets the reason. A bad line is answered with an error. When a connection ends, its subscriptions end too, a few
 at a time so that the node keeps running meanwhile.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -51,8 +52,9 @@ class Control:
     `serve` runs until it is cancelled; `close` removes the socket.
     """
 
-    def __init__(self, path: Path, broker: Broker | Device, tick: Callable[[], object],
-                 records: Records | None = None) -> None:
+    def __init__(
+        self, path: Path, broker: Broker | Device, tick: Callable[[], object], records: Records | None = None
+    ) -> None:
         """`records`: of the node. A program gets an answer or event only once that is written there."""
         self.broker, self.tick, self.records = broker, tick, records
         self.waiting = 0  # bytes, for all programs
@@ -151,8 +153,9 @@ class _Connection:
             return
         try:
             me = self._broker.me
-            self._put(lines.encode({"roamcast": lines.PROTOCOL, "node": me.node, "epoch": me.epoch,
-                                    "client": self._name}))
+            self._put(
+                lines.encode({"roamcast": lines.PROTOCOL, "node": me.node, "epoch": me.epoch, "client": self._name})
+            )
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._write)
                 await self._read()
@@ -181,12 +184,15 @@ class _Connection:
         while True:
             while (end := buffer.find(b"\n")) >= 0:
                 raw = bytes(buffer[:end])
-                del buffer[:end + 1]
+                del buffer[: end + 1]
                 self._put(lines.encode(await self._answer(raw)))
                 await self._drained()
             if len(buffer) > lines.LONGEST:
-                fault = {"ok": False, "error": f"found a line of more than {lines.LONGEST} bytes; send shorter lines "
-                         "(the connection ends)"}
+                fault = {
+                    "ok": False,
+                    "error": f"found a line of more than {lines.LONGEST} bytes; send shorter lines "
+                    "(the connection ends)",
+                }
                 self._put(lines.encode(fault))
                 with trio.move_on_after(1):
                     await self._written()
@@ -227,8 +233,7 @@ class _Connection:
         attributes = lines.attributes_in(request["attributes"])
         payload = lines.binary_in("payload", request.get("payload", ""))
         if request.get("synced") and (self._records is None or not self._records.kept):
-            raise ClientError("this node keeps no records to sync; start it with --records, or publish "
-                              "without synced")
+            raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
         self._tick()
         return {"event": str(self._broker.publish(self._name, attributes, payload))}
 
@@ -256,8 +261,9 @@ class _Connection:
                 for link in routing.links:
                     if link not in asked and not routing.holds_back(link):
                         asked[link] = broker.links.sent_position(link)
-                told = all(link in asked and broker.links.acknowledged_position(link) >= asked[link]
-                           for link in routing.links)
+                told = all(
+                    link in asked and broker.links.acknowledged_position(link) >= asked[link] for link in routing.links
+                )
                 if not told:
                     await trio.sleep(SETTLE_POLL)
         return {"settled": told, "neighbors": len(routing.links)}
@@ -267,9 +273,16 @@ class _Connection:
         if self._left:
             return False
         name = id_of(event)
-        raw = lines.encode({"event": str(name), "attributes": lines.attributes_out(event.attributes),
-                            "payload": lines.binary_out(event.payload), "hops": event.hops,
-                            "published": event.published, "recovered": recovered})
+        raw = lines.encode(
+            {
+                "event": str(name),
+                "attributes": lines.attributes_out(event.attributes),
+                "payload": lines.binary_out(event.payload),
+                "hops": event.hops,
+                "published": event.published,
+                "recovered": recovered,
+            }
+        )
         if self._waiting + len(raw) > MAX_WAITING or self._control.waiting + len(raw) > MAX_WAITING_IN_ALL:
             self._lose()
             return False

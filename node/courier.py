@@ -3,6 +3,7 @@
 Each broker of the list hands the message to the next by node/relay.py, which repeats it until it is
 acknowledged; nobody repeats it end to end, so it may get lost, and whoever waits for it has a timer.
 """
+
 from __future__ import annotations
 
 from node import wire

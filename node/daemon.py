@@ -3,6 +3,7 @@
 It implements the port of `node.environment` over trio and gives the broker its inputs one at a time. What
 surrounds it, the radio, the files and the boot epoch, is in `node.shell`.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -59,8 +60,14 @@ async def _main(settings: Settings) -> None:
         if settings.control is not None:
             control = Control(settings.control, broker, port.tick, port.records)
         radio.warn()
-        await serve(port, broker, control, port.watch_clock, lambda: radio.follow(port.tick), started=lambda: say(
-            f"node {settings.node}, epoch {port.epoch}, on {radio.describe()}"))
+        await serve(
+            port,
+            broker,
+            control,
+            port.watch_clock,
+            lambda: radio.follow(port.tick),
+            started=lambda: say(f"node {settings.node}, epoch {port.epoch}, on {radio.describe()}"),
+        )
     finally:
         if control is not None:
             control.close()
@@ -84,14 +91,20 @@ def hold(files: Mapping[str, Path | None]) -> list[Lock]:
         for lock in locks:
             lock.release()
         if isinstance(error, Held):
-            raise DaemonError(f"{path}: another node that runs has this file; stop it or choose another path for "
-                              f"--{option}") from None
+            raise DaemonError(
+                f"{path}: another node that runs has this file; stop it or choose another path for --{option}"
+            ) from None
         raise DaemonError(f"{path}: cannot be kept ({error.strerror}); choose another path for --{option}") from None
     return locks
 
 
-async def serve(port: Port, broker: Broker | Device, control: Control | None, *others: Callable[[], Awaitable[None]],
-                started: Callable[[], object] = lambda: None) -> None:
+async def serve(
+    port: Port,
+    broker: Broker | Device,
+    control: Control | None,
+    *others: Callable[[], Awaitable[None]],
+    started: Callable[[], object] = lambda: None,
+) -> None:
     """A node's life from its start to SIGTERM or SIGINT, which end it in order. `others` run beside it;
     `started` is called when the signals are heeded."""
     port.tick()

@@ -4,6 +4,7 @@ A node has no sockets, no clock, no sleep and no global random: all it does to t
 through an `Environment`, and all that happens to it comes in by the methods of `broker.Broker`.
 The worlds implement the port: a heap of timed actions in `sim`, trio and UDP in `daemon`.
 """
+
 from __future__ import annotations
 
 import random

@@ -1,4 +1,5 @@
 """A published event of either kind: plain, or tagged with what a recovery needs (node/recovery/)."""
+
 from __future__ import annotations
 
 from typing import NamedTuple, TypeAlias

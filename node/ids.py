@@ -2,6 +2,7 @@
 
 The text forms are the ones that records carry, so that the analysis joins on plain strings.
 """
+
 from __future__ import annotations
 
 from typing import NamedTuple, final

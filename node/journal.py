@@ -14,6 +14,7 @@ input stands an `untaken` (client, event) for each event that it brought to a cl
 node that returns appends its next life. The config holds the network's secret: a journal is as private as
 that.
 """
+
 from __future__ import annotations
 
 import json
@@ -49,7 +50,8 @@ LONGEST_LINE = 1 << 20  # bytes; the longest is that of an event with all its bo
 def of_the_shell(record: Mapping[str, object]) -> bool:
     """Whether a record is one that no replay makes."""
     return record.get("kind") in OF_THE_SHELL or (
-        record.get("kind") == "refused" and str(record.get("what")).startswith(OF_THE_SOCKET))
+        record.get("kind") == "refused" and str(record.get("what")).startswith(OF_THE_SOCKET)
+    )
 
 
 class JournalError(Exception):
@@ -105,12 +107,28 @@ class JournaledBroker(Broker):
     """A broker that writes its inputs to `journal`, each before it is handled: an `open_journal`, or what else a
     world has to write to."""
 
-    def __init__(self, journal: Writable, node: NodeId, epoch: Epoch, config: NodeConfig, env: Environment,
-                 decode: Callable[[bytes, bytes], wire.Datagram] = wire.decode) -> None:
+    def __init__(
+        self,
+        journal: Writable,
+        node: NodeId,
+        epoch: Epoch,
+        config: NodeConfig,
+        env: Environment,
+        decode: Callable[[bytes, bytes], wire.Datagram] = wire.decode,
+    ) -> None:
         self._journal = journal
         parts = {key: {"name": part.name, "sha256": part.sha256} for key, part in from_outside(asdict(config)).items()}
-        self._write({"journal": FORMAT, "version": __version__, "node": node, "epoch": epoch,
-                     **({"parts": parts} if parts else {}), "config": asdict(config), "random": env.random.getstate()})
+        self._write(
+            {
+                "journal": FORMAT,
+                "version": __version__,
+                "node": node,
+                "epoch": epoch,
+                **({"parts": parts} if parts else {}),
+                "config": asdict(config),
+                "random": env.random.getstate(),
+            }
+        )
         super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode)
 
     def _write(self, line: Mapping[str, object]) -> None:
@@ -166,8 +184,12 @@ class JournaledBroker(Broker):
         super().unsubscribe(client, wanted)
 
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
-        self._input("publish", client=client, payload=binary_out(payload),
-                    attributes={name: _to_json(value) for name, value in attributes.items()})
+        self._input(
+            "publish",
+            client=client,
+            payload=binary_out(payload),
+            attributes={name: _to_json(value) for name, value in attributes.items()},
+        )
         return super().publish(client, attributes, payload)
 
 
@@ -221,9 +243,19 @@ class _ReplayedTimer:
         self._timers.pop(self._number, None)
 
 
-KEYS = {"start": (), "stop": (), "flush": (), "datagram": ("data",), "timer": ("number",), "attach": ("client",),
-        "detach": ("client",), "subscribe": ("client", "filter"), "unsubscribe": ("client", "filter"),
-        "publish": ("client", "attributes", "payload"), "untaken": ("client", "event")}  # of an input, beside t and in
+KEYS = {
+    "start": (),
+    "stop": (),
+    "flush": (),
+    "datagram": ("data",),
+    "timer": ("number",),
+    "attach": ("client",),
+    "detach": ("client",),
+    "subscribe": ("client", "filter"),
+    "unsubscribe": ("client", "filter"),
+    "publish": ("client", "attributes", "payload"),
+    "untaken": ("client", "event"),
+}  # of an input, beside t and in
 HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts")
 MOST_SAID = 10
 
@@ -236,8 +268,9 @@ class _Doubts:
         self._said: set[str] = set()
 
     def look(self, where: str, line: Mapping[str, object]) -> None:
-        known: Collection[str] = HEADER if "journal" in line else ("t", "in",
-                                                                   *KEYS.get(str(line.get("in")), tuple(line)))
+        known: Collection[str] = (
+            HEADER if "journal" in line else ("t", "in", *KEYS.get(str(line.get("in")), tuple(line)))
+        )
         kind = "the header" if "journal" in line else f"input {line.get('in')}"
         for key in line:
             if key not in known:
@@ -246,11 +279,15 @@ class _Doubts:
         if "journal" in line and isinstance(config, dict):
             left = [field.name for field in fields(NodeConfig) if field.name not in config]
             if left:
-                self._once(where, f"the header's config has no {', '.join(left[:MOST_SAID])}: as this version has it "
-                           "by default")
+                self._once(
+                    where,
+                    f"the header's config has no {', '.join(left[:MOST_SAID])}: as this version has it by default",
+                )
             if line.get("version") != __version__:
-                self._once(where, f"written by version {str(line.get('version'))[:40]}; this is {__version__}, and may "
-                           "do otherwise")
+                self._once(
+                    where,
+                    f"written by version {str(line.get('version'))[:40]}; this is {__version__}, and may do otherwise",
+                )
 
     def _once(self, where: str, what: str) -> None:
         if what not in self._said and len(self._said) <= MOST_SAID:
@@ -292,8 +329,9 @@ def replay(path: str | Path, say: Callable[[str], object] = lambda sentence: Non
         except JournalError as error:
             raise type(error)(f"{where}: {error}") from None
         except (KeyError, TypeError, ValueError, AttributeError, IndexError) as error:
-            raise JournalError(f"{where}: damaged line ({type(error).__name__}: {error}); "
-                               "restore the file from a copy") from None
+            raise JournalError(
+                f"{where}: damaged line ({type(error).__name__}: {error}); restore the file from a copy"
+            ) from None
     if life is None:
         raise NoJournal(f"{path}: there is no whole line in it")
     if before is not None:
@@ -306,8 +344,10 @@ LATEST = 1e12  # s: of an input; a whole number of JSON may have more digits tha
 def _time(t: object, before: float) -> float:
     """The time of an input, which is not before that of the input ahead of it. Raises JournalError."""
     if not isinstance(t, int | float) or isinstance(t, bool) or not before <= t < LATEST:
-        raise JournalError(f"found t = {str(t)[:40]} after {before:g}; an input has a time, and none before the last "
-                           "one's: lines are missing or out of order, so restore the file from a copy")
+        raise JournalError(
+            f"found t = {str(t)[:40]} after {before:g}; an input has a time, and none before the last "
+            "one's: lines are missing or out of order, so restore the file from a copy"
+        )
     return float(t)
 
 
@@ -322,8 +362,9 @@ def _done(action: Callable[[], object], env: _Replayed) -> list[dict[str, object
 LONGEST_LINE = 1 << 24  # bytes; a device file that never ends has no line ends either
 
 
-def read_lines(path: str | Path, what: str,
-               say: Callable[[str], object] = lambda sentence: None) -> Iterator[tuple[str, dict[str, Any]]]:
+def read_lines(
+    path: str | Path, what: str, say: Callable[[str], object] = lambda sentence: None
+) -> Iterator[tuple[str, dict[str, Any]]]:
     """("file:line", object) of every line of a file of JSON Lines; a last one that was torn is left out, and said.
 
     Raises JournalError, which says that a line is not `what`.
@@ -331,8 +372,9 @@ def read_lines(path: str | Path, what: str,
     with open(path, "rb") as file:
         for number, raw in enumerate(iter(lambda: file.readline(LONGEST_LINE), b""), 1):
             if len(raw) == LONGEST_LINE:
-                raise JournalError(f"{path}:{number}: a line of more than 16 MiB is not {what}; restore the file "
-                                   "from a copy")
+                raise JournalError(
+                    f"{path}:{number}: a line of more than 16 MiB is not {what}; restore the file from a copy"
+                )
             if not raw.endswith(b"\n"):
                 say(f"{path}:{number}: cut short, and left out")
                 return
@@ -353,10 +395,14 @@ def _begin(header: dict[str, Any]) -> tuple[Broker, _Replayed]:
         raise JournalError(f"journal format {header['journal']}, this version reads {FORMAT}")
     unknown = sorted(set(header["config"]) - {field.name for field in fields(NodeConfig)})
     if unknown:
-        raise JournalError(f"written by version {header['version']}, whose config has {unknown[0]!r}: "
-                           "replay it with that version")
-    odd = [field.name for field in fields(NodeConfig)
-           if type(header["config"].get(field.name, field.default)) not in _TYPES[type(field.default)]]
+        raise JournalError(
+            f"written by version {header['version']}, whose config has {unknown[0]!r}: replay it with that version"
+        )
+    odd = [
+        field.name
+        for field in fields(NodeConfig)
+        if type(header["config"].get(field.name, field.default)) not in _TYPES[type(field.default)]
+    ]
     if odd:
         raise JournalError(f"{odd[0]} of the config is {header['config'][odd[0]]!r}: restore the file from a copy")
     node, epoch = header["node"], header["epoch"]
@@ -374,11 +420,14 @@ def _same_parts(header: Mapping[str, Any]) -> None:
     for key, told in header.get("parts", {}).items():
         part = given.get(key)
         if part is None:
-            raise JournalError(f"the node's {key} {str(told['name'])[:64]!r} came from outside the checkout, and is "
-                               f"not here; {cure}")
+            raise JournalError(
+                f"the node's {key} {str(told['name'])[:64]!r} came from outside the checkout, and is not here; {cure}"
+            )
         if part.sha256 != told["sha256"]:
-            raise JournalError(f"the node's {key} {str(told['name'])[:64]!r} had the SHA-256 "
-                               f"{str(told['sha256'])[:12]}, and that of {part.source} is {part.sha256[:12]}; {cure}")
+            raise JournalError(
+                f"the node's {key} {str(told['name'])[:64]!r} had the SHA-256 "
+                f"{str(told['sha256'])[:12]}, and that of {part.source} is {part.sha256[:12]}; {cure}"
+            )
 
 
 def _action(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[], object]:
@@ -387,8 +436,10 @@ def _action(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[]
     if kind == "timer":
         action = env.timers.pop(line["number"], None) if type(line["number"]) is int else None
         if action is None:
-            raise JournalError(f"timer {line['number']} fired, which this version of the node has not set or has "
-                               "cancelled: replay the journal with the version that wrote it")
+            raise JournalError(
+                f"timer {line['number']} fired, which this version of the node has not set or has "
+                "cancelled: replay the journal with the version that wrote it"
+            )
         return action
     if kind == "datagram":
         return partial(broker.datagram_received, binary_in("data", line["data"]))

@@ -23,6 +23,7 @@ had to drop because the program read too slowly, in their place: {"lost": how ma
 far}. A key that a request does not know, or that it has twice, is a fault.
 A value is text, a number, true or false, or bytes as {"bytes": BASE64}.
 """
+
 from __future__ import annotations
 
 import base64
@@ -60,10 +61,12 @@ def decode(raw: bytes) -> dict[str, Any]:
 
 
 # What each request takes besides "do": its type, and whether it must be there.
-_REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {"subscribe": {"filter": (str, True)},
-                                                      "unsubscribe": {"filter": (str, True)},
-             "publish": {"attributes": (dict, True), "payload": (str, False), "synced": (bool, False)},
-             "settle": {"within": (float, True)}}
+_REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
+    "subscribe": {"filter": (str, True)},
+    "unsubscribe": {"filter": (str, True)},
+    "publish": {"attributes": (dict, True), "payload": (str, False), "synced": (bool, False)},
+    "settle": {"within": (float, True)},
+}
 _CALLED = {str: "a text", dict: "an object of names and values", bool: "true or false", float: "a number of seconds"}
 
 
@@ -89,8 +92,10 @@ def check(request: Mapping[str, Any]) -> None:
 
 
 def attributes_out(attributes: Mapping[str, object]) -> dict[str, object]:
-    return {name: {"bytes": binary_out(bytes(value))} if isinstance(value, bytes | bytearray) else value
-            for name, value in attributes.items()}
+    return {
+        name: {"bytes": binary_out(bytes(value))} if isinstance(value, bytes | bytearray) else value
+        for name, value in attributes.items()
+    }
 
 
 def attributes_in(found: object) -> dict[str, object]:

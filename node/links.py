@@ -11,6 +11,7 @@ finds that cheaper. Retransmissions are unicast. The state of one channel is in 
 A neighbor that has had this node tell others more than it may (`allowance`) waits: what follows in its channel is
 neither delivered nor acknowledged for a while, so its own window and queue hold it back.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
@@ -64,8 +65,12 @@ class Links:
         self._resets: dict[tuple[NodeId, int], float] = {}
         self._allowances: Memory[NodeId, Allowance] = Memory(NEIGHBORS)
         self.hop_messages: HopMessages = {
-            wire.Data: self._data, wire.Fragment: self._data, wire.Ack: self._ack, wire.Reset: self._reset,
-            wire.Once: self._once_received}
+            wire.Data: self._data,
+            wire.Fragment: self._data,
+            wire.Ack: self._ack,
+            wire.Reset: self._reset,
+            wire.Once: self._once_received,
+        }
 
     # ---- what others ask --------------------------------------------------------------
     def open(self, link: LinkId, progress: Callable[[], object] | None = None) -> None:
@@ -152,8 +157,10 @@ class Links:
         size = len(encoded)
         if size <= PIECE:
             return [Parcel(message, b"", True, size, event)]
-        return [Parcel(None, encoded[i:i + PIECE], i + PIECE >= size, min(PIECE, size - i), event)
-                for i in range(0, size, PIECE)]
+        return [
+            Parcel(None, encoded[i : i + PIECE], i + PIECE >= size, min(PIECE, size - i), event)
+            for i in range(0, size, PIECE)
+        ]
 
     def _overflow(self, channel: Channel, message: wire.Message, event: str | None) -> None:
         link = str(channel.link)
@@ -207,10 +214,15 @@ class Links:
         if len(sends) > 1 and self._config.multicast:
             missing = [channel.missing for channel, _ in sends]
             bystanders = max(len(self._neighbors.two_way) - len(sends), 0)
-            if broadcast_is_cheaper(parcel.size + ENVELOPE + ADDRESSEE * len(sends), missing, bystanders,
-                                    self._config.base_rate, self._config.data_rate):
+            if broadcast_is_cheaper(
+                parcel.size + ENVELOPE + ADDRESSEE * len(sends),
+                missing,
+                bystanders,
+                self._config.base_rate,
+                self._config.data_rate,
+            ):
                 most = min(ADDRESSEES, (BODY - ENVELOPE - parcel.size) // ADDRESSEE)
-                return [sends[i:i + most] for i in range(0, len(sends), most)]
+                return [sends[i : i + most] for i in range(0, len(sends), most)]
         return [[send] for send in sends]
 
     @staticmethod

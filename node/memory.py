@@ -1,4 +1,5 @@
 """A memory that is bounded: of more than it holds, what was remembered longest ago is forgotten."""
+
 from __future__ import annotations
 
 from collections import OrderedDict

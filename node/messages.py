@@ -4,6 +4,7 @@ A class is a NamedTuple of the table's fields and a Message; its name is the tab
 RelayAck). messages.pyi writes the same classes out with their types, for readers, editors and type checkers;
 `python -m node.schema.typed` writes that file again. Who sends or receives messages takes the classes from `wire`.
 """
+
 from __future__ import annotations
 
 from collections import namedtuple
@@ -34,9 +35,19 @@ class Message:
 
 def _class(table: schema.MessageSchema) -> type[Message]:
     fields = namedtuple(table.class_name, [field.name for field in table.fields])
-    return type(table.class_name, (Message, fields), {
-        "__slots__": (), "__module__": __name__, "__doc__": table.doc,
-        "code": table.code, "name": table.name, "family": table.family, "scope": table.scope})
+    return type(
+        table.class_name,
+        (Message, fields),
+        {
+            "__slots__": (),
+            "__module__": __name__,
+            "__doc__": table.doc,
+            "code": table.code,
+            "name": table.name,
+            "family": table.family,
+            "scope": table.scope,
+        },
+    )
 
 
 CLASSES = {name: _class(table) for name, table in schema.messages().items()}  # by their key in messages.toml

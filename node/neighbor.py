@@ -13,6 +13,7 @@ over its link (node/trees/maodv.py). One missed beacon suffices where few get lo
 so that no answer is as rare there as silence. The question is repeated two to five times, by the same measure: fewer
 tries where few datagrams get lost.
 """
+
 from __future__ import annotations
 
 import math
@@ -45,10 +46,10 @@ def suspicion(loss: float) -> tuple[int, int]:
     """
     unanswered = 1 - (1 - loss) ** 2
     missed = 1
-    while missed < PATIENCE_MOST and loss ** missed * unanswered ** PROBES > RUN_ODDS:
+    while missed < PATIENCE_MOST and loss**missed * unanswered**PROBES > RUN_ODDS:
         missed += 1
     tries = PROBES_LEAST
-    while tries < PROBES and loss ** missed * unanswered ** tries > RUN_ODDS:
+    while tries < PROBES and loss**missed * unanswered**tries > RUN_ODDS:
         tries += 1
     return missed, tries
 

@@ -6,6 +6,7 @@ design's: only two-way links count, a lossy link does not flap, a new epoch repl
 A neighbor comes up when `hello_up` of its last `hello_window` beacons arrived and the latest of them lists
 us. How long it may be silent before it is suspected, and gone, is in `neighbor`.
 """
+
 from __future__ import annotations
 
 import math
@@ -57,7 +58,11 @@ class Neighbors:
         self._window = (1 << min(self._config.hello_window, BEACONS)) - 1
         self.two_way: dict[NodeId, Peer] = {}
         self.hop_messages: HopMessages = {
-            wire.Hello: self._hello, wire.News: self._short, wire.Beat: self._short, wire.Missed: self._missed_ours}
+            wire.Hello: self._hello,
+            wire.News: self._short,
+            wire.Beat: self._short,
+            wire.Missed: self._missed_ours,
+        }
 
     # ---- inputs -----------------------------------------------------------------------------
     def start(self) -> None:
@@ -97,8 +102,13 @@ class Neighbors:
         """A neighbor has not acknowledged what was sent to it at `since` (s): a reason to ask, as a missed beacon is,
         if nothing was heard of it meanwhile. On a lossy link it is none."""
         entry = self._table.get(node)
-        if entry is not None and entry.two_way and entry.lasting and entry.heard_at < since \
-                and entry.suspected_at != entry.heard_at:
+        if (
+            entry is not None
+            and entry.two_way
+            and entry.lasting
+            and entry.heard_at < since
+            and entry.suspected_at != entry.heard_at
+        ):
             entry.suspected_at = entry.heard_at
             self._notices.suspected(entry.peer, entry.tries)
 
@@ -171,10 +181,18 @@ class Neighbors:
         room = BODY - HELLO_BYTES - DIGEST_BYTES * len(digests) - (MISSED_BYTES + MISSED_ENTRY * len(missed))
         heard, hearing = self._listing(min(LISTED, room // HEARD_BYTES))
         status = self._notices.tree_status()
-        beacon = self._said.form(wire.Hello(
-            sequence=self._sequence, interval=min(round(config.hello_interval * 1000), 0xFFFF),
-            heard=tuple(heard), hearing=hearing, leader=status.leader, depth=min(status.depth, 0xFF),
-            seeking=status.seeking, digests=digests))
+        beacon = self._said.form(
+            wire.Hello(
+                sequence=self._sequence,
+                interval=min(round(config.hello_interval * 1000), 0xFFFF),
+                heard=tuple(heard),
+                hearing=hearing,
+                leader=status.leader,
+                depth=min(status.depth, 0xFF),
+                seeking=status.seeking,
+                digests=digests,
+            )
+        )
         self._station.broadcast(beacon, *([wire.Missed(missed)] if missed else []))
 
     def _listing(self, most: int) -> tuple[list[tuple[NodeId, Epoch]], int]:
@@ -182,13 +200,14 @@ class Neighbors:
         now = self._env.now()
         for node in [n for n, e in self._table.items() if not e.two_way and now - e.heard_at > FORGET]:
             del self._table[node]
-        heard = [(e.peer.node, e.peer.epoch) for e in self._table.values()
-                 if e.beacons and now - e.heard_at <= e.patience]
+        heard = [
+            (e.peer.node, e.peer.epoch) for e in self._table.values() if e.beacons and now - e.heard_at <= e.patience
+        ]
         hearing = len(heard)
         if hearing > most:
             start = self._rotation % hearing
             self._rotation = start + most
-            heard = (heard + heard)[start:start + most]
+            heard = (heard + heard)[start : start + most]
         return heard, hearing
 
     def _hello(self, sender: Peer, hello: wire.Hello) -> None:
@@ -215,8 +234,9 @@ class Neighbors:
         heard = hello.heard if hello is not None else message.heard if type(message) is wire.News else None
         self._beacon_came(sender, entry, sequence, entry.interval, heard)
 
-    def _beacon_came(self, sender: Peer, entry: Neighbor, sequence: int, interval: float,
-                     heard: Listing | None) -> None:
+    def _beacon_came(
+        self, sender: Peer, entry: Neighbor, sequence: int, interval: float, heard: Listing | None
+    ) -> None:
         """A beacon, whatever its form. `heard`: whom its sender hears; None if something was missed."""
         entry.beacon(sequence, interval, self._config.hello_losses)
         entry.beacon_at = self._env.now()

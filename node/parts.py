@@ -4,6 +4,7 @@ last.
 Any event may be asked for, also one with a payload of 32 kB. Nothing here asks for a part again: each is acknowledged
 over every hop (node/relay.py), and a message of which one got lost all the same is lost.
 """
+
 from __future__ import annotations
 
 from collections import OrderedDict
@@ -35,7 +36,7 @@ class Parts:
         self._number = self._number + 1 & 0xFFFFFFFF
         count = -(-len(encoded) // PIECE)
         for k in range(count):
-            yield wire.Part(self._number, k, count, encoded[k * PIECE:(k + 1) * PIECE])
+            yield wire.Part(self._number, k, count, encoded[k * PIECE : (k + 1) * PIECE])
 
     def put(self, sender: NodeId, part: wire.Part) -> wire.Message | None:
         """The message when this was its last part to come. Raises wire.Malformed for what is none."""

@@ -7,6 +7,7 @@ these messages would wait there behind events and their round-trip estimate. No 
 
 Everything is bounded: messages in flight, tries, and what is remembered of each neighbor to tell repetitions.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -60,8 +61,14 @@ class Relay:
         self._handlers = handlers
         self._number = self._env.random.getrandbits(16)
 
-    def send(self, to: NodeId, message: wire.Message, failed: Failed | None = None,
-             last_word: bool = False, tries: int = len(WAITS)) -> None:
+    def send(
+        self,
+        to: NodeId,
+        message: wire.Message,
+        failed: Failed | None = None,
+        last_word: bool = False,
+        tries: int = len(WAITS),
+    ) -> None:
         """Take a message to a two-way neighbor; `failed()` is called later, once, if it does not answer to so many
         tries.
 

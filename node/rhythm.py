@@ -4,6 +4,7 @@ A beacon every 0.5 s whose timers fire 3 ms late, each counted from the one befo
 the real hosts of a run would say less than the simulated ones. Counted from when each was due, they keep the
 rhythm. In virtual time nothing is late, and the delays are the intervals themselves.
 """
+
 from __future__ import annotations
 
 from node.environment import Runtime

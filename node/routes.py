@@ -2,6 +2,7 @@
 
 Ids come from the air, and a list of them may hold anything: a circle, a node twice, a sender that is not its sender.
 """
+
 from __future__ import annotations
 
 from node.ids import NodeId
@@ -22,7 +23,7 @@ def between(near: Route, far: Route) -> Route:
     up = next((at for at, node in enumerate(near) if node in far), None)
     if up is None:
         return ()
-    return (*near[:up], *reversed(far[:far.index(near[up]) + 1]))
+    return (*near[:up], *reversed(far[: far.index(near[up]) + 1]))
 
 
 def has_come(route: Route, me: NodeId, sender: NodeId) -> bool:

@@ -12,6 +12,7 @@ tests/test_architecture.py checks:
 - Only a core knows the classes of the parts and connects them: `broker.Broker`, `roaming.device.Device`, and the
   dispatcher of the papers' evaluation, which has neither wire nor channels nor radio.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
@@ -78,8 +79,14 @@ class Neighborhood(Protocol):
 
 
 class OneHop(Protocol):
-    def send(self, to: NodeId, message: wire.Message, failed: Callable[[], None] | None = None,
-             last_word: bool = False, tries: int = ...) -> None:
+    def send(
+        self,
+        to: NodeId,
+        message: wire.Message,
+        failed: Callable[[], None] | None = None,
+        last_word: bool = False,
+        tries: int = ...,
+    ) -> None:
         """Take a message off the channels to one radio neighbor, until it acknowledges (node/relay.py)."""
 
 

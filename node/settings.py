@@ -6,6 +6,7 @@
 
 A scenario may stand in its place; of that only the table [node] counts, and the rates of its radio.
 """
+
 from __future__ import annotations
 
 import ipaddress
@@ -27,8 +28,19 @@ MOST_BYTES = 12 << 20  # of the file, which may be a scenario
 MOST = 2**63  # of a whole number; larger ones are no float
 DISK = (1, 10**7)  # MB
 FAMILIES = ("ipv4", "ipv6")
-OWN = {"id": int, "interface": str, "address": str, "family": str, "broadcast": str, "port": int, "control": str,
-       "records": str, "journal": str, "state": str, "disk": int}
+OWN = {
+    "id": int,
+    "interface": str,
+    "address": str,
+    "family": str,
+    "broadcast": str,
+    "port": int,
+    "control": str,
+    "records": str,
+    "journal": str,
+    "state": str,
+    "disk": int,
+}
 PATHS = ("control", "records", "journal", "state")
 RADIO = {"ibss": str, "mesh": str, "channel": int, "addresses": list, "bssid": str, "country": str}
 _AN = {str: "a text", bool: "true or false", int: "a whole number", float: "a number", list: "a list of texts"}
@@ -75,14 +87,14 @@ def read(path: Path) -> File:
         with path.open("rb") as file:
             data = file.read(MOST_BYTES + 1)
         if len(data) > MOST_BYTES:
-            raise SettingsError(f"{path}: more than {MOST_BYTES >> 20} MiB; give the file that says how this node "
-                                "is set up")
+            raise SettingsError(
+                f"{path}: more than {MOST_BYTES >> 20} MiB; give the file that says how this node is set up"
+            )
         document = tomllib.loads(data.decode("utf-8-sig").replace("\r\n", "\n"))
     except RecursionError:
         raise SettingsError(f"{path}: lists or tables inside each other too deeply; no key takes that") from None
     except OSError as error:
-        raise SettingsError(f"{path}: {error.strerror}; give the file that says how this node is set "
-                            "up") from None
+        raise SettingsError(f"{path}: {error.strerror}; give the file that says how this node is set up") from None
     except ValueError as error:  # no UTF-8, no TOML
         raise SettingsError(f"{path}: not a TOML file: {error}") from None
     config = _config(path, _table(path, document, "node"))
@@ -93,8 +105,7 @@ def read(path: Path) -> File:
     if (wrong := fault(keys)) is not None:
         raise SettingsError(f"{path}: {wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
     if "interface" in keys and "address" in keys:
-        raise SettingsError(f"{path}: address: found beside interface; one of the two says which interface "
-                            "is meant")
+        raise SettingsError(f"{path}: address: found beside interface; one of the two says which interface is meant")
     keys = {("node" if key == "id" else key): Path(value) if key in PATHS else value for key, value in keys.items()}
     network = _network(path, _table(path, document, "radio")) if "radio" in document else None
     return File(keys, network, config)
@@ -102,19 +113,24 @@ def read(path: Path) -> File:
 
 def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) -> File:
     if own := [key for key in OWN if key in document]:
-        raise SettingsError(f"{path}: {own[0]}: found beside [run] or [hosts], as a scenario has them, of which "
-                            "only [node] counts for a node; leave those tables out")
+        raise SettingsError(
+            f"{path}: {own[0]}: found beside [run] or [hosts], as a scenario has them, of which "
+            "only [node] counts for a node; leave those tables out"
+        )
     if "base" in document:
-        raise SettingsError(f"{path}: base: found {document['base']!r}; only a scenario that says all itself can stand "
-                            "here, as the scenario.toml of a run directory does")
+        raise SettingsError(
+            f"{path}: base: found {document['base']!r}; only a scenario that says all itself can stand "
+            "here, as the scenario.toml of a run directory does"
+        )
     return File({}, None, _with_rates(path, document, config), scenario=True)
 
 
 def _with_rates(path: Path, document: Mapping[str, Any], config: NodeConfig) -> NodeConfig:
     """The settings of a scenario, in which the rates are those of its radio where [node] does not say them."""
     radio, node = _table(path, document, "radio"), _table(path, document, "node")
-    rates: dict[str, Any] = {rate: radio[rate] for rate in ("base_rate", "data_rate")
-                             if rate in radio and rate not in node}
+    rates: dict[str, Any] = {
+        rate: radio[rate] for rate in ("base_rate", "data_rate") if rate in radio and rate not in node
+    }
     return _config(path, {**node, **rates}) if rates else config
 
 
@@ -168,13 +184,13 @@ def _table(path: Path, document: Mapping[str, Any], name: str) -> dict[str, Any]
     return table
 
 
-def _known(path: Path, place: str, found: Mapping[str, Any], keys: Mapping[str, Any],
-           tables: tuple[str, ...] = ()) -> None:
+def _known(
+    path: Path, place: str, found: Mapping[str, Any], keys: Mapping[str, Any], tables: tuple[str, ...] = ()
+) -> None:
     for key, value in found.items():
         if key not in keys:
             near = get_close_matches(key, [*keys, *tables], 1)
-            raise SettingsError(f"{path}: {place}{key}: no such "
-                                f"key{f'; did you mean {near[0]}?' if near else ''}")
+            raise SettingsError(f"{path}: {place}{key}: no such key{f'; did you mean {near[0]}?' if near else ''}")
         wanted = keys[key]
         if type(value) is not wanted or wanted is list and any(type(item) is not str for item in value):
             raise SettingsError(f"{path}: {place}{key}: found {value!r}; it takes {_AN[wanted]}")
@@ -187,10 +203,17 @@ def _network(path: Path, table: Mapping[str, Any]) -> wireless.Network:
         found = "both ibss and mesh" if modes else "neither ibss nor mesh"
         raise SettingsError(f"{path}: radio: found {found}; one of them names the network")
     if "channel" not in table:
-        raise SettingsError(f"{path}: radio.channel: not found; every node of the network names the same "
-                            "one, such as 1")
-    network = wireless.Network(modes[0], table[modes[0]], table["channel"], tuple(table.get("addresses", ())),
-                               table.get("bssid"), table.get("country"))
+        raise SettingsError(
+            f"{path}: radio.channel: not found; every node of the network names the same one, such as 1"
+        )
+    network = wireless.Network(
+        modes[0],
+        table[modes[0]],
+        table["channel"],
+        tuple(table.get("addresses", ())),
+        table.get("bssid"),
+        table.get("country"),
+    )
     try:
         wireless.check(network)
     except wireless.WirelessError as error:
@@ -205,8 +228,7 @@ def _config(path: Path, table: Mapping[str, Any]) -> NodeConfig:
         key = known_keys().get(name)
         if key is None:
             near = get_close_matches(name, known_keys(), 1)
-            raise SettingsError(f"{path}: node.{name}: no such "
-                                f"key{f'; did you mean {near[0]}?' if near else ''}")
+            raise SettingsError(f"{path}: node.{name}: no such key{f'; did you mean {near[0]}?' if near else ''}")
         if type(value) is int and abs(value) > MOST:
             raise SettingsError(f"{path}: node.{name}: found a whole number beyond 2**63; a smaller one")
         if key.python is float and type(value) is int:

@@ -8,6 +8,7 @@
 
 A change that the table lacks is a fault of ours, not of whoever sent something: an assertion, which every test checks.
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping, Set

@@ -2,6 +2,7 @@
 
 Its identity, the counter of its datagrams and its limit, encoding and decoding, and what is counted as traffic.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable

@@ -5,6 +5,7 @@ RELAY or ROUTED counts as the type of the message it carries, envelope and retra
 datagram's header, framing and tag count to its first message. So the bytes of all types add up to the
 bytes handed to UDP.
 """
+
 from __future__ import annotations
 
 from node import wire
@@ -16,9 +17,16 @@ Counters = dict[type[wire.Message], list[int]]  # type -> [messages, bytes], and
 
 _ENVELOPES = (wire.Data, wire.Once, wire.Relay, wire.Routed)
 # Messages that carry filters or their hashes, and the fields that do: the papers weigh them by their number.
-_FILTERS = {wire.Sub: ("filters",), wire.Unsub: ("filters",), wire.SubFlush: ("filters",), wire.Snapshot: ("filters",),
-            wire.InformedActivate: ("filters",), wire.Rec: ("add", "remove"), wire.Want: ("filters",),
-            wire.Unwant: ("filters",)}
+_FILTERS = {
+    wire.Sub: ("filters",),
+    wire.Unsub: ("filters",),
+    wire.SubFlush: ("filters",),
+    wire.Snapshot: ("filters",),
+    wire.InformedActivate: ("filters",),
+    wire.Rec: ("add", "remove"),
+    wire.Want: ("filters",),
+    wire.Unwant: ("filters",),
+}
 
 
 class Traffic:
@@ -48,11 +56,14 @@ class Traffic:
         """Write the record, if anything happened, and begin again from zero."""
         if not (self._datagrams_sent or self._datagrams_received or self._dropped):
             return
-        self._env.record("traffic", sent=_rows(self._sent), received=_rows(self._received),
-                              dropped=[{"reason": reason, "datagrams": count}
-                                       for reason, count in sorted(self._dropped.items())],
-                              datagrams_sent=self._datagrams_sent,
-                              datagrams_received=self._datagrams_received)
+        self._env.record(
+            "traffic",
+            sent=_rows(self._sent),
+            received=_rows(self._received),
+            dropped=[{"reason": reason, "datagrams": count} for reason, count in sorted(self._dropped.items())],
+            datagrams_sent=self._datagrams_sent,
+            datagrams_received=self._datagrams_received,
+        )
         self._reset()
 
     def sent(self, messages: tuple[wire.Message, ...], size: int) -> None:
@@ -91,5 +102,7 @@ def _add(counters: Counters, message: wire.Message, size: int) -> None:
 
 
 def _rows(counters: Counters) -> list[dict[str, object]]:
-    return [dict(zip(("type", "messages", "bytes", "filters"), (kind.name, *row)))
-            for kind, row in sorted(counters.items(), key=lambda item: item[0].name)]
+    return [
+        dict(zip(("type", "messages", "bytes", "filters"), (kind.name, *row)))
+        for kind, row in sorted(counters.items(), key=lambda item: item[0].name)
+    ]

@@ -4,6 +4,7 @@ them.
 The checkout's own parts have mypy and tests for this. One from outside is looked at before a run or a life begins, so
 that what it lacks is a sentence and not a node that ends midway.
 """
+
 from __future__ import annotations
 
 import inspect
@@ -40,16 +41,19 @@ def check(config: NodeConfig) -> None:
         broker = Broker(0, 1, config, _Nowhere())
         broker.start()
     except Exception as error:  # other people's code
-        raise OutsideError(f"{where}: a node with it cannot start ({type(error).__name__}: "
-                           f"{error}); correct it") from None
+        raise OutsideError(
+            f"{where}: a node with it cannot start ({type(error).__name__}: {error}); correct it"
+        ) from None
     made = {"strategy": broker.routing, "reconcile": broker.reconciler}
     for key, part in found.items():
         if key == "reconcile" and type(made[key]) is not part.value:
             continue  # without tables there is nothing to reconcile: node.strategy says so, and a note of the scenario
         for name in _MESSAGES[key]:
             if not isinstance(getattr(made[key], name, None), dict):
-                raise OutsideError(f"{part.source}: {part.name}: {part.value.__name__} has no {name}; give each "
-                                   "instance a dict from a message's class to what takes it")
+                raise OutsideError(
+                    f"{part.source}: {part.name}: {part.value.__name__} has no {name}; give each "
+                    "instance a dict from a message's class to what takes it"
+                )
 
 
 def _lacks(key: str, part: Part) -> Iterator[str]:
@@ -71,8 +75,9 @@ def _has_tables(key: str, part: Part) -> bool:
 
 
 def _operations(place: type) -> Iterator[tuple[str, Callable[..., Any]]]:
-    return ((name, value) for name, value in vars(place).items()
-            if inspect.isfunction(value) and not name.startswith("_"))
+    return (
+        (name, value) for name, value in vars(place).items() if inspect.isfunction(value) and not name.startswith("_")
+    )
 
 
 def _takes(own: Callable[..., Any], operation: Callable[..., Any]) -> bool:

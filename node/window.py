@@ -1,4 +1,5 @@
 """A sliding window over numbers that count up: which of the latest have come, in the bits of one integer."""
+
 from __future__ import annotations
 
 Window = tuple[int, int]  # the highest number; bits: bit i is set when `highest - i` has come

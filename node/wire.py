@@ -14,6 +14,7 @@ Both take the quick way of `codec` where they can; what follows here is the rule
 `encode` checks what it sends by the same schema and raises ValueError: a message that every receiver drops
 would stall a channel for ever.
 """
+
 from __future__ import annotations
 
 import math
@@ -45,7 +46,10 @@ _ARRAY_OF = bytes(range(0x80, 0x98))  # first byte of an array, by its length; l
 REASONS = (
     "oversize",  # longer than a datagram or a message may be
     "short",  # no room for the header, the tag, or any message
-    "magic", "version", "flags", "epoch",  # that field of the header
+    "magic",
+    "version",
+    "flags",
+    "epoch",  # that field of the header
     "unauthenticated",  # no tag, but this node has a secret
     "authenticated",  # a tag, but this node has no secret to check it with
     "forged",  # the tag is not that of our secret
@@ -129,7 +133,7 @@ def _messages(datagram: bytes) -> tuple[Message, ...]:
             return tuple(found)
     except codec.UNUSUAL:
         pass
-    items = _loads(datagram[_LAYOUT.size:])
+    items = _loads(datagram[_LAYOUT.size :])
     if type(items) is not list:
         raise Malformed("message", "the body is no array")
     if not items:
@@ -197,7 +201,7 @@ def _verified(datagram: bytes, flags: int, secret: bytes) -> bytes:
         raise Malformed("unauthenticated")
     if len(datagram) < _LAYOUT.size + _HEADER.tag_bytes:
         raise Malformed("short", "no room for the tag")
-    signed, tag = datagram[:-_HEADER.tag_bytes], datagram[-_HEADER.tag_bytes:]
+    signed, tag = datagram[: -_HEADER.tag_bytes], datagram[-_HEADER.tag_bytes :]
     if not compare_digest(tag, _tag(signed, secret)):
         raise Malformed("forged")
     return signed
@@ -238,11 +242,13 @@ def _check(kind: schema.Type, outward: bool) -> Check:
     if kind.kind == "optional":
         some = _check(kind.items[0], outward)
         return lambda value: None if value is None else some(value)
-    plain, out = {"f64": (_f64, _f64_out), "bool": (_bool, _bool),
-                  "attributes": (_attributes_in, _attributes_out),
-                  "filter": (_filter_in, _filter_out),
-                  "message": (lambda value: _unpack(value, "inside"), lambda value: _pack(value, "inside")),
-                  }[kind.kind]
+    plain, out = {
+        "f64": (_f64, _f64_out),
+        "bool": (_bool, _bool),
+        "attributes": (_attributes_in, _attributes_out),
+        "filter": (_filter_in, _filter_out),
+        "message": (lambda value: _unpack(value, "inside"), lambda value: _pack(value, "inside")),
+    }[kind.kind]
     return out if outward else plain
 
 
@@ -255,6 +261,7 @@ def _unsigned(low: int, high: int) -> Check:
         if type(value) is not int or not low <= value <= high:
             raise _Wrong(f"is no integer from {low} to {high}")
         return value
+
     return check
 
 
@@ -263,6 +270,7 @@ def _text(bound: int) -> Check:
         if type(value) is not str or len(value) > bound or len(value.encode()) > bound:
             raise _Wrong(f"is no text of at most {bound} bytes")
         return value
+
     return check
 
 
@@ -271,6 +279,7 @@ def _bytes(bound: int) -> Check:
         if type(value) is not bytes or len(value) > bound:
             raise _Wrong(f"is no byte string of at most {bound} bytes")
         return value
+
     return check
 
 
@@ -284,6 +293,7 @@ def _list(bound: int, item: Check, outward: bool) -> Check:
         if not isinstance(value, (list, tuple)) or len(value) > bound:
             raise _Wrong(f"is no array of at most {bound} items")
         return make([item(one) for one in value])
+
     return check
 
 
@@ -294,6 +304,7 @@ def _tuple(items: list[Check], outward: bool) -> Check:
         if not isinstance(value, (list, tuple)) or len(value) != size:
             raise _Wrong(f"is no array of {size} items")
         return make([item(one) for item, one in zip(items, value)])
+
     return check
 
 
@@ -308,6 +319,7 @@ def _integers(ranges: list[tuple[int, int]], outward: bool) -> Check:
             if type(one) is not int or not low <= one <= high:
                 raise _Wrong(f"holds no integer from {low} to {high} where it should")
         return make(value)
+
     return check
 
 
@@ -384,9 +396,12 @@ _make = tuple.__new__  # what a NamedTuple's own _make does, once the number of 
 
 def _register(cls: type[Message], table: schema.MessageSchema) -> None:
     places = {"hop"} & {table.scope} | ({"inside"} if table.inside else set())
-    _KINDS[table.code] = _Kind(cls, frozenset(places),
-                               tuple(_check(field.type, outward=False) for field in table.fields),
-                               tuple(_check(field.type, outward=True) for field in table.fields))
+    _KINDS[table.code] = _Kind(
+        cls,
+        frozenset(places),
+        tuple(_check(field.type, outward=False) for field in table.fields),
+        tuple(_check(field.type, outward=True) for field in table.fields),
+    )
     _quicken(cls, table, places)
 
 

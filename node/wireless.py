@@ -3,6 +3,7 @@
 Everything here is data: texts in, commands and sentences out; `roamcast radio` runs them. Event messages go one
 radio hop, so a mesh does not forward (mesh_fwding=0): the node is what routes.
 """
+
 from __future__ import annotations
 
 import hashlib
@@ -141,8 +142,10 @@ def choose(found: Sequence[Interface], name: str, others: Sequence[str]) -> Inte
 def check(network: Network) -> None:
     """The network by itself. Raises WirelessError."""
     if not 1 <= len(network.name.encode()) <= NAME_BYTES:
-        raise WirelessError(f"the network's name {network.name!r} has {len(network.name.encode())} bytes; "
-                            f"a name takes 1 to {NAME_BYTES}")
+        raise WirelessError(
+            f"the network's name {network.name!r} has {len(network.name.encode())} bytes; "
+            f"a name takes 1 to {NAME_BYTES}"
+        )
     if network.country is not None and not re.fullmatch("[A-Z]{2}", network.country):
         raise WirelessError(f"country {network.country!r}: two capital letters are wanted, such as DE or US")
     if network.bssid is not None:
@@ -150,8 +153,10 @@ def check(network: Network) -> None:
             raise WirelessError("a mesh has no BSSID; leave it away")
         whole = re.fullmatch("(?i)([0-9a-f]{2})(:[0-9a-f]{2}){5}", network.bssid)
         if whole is None or int(whole[1], 16) & 3 != 2:
-            raise WirelessError(f"BSSID {network.bssid}: of an ad hoc cell it looks like 02:ca:fe:00:00:01, "
-                                "its first byte locally administered and of no group")
+            raise WirelessError(
+                f"BSSID {network.bssid}: of an ad hoc cell it looks like 02:ca:fe:00:00:01, "
+                "its first byte locally administered and of no group"
+            )
     for address in network.addresses:
         try:
             if "/" not in address:
@@ -166,8 +171,10 @@ def frequency(network: Network, radio: Phy, domain: str) -> int:
     the radio lacks the mode."""
     if MODES[network.mode] not in radio.modes:
         can = ", ".join(sorted(radio.modes)) or "not said"
-        raise WirelessError(f"this radio's driver knows no {MODES[network.mode]} mode (it knows: {can}); "
-                            "use another radio, for example a USB one")
+        raise WirelessError(
+            f"this radio's driver knows no {MODES[network.mode]} mode (it knows: {can}); "
+            "use another radio, for example a USB one"
+        )
     found = [c for c in radio.channels if c.number == network.channel]
     usable = ", ".join(str(c.number) for c in radio.channels if not c.forbidden) or "none"
     if not found:
@@ -175,12 +182,19 @@ def frequency(network: Network, radio: Phy, domain: str) -> int:
     for channel in found:  # 2.4 and 6 GHz share numbers; the lower comes first
         if not channel.forbidden:
             return channel.frequency
-    raise WirelessError(f"channel {network.channel} is forbidden in the regulatory domain {domain}: "
-                        f"{found[0].forbidden}; allowed here are {usable}, or set your country with --country")
+    raise WirelessError(
+        f"channel {network.channel} is forbidden in the regulatory domain {domain}: "
+        f"{found[0].forbidden}; allowed here are {usable}, or set your country with --country"
+    )
 
 
-def manager(interface: Interface, found: Sequence[Interface], nmcli: str, supplicants: Sequence[Sequence[str]],
-            sockets: Sequence[str]) -> str | None:
+def manager(
+    interface: Interface,
+    found: Sequence[Interface],
+    nmcli: str,
+    supplicants: Sequence[Sequence[str]],
+    sockets: Sequence[str],
+) -> str | None:
     """Who else manages the interface, and what would take it away from them; None for nobody.
 
     `nmcli`: of `nmcli -t -f DEVICE,STATE device`. `supplicants`: command lines of running wpa_supplicants.
@@ -193,13 +207,14 @@ def manager(interface: Interface, found: Sequence[Interface], nmcli: str, suppli
     for words in supplicants:
         given = [then if word == "-i" else word[2:] for word, then in pairwise([*words, ""]) if word[:2] == "-i"]
         if name in given:
-            return (f"wpa_supplicant holds {name}; end it: systemctl disable --now wpa_supplicant@{name} "
-                    "wpa_supplicant (or kill it, where something else started it)")
+            return (
+                f"wpa_supplicant holds {name}; end it: systemctl disable --now wpa_supplicant@{name} "
+                "wpa_supplicant (or kill it, where something else started it)"
+            )
     p2p = any(i.phy == interface.phy and i.type == "P2P-device" for i in found)
     if supplicants and (name in sockets or f"p2p-dev-{name}" in sockets or p2p):
         what = f"a P2P device on the radio of {name}" if p2p or name not in sockets else name
-        return (f"wpa_supplicant holds {what}, and the radio stays busy; end it: "
-                "systemctl disable --now wpa_supplicant")
+        return f"wpa_supplicant holds {what}, and the radio stays busy; end it: systemctl disable --now wpa_supplicant"
     return None
 
 
@@ -217,20 +232,29 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
     addresses = list(network.addresses)
     if not any(":" not in address for address in addresses):
         addresses.append(link_local(interface.address))
-    steps = [Step(("ip", "link", "set", "dev", dev, "down"), "leave what it is in"),
-             Step(("ip", "address", "flush", "dev", dev), "and the addresses of that"),
-             Step(("iw", "dev", dev, "set", "type", type_), f"{MODES[network.mode]} mode"),
-             Step(("ip", "link", "set", "dev", dev, "addrgenmode", "eui64"), "an IPv6 link-local address by "
-                                                                             "itself", True),
-             Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
-             Step(("iw", "dev", dev, "set", "power_save", "off"), "no sleep, which costs 100 ms a frame", True)]
+    steps = [
+        Step(("ip", "link", "set", "dev", dev, "down"), "leave what it is in"),
+        Step(("ip", "address", "flush", "dev", dev), "and the addresses of that"),
+        Step(("iw", "dev", dev, "set", "type", type_), f"{MODES[network.mode]} mode"),
+        Step(("ip", "link", "set", "dev", dev, "addrgenmode", "eui64"), "an IPv6 link-local address by itself", True),
+        Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
+        Step(("iw", "dev", dev, "set", "power_save", "off"), "no sleep, which costs 100 ms a frame", True),
+    ]
     if network.mode == "ibss":
         cell = (network.bssid,) if network.bssid else ()
-        steps.append(Step(("iw", "dev", dev, "ibss", "join", network.name, str(megahertz), "fixed-freq", *cell),
-                          "join the cell, or begin it"))
+        steps.append(
+            Step(
+                ("iw", "dev", dev, "ibss", "join", network.name, str(megahertz), "fixed-freq", *cell),
+                "join the cell, or begin it",
+            )
+        )
     else:
-        steps.append(Step(("iw", "dev", dev, "mesh", "join", network.name, "freq", str(megahertz), "mesh_fwding=0"),
-                          "join the mesh; the node routes, not the mesh"))
+        steps.append(
+            Step(
+                ("iw", "dev", dev, "mesh", "join", network.name, "freq", str(megahertz), "mesh_fwding=0"),
+                "join the mesh; the node routes, not the mesh",
+            )
+        )
     for address in addresses:
         broadcast = () if ":" in address else ("brd", "+")
         steps.append(Step(("ip", "address", "replace", address, *broadcast, "dev", dev), "its address"))
@@ -247,9 +271,12 @@ def down(interface: Interface) -> list[Step]:
     dev = interface.name
     leave = {"IBSS": "ibss", "mesh point": "mesh"}.get(interface.type)
     steps = [Step(("iw", "dev", dev, leave, "leave"), "leave the network", True)] if leave else []
-    return [*steps, Step(("ip", "link", "set", "dev", dev, "down"), "switch it off"),
-            Step(("ip", "address", "flush", "dev", dev), "take its addresses"),
-            Step(("iw", "dev", dev, "set", "type", "managed"), "managed mode, for access points")]
+    return [
+        *steps,
+        Step(("ip", "link", "set", "dev", dev, "down"), "switch it off"),
+        Step(("ip", "address", "flush", "dev", dev), "take its addresses"),
+        Step(("iw", "dev", dev, "set", "type", "managed"), "managed mode, for access points"),
+    ]
 
 
 def explain(step: Step, said: str) -> str:

@@ -1,5 +1,6 @@
 """What every room's tests share: their examples, what they need besides Python, and a word for those that do not
 run."""
+
 from __future__ import annotations
 
 import gc
@@ -66,16 +67,18 @@ def pytest_runtest_call(item: pytest.Item) -> Iterator[None]:
             return (yield)
         except (AssertionError, TimeoutError, subprocess.TimeoutExpired):
             if (waited := late()) > BUSY:
-                pytest.skip("failed in real time on a busy machine, which let a process wait "
-                            f"{waited:.1f} s: {item.name}")
+                pytest.skip(
+                    f"failed in real time on a busy machine, which let a process wait {waited:.1f} s: {item.name}"
+                )
             raise
 
 
 @contextmanager
 def _pulse():
     """Hands out what tells how long (s) a process that sleeps and wakes waited for a processor at worst."""
-    process = subprocess.Popen([sys.executable, "-I", "-S", "-c", PULSE], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                               text=True)
+    process = subprocess.Popen(
+        [sys.executable, "-I", "-S", "-c", PULSE], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    )
     try:
         process.stdout.readline()
         yield lambda: float(process.communicate()[0])

@@ -3,6 +3,7 @@
 What it mounts is gone with it and seen by nobody else. Root can do it in a chroot, too, whose root is no mount point;
 an ordinary user needs user namespaces, and is root among the mounts.
 """
+
 from __future__ import annotations
 
 import os

@@ -3,6 +3,7 @@
 Everything is taken from the syntax trees and the file names, so nothing here can be fooled by what
 happens to be installed.
 """
+
 from __future__ import annotations
 
 import ast
@@ -40,23 +41,79 @@ MAY_IMPORT_BESIDES = {"emulation/studies": {"analysis"}}  # what runs simulators
 MAY_READ = {"analysis": "node.schema", "topologies": "node.schema", "mobility": "node.schema.outside"}
 NODE_LIBRARIES = {"cbor2"}
 # the shell: trio, sockets and the clock
-NODE_EDGES = {"node/daemon.py", "node/control.py", "node/client.py", "node/roaming/client.py",
-              *(f"node/shell/{name}.py" for name in ("epoch", "interface", "logs", "radio"))}
+NODE_EDGES = {
+    "node/daemon.py",
+    "node/control.py",
+    "node/client.py",
+    "node/roaming/client.py",
+    *(f"node/shell/{name}.py" for name in ("epoch", "interface", "logs", "radio")),
+}
 # Within the node: its parts, and what a part may import besides its own package. The cores, which know the parts, are
 # node/broker.py and node/roaming/device.py. See node/seams.py.
-PARTS = ("clients", "courier", "links", "neighbors", "relay", "trees/", "routing/", "reconcile/",
-         "recovery/", "roaming/")
+PARTS = (
+    "clients",
+    "courier",
+    "links",
+    "neighbors",
+    "relay",
+    "trees/",
+    "routing/",
+    "reconcile/",
+    "recovery/",
+    "roaming/",
+)
 CORES = {"node/broker.py", "node/roaming/device.py", "node/roaming/client.py"}
-NOUNS = {"node", "node.airtime", "node.allowance", "node.beacon", "node.bucket", "node.channel", "node.config",
-         "node.environment", "node.event",
-         "node.filters", "node.ids", "node.memory", "node.neighbor", "node.parts", "node.reconcile", "node.recovery",
-         "node.rhythm", "node.routes", "node.routing.duplicates", "node.routing.table", "node.seams", "node.state",
-         "node.trees", "node.window", "node.wire"}
-OUTSIDE_WORLD = {"asyncio", "multiprocessing", "select", "selectors", "signal", "socket", "subprocess", "threading",
-                 "time", "trio", "datetime", "secrets", "uuid"}
+NOUNS = {
+    "node",
+    "node.airtime",
+    "node.allowance",
+    "node.beacon",
+    "node.bucket",
+    "node.channel",
+    "node.config",
+    "node.environment",
+    "node.event",
+    "node.filters",
+    "node.ids",
+    "node.memory",
+    "node.neighbor",
+    "node.parts",
+    "node.reconcile",
+    "node.recovery",
+    "node.rhythm",
+    "node.routes",
+    "node.routing.duplicates",
+    "node.routing.table",
+    "node.seams",
+    "node.state",
+    "node.trees",
+    "node.window",
+    "node.wire",
+}
+OUTSIDE_WORLD = {
+    "asyncio",
+    "multiprocessing",
+    "select",
+    "selectors",
+    "signal",
+    "socket",
+    "subprocess",
+    "threading",
+    "time",
+    "trio",
+    "datetime",
+    "secrets",
+    "uuid",
+}
 BEFORE_THE_ENVIRONMENT = {"cli/bootstrap.py", "cli/debian.py", "cli/java.py"}  # run by a bare Python
-SEALED = ("node/reconcile/*.py", "emulation/studies/**/*.py", "tests/node/histories.py", "tests/node/test_mutations.py",
-          "tests/node/test_oracle.py", "tests/node/test_reconcile*.py")
+SEALED = (
+    "node/reconcile/*.py",
+    "emulation/studies/**/*.py",
+    "tests/node/histories.py",
+    "tests/node/test_mutations.py",
+    "tests/node/test_oracle.py",
+    "tests/node/test_reconcile*.py",
+)
 WITHOUT_CIRCLES = ("cli", "emulation", "mobility")
 LONGEST = 600  # lines
 
@@ -100,8 +157,9 @@ def test_arrows(room):
             other = name.partition(".")[0]
             if f"{name}.".startswith(f"{MAY_READ.get(room)}."):
                 continue
-            known = MAY_IMPORT[room] | {room}.union(*(more for folder, more in MAY_IMPORT_BESIDES.items()
-                                                      if short(path).startswith(f"{folder}/")))
+            known = MAY_IMPORT[room] | {room}.union(
+                *(more for folder, more in MAY_IMPORT_BESIDES.items() if short(path).startswith(f"{folder}/"))
+            )
             if other in MAY_IMPORT and other not in known or other == "tests":
                 wrong.append(f"{short(path)}:{line} imports {name}")
     assert not wrong
@@ -119,8 +177,11 @@ def test_arrows_inside_the_emulation():
             other = there[0] if there and there[0] in folders else ""
             if other != folder and other not in MAY_IMPORT_INSIDE[folder]:
                 wrong.append(f"{short(path)} imports {name}")
-            if folder == other == "worlds" and here[1:2] and there[1] not in {here[1],
-                                                                              *WORLDS_THAT_BUILD_ON.get(here[1], ())}:
+            if (
+                folder == other == "worlds"
+                and here[1:2]
+                and there[1] not in {here[1], *WORLDS_THAT_BUILD_ON.get(here[1], ())}
+            ):
                 wrong.append(f"{short(path)} imports {name}, of another world")
     assert not wrong
 
@@ -129,8 +190,7 @@ def test_arrows_inside_the_emulation():
 def test_modules_do_not_import_each_other_in_circles(room):
     """Imports inside functions count: whatever is loaded late is needed all the same."""
     names = module_names(room)
-    order = TopologicalSorter({name: imported(parsed(path), names) - {name}
-                               for name, path in names.items()})
+    order = TopologicalSorter({name: imported(parsed(path), names) - {name} for name, path in names.items()})
     try:
         order.prepare()
     except CycleError as error:
@@ -160,8 +220,9 @@ def imported(tree: ast.AST, names: dict[str, Path]) -> set[str]:
 def test_the_contracts_need_nothing_of_the_node():
     """Who may read node.schema gets no more of the node by it."""
     for path in (ROOT / "node" / "schema").glob("*.py"):
-        names = {name.partition(".")[0] for _, name in imports(parsed(path))
-                 if not f"{name}.".startswith("node.schema.")}
+        names = {
+            name.partition(".")[0] for _, name in imports(parsed(path)) if not f"{name}.".startswith("node.schema.")
+        }
         assert names <= sys.stdlib_module_names | {"__future__"} | NODE_LIBRARIES
     assert not list(imports(parsed(ROOT / "node" / "__init__.py")))
 
@@ -183,8 +244,11 @@ def test_a_node_has_no_way_out_but_its_environment():
         if short(path) in NODE_EDGES:
             continue
         tree = parsed(path)
-        wrong += [f"{short(path)}:{line} imports {name}" for line, name in imports(tree)
-                  if name.partition(".")[0] in OUTSIDE_WORLD]
+        wrong += [
+            f"{short(path)}:{line} imports {name}"
+            for line, name in imports(tree)
+            if name.partition(".")[0] in OUTSIDE_WORLD
+        ]
         for item in ast.walk(tree):  # `random.Random` is a type; `random.random()` is the global generator
             if isinstance(item, ast.Attribute) and ast.unparse(item).startswith("random."):
                 if ast.unparse(item).split(".")[1] != "Random":
@@ -193,8 +257,11 @@ def test_a_node_has_no_way_out_but_its_environment():
 
 
 def parts() -> list[Path]:
-    return [path for path in modules("node") if short(path) not in CORES
-            and short(path).removeprefix("node/").removesuffix(".py").startswith(PARTS)]
+    return [
+        path
+        for path in modules("node")
+        if short(path) not in CORES and short(path).removeprefix("node/").removesuffix(".py").startswith(PARTS)
+    ]
 
 
 def test_a_part_imports_no_other_part():
@@ -214,8 +281,12 @@ def test_a_part_imports_no_other_part():
 
 
 def protocols(room: str) -> dict[str, ast.ClassDef]:
-    return {item.name: item for path in modules(room) for item in ast.walk(parsed(path))
-            if isinstance(item, ast.ClassDef) and "Protocol" in map(ast.unparse, item.bases)}
+    return {
+        item.name: item
+        for path in modules(room)
+        for item in ast.walk(parsed(path))
+        if isinstance(item, ast.ClassDef) and "Protocol" in map(ast.unparse, item.bases)
+    }
 
 
 def test_nothing_is_reached_through_what_a_part_may_call():
@@ -252,17 +323,26 @@ def test_a_reconciler_is_no_other_one_and_imports_none():
     wrong = []
     for path in modules("node/reconcile"):
         tree, own = parsed(path), module_name(path)
-        wrong += [f"{short(path)} imports {name}" for name in imported(tree, module_names("node")) - {own}
-                  if name in dict(made)]
-        wrong += [f"{short(path)}: {item.name} has a base" for item in ast.walk(tree)
-                  if isinstance(item, ast.ClassDef) and (own, item.name) in made and item.bases]
+        wrong += [
+            f"{short(path)} imports {name}"
+            for name in imported(tree, module_names("node")) - {own}
+            if name in dict(made)
+        ]
+        wrong += [
+            f"{short(path)}: {item.name} has a base"
+            for item in ast.walk(tree)
+            if isinstance(item, ast.ClassDef) and (own, item.name) in made and item.bases
+        ]
     assert len(made) > 4 and not wrong
 
 
 def is_private(name: str) -> bool:
     """What a NamedTuple has besides is public."""
-    return name.startswith("_") and not name.startswith("__") and name not in {"_", "_asdict", "_fields",
-                                                                               "_make", "_replace"}
+    return (
+        name.startswith("_")
+        and not name.startswith("__")
+        and name not in {"_", "_asdict", "_fields", "_make", "_replace"}
+    )
 
 
 @cache
@@ -293,9 +373,11 @@ def test_no_module_uses_the_private_names_of_others():
     wrong = []
     for path in paths:
         own = set().union(*map(private_names, classes(path)))
-        wrong += [f"{short(path)}:{item.lineno} uses {ast.unparse(item)}"
-                  for item in private_uses(parsed(path))
-                  if item.attr in known - own and ast.unparse(item.value) not in ("self", "cls", "super()")]
+        wrong += [
+            f"{short(path)}:{item.lineno} uses {ast.unparse(item)}"
+            for item in private_uses(parsed(path))
+            if item.attr in known - own and ast.unparse(item.value) not in ("self", "cls", "super()")
+        ]
     assert not wrong
 
 
@@ -312,13 +394,16 @@ def test_nothing_private_of_a_base_is_used_or_replaced_by_reconcilers_and_their_
                 if base in known:
                     inherited |= private_names(known[base])
                     bases += [ast.unparse(one).rpartition(".")[2] for one in known[base].bases]
-            names = private_names(found) | {item.attr for item in private_uses(found)
-                                            if ast.unparse(item.value) in ("self", "super()")}
+            names = private_names(found) | {
+                item.attr for item in private_uses(found) if ast.unparse(item.value) in ("self", "super()")
+            }
             wrong += [f"{short(path)}: {found.name} has {name} of its base" for name in names & inherited]
         if path.is_relative_to(ROOT / "tests"):
-            wrong += [f"{short(path)}:{item.lineno} uses {ast.unparse(item)}"
-                      for item in private_uses(parsed(path))
-                      if item.attr in inside and "reconciler" in ast.unparse(item.value)]
+            wrong += [
+                f"{short(path)}:{item.lineno} uses {ast.unparse(item)}"
+                for item in private_uses(parsed(path))
+                if item.attr in inside and "reconciler" in ast.unparse(item.value)
+            ]
     assert not wrong
 
 
@@ -337,7 +422,8 @@ def test_the_set_up_needs_only_the_standard_library():
     for name in sorted(BEFORE_THE_ENVIRONMENT):
         for line, imported in imports(parsed(ROOT / name)):
             if imported.partition(".")[0] not in sys.stdlib_module_names and not (
-                    imported == "cli" or f"{imported.replace('.', '/')}.py" in BEFORE_THE_ENVIRONMENT):
+                imported == "cli" or f"{imported.replace('.', '/')}.py" in BEFORE_THE_ENVIRONMENT
+            ):
                 wrong.append(f"{name}:{line} imports {imported}")
     assert not wrong
 
@@ -357,8 +443,12 @@ def test_modules_open_with_their_purpose_and_stay_short():
 def committed() -> list[Path]:
     """The files that a clone has; everything that is not ignored where this is no clone."""
     if (ROOT / ".git").exists() and shutil.which("git"):
-        listed = subprocess.run(["git", "-c", f"safe.directory={ROOT}", "-C", ROOT, "ls-files", "-z"],
-                                capture_output=True, text=True, check=True).stdout
+        listed = subprocess.run(
+            ["git", "-c", f"safe.directory={ROOT}", "-C", ROOT, "ls-files", "-z"],
+            capture_output=True,
+            text=True,
+            check=True,
+        ).stdout
         return [ROOT / name for name in listed.split("\0") if name and (ROOT / name).is_file()]
     rooms = [path for room in [*MAY_IMPORT, "tests", "docs", ".ci"] for path in (ROOT / room).rglob("*")]
     return [path for path in [*rooms, *ROOT.glob("*")] if path.is_file() and "__pycache__" not in path.parts]
@@ -366,7 +456,8 @@ def committed() -> list[Path]:
 
 def test_no_file_names_a_machine_or_a_registry():
     # in two parts each, so that this file is no finding
-    signs = ["/wo" "rk/", "/ro" "ot/", "pypi" ".org", "python" "hosted", "deb.deb" "ian.org", "npmjs" ".org"]
+    signs = ["/wo" "rk/", "/ro" "ot/", "pypi" ".org",
+             "python" "hosted", "deb.deb" "ian.org", "npmjs" ".org"]  # fmt: skip
     found = re.compile("|".join(re.escape(sign) for sign in signs))
     wrong = []
     for path in committed():
@@ -374,11 +465,14 @@ def test_no_file_names_a_machine_or_a_registry():
             text = path.read_text()
         except UnicodeDecodeError:
             continue
-        wrong += [f"{short(path)}:{text.count(chr(10), 0, match.start()) + 1}: {match.group()}"
-                  for match in found.finditer(text)]
+        wrong += [
+            f"{short(path)}:{text.count(chr(10), 0, match.start()) + 1}: {match.group()}"
+            for match in found.finditer(text)
+        ]
     assert not wrong
 
 
-def test_ruff_finds_nothing():
-    done = subprocess.run([sys.executable, "-m", "ruff", "check", "--no-cache", ROOT], capture_output=True, text=True)
+@pytest.mark.parametrize("words", [["check"], ["format", "--check"]], ids=" ".join)
+def test_ruff_finds_nothing(words):
+    done = subprocess.run([sys.executable, "-m", "ruff", *words, "--no-cache", ROOT], capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -1,6 +1,7 @@
 """The recipes of docs/extending.md hold: all of them, added to a copy of the checkout, pass the tests that they bring;
 and the strategy and the reconciler from outside run, are refused where they do not fit, and run again from the very
 same text."""
+
 from __future__ import annotations
 
 import hashlib
@@ -18,15 +19,20 @@ from tests.cli import command
 
 ROOT = Path(__file__).resolve().parent.parent
 BLOCK = re.compile(r"^```\w+ (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-ADDED = ("tests/node/test_strategies.py", "tests/node/test_patient.py", "tests/node/test_brisk.py",
-         "tests/mobility/test_places.py",
-         "tests/analysis/test_latency_p90.py")
+ADDED = (
+    "tests/node/test_strategies.py",
+    "tests/node/test_patient.py",
+    "tests/node/test_brisk.py",
+    "tests/mobility/test_places.py",
+    "tests/analysis/test_latency_p90.py",
+)
 
 
 def test_the_recipes_hold(tmp_path):
     for room in ("node", "mobility", "topologies", "emulation", "analysis", "tests", "docs"):
-        shutil.copytree(ROOT / room, tmp_path / room,
-                        ignore=shutil.ignore_patterns("__pycache__", "traces", "figures", "bench"))
+        shutil.copytree(
+            ROOT / room, tmp_path / room, ignore=shutil.ignore_patterns("__pycache__", "traces", "figures", "bench")
+        )
     shutil.copy(ROOT / "pyproject.toml", tmp_path)
     blocks = BLOCK.findall((ROOT / "docs" / "extending.md").read_text(encoding="utf-8"))
     assert set(ADDED) < {name for name, _ in blocks}
@@ -42,16 +48,34 @@ def test_the_recipes_hold(tmp_path):
     formats.write_text(source.replace('"ns2": ns2}', '"ns2": ns2, "places": places}'), encoding="utf-8")
     # the copy's rooms, also where the launcher or a Spark of another test has set these for the checkout's
     own = {**{key: value for key, value in os.environ.items() if key != "PYTHONSAFEPATH"}, "PYTHONPATH": str(tmp_path)}
-    written = subprocess.run([sys.executable, "-m", "node.schema.typed"], cwd=tmp_path, env=own,
-                             capture_output=True, text=True)
+    written = subprocess.run(
+        [sys.executable, "-m", "node.schema.typed"], cwd=tmp_path, env=own, capture_output=True, text=True
+    )
     names = ["keys.py", "messages.pyi", "protocols.md", "scenario.md"]
     assert sorted(Path(name).name for name in written.stdout.split()) == names, written.stderr
-    written = subprocess.run([sys.executable, "-m", "analysis.metrics"], cwd=tmp_path, env=own,
-                             capture_output=True, text=True)
+    written = subprocess.run(
+        [sys.executable, "-m", "analysis.metrics"], cwd=tmp_path, env=own, capture_output=True, text=True
+    )
     assert Path(written.stdout.strip()) == tmp_path / "docs" / "analysis.md", written.stderr
-    done = subprocess.run([sys.executable, "-m", "pytest", "-n", "0", "-p", "no:randomly", "-rA",
-                           "-k", "nearby or patient or new_one or places or tenth", *ADDED],
-                          cwd=tmp_path, env=own, capture_output=True, text=True)
+    done = subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "pytest",
+            "-n",
+            "0",
+            "-p",
+            "no:randomly",
+            "-rA",
+            "-k",
+            "nearby or patient or new_one or places or tenth",
+            *ADDED,
+        ],
+        cwd=tmp_path,
+        env=own,
+        capture_output=True,
+        text=True,
+    )
     assert done.returncode == 0 and done.stdout.count("\nPASSED ") == 5, done.stdout + done.stderr
 
 
@@ -74,8 +98,13 @@ def folder(tmp_path):
 
 
 def roamcast(folder: Path, *arguments: object, parts: str = "near.py:hasty.py") -> subprocess.CompletedProcess:
-    return subprocess.run([sys.executable, "-P", "-m", "cli", *map(str, arguments)], cwd=folder, capture_output=True,
-                          text=True, env=command.ENVIRONMENT | {"ROAMCAST_PARTS": parts})
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "cli", *map(str, arguments)],
+        cwd=folder,
+        capture_output=True,
+        text=True,
+        env=command.ENVIRONMENT | {"ROAMCAST_PARTS": parts},
+    )
 
 
 def refused(done: subprocess.CompletedProcess) -> str:
@@ -96,8 +125,13 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
     for key, name in (("node.strategy", "near"), ("node.reconcile", "hasty")):
         text = (folder / f"{name}.py").read_bytes()
         assert (run / "parts" / f"{name}.py").read_bytes() == text
-        assert told[key] == {"key": key, "name": name, "from": f"{name}.py", "file": f"{name}.py",
-                             "sha256": hashlib.sha256(text).hexdigest()}
+        assert told[key] == {
+            "key": key,
+            "name": name,
+            "from": f"{name}.py",
+            "file": f"{name}.py",
+            "sha256": hashlib.sha256(text).hexdigest(),
+        }
     lines = [json.loads(line) for text in records(run).values() for line in text.splitlines()]
     assert max(line["hops"] for line in lines if line["kind"] == "delivered") == 3  # near: three links and no more
     other = roamcast(folder, "run", "near.toml", "--set", "node.reconcile=timed", "--no-analysis", "--out", "other")
@@ -105,52 +139,90 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
     # changed meanwhile: refused, and the copy is the cure
     (folder / "near.py").write_text((folder / "near.py").read_text().replace("FARTHEST = 3", "FARTHEST = 1"))
     said = refused(roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two"))
-    assert "parts.near: found the SHA-256" in said and "near.py begins with" in said \
-        and "the run's folder parts" in said
-    assert "had the SHA-256" in refused(roamcast(folder, "replay", "one/journals/3.journal", "--check",
-                                                 "one/nodes/3.jsonl"))
+    assert (
+        "parts.near: found the SHA-256" in said and "near.py begins with" in said and "the run's folder parts" in said
+    )
+    assert "had the SHA-256" in refused(
+        roamcast(folder, "replay", "one/journals/3.journal", "--check", "one/nodes/3.jsonl")
+    )
     copies = "one/parts/near.py:one/parts/hasty.py"
     done = roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two", parts=copies)
     assert done.returncode == 0 and records(folder / "two") == records(run), done.stderr
     done = roamcast(folder, "replay", "one/journals/3.journal", "--check", "one/nodes/3.jsonl", parts=copies)
     assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
     assert "came from outside the checkout, and is not here" in refused(
-        roamcast(folder, "replay", "one/journals/3.journal", parts=""))
+        roamcast(folder, "replay", "one/journals/3.journal", parts="")
+    )
     done = roamcast(folder, "run", "one/scenario.toml", parts="")
     assert done.returncode == 2 and 'node.strategy: found "near"; expected "subscription"' in done.stderr
     assert "parts.near: found a part from outside the checkout that is not here" in done.stderr
 
 
-@pytest.mark.parametrize(("change", "file", "told"), [
-    (None, "absent.py", "ROAMCAST_PARTS: absent.py: cannot be read: No such file"),
-    (('"part": Near', '"part": Far'), "near.py", "near.py: cannot be loaded (NameError: name 'Far'"),
-    (('"part": Near', '"part": "Near"'), "near.py", "near.py: [strategy.near] part: found 'Near'; give the class"),
-    (("PARTS =", "MINE ="), "near.py", "near.py: found no PARTS in it"),
-    (('"told", "tables"', '"told", "chairs"'), "near.py",
-     "[strategy.near] supplies: found 'chairs', which is none; known are links, ends"),
-    (('"keys": ["replay_window"]', '"keys": ["window"]'), "near.py",
-     "[strategy.near] keys: found 'window', which is none"),
-    (('"doc": "as', '"dok": "as'), "near.py", "near.py: [strategy.near] dok: no such key; known are doc"),
-    (('{"strategy"', '{"tree"'), "near.py",
-     "near.py: found 'tree' in PARTS; from outside come \"strategy\" or \"reconcile\""),
-    (('"near":', '"flood":'), "near.py", "near.py: flood: a node.strategy has that name already; give it another"),
-    (("def next_hops(self, event, arrival)", "def next_hops(self, event)"), "near.py",
-     "near.py: near: Near.next_hops takes (event); it needs next_hops(event, arrival) (Strategy in "
-     "node/routing/strategy.py)"),
-    (("SubscriptionForwarding)", "Strategy)"), "near.py",
-     "near.py: near: Near has no is_wanted; it needs is_wanted(link, key) (Routing in node/reconcile/__init__.py)"),
-    (("def abandoned", "def given_up"), "hasty.py",
-     "hasty.py: hasty: Hasty has no abandoned; it needs abandoned(rid) (Reconciler in node/reconcile/__init__.py)"),
-    (("self.link_messages, self.routed_messages = {}, {}", "self.link_messages = {}"), "hasty.py",
-     "hasty.py: hasty: Hasty has no routed_messages"),
-    (("around.station.config", "around.config"), "hasty.py", "a node with it cannot start (AttributeError:"),
-    (('"needs": ["links"]', '"excludes": ["links"]'), "near.py",
-     'node.strategy: found "near" with node.tree = "maodv", which keeps links that nothing would use'),
-    (('"needs": ["tables"]', '"needs": ["covered"]'), "hasty.py",
-     'node.reconcile: found "hasty" with node.forwarding = "identity", which hides no pattern'),
-    (("from node.routing.forwarding", "from node.broker import Broker\nfrom node.routing.forwarding"), "near.py",
-     "imports what is made of the parts themselves"),
-])
+@pytest.mark.parametrize(
+    ("change", "file", "told"),
+    [
+        (None, "absent.py", "ROAMCAST_PARTS: absent.py: cannot be read: No such file"),
+        (('"part": Near', '"part": Far'), "near.py", "near.py: cannot be loaded (NameError: name 'Far'"),
+        (('"part": Near', '"part": "Near"'), "near.py", "near.py: [strategy.near] part: found 'Near'; give the class"),
+        (("PARTS =", "MINE ="), "near.py", "near.py: found no PARTS in it"),
+        (
+            ('"told", "tables"', '"told", "chairs"'),
+            "near.py",
+            "[strategy.near] supplies: found 'chairs', which is none; known are links, ends",
+        ),
+        (
+            ('"keys": ["replay_window"]', '"keys": ["window"]'),
+            "near.py",
+            "[strategy.near] keys: found 'window', which is none",
+        ),
+        (('"doc": "as', '"dok": "as'), "near.py", "near.py: [strategy.near] dok: no such key; known are doc"),
+        (
+            ('{"strategy"', '{"tree"'),
+            "near.py",
+            'near.py: found \'tree\' in PARTS; from outside come "strategy" or "reconcile"',
+        ),
+        (('"near":', '"flood":'), "near.py", "near.py: flood: a node.strategy has that name already; give it another"),
+        (
+            ("def next_hops(self, event, arrival)", "def next_hops(self, event)"),
+            "near.py",
+            "near.py: near: Near.next_hops takes (event); it needs next_hops(event, arrival) (Strategy in "
+            "node/routing/strategy.py)",
+        ),
+        (
+            ("SubscriptionForwarding)", "Strategy)"),
+            "near.py",
+            "near.py: near: Near has no is_wanted; it needs is_wanted(link, key) (Routing in "
+            "node/reconcile/__init__.py)",
+        ),
+        (
+            ("def abandoned", "def given_up"),
+            "hasty.py",
+            "hasty.py: hasty: Hasty has no abandoned; it needs abandoned(rid) (Reconciler in "
+            "node/reconcile/__init__.py)",
+        ),
+        (
+            ("self.link_messages, self.routed_messages = {}, {}", "self.link_messages = {}"),
+            "hasty.py",
+            "hasty.py: hasty: Hasty has no routed_messages",
+        ),
+        (("around.station.config", "around.config"), "hasty.py", "a node with it cannot start (AttributeError:"),
+        (
+            ('"needs": ["links"]', '"excludes": ["links"]'),
+            "near.py",
+            'node.strategy: found "near" with node.tree = "maodv", which keeps links that nothing would use',
+        ),
+        (
+            ('"needs": ["tables"]', '"needs": ["covered"]'),
+            "hasty.py",
+            'node.reconcile: found "hasty" with node.forwarding = "identity", which hides no pattern',
+        ),
+        (
+            ("from node.routing.forwarding", "from node.broker import Broker\nfrom node.routing.forwarding"),
+            "near.py",
+            "imports what is made of the parts themselves",
+        ),
+    ],
+)
 def test_what_is_wrong_with_a_part_is_one_sentence(folder, change, file, told):
     if change is not None:
         text = (folder / file).read_text()
@@ -161,8 +233,9 @@ def test_what_is_wrong_with_a_part_is_one_sentence(folder, change, file, told):
 
 
 def test_parts_from_outside_run_in_namespaces(folder):
-    done = roamcast(folder, "run", "near.toml", "--world", "netns", "--set", "run.duration=12", "--no-analysis",
-                    "--out", "netns")
+    done = roamcast(
+        folder, "run", "near.toml", "--world", "netns", "--set", "run.duration=12", "--no-analysis", "--out", "netns"
+    )
     if done.returncode == 2 and "netns" in done.stderr and "near" not in done.stderr:
         pytest.skip(done.stderr)
     assert done.returncode in (0, 3), done.stderr  # 3: a busy machine, which says nothing of parts
@@ -172,19 +245,27 @@ def test_parts_from_outside_run_in_namespaces(folder):
 
 
 def test_a_field_node_has_parts_from_outside_or_says_what_is_wrong(folder):
-    (folder / "node.toml").write_text('id = 1\naddress = "127.0.0.1"\nbroadcast = "127.255.255.255"\n'
-                                      'state = "state.json"\njournal = "1.journal"\n[node]\nstrategy = "near"\n')
+    (folder / "node.toml").write_text(
+        'id = 1\naddress = "127.0.0.1"\nbroadcast = "127.255.255.255"\n'
+        'state = "state.json"\njournal = "1.journal"\n[node]\nstrategy = "near"\n'
+    )
     said = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
-    assert 'node.strategy: found "near"; it takes "subscription"' in said \
+    assert (
+        'node.strategy: found "near"; it takes "subscription"' in said
         and "one from outside, whose file ROAMCAST_PARTS names" in said
+    )
     text = (folder / "near.py").read_text()
     (folder / "near.py").write_text(text.replace("(self, event, arrival)", "(self, event)"))
     assert "near.py: near: Near.next_hops takes (event)" in refused(roamcast(folder, "node", "--config", "node.toml"))
     assert not (folder / "1.journal").exists()
     (folder / "near.py").write_text(text)
-    process = subprocess.Popen([sys.executable, "-P", "-m", "cli", "node", "--config", "node.toml"], cwd=folder,
-                               text=True, stderr=subprocess.PIPE,
-                               env=command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py"})
+    process = subprocess.Popen(
+        [sys.executable, "-P", "-m", "cli", "node", "--config", "node.toml"],
+        cwd=folder,
+        text=True,
+        stderr=subprocess.PIPE,
+        env=command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py"},
+    )
     assert "node 1, epoch 1" in process.stderr.readline()
     process.terminate()
     assert process.wait(30) == 0, process.stderr.read()

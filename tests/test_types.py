@@ -1,4 +1,5 @@
 """Types: mypy is strict over every room, and what is written from the contracts is current."""
+
 from __future__ import annotations
 
 import importlib.util
@@ -24,8 +25,15 @@ def test_types_are_strict():
 
 
 def test_nothing_is_excused_from_types():
-    assert SETTINGS["strict"] and set(SETTINGS["files"]) == {"roamcast.py", "node", "mobility", "topologies",
-                                                             "emulation", "analysis", "cli"}
+    assert SETTINGS["strict"] and set(SETTINGS["files"]) == {
+        "roamcast.py",
+        "node",
+        "mobility",
+        "topologies",
+        "emulation",
+        "analysis",
+        "cli",
+    }
     excused = [override for override in SETTINGS["overrides"] if set(override) - {"module", "ignore_missing_imports"}]
     assert not excused and not {key for key in SETTINGS if key.startswith(("ignore", "allow", "disable", "exclude"))}
 

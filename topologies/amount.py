@@ -31,8 +31,11 @@ def of_row(key: str, row: Subscribe | Publish) -> Iterator[Finding]:
 
 def _cycle(key: str, on: Any, off: Any) -> Iterator[Finding]:
     if (on is None) != (off is None):
-        yield f"{key}.{'on' if off is None else 'off'}", f"it without `{'off' if off is None else 'on'}`", \
-            "give both, or neither"
+        yield (
+            f"{key}.{'on' if off is None else 'off'}",
+            f"it without `{'off' if off is None else 'on'}`",
+            "give both, or neither",
+        )
         return
     for name, span in (("on", on), ("off", off)):
         if span is not None and mean(span) < SHORTEST:
@@ -58,8 +61,11 @@ def _times(key: str, row: Publish) -> Iterator[Finding]:
     elif row.spread is not None and row.spread > row.every:
         yield f"{key}.spread", f"{row.spread:g} with every = {row.every:g}", "expected at most `every`"
     if row.process == "poisson" and row.jitter:
-        yield f"{key}.jitter", f'{row.jitter:g} with process = "poisson"', \
-            "leave it out; such events come at random moments anyway"
+        yield (
+            f"{key}.jitter",
+            f'{row.jitter:g} with process = "poisson"',
+            "leave it out; such events come at random moments anyway",
+        )
     if row.day is None:
         for name, default in (("night", 0.0), ("noon", None)):
             if getattr(row, name) != default:
@@ -76,13 +82,22 @@ def of_events(scenario: Scenario) -> Iterator[Finding]:
     """More than a run should plan, in the whole."""
     workload, hosts, duration = scenario.workload, len(scenario.names), scenario.run.duration
     if (events := planned_events(scenario)) > MOST_EVENTS:
-        yield "workload", f"about {_count(events)} publications in {duration:g} s", \
-            f"use a longer `every`, fewer hosts or a shorter run; at most {MOST_EVENTS:,} can be planned"
-    changes = sum((hosts if row.hosts is None else len(row.hosts)) * row.changes(duration) for row in workload.subscribe
-                  if row.on is not None)
+        yield (
+            "workload",
+            f"about {_count(events)} publications in {duration:g} s",
+            f"use a longer `every`, fewer hosts or a shorter run; at most {MOST_EVENTS:,} can be planned",
+        )
+    changes = sum(
+        (hosts if row.hosts is None else len(row.hosts)) * row.changes(duration)
+        for row in workload.subscribe
+        if row.on is not None
+    )
     if changes > MOST_CHANGES:
-        yield "workload.subscribe", f"about {_count(changes)} subscriptions and their ends", \
-            f"use longer `on` and `off`, or fewer hosts; at most {MOST_CHANGES:,} can be planned"
+        yield (
+            "workload.subscribe",
+            f"about {_count(changes)} subscriptions and their ends",
+            f"use longer `on` and `off`, or fewer hosts; at most {MOST_CHANGES:,} can be planned",
+        )
 
 
 def _count(number: float) -> str:
@@ -99,9 +114,15 @@ def of_log(scenario: Scenario) -> Iterator[Finding]:
     if not rows:
         yield "workload.log", "no row below the first line", "give a log with publications, or leave it out"
     elif rows[0].time >= scenario.run.duration:
-        yield "workload.log", f"a first publication at {rows[0].time:g} s in a run of {scenario.run.duration:g} s", \
-            "expected times within the run, from 0"
+        yield (
+            "workload.log",
+            f"a first publication at {rows[0].time:g} s in a run of {scenario.run.duration:g} s",
+            "expected times within the run, from 0",
+        )
     for host in sorted({row.host for row in rows}):
         if not scenario.hosts.runs_node(host):
-            yield "workload.log", f"publications of {scenario.naming.who(host)}, where our node does not run", \
-                "leave them out"
+            yield (
+                "workload.log",
+                f"publications of {scenario.naming.who(host)}, where our node does not run",
+                "leave them out",
+            )

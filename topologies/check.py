@@ -29,14 +29,19 @@ T = TypeVar("T")
 Finding = tuple[str, str, str]  # key, what was found, what to do
 
 
-def problems(path: Path, scenario: Scenario, read_trace: Callable[[], mobility.Movement],
-             broken: Collection[str] = ()) -> list[str]:
+def problems(
+    path: Path, scenario: Scenario, read_trace: Callable[[], mobility.Movement], broken: Collection[str] = ()
+) -> list[str]:
     """All problems between the values of a scenario, one line each.
 
     `broken`: tables with problems of their own; checks that need one of them are skipped.
     """
-    found = [finding for check, needed in _CHECKS if not needed & set(broken)
-             for finding in islice(check(scenario), MOST_FOUND)]
+    found = [
+        finding
+        for check, needed in _CHECKS
+        if not needed & set(broken)
+        for finding in islice(check(scenario), MOST_FOUND)
+    ]
     if not {"mobility", "hosts", "run"} & set(broken) and isinstance(scenario.mobility, Trace):
         found += _trace(scenario, read_trace())
     return [line(path, *finding) for finding in found]
@@ -50,8 +55,11 @@ def _run(scenario: Scenario) -> Iterator[Finding]:
     elif not low < high and (low, high) != (run.warm_up, run.duration - run.deadline):
         yield "run.window", f"[{low:g}, {high:g}], which is empty", "expected the start first, then the end"
     elif run.deadline >= run.duration and (low, high) == (run.warm_up, run.duration - run.deadline):
-        yield "run.deadline", f"{run.deadline:g} in a run of {run.duration:g} s", \
-            "expected less than run.duration; both are in s"
+        yield (
+            "run.deadline",
+            f"{run.deadline:g} in a run of {run.duration:g} s",
+            "expected less than run.duration; both are in s",
+        )
     elif not low < high:
         yield (
             "run.window",
@@ -61,10 +69,15 @@ def _run(scenario: Scenario) -> Iterator[Finding]:
     elif low < 0 or high > run.duration:
         yield "run.window", f"[{low:g}, {high:g}]", f"expected a span within the run, [0, {run.duration:g}]"
     elif low >= run.duration - run.deadline:
-        found = f"[{low:g}, {high:g}], where nothing is measured: the run ends before " \
+        found = (
+            f"[{low:g}, {high:g}], where nothing is measured: the run ends before "
             f"the deadline ({run.deadline:g} s) of an event published then"
-        yield "run.window", found, \
-            f"use a start before {run.duration - run.deadline:g}, a shorter run.deadline or a longer run"
+        )
+        yield (
+            "run.window",
+            found,
+            f"use a start before {run.duration - run.deadline:g}, a shorter run.deadline or a longer run",
+        )
 
 
 def _hosts(scenario: Scenario) -> Iterator[Finding]:
@@ -78,8 +91,10 @@ def _hosts(scenario: Scenario) -> Iterator[Finding]:
     for key in hosts.each:
         yield from _known(f"hosts.{key}", int(key), len(scenario.names))
     if scenario.run.world == "sim":
-        tables: list[tuple[str, Hosts | HostPrograms]] = [("hosts", hosts),
-                                                          *((f"hosts.{key}", own) for key, own in hosts.each.items())]
+        tables: list[tuple[str, Hosts | HostPrograms]] = [
+            ("hosts", hosts),
+            *((f"hosts.{key}", own) for key, own in hosts.each.items()),
+        ]
         for key, table in tables:
             if table.command is not None or table.node is False:
                 found = "command" if table.command is not None else "node"
@@ -119,9 +134,7 @@ def _mobility(scenario: Scenario) -> Iterator[Finding]:
         yield from _outside(scenario, motion)
     elif isinstance(motion, RandomWaypoint):
         try:
-            waypoint.check(
-                count, motion.area, motion.speed, motion.pause, scenario.run.duration, motion.start
-            )
+            waypoint.check(count, motion.area, motion.speed, motion.pause, scenario.run.duration, motion.start)
         except ValueError as error:  # "parameter: found this; expected that"
             key, finding = str(error).split(": found ", 1)
             found, cure = finding.split("; ", 1)
@@ -134,13 +147,19 @@ def _outside(scenario: Scenario, motion: Outside) -> Iterator[Finding]:
         known = outside.models()
         if motion.name not in known:
             found = f"{show(motion.name)}, which is no model from outside"
-            yield "mobility.name", found, \
-                nearest(motion.name, known) if known else "install its package, or name its file in ROAMCAST_MOBILITY"
+            yield (
+                "mobility.name",
+                found,
+                nearest(motion.name, known) if known else "install its package, or name its file in ROAMCAST_MOBILITY",
+            )
         else:
             moved = scenario.movement()
             if moved.dimensions == 3 and not all(way.always_present for way in moved.trajectories):
-                yield "mobility.name", "absent hosts in 3D, which a run directory cannot store", \
-                    "use places in 2D, or hosts that stay"
+                yield (
+                    "mobility.name",
+                    "absent hosts in 3D, which a run directory cannot store",
+                    "use places in 2D, or hosts that stay",
+                )
     except (outside.OutsideError, mobility.TraceError) as error:
         found, _, cure = str(error).rpartition("; ")
         yield "mobility.name", found or str(error), cure
@@ -159,8 +178,11 @@ def _trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
     for key, (format, _) in mobility.OPTIONS.items():
         value = getattr(motion, key)
         if value != type(motion).model_fields[key].default and motion.format != format:
-            yield f"mobility.{key}", f"{show(value)} for a trace in {motion.format}", \
-                f"leave it out; it is for {format}"
+            yield (
+                f"mobility.{key}",
+                f"{show(value)} for a trace in {motion.format}",
+                f"leave it out; it is for {format}",
+            )
     if scenario.hosts.names is not None and trace.names != [str(k) for k in range(len(trace))]:
         for name, own in zip(names, trace.names):
             if name != own and name in trace.names:
@@ -168,10 +190,14 @@ def _trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
                 yield "hosts.names", found, "leave hosts.names out to use the trace's names, or give others"
                 break
     if trace.dimensions == 3 and not all(
-            way.always_present or way.window(motion.start, needed).always_present
-            for way in trace.trajectories[:len(names)]):
-        yield "mobility.trace", "absent hosts in 3D, which a run directory cannot store", \
-            "use places in 2D, or hosts that stay"
+        way.always_present or way.window(motion.start, needed).always_present
+        for way in trace.trajectories[: len(names)]
+    ):
+        yield (
+            "mobility.trace",
+            "absent hosts in 3D, which a run directory cannot store",
+            "use places in 2D, or hosts that stay",
+        )
     yield from _span(scenario, trace, motion.start)
 
 
@@ -232,8 +258,11 @@ def _parts(scenario: Scenario) -> Iterator[Finding]:
         elif part is None:
             yield f"parts.{name}", "a part from outside the checkout that is not here", cure
         elif part.sha256 != digest:
-            yield f"parts.{name}", f"the SHA-256 {show(digest[:12])}, but that of {part.source} begins with " \
-                f"{part.sha256[:12]}", cure
+            yield (
+                f"parts.{name}",
+                f"the SHA-256 {show(digest[:12])}, but that of {part.source} begins with {part.sha256[:12]}",
+                cure,
+            )
 
 
 def _workload(scenario: Scenario) -> Iterator[Finding]:
@@ -297,15 +326,21 @@ def _roaming(scenario: Scenario) -> Iterator[Finding]:
     for host in roam:
         yield from _known("workload.roam", host, count)
         if host < count and (without := _nodeless(scenario, host)):
-            yield "workload.roam", f"{scenario.naming.who(host)}, with {without}", \
-                "leave it out; its program is the client"
+            yield (
+                "workload.roam",
+                f"{scenario.naming.who(host)}, with {without}",
+                "leave it out; its program is the client",
+            )
     if len(set(roam)) < len(roam):
         yield "workload.roam", f"{scenario.naming.who(_twice(roam))} twice", "give each host once"
     if roam and set(range(count)) <= set(roam):
         yield "workload.roam", f"all {count} hosts", "leave at least one out as a broker"
     if roam and scenario.node.tree == "none":
-        yield "workload.roam", 'hosts that roam with node.tree = "none"', \
-            'use node.tree = "maodv", because a handoff goes through the tree'
+        yield (
+            "workload.roam",
+            'hosts that roam with node.tree = "none"',
+            'use node.tree = "maodv", because a handoff goes through the tree',
+        )
 
 
 def _amount(scenario: Scenario) -> Iterator[Finding]:
@@ -318,14 +353,20 @@ def _amount(scenario: Scenario) -> Iterator[Finding]:
             own[host] += row.held
     most = workload.subscriptions + for_all + max(own.values(), default=0)
     if most > MOST_FILTERS:
-        yield "workload.subscribe", f"up to {most} filters at one host", \
-            f"expected at most {MOST_FILTERS}, a node's limit"
+        yield (
+            "workload.subscribe",
+            f"up to {most} filters at one host",
+            f"expected at most {MOST_FILTERS}, a node's limit",
+        )
     rows: tuple[Subscribe | Publish, ...] = (*workload.subscribe, *workload.publish)
     yield from amount.of_events(scenario)
     planned = count * workload.subscriptions + sum(count if row.hosts is None else len(row.hosts) for row in rows)
     if planned > MOST_PLANNED:
-        yield "workload", f"{planned:,} subscriptions and events to plan", \
-            f"use fewer, or fewer hosts; at most {MOST_PLANNED:,} can be planned"
+        yield (
+            "workload",
+            f"{planned:,} subscriptions and events to plan",
+            f"use fewer, or fewer hosts; at most {MOST_PLANNED:,} can be planned",
+        )
 
 
 def _faults(scenario: Scenario) -> Iterator[Finding]:
@@ -385,12 +426,18 @@ def _mininet(scenario: Scenario) -> Iterator[Finding]:
         return
     radio, other = scenario.radio, 'run.world = "hwsim", which uses our medium'
     if radio.model != "unit_disk":
-        yield "radio.model", f'{show(radio.model)} in world "mininet", whose wmediumd has its own model of losses', \
-            f'use "unit_disk", or {other}'
+        yield (
+            "radio.model",
+            f'{show(radio.model)} in world "mininet", whose wmediumd has its own model of losses',
+            f'use "unit_disk", or {other}',
+        )
     for key in ("loss", "delay", "links"):
         if found := getattr(radio, key):
-            yield f"radio.{key}", f'{"some" if key == "links" else f"{found:g}"} in ' \
-                'world "mininet", whose wmediumd has none', f"use {other}"
+            yield (
+                f"radio.{key}",
+                f'{"some" if key == "links" else f"{found:g}"} in world "mininet", whose wmediumd has none',
+                f"use {other}",
+            )
     for k, fault in enumerate(scenario.faults):
         if isinstance(fault, LinkFault):
             yield f"faults[{k}].action", f'"{fault.action}" of a link in world "mininet"', f"use {other}"

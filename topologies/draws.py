@@ -32,8 +32,9 @@ Plain = Annotated[Scalar, BeforeValidator(_attribute)]
 
 
 class Uniform(Section):
-    uniform: Annotated[tuple[Number, Number], AsTuple] = Field(description="lowest and highest value; whole numbers "
-                                                               "draw whole numbers, both included")
+    uniform: Annotated[tuple[Number, Number], AsTuple] = Field(
+        description="lowest and highest value; whole numbers draw whole numbers, both included"
+    )
 
     def mean(self) -> float:
         return sum(self.uniform) / 2
@@ -72,10 +73,12 @@ class Exponential(Section):
 
 
 class Zipf(Section):
-    zipf: Annotated[int | tuple[Plain, ...], AsTuple] = Field(description="values, the most frequent first; or how "
-                                                              "many ranks 1, 2, .. there are")
-    exponent: Annotated[float, Field(ge=0, le=10)] = Field(1.0, description="rank k is drawn in proportion to 1 / "
-                                                           "k^exponent")
+    zipf: Annotated[int | tuple[Plain, ...], AsTuple] = Field(
+        description="values, the most frequent first; or how many ranks 1, 2, .. there are"
+    )
+    exponent: Annotated[float, Field(ge=0, le=10)] = Field(
+        1.0, description="rank k is drawn in proportion to 1 / k^exponent"
+    )
 
     @property
     def values(self) -> tuple[Scalar, ...] | range:
@@ -96,8 +99,9 @@ class Zipf(Section):
 
 class Choice(Section):
     choice: Annotated[tuple[Plain, ...], AsTuple] = Field(description="values")
-    weights: Annotated[tuple[Annotated[float, Field(ge=0)], ...],
-                       AsTuple] = Field((), description="of the values, in any unit; by default all alike")
+    weights: Annotated[tuple[Annotated[float, Field(ge=0)], ...], AsTuple] = Field(
+        (), description="of the values, in any unit; by default all alike"
+    )
 
     @property
     def values(self) -> tuple[Scalar, ...]:
@@ -121,10 +125,12 @@ class Choice(Section):
 
 
 class Walk(Section):
-    walk: Annotated[tuple[Number, Number], AsTuple] = Field(description="first value, and the standard deviation of a "
-                                                            "step from event to event")
-    within: Annotated[tuple[Number, Number], AsTuple] | None = Field(None, description="lowest and highest value, from "
-                                                                     "which the walk turns back")
+    walk: Annotated[tuple[Number, Number], AsTuple] = Field(
+        description="first value, and the standard deviation of a step from event to event"
+    )
+    within: Annotated[tuple[Number, Number], AsTuple] | None = Field(
+        None, description="lowest and highest value, from which the walk turns back"
+    )
 
     def mean(self) -> float:
         return float(self.walk[0])
@@ -141,10 +147,18 @@ class Walk(Section):
 
 
 Draw = Uniform | Normal | Exponential | Zipf | Choice | Walk
-KINDS: dict[str, type[Draw]] = {"uniform": Uniform, "normal": Normal, "exponential": Exponential, "zipf": Zipf,
-                                "choice": Choice, "walk": Walk}
-FORMS = "{ uniform = [0, 9] }, { normal = [20, 3] }, { exponential = 5 }, { zipf = 100 " \
+KINDS: dict[str, type[Draw]] = {
+    "uniform": Uniform,
+    "normal": Normal,
+    "exponential": Exponential,
+    "zipf": Zipf,
+    "choice": Choice,
+    "walk": Walk,
+}
+FORMS = (
+    "{ uniform = [0, 9] }, { normal = [20, 3] }, { exponential = 5 }, { zipf = 100 "
     "}, { choice = ['a', 'b'] } or { walk = [20, 0.5] }"
+)
 
 
 def _drawn(value: Any) -> Any:
@@ -162,9 +176,11 @@ def _drawn(value: Any) -> Any:
         known = ", ".join(KINDS[named[0]].model_fields)
         if first["type"] == "extra_forbidden":
             raise _refused(f'"{place}" is no key of {named[0]}; known: {known}') from None
-        raise _refused(f"{place}: {KINDS[named[0]].model_fields[place].description}"
-                       if place in KINDS[named[0]].model_fields
-                       else f"expected {FORMS}") from None
+        raise _refused(
+            f"{place}: {KINDS[named[0]].model_fields[place].description}"
+            if place in KINDS[named[0]].model_fields
+            else f"expected {FORMS}"
+        ) from None
     if why := draw.wrong():
         raise _refused(why)
     return draw
@@ -194,8 +210,9 @@ Amount = Annotated[int | float | Draw, BeforeValidator(_amount), BeforeValidator
 
 
 def numeric(draw: Draw) -> bool:
-    return not isinstance(draw, Zipf | Choice) or all(isinstance(value, int | float) and not isinstance(value, bool)
-                                                      for value in draw.values)
+    return not isinstance(draw, Zipf | Choice) or all(
+        isinstance(value, int | float) and not isinstance(value, bool) for value in draw.values
+    )
 
 
 def mean(amount: Number | Draw) -> float:
@@ -211,7 +228,7 @@ def bounds(amount: Number | Draw) -> tuple[float, float]:
 @lru_cache(maxsize=64)
 def zipf_weights(ranks: int, exponent: float) -> tuple[float, ...]:
     """Cumulative weights of the ranks 1, 2, .."""
-    return tuple(accumulate(rank ** -exponent for rank in range(1, ranks + 1)))
+    return tuple(accumulate(rank**-exponent for rank in range(1, ranks + 1)))
 
 
 def _weighted(values: tuple[Scalar, ...] | range, cumulative: tuple[float, ...]) -> float:

@@ -20,9 +20,7 @@ class HostFault(Section):
 class LinkFault(Section):
     at: NotNegative = Field(description="s: time of the fault")
     link: Annotated[tuple[Host, Host], AsTuple] = Field(description="the two hosts, by id or name")
-    action: Literal["cut", "restore"] = Field(
-        description="block all frames in both directions, or restore the link"
-    )
+    action: Literal["cut", "restore"] = Field(description="block all frames in both directions, or restore the link")
 
 
 def _kind(table: object) -> str | None:
@@ -33,7 +31,5 @@ def _kind(table: object) -> str | None:
     return "<link>" if "link" in table and "host" not in table else "<host>"
 
 
-Fault = Annotated[
-    Annotated[HostFault, Tag("<host>")] | Annotated[LinkFault, Tag("<link>")], Discriminator(_kind)
-]
+Fault = Annotated[Annotated[HostFault, Tag("<host>")] | Annotated[LinkFault, Tag("<link>")], Discriminator(_kind)]
 Faults = Annotated[tuple[Fault, ...], AsTuple]

@@ -34,13 +34,18 @@ def read(path: Path) -> Tables:
         with path.open("rb") as file:
             data = file.read(MOST_BYTES + 1)
         if len(data) > MOST_BYTES:
-            raise ScenarioError([f"{path}: more than {MOST_BYTES >> 20} MiB; give a scenario, with movement in "
-                                 "a trace"])
+            raise ScenarioError(
+                [f"{path}: more than {MOST_BYTES >> 20} MiB; give a scenario, with movement in a trace"]
+            )
         text = data.decode("utf-8-sig").replace("\r\n", "\n").replace("\r", "\n")
         if deep := _DEEP_KEY.search(text):
             number = text.count("\n", 0, deep.start()) + 1
-            raise ScenarioError([f"{path}: line {number}: found a key of more than {MOST_PARTS} parts; give a "
-                                 "scenario, whose keys have fewer"])
+            raise ScenarioError(
+                [
+                    f"{path}: line {number}: found a key of more than {MOST_PARTS} parts; give a "
+                    "scenario, whose keys have fewer"
+                ]
+            )
         return tomllib.loads(text, parse_float=inexact.number)
     except FileNotFoundError:
         raise ScenarioError([f"{path}: no such file; {instead(path)}"]) from None
@@ -83,12 +88,21 @@ def layers_below(path: Path, base: object) -> list[tuple[Path, Tables]]:
     while base is not None:
         here = _below(above, base)
         if here.resolve() in known:
-            circle = [one.name for one in known[known.index(here.resolve()):]]
-            raise ScenarioError([line(above, BASE, f"a circle: {' extends '.join([*circle, circle[0]])}",
-                                      "leave out base in one of them")])
+            circle = [one.name for one in known[known.index(here.resolve()) :]]
+            raise ScenarioError(
+                [
+                    line(
+                        above,
+                        BASE,
+                        f"a circle: {' extends '.join([*circle, circle[0]])}",
+                        "leave out base in one of them",
+                    )
+                ]
+            )
         if len(known) > MOST_BASES:
-            raise ScenarioError([line(above, BASE, f"more than {MOST_BASES} scenarios one on top of another",
-                                      "give fewer")])
+            raise ScenarioError(
+                [line(above, BASE, f"more than {MOST_BASES} scenarios one on top of another", "give fewer")]
+            )
         tables = read(here)
         base = tables.pop(BASE, None)
         _anchor(tables, here)
@@ -110,8 +124,9 @@ def _below(above: Path, base: object) -> Path:
     except (OSError, RuntimeError):  # links in a circle, a name too long
         pass
     near = instead(path)
-    raise ScenarioError([line(above, BASE, f"{show(base)}, which is not a file",
-                              near if near.startswith("did you mean") else cure)])
+    raise ScenarioError(
+        [line(above, BASE, f"{show(base)}, which is not a file", near if near.startswith("did you mean") else cure)]
+    )
 
 
 def _anchor(tables: Tables, path: Path) -> None:
@@ -134,8 +149,11 @@ def on_top(below: Tables, above: Mapping[str, Any]) -> Tables:
     another kind replaces the whole table, and hosts.names replaces hosts.count."""
     found = copy.deepcopy(below)
     for key, value in above.items():
-        if isinstance(value, Mapping) and isinstance(found.get(key),
-                                                     dict) and not _another_kind(key, found[key], value):
+        if (
+            isinstance(value, Mapping)
+            and isinstance(found.get(key), dict)
+            and not _another_kind(key, found[key], value)
+        ):
             for name in SHUT_OUT.get(key, ()) if any(name in value for name in SHUT_OUT.get(key, ())) else ():
                 found[key].pop(name, None)
             found[key] = on_top(found[key], value)
@@ -208,5 +226,3 @@ def value_of(text: str) -> Any:
     if tables.keys() != {"value"}:
         raise ValueError(text)
     return tables["value"]
-
-

@@ -100,13 +100,21 @@ def _find_trace(path: Path, motion: Tables) -> str | None:
         return None
     motion["format"] = "bonnmotion"
     if not Path(motion["trace"]).is_file():
-        return line(path, "mobility.trace", f"{show(named)}, which is not a file",
-                    "give the path of a trace, relative to the scenario")
+        return line(
+            path,
+            "mobility.trace",
+            f"{show(named)}, which is not a file",
+            "give the path of a trace, relative to the scenario",
+        )
     name = show(Path(motion["trace"]).name)
     if seems := mobility.looks_like(motion["trace"]):
         return line(path, "mobility.trace", f"{name}, which looks like {seems[0]}", seems[1])
-    return line(path, "mobility.trace", f"{name}, whose name does not indicate its format",
-                f"add format = {' or '.join(map(show, mobility.FORMATS))}")
+    return line(
+        path,
+        "mobility.trace",
+        f"{name}, whose name does not indicate its format",
+        f"add format = {' or '.join(map(show, mobility.FORMATS))}",
+    )
 
 
 def _name_hosts(hosts: Tables, trace: mobility.Movement, count: object) -> None:
@@ -128,11 +136,18 @@ def _rounded(path: Path, workload: Tables) -> Iterator[str]:
         event = row.get("event") if isinstance(row, dict) else None
         for name, value in event.items() if isinstance(event, dict) else ():
             drawn = value.values() if isinstance(value, dict) else (value,)
-            for found in (one for item in drawn for one in (item if isinstance(item, list) else (item,))
-                          if isinstance(one, Inexact)):
-                yield line(path, key_text((*place, "event", name)),
-                           f"{found.text[:40]}, with more digits than a number can hold",
-                           f"use {float(found)!r}, its nearest value, or a text")
+            for found in (
+                one
+                for item in drawn
+                for one in (item if isinstance(item, list) else (item,))
+                if isinstance(one, Inexact)
+            ):
+                yield line(
+                    path,
+                    key_text((*place, "event", name)),
+                    f"{found.text[:40]}, with more digits than a number can hold",
+                    f"use {float(found)!r}, its nearest value, or a text",
+                )
 
 
 def _ids(path: Path, tables: Tables) -> tuple[list[str], set[str]]:
@@ -183,8 +198,9 @@ def naming_of(hosts: Tables) -> Naming:
     """How the table [hosts] names hosts, even if the table has errors."""
     names, count, numbers = hosts.get("names"), hosts.get("count"), hosts.get("numbers")
     sound = isinstance(names, list) and all(isinstance(name, str) for name in names)
-    return Naming(names if sound else None, count if type(count) is int else 0,
-                  numbers if isinstance(numbers, str) else None)
+    return Naming(
+        names if sound else None, count if type(count) is int else 0, numbers if isinstance(numbers, str) else None
+    )
 
 
 def _naming(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]]:

@@ -21,21 +21,24 @@ def of_column(name: str, kind: str, cells: Cells) -> str | None:
     """A sentence about a column whose type nobody stated."""
     if kind == "number":
         if zero := next(((line, cell) for line, cell in cells if _LEADING_ZERO.fullmatch(cell)), None):
-            return (f"{_cell(name, zero)} is read as a number, {zero[1].lstrip('+0') or '0'}; call it {name}:text to "
-                    "keep its zeros")
+            return (
+                f"{_cell(name, zero)} is read as a number, {zero[1].lstrip('+0') or '0'}; call it {name}:text to "
+                "keep its zeros"
+            )
         return None
     if kind != "text":
         return None
     missing = [one for one in cells if one[1].strip().casefold() in _MISSING]
     blank = [one for one in cells if one[1] != one[1].strip()]
-    for odd, what in ((missing, "not as a missing value; leave such a cell empty"),
-                      (blank, "with its blanks; remove them if they are not meant")):
+    for odd, what in (
+        (missing, "not as a missing value; leave such a cell empty"),
+        (blank, "with its blanks; remove them if they are not meant"),
+    ):
         if odd:
             return f"{_cell(name, odd[0])} ({len(odd):,} in all) is read as a text, {what}"
     given = [(line, cell) for line, cell in cells if cell]
     if given and all(cell.casefold() in _TRUTHS for _, cell in given):
-        return (f"{_cell(name, given[0])} is read as a text; write true and false for truths, or call it "
-                f"{name}:text")
+        return f"{_cell(name, given[0])} is read as a text; write true and false for truths, or call it {name}:text"
     # no address, no version
     if given and all(_LIKE_A_NUMBER.fullmatch(cell) and cell.count(".") < 2 for _, cell in given):
         return f"{_cell(name, given[0])} is read as a text; write numbers such as 1234.5, or call it {name}:text"
@@ -51,12 +54,16 @@ def of_rows(table: Sequence[tuple[int, list[str]]], times: Sequence[float], host
     first: dict[tuple[str, ...], int] = {}
     twice = [(line, before) for line, row in table if (before := first.setdefault(tuple(row), line)) != line]
     if twice:
-        yield (f"{len(twice):,} of its {len(table):,} rows {'is' if len(twice) == 1 else 'are'} the same as another "
-               f"(line {twice[0][0]}, like line {twice[0][1]}): each is published")
+        yield (
+            f"{len(twice):,} of its {len(table):,} rows {'is' if len(twice) == 1 else 'are'} the same as another "
+            f"(line {twice[0][0]}, like line {twice[0][1]}): each is published"
+        )
     last: dict[int, float] = {}
     for (line, _), time, host in zip(table, times, hosts):
         if time < last.get(host, 0.0):
-            yield (f"line {line} has an earlier time than the row of its host before it: rows are published in the "
-                   "order of their times")
+            yield (
+                f"line {line} has an earlier time than the row of its host before it: rows are published in the "
+                "order of their times"
+            )
             return
         last[host] = time

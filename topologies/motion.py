@@ -26,17 +26,17 @@ class RandomWaypoint(Section):
     speed: Annotated[tuple[Speed, Speed], AsTuple] = Field(
         (0.5, 2.0), description="m/s: minimum, above 0, and maximum; uniform"
     )
-    pause: Annotated[tuple[Pause, Pause], AsTuple] = Field(
-        (0.0, 30.0), description="s: minimum and maximum; uniform"
-    )
+    pause: Annotated[tuple[Pause, Pause], AsTuple] = Field((0.0, 30.0), description="s: minimum and maximum; uniform")
     start: Literal["steady", "classic"] = Field(
         "steady", description="in the steady state, or all at uniform places at the start of a leg"
     )
 
 
 class Outside(Section):
-    model: Literal["outside"] = Field("outside", description="a model from outside the checkout "
-                                      "([extending.md](extending.md#from-outside-the-checkout))")
+    model: Literal["outside"] = Field(
+        "outside",
+        description="a model from outside the checkout ([extending.md](extending.md#from-outside-the-checkout))",
+    )
     name: str = Field(min_length=1, max_length=64, description="the model's name")
     parameters: dict[str, Any] = Field(default={}, description="what the model takes")
 
@@ -49,8 +49,11 @@ class Outside(Section):
         try:
             found = part.value(hosts, duration, seed, **self.parameters)
         except Exception as error:  # other people's code
-            raise TraceError(part.file, None, f"{self.name} failed: {type(error).__name__}: {error}; correct its "
-                             "parameters, or the model") from None
+            raise TraceError(
+                part.file,
+                None,
+                f"{self.name} failed: {type(error).__name__}: {error}; correct its parameters, or the model",
+            ) from None
         if not isinstance(found, Movement) or len(found) != hosts:
             what = f"a movement of {len(found)} hosts" if isinstance(found, Movement) else type(found).__name__
             raise TraceError(part.file, None, f"{self.name}: found {what}; expected a Movement of {hosts} hosts")
@@ -66,8 +69,9 @@ class Static(Section):
 
 def _of_a_format(name: str) -> str:
     if name not in mobility.FORMATS:
-        raise PydanticCustomError("literal_error", "one of {expected}",
-                                  {"expected": " or ".join(map(repr, mobility.FORMATS))})
+        raise PydanticCustomError(
+            "literal_error", "one of {expected}", {"expected": " or ".join(map(repr, mobility.FORMATS))}
+        )
     return name
 
 
@@ -94,16 +98,15 @@ def reader_options(table: Mapping[str, object]) -> dict[str, object]:
     return {
         key: table[key]
         for key, (format, values) in mobility.OPTIONS.items()
-        if table.get("format") == format
-        and table.get(key) in values
-        and table[key] != Trace.model_fields[key].default
+        if table.get("format") == format and table.get(key) in values and table[key] != Trace.model_fields[key].default
     }
 
 
 def _kind(table: object) -> str | None:
     if isinstance(table, Section):
-        return {RandomWaypoint: "<random_waypoint>", Outside: "<outside>", Static: "<static>",
-                Trace: "<trace>"}[type(table)]
+        return {RandomWaypoint: "<random_waypoint>", Outside: "<outside>", Static: "<static>", Trace: "<trace>"}[
+            type(table)
+        ]
     if not isinstance(table, dict):
         return None
     if "trace" in table:

@@ -59,8 +59,9 @@ class Naming:
     @property
     def muddled(self) -> bool:
         """Whether an id could be mistaken for another host's name, or for a number in it."""
-        return self.twofold or any(self.taken_for(host) is not None for host in self._by_number
-                                   if 0 <= host < self.count)
+        return self.twofold or any(
+            self.taken_for(host) is not None for host in self._by_number if 0 <= host < self.count
+        )
 
     def taken_for(self, host: int) -> int | None:
         """The host whose name contains this id (pi1 for 1), if the host with the id has another number (pi2)."""
@@ -72,8 +73,9 @@ class Naming:
         """An example of a name that is or contains a number other than its host's id."""
         number = next((name for name, host in self._ids.items() if _is_number(name) and name != str(host)), None)
         if number is None:
-            number = (self.names or [])[next(self._by_number[host] for host in self._by_number
-                                             if self.taken_for(host) is not None)]
+            number = (self.names or [])[
+                next(self._by_number[host] for host in self._by_number if self.taken_for(host) is not None)
+            ]
         return f'host "{number}" has the id {self._ids[number]}'
 
     @cached_property
@@ -96,7 +98,8 @@ class Naming:
         names = self.names or []
         raise NoHost(
             f'{host}, which is the id of host "{names[host]}" and the number in the name of host "{names[other]}"',
-            f'use "{names[other]}" or "{names[host]}", whichever is meant{cure}')
+            f'use "{names[other]}" or "{names[host]}", whichever is meant{cure}',
+        )
 
     def _by_text(self, text: str) -> int:
         if text in self._ids:
@@ -106,8 +109,9 @@ class Naming:
         if self.names is None:
             raise NoHost(f"{_quoted(text)}, which is no host", "give an id, the hosts have no names")
         near = difflib.get_close_matches(text, self.names[:1000], 1, 0.55) if len(text) <= 64 else []
-        shown = ", ".join(self.names[:MOST_SHOWN]) + (f" and {self.count - MOST_SHOWN} more"
-                                                      if self.count > MOST_SHOWN else "")
+        shown = ", ".join(self.names[:MOST_SHOWN]) + (
+            f" and {self.count - MOST_SHOWN} more" if self.count > MOST_SHOWN else ""
+        )
         raise NoHost(f"{_quoted(text)}, which is no host", f'did you mean "{near[0]}"?' if near else f"known: {shown}")
 
     def _say_which(self, value: int) -> str:

@@ -24,8 +24,14 @@ def _field(key: config.Key) -> tuple[Any, Any]:
 
 
 if TYPE_CHECKING:
+
     class Node(Section, Keys):
         """The table [node]."""
 else:
-    Node = create_model("Node", __base__=Section, __module__=__name__, __doc__="The table [node].",
-                        **{key.name: _field(key) for key in config.keys().values()})
+    Node = create_model(
+        "Node",
+        __base__=Section,
+        __module__=__name__,
+        __doc__="The table [node].",
+        **{key.name: _field(key) for key in config.keys().values()},
+    )

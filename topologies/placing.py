@@ -16,9 +16,11 @@ def doubts(places: Places) -> Iterator[str]:
     others = [place for place in places if place[:2] != (-1, -1)]
     if away and others and min(min(place[:2]) for place in others) >= 0:
         who = f"{', '.join(map(str, away[:8]))}{' and more' if len(away) > 8 else ''}"
-        yield (f"host{'s' if len(away) > 1 else ''} {who} at -1, -1, and nobody else below 0: it "
-               "is read as a place in m, not as absence; leave out who is not "
-               "there")
+        yield (
+            f"host{'s' if len(away) > 1 else ''} {who} at -1, -1, and nobody else below 0: it "
+            "is read as a place in m, not as absence; leave out who is not "
+            "there"
+        )
 
 
 def _ids(places: Places) -> Iterator[str]:
@@ -27,8 +29,13 @@ def _ids(places: Places) -> Iterator[str]:
         return
     for axis, which in _AXES:
         column = [place[axis] for place in places]
-        if len(set(column)) == len(column) and all(x == int(x) for x in column) \
-                and max(column) - min(column) == len(column) - 1:
-            yield (f"the {which} number of each place looks like its host's id but is read as {'xyz'[axis]} of "
-                   "[x, y, z]; leave ids out, because places are in the order of the hosts")
+        if (
+            len(set(column)) == len(column)
+            and all(x == int(x) for x in column)
+            and max(column) - min(column) == len(column) - 1
+        ):
+            yield (
+                f"the {which} number of each place looks like its host's id but is read as {'xyz'[axis]} of "
+                "[x, y, z]; leave ids out, because places are in the order of the hosts"
+            )
             return

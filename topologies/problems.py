@@ -69,14 +69,15 @@ def from_validation(
     people will read are described: a file of the wrong kind may have hundreds of thousands.
     """
     found = error.errors(include_url=False)
-    strange = [str(problem["loc"][0]) for problem in found
-               if problem["type"] == "extra_forbidden" and len(problem["loc"]) == 1]
+    strange = [
+        str(problem["loc"][0]) for problem in found if problem["type"] == "extra_forbidden" and len(problem["loc"]) == 1
+    ]
     meant = {near for word in strange[:MOST_TOLD] for near in _near(word, schema.model_fields)}
     found.sort(key=lambda problem: len(problem["loc"]) > 1 or problem["type"] != "extra_forbidden")
     broken = meant | {str(problem["loc"][0]) for problem in found}
     found = [problem for problem in found if not (problem["type"] == "missing" and problem["loc"][0] in meant)]
-    told = dict.fromkeys(_tell(path, problem, schema) for problem in found[:2 * MOST_TOLD])
-    return list(told), broken, len(found[2 * MOST_TOLD:])
+    told = dict.fromkeys(_tell(path, problem, schema) for problem in found[: 2 * MOST_TOLD])
+    return list(told), broken, len(found[2 * MOST_TOLD :])
 
 
 def _near(word: str, known: Iterable[str]) -> list[str]:
@@ -136,8 +137,9 @@ def _cure(kind: str, context: Mapping[str, Any]) -> str:
         name, text = bounds[kind]
         value = context[name]
         if kind == "string_pattern_mismatch":
-            return "expected " + ("1 to 32 letters, digits, _, . or -"
-                                  if value == NAME else "a name without control characters")
+            return "expected " + (
+                "1 to 32 letters, digits, _, . or -" if value == NAME else "a name without control characters"
+            )
         return text.format(f"{value:g}" if isinstance(value, float) else value)
     if kind == "literal_error":
         return f"expected {context['expected']}".replace("'", '"')
@@ -223,7 +225,7 @@ def key_text(place: Iterable[str | int]) -> str:
         if isinstance(part, int):
             text += f"[{part}]"
         elif not part.startswith("<"):
-            text += ("." if text else "") + (part if len(part) <= LONGEST_KEY else part[:LONGEST_KEY - 3] + "...")
+            text += ("." if text else "") + (part if len(part) <= LONGEST_KEY else part[: LONGEST_KEY - 3] + "...")
     return text or "the file"
 
 

@@ -73,11 +73,15 @@ def _whole(path: Path, naming: Naming) -> _Log:
     try:
         status = path.stat()
     except (OSError, ValueError) as error:
-        raise LogError(f"{show(path.name)}, which cannot be read: {getattr(error, 'strerror', None) or error}",
-                       "give the path of a CSV file, relative to the scenario") from None
+        raise LogError(
+            f"{show(path.name)}, which cannot be read: {getattr(error, 'strerror', None) or error}",
+            "give the path of a CSV file, relative to the scenario",
+        ) from None
     if not path.is_file() or status.st_size > MOST_BYTES:
-        raise LogError(f"{show(path.name)}, {'too large' if path.is_file() else 'which is not a file'}",
-                       f"give a CSV file of at most {MOST_BYTES >> 20} MiB")
+        raise LogError(
+            f"{show(path.name)}, {'too large' if path.is_file() else 'which is not a file'}",
+            f"give a CSV file of at most {MOST_BYTES >> 20} MiB",
+        )
     names = None if naming.names is None else tuple(naming.names)
     return _read(path, names, naming.count, naming.numbers, (status.st_mtime_ns, status.st_size))
 
@@ -94,8 +98,9 @@ def _read(path: Path, names: tuple[str, ...] | None, count: int, numbers: str | 
                 if not row:
                     continue
                 if len(row) != len(columns):
-                    raise LogError(f"{len(row)} cells in line {rows.line_num}",
-                                   f"expected {len(columns)}, as in the first line")
+                    raise LogError(
+                        f"{len(row)} cells in line {rows.line_num}", f"expected {len(columns)}, as in the first line"
+                    )
                 if len(table) == MOST_ROWS:
                     raise LogError(f"more than {MOST_ROWS:,} rows", "give fewer")
                 table.append((rows.line_num, row))
@@ -105,14 +110,18 @@ def _read(path: Path, names: tuple[str, ...] | None, count: int, numbers: str | 
         raise LogError(f"{show(path.name)}, which is not CSV in UTF-8 ({error})", "give a CSV file") from None
     types = [kind or _type_of(name, [(line, row[k]) for line, row in table]) for k, (name, kind) in enumerate(columns)]
     found = _events([name for name, _ in columns], types, table, naming)
-    told = [logdoubts.of_column(name, types[k], [(line, row[k]) for line, row in table])
-            for k, (name, kind) in enumerate(columns) if kind is None]
+    told = [
+        logdoubts.of_column(name, types[k], [(line, row[k]) for line, row in table])
+        for k, (name, kind) in enumerate(columns)
+        if kind is None
+    ]
     of_rows = logdoubts.of_rows(table, [row.time for row in found], [row.host for row in found])
     return _Log(tuple(sorted(found, key=lambda row: row.time)), (*filter(None, told), *of_rows))
 
 
-def _events(names: Sequence[str], types: Sequence[str], table: Sequence[tuple[int, list[str]]],
-            naming: Naming) -> list[Publication]:
+def _events(
+    names: Sequence[str], types: Sequence[str], table: Sequence[tuple[int, list[str]]], naming: Naming
+) -> list[Publication]:
     """The rows as they stand. Raises LogError."""
     hosts: dict[str, int] = {}
     found = []
@@ -125,8 +134,13 @@ def _events(names: Sequence[str], types: Sequence[str], table: Sequence[tuple[in
             elif name == "host":
                 host = hosts[cell] if cell in hosts else hosts.setdefault(cell, _host(line, cell, naming))
             elif cell:
-                event[name] = cell if kind == "text" else _truth(line, name,
-                                                                 cell) if kind == "truth" else _number(line, name, cell)
+                event[name] = (
+                    cell
+                    if kind == "text"
+                    else _truth(line, name, cell)
+                    if kind == "truth"
+                    else _number(line, name, cell)
+                )
         if not event:
             raise LogError(f"no attribute in line {line}", "an event has one at least")
         assert time is not None and host is not None  # columns that are there
@@ -142,8 +156,10 @@ def _columns(header: list[str]) -> list[tuple[str, str | None]]:
         if not colon:
             name, kind = word, ""
         if colon and kind not in TYPES:
-            raise LogError(f"the column {show(word)}",
-                           f"expected one of {', '.join(f':{kind}' for kind in TYPES)} behind the name, or nothing")
+            raise LogError(
+                f"the column {show(word)}",
+                f"expected one of {', '.join(f':{kind}' for kind in TYPES)} behind the name, or nothing",
+            )
         if not name:
             raise LogError("a column without a name", "name every column in the first line")
         if name in (known for known, _ in found):
@@ -165,8 +181,10 @@ def _type_of(name: str, cells: list[tuple[int, str]]) -> str:
         return "number" if given else "text"
     if any(numbers):
         line, cell = given[numbers.index(False)]
-        raise LogError(f"{show(cell)} in line {line} of the column {show(name)}, which has numbers elsewhere",
-                       f"call the column {name}:text, or correct that cell")
+        raise LogError(
+            f"{show(cell)} in line {line} of the column {show(name)}, which has numbers elsewhere",
+            f"call the column {name}:text, or correct that cell",
+        )
     return "truth" if all(cell in ("true", "false") for _, cell in given) else "text"
 
 
@@ -192,8 +210,10 @@ def _number(line: int, name: str, cell: str) -> int | float:
     if cell.lstrip("+-").isdecimal():
         return int(cell)
     if beyond_doubles(cell) or not math.isfinite(float(cell)):
-        raise LogError(f"{show(cell)} in line {line} of the column {show(name)}, with more digits than a number "
-                       "can hold", f"call the column {name}:text, or shorten it")
+        raise LogError(
+            f"{show(cell)} in line {line} of the column {show(name)}, with more digits than a number can hold",
+            f"call the column {name}:text, or shorten it",
+        )
     return float(cell)
 
 

@@ -16,14 +16,10 @@ TITLE = r"^[^\x00-\x1f\x7f-\x9f\u2028\u2029]*$"  # what fits in one line
 
 
 class Run(Section):
-    name: str = Field(
-        min_length=1, max_length=64, pattern=TITLE, description="name of the run; by default the file's"
-    )
+    name: str = Field(min_length=1, max_length=64, pattern=TITLE, description="name of the run; by default the file's")
     duration: float = Field(gt=0, le=1e7, description="s: how long the run lasts")
     warm_up: NotNegative = Field(0.0, description="s: the beginning, which is not measured")
-    deadline: float = Field(
-        10.0, gt=0, description="s: an event counts as delivered if it arrives within this time"
-    )
+    deadline: float = Field(10.0, gt=0, description="s: an event counts as delivered if it arrives within this time")
     grace: NotNegative = Field(
         5.0,
         description="s: an event is expected only if the subscriber had subscribed this long before publication",
@@ -35,8 +31,9 @@ class Run(Section):
     world: Literal["sim", "netns", "hwsim", "mininet"] = Field("sim", description="where the nodes run")
     journal: bool = Field(False, description="keep every node's inputs, for `roamcast replay`")
     capture: bool = Field(True, description="write a pcap of what every radio saw")
-    capture_most: Annotated[int, Field(ge=1024)] | None = Field(None, description="bytes: where each radio's pcap "
-                                                                "ends; by default it has no end")
+    capture_most: Annotated[int, Field(ge=1024)] | None = Field(
+        None, description="bytes: where each radio's pcap ends; by default it has no end"
+    )
     fidelity: Fidelity = Field(default_factory=Fidelity, description="the table [run.fidelity]")
 
     @property
@@ -56,9 +53,7 @@ Command = Annotated[tuple[Annotated[str, Field(min_length=1)], ...], AsTuple, Fi
 class HostPrograms(Section):
     """[hosts.N], [hosts.name]: what one host runs, in place of what [hosts] says."""
 
-    command: Command | None = Field(
-        None, description="a program and its arguments; by default that of [hosts]"
-    )
+    command: Command | None = Field(None, description="a program and its arguments; by default that of [hosts]")
     node: bool | None = Field(None, description="run our node; by default as in [hosts]")
     interface: Annotated[str, Field(pattern=INTERFACE)] | None = Field(
         None, description="an interface of this machine; the real device behind it is this host"

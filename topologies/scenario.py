@@ -71,8 +71,9 @@ class Scenario(Section):
     workload: Workload = Field(description="the table [workload]")
     netns: Netns = Field(default_factory=Netns, description="the table [netns]")
     faults: Faults = Field((), description="the tables [[faults]]")
-    parts: dict[str, str] = Field({}, description="the table [parts]: SHA-256 of parts of the node from outside the "
-                                  "checkout, by name")
+    parts: dict[str, str] = Field(
+        {}, description="the table [parts]: SHA-256 of parts of the node from outside the checkout, by name"
+    )
 
     @property
     def names(self) -> list[str]:

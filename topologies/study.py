@@ -1,15 +1,15 @@
 """A study: one scenario in several settings, each with the same seeds. Reads the study file and checks every run of it.
 
-    base = "park-12.toml"                   # the scenario, relative to the study's file
-    seeds = "1-10"
+base = "park-12.toml"                   # the scenario, relative to the study's file
+seeds = "1-10"
 
-    [grid]                                  # every combination of these values; or a table [[settings]] for each
-                                            setting
-    node.hello_interval = [0.5, 1.0, 2.0, 4.0]
+[grid]                                  # every combination of these values; or a table [[settings]] for each
+                                        setting
+node.hello_interval = [0.5, 1.0, 2.0, 4.0]
 
-    [stop]                                  # no more seeds once the interval of a metric is narrow in every setting
-    metric = "ratio"
-    half_width = 0.01
+[stop]                                  # no more seeds once the interval of a metric is narrow in every setting
+metric = "ratio"
+half_width = 0.01
 """
 
 from __future__ import annotations
@@ -35,8 +35,10 @@ MOST_RUNS = 100_000
 LONGEST_LABEL = 80  # characters
 RESERVED = {  # key -> why no setting has it
     **dict.fromkeys(("run.seed", "run.name"), "all settings run the same seeds, under the study's name"),
-    **dict.fromkeys(("run.journal", "run.capture", "run.capture_most"), "it changes no number, and a sweep keeps no "
-                    "captures and no journals"),
+    **dict.fromkeys(
+        ("run.journal", "run.capture", "run.capture_most"),
+        "it changes no number, and a sweep keeps no captures and no journals",
+    ),
 }
 TABLES = ("grid", "settings", "seeds", "stop")  # a file with one of these is a study
 
@@ -92,8 +94,9 @@ def load(path: str | Path) -> Study:
     path = Path(path)
     tables = file.read(path)
     if not any(name in tables for name in TABLES):
-        raise ScenarioError([f"{path}: found no seeds, no grid and no settings; give a study (docs/studies.md), not a "
-                             "scenario"])
+        raise ScenarioError(
+            [f"{path}: found no seeds, no grid and no settings; give a study (docs/studies.md), not a scenario"]
+        )
     try:
         written = Written.model_validate(tables)
     except ValidationError as error:
@@ -104,10 +107,16 @@ def load(path: str | Path) -> Study:
     if (count := len(settings) * len(numbers)) > MOST_RUNS:
         raise ScenarioError([_too_many(path, len(settings), len(numbers), count)])
     if written.stop is not None and written.stop.least > len(numbers):
-        raise ScenarioError([line(path, "stop.least", f"{written.stop.least} with {len(numbers)} seeds",
-                                  "give as many seeds or more")])
-    return Study(path, tuple(dict.fromkeys(key for _, values in settings for key in values)),
-                 tuple(_checked(path, written.base, settings)), numbers, written.stop)
+        raise ScenarioError(
+            [line(path, "stop.least", f"{written.stop.least} with {len(numbers)} seeds", "give as many seeds or more")]
+        )
+    return Study(
+        path,
+        tuple(dict.fromkeys(key for _, values in settings for key in values)),
+        tuple(_checked(path, written.base, settings)),
+        numbers,
+        written.stop,
+    )
 
 
 def _seeds(path: Path, given: object) -> tuple[int, ...]:
@@ -115,7 +124,8 @@ def _seeds(path: Path, given: object) -> tuple[int, ...]:
         given = ",".join(map(str, given))
     if not isinstance(given, str):
         raise ScenarioError(
-            [line(path, "seeds", show(given), f"{FORM}, or a list of whole numbers from 0 to {LARGEST}")])
+            [line(path, "seeds", show(given), f"{FORM}, or a list of whole numbers from 0 to {LARGEST}")]
+        )
     try:
         return seeds(given)
     except ValueError as error:
@@ -123,18 +133,22 @@ def _seeds(path: Path, given: object) -> tuple[int, ...]:
 
 
 def _too_many(path: Path, settings: int, numbers: int, count: int) -> str:
-    return f"{path}: found {count:,} runs ({settings:,} settings, {numbers:,} seeds " \
+    return (
+        f"{path}: found {count:,} runs ({settings:,} settings, {numbers:,} seeds "
         f"each); a study has at most {MOST_RUNS:,}; give fewer"
+    )
 
 
 def _settings(path: Path, written: Written, numbers: int) -> list[tuple[str, dict[str, Any]]]:
     """(label, values) of each. The number is known before any is made."""
     if (written.grid is None) == (written.settings is None):
         found = "grid together with settings" if written.grid is not None else "no grid and no settings"
-        raise ScenarioError([f"{path}: found {found}; give one of the two: [grid], or a table [[settings]] for each "
-                             "setting"])
-    values = _grid(path, written.grid, numbers) if written.grid is not None else _list(path, written.settings or [],
-                                                                                       numbers)
+        raise ScenarioError(
+            [f"{path}: found {found}; give one of the two: [grid], or a table [[settings]] for each setting"]
+        )
+    values = (
+        _grid(path, written.grid, numbers) if written.grid is not None else _list(path, written.settings or [], numbers)
+    )
     keys = list(dict.fromkeys(key for _, one in values for key in one))
     for key in keys:
         if key in RESERVED:
@@ -143,8 +157,9 @@ def _settings(path: Path, written: Written, numbers: int) -> list[tuple[str, dic
     labelled = [(label if label is not None else _label(one, short), one) for label, one in values]
     twice = [label for label, times in Counter(label for label, _ in labelled).items() if times > 1]
     if twice:
-        raise ScenarioError([line(path, "settings", f"two with the label {show(twice[0])}",
-                                  "give each its own, or leave one out")])
+        raise ScenarioError(
+            [line(path, "settings", f"two with the label {show(twice[0])}", "give each its own, or leave one out")]
+        )
     return labelled
 
 
@@ -168,10 +183,19 @@ def _list(path: Path, settings: Sequence[Mapping[str, Any]], numbers: int) -> li
     found: list[tuple[str | None, dict[str, Any]]] = []
     for at, given in enumerate(settings):
         label = given.get("label")
-        if label is not None and not (isinstance(label, str) and 0 < len(label) <= LONGEST_LABEL
-                                      and label.isprintable()):
-            raise ScenarioError([line(path, f"settings[{at}].label", show(label),
-                                      f"expected a text of 1 to {LONGEST_LABEL} characters")])
+        if label is not None and not (
+            isinstance(label, str) and 0 < len(label) <= LONGEST_LABEL and label.isprintable()
+        ):
+            raise ScenarioError(
+                [
+                    line(
+                        path,
+                        f"settings[{at}].label",
+                        show(label),
+                        f"expected a text of 1 to {LONGEST_LABEL} characters",
+                    )
+                ]
+            )
         found.append((label, dict(file.flat({key: value for key, value in given.items() if key != "label"}))))
     return found
 
@@ -191,7 +215,7 @@ def _short(keys: Sequence[str]) -> dict[str, str]:
 
 def _label(values: Mapping[str, Any], short: Mapping[str, str]) -> str:
     text = ", ".join(f"{short[key]}={word(value)}" for key, value in values.items()) or "as in the base"
-    return text if len(text) <= LONGEST_LABEL else text[:LONGEST_LABEL - 3] + "..."
+    return text if len(text) <= LONGEST_LABEL else text[: LONGEST_LABEL - 3] + "..."
 
 
 def word(value: object) -> str:
@@ -211,6 +235,10 @@ def _checked(path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]
             raise file.blamed(error, [(path, file.override({}, values)), *below], path) from None
         alike = known.setdefault(scenario.model_dump_json(), label)
         if alike != label:
-            raise ScenarioError([f"{path}: found two settings alike, {show(alike)} and {show(label)}: they make the "
-                                 "same scenario; leave one out"])
+            raise ScenarioError(
+                [
+                    f"{path}: found two settings alike, {show(alike)} and {show(label)}: they make the "
+                    "same scenario; leave one out"
+                ]
+            )
         yield Setting(label, values, scenario)

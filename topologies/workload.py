@@ -38,16 +38,20 @@ class Subscribe(Cycle):
     """[[workload.subscribe]]"""
 
     hosts: Hosts | None = Field(None, description="by id or name; by default all")
-    filter: str | None = Field(None, min_length=1, max_length=4096,
-                               description='such as `kind = "temp" and value > 30`; or give `filters`')
-    filters: Annotated[tuple[Filter, ...], AsTuple] = Field((), max_length=100_000, description="filters, of which "
-                                                            "each host subscribes to `pick`, drawn anew each time")
-    pick: Annotated[int, Field(ge=1, le=MOST_FILTERS)] | None = Field(None, description="how many of `filters` a host "
-                                                                      "holds at a time; by default all")
+    filter: str | None = Field(
+        None, min_length=1, max_length=4096, description='such as `kind = "temp" and value > 30`; or give `filters`'
+    )
+    filters: Annotated[tuple[Filter, ...], AsTuple] = Field(
+        (), max_length=100_000, description="filters, of which each host subscribes to `pick`, drawn anew each time"
+    )
+    pick: Annotated[int, Field(ge=1, le=MOST_FILTERS)] | None = Field(
+        None, description="how many of `filters` a host holds at a time; by default all"
+    )
     at: NotNegative = Field(0.0, description="s: time of the subscription")
     until: Positive | None = Field(None, description="s: when it is withdrawn; by default never")
-    on: Amount | None = Field(None, description="s: how long it is held before it is withdrawn and comes back; a "
-                              "number or a distribution")
+    on: Amount | None = Field(
+        None, description="s: how long it is held before it is withdrawn and comes back; a number or a distribution"
+    )
     off: Amount | None = Field(None, description="s: how long it stays withdrawn; with `on`")
 
     @property
@@ -80,30 +84,45 @@ class Publish(Cycle):
         description="s: spread the hosts' first events evenly over this, in the order of `hosts`; 0: all at once; by "
         "default, several hosts with `every` begin at random moments of the first interval",
     )
-    process: Literal["periodic", "poisson"] = Field("periodic",
-                                                    description="events every `every` s, or at random with that mean")
-    jitter: Annotated[float, Field(ge=0, le=0.5)] = Field(0.0, description="largest share of `every` by which a "
-                                                          "periodic event is early or late")
+    process: Literal["periodic", "poisson"] = Field(
+        "periodic", description="events every `every` s, or at random with that mean"
+    )
+    jitter: Annotated[float, Field(ge=0, le=0.5)] = Field(
+        0.0, description="largest share of `every` by which a periodic event is early or late"
+    )
     burst: Amount = Field(1, description="events in place of each one, rounded; a number or a distribution")
     gap: NotNegative = Field(0.1, description="s: between the events of a burst; 0: all at once")
-    on: Amount | None = Field(None, description="s: how long a host publishes before it pauses; a number or a "
-                              "distribution")
+    on: Amount | None = Field(
+        None, description="s: how long a host publishes before it pauses; a number or a distribution"
+    )
     off: Amount | None = Field(None, description="s: how long it pauses; with `on`")
-    day: Annotated[float, Field(ge=1)] | None = Field(None, description="s: length of a day, in which the rate rises "
-                                                      "and falls like a cosine; `every` is the mean")
+    day: Annotated[float, Field(ge=1)] | None = Field(
+        None, description="s: length of a day, in which the rate rises and falls like a cosine; `every` is the mean"
+    )
     night: Share = Field(0.0, description="lowest rate of the day as a share of the highest")
     noon: NotNegative | None = Field(None, description="s: time of the highest rate; by default half a day after 0")
-    payload: Amount = Field(0, description="bytes added to each event, rounded, at most 32,768; a number or a "
-                            "distribution")
-    event: dict[str, Value] = Field(min_length=1, max_length=64,
-                                    description="attributes of the event: values or distributions")
+    payload: Amount = Field(
+        0, description="bytes added to each event, rounded, at most 32,768; a number or a distribution"
+    )
+    event: dict[str, Value] = Field(
+        min_length=1, max_length=64, description="attributes of the event: values or distributions"
+    )
 
     @property
     def is_exact(self) -> bool:
         """Whether its times follow from the table alone, without a draw, for each host that `hosts` has."""
-        return self.every is None and self.burst == 1 or (
-            self.process == "periodic" and not self.jitter and self.burst == 1 and self.on is None and self.day is None
-            and (self.spread is not None or self.hosts is not None and len(self.hosts) == 1))
+        return (
+            self.every is None
+            and self.burst == 1
+            or (
+                self.process == "periodic"
+                and not self.jitter
+                and self.burst == 1
+                and self.on is None
+                and self.day is None
+                and (self.spread is not None or self.hosts is not None and len(self.hosts) == 1)
+            )
+        )
 
     @property
     def depth(self) -> float:
@@ -141,8 +160,11 @@ class Publish(Cycle):
         times = 0 if self.every is None else max(math.ceil((begin - self.at - spread) / self.every - 1e-9), 0)
         # of its instants, the first whose spread does not end before `begin`
         first = self.at + times * (self.every or 0.0)
-        return first <= end and first + spread >= begin - 1e-9 and first < min(stop, math.inf if self.until is None
-                                                                               else self.until)
+        return (
+            first <= end
+            and first + spread >= begin - 1e-9
+            and first < min(stop, math.inf if self.until is None else self.until)
+        )
 
 
 class Workload(Section):

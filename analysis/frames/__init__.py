@@ -6,6 +6,7 @@ writes. What frames tell is one Spark job, `job`, of three steps: `flat` (by fra
 `senders` and `reached` (by event). `walk` puts together what frames alone tell, `agree` where they and the records of a
 run contradict each other; `show` prints.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
@@ -26,8 +27,9 @@ def _load(_: int) -> None:
     from analysis.frames import job  # noqa: F401
 
 
-def ingest(paths: Sequence[Path], version: str, master: str | None = None,
-           say: Say = lambda sentence: None) -> Iterator[str]:
+def ingest(
+    paths: Sequence[Path], version: str, master: str | None = None, say: Say = lambda sentence: None
+) -> Iterator[str]:
     """Bring the tables of runs up to date; a sentence for each. All paths are checked before the first is read.
 
     `version`: of this Roamcast. Raises AnalysisError.
@@ -57,8 +59,13 @@ def ingest(paths: Sequence[Path], version: str, master: str | None = None,
         yield store.told(run, found)
 
 
-def tell(paths: Sequence[Path], version: str, out: Path | None = None, master: str | None = None,
-         say: Say = lambda sentence: None) -> Iterator[str]:
+def tell(
+    paths: Sequence[Path],
+    version: str,
+    out: Path | None = None,
+    master: str | None = None,
+    say: Say = lambda sentence: None,
+) -> Iterator[str]:
     """What captures and the captures of runs tell, as text. `out`: a new folder for the tables. Raises
     AnalysisError."""
     from analysis import machine
@@ -74,8 +81,10 @@ def tell(paths: Sequence[Path], version: str, out: Path | None = None, master: s
     say("Reading frames (Spark) ...")
     with stage("start Spark"):
         spark = begin(master, _load)()
-    groups: list[tuple[Run | None, Sequence[Path]]] = [*((run, ()) for run in runs),
-                                                       *([(None, captures)] if captures else [])]
+    groups: list[tuple[Run | None, Sequence[Path]]] = [
+        *((run, ()) for run in runs),
+        *([(None, captures)] if captures else []),
+    ]
     with reaching(master), show.growing(out) as folder:
         for (run, files), place in zip(groups, places, strict=True):
             with stage("read and count frames"):

@@ -3,6 +3,7 @@
 Of a host with a capture of its own. Captures and records may differ for good reasons (a capture that began late, a
 datagram that a full queue turned away); what is found is told, and nothing is judged.
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -26,14 +27,22 @@ def disagreements(told: Mapping[str, pa.Table], run: Run, asked: Asked) -> pa.Ta
     nodes = {asked.hosts[capture] for capture in told["captures"]["capture"].to_pylist()} - {None}
     frames, records = _counts(told["sent"]), _counts(told["recorded"])
     rows = [(node, what, records[node, what], frames[node, what]) for node, what in sorted({*frames, *records})]
-    rows += sorted((node, "events delivered from other hosts", by_records, by_frames)
-                   for node, by_records, by_frames in _unseen(told["unseen"]))
+    rows += sorted(
+        (node, "events delivered from other hosts", by_records, by_frames)
+        for node, by_records, by_frames in _unseen(told["unseen"])
+    )
     rows = [row for row in rows if row[0] in nodes and row[2] != row[3]]
-    rows += [(sender, "datagrams of a node without records", 0, count)
-             for sender, count in _strangers(told["seen"], run)]
-    return pa.table(
-        [pa.array(column, kind) for column, kind in zip(zip(*rows, strict=True), SCHEMA.types, strict=True)],
-        schema=SCHEMA) if rows else SCHEMA.empty_table()
+    rows += [
+        (sender, "datagrams of a node without records", 0, count) for sender, count in _strangers(told["seen"], run)
+    ]
+    return (
+        pa.table(
+            [pa.array(column, kind) for column, kind in zip(zip(*rows, strict=True), SCHEMA.types, strict=True)],
+            schema=SCHEMA,
+        )
+        if rows
+        else SCHEMA.empty_table()
+    )
 
 
 def _counts(table: pa.Table) -> Counts:
@@ -66,14 +75,18 @@ def _strangers(table: pa.Table, run: Run) -> list[tuple[int, int]]:
 def notes(found: pa.Table) -> list[str]:
     """What the report says of the disagreements: a sentence for each kind."""
     rows = found.to_pylist()
-    kinds = sorted({row["what"] for row in rows},
-                   key=lambda what: (what.endswith(("messages sent", "bytes sent")), what))
+    kinds = sorted(
+        {row["what"] for row in rows}, key=lambda what: (what.endswith(("messages sent", "bytes sent")), what)
+    )
     told = []
     for what in kinds[:MOST]:
         of = [row for row in rows if row["what"] == what]
         nodes = sorted({row["node"] for row in of})
-        told.append(f"frames and records disagree about {what} at {len(nodes)} host{'s' if len(nodes) > 1 else ''} "
-                    f"({some(nodes)}): {sum(row['records'] for row in of):,} by records, "
-                    f"{sum(row['frames'] for row in of):,} in captures")
-    return told + (["frames and records disagree about more; `roamcast frames` lists it all"] if len(kinds) > MOST
-                   else [])
+        told.append(
+            f"frames and records disagree about {what} at {len(nodes)} host{'s' if len(nodes) > 1 else ''} "
+            f"({some(nodes)}): {sum(row['records'] for row in of):,} by records, "
+            f"{sum(row['frames'] for row in of):,} in captures"
+        )
+    return told + (
+        ["frames and records disagree about more; `roamcast frames` lists it all"] if len(kinds) > MOST else []
+    )

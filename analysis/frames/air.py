@@ -3,6 +3,7 @@
 IEEE 802.11-2020: clause 17 (OFDM), 15 and 16 (DSSS, the long preamble), 19 (HT, mixed format, one stream); as in
 emulation/airtime.py.
 """
+
 from __future__ import annotations
 
 import numpy as np

@@ -11,6 +11,7 @@ capture. If the last record of a part still reaches past the start of the next, 
 something only with the descriptions of interfaces before it, which may stand anywhere; there the heads of the blocks
 are walked over first. What gzip packed is one part: it can only be read from its beginning.
 """
+
 from __future__ import annotations
 
 import gzip
@@ -137,7 +138,7 @@ def _cut_pcap(whole: Part, data: mmap.mmap, split: int) -> list[Part]:
     starts = [whole.start]
     for near in range(whole.start + split, len(data) - split // 2, split):
         before = near - LARGEST - RECORD
-        window = data[max(before, whole.start):near + 4 * LARGEST]
+        window = data[max(before, whole.start) : near + 4 * LARGEST]
         found = _reaching_over(whole, window, near - max(before, whole.start), near + 4 * LARGEST >= len(data))
         if found is not None and near + found > starts[-1]:
             starts.append(near + found)
@@ -207,7 +208,7 @@ class _Reader:
         """Have enough bytes behind the place, or all that there are."""
         if self._ended or len(self._data) - self._at >= self._reach:
             return
-        pieces, size = [self._data[self._at:]], len(self._data) - self._at
+        pieces, size = [self._data[self._at :]], len(self._data) - self._at
         self._base += self._at
         self._at = 0
         while not self._ended and size < self._reach + READ:
@@ -235,14 +236,22 @@ class _Reader:
             found = take()
             if end is not None and self._offset > end:  # it leads past the place where the next part begins
                 offset = self._offset - found.size if found is not None else end
-                yield Packet(offset, end - offset, None, None, None, b"",
-                             "record: leads into the middle of the packets behind it")
+                yield Packet(
+                    offset,
+                    end - offset,
+                    None,
+                    None,
+                    None,
+                    b"",
+                    "record: leads into the middle of the packets behind it",
+                )
                 return
             if found is not None:
                 yield found
         if self._damaged:
-            yield Packet(self._offset, 0, None, None, None, b"",
-                         "gzip: damaged or cut here; what came after is missing")
+            yield Packet(
+                self._offset, 0, None, None, None, b"", "gzip: damaged or cut here; what came after is missing"
+            )
 
     def _bad(self, why: str, least: int = 1) -> Packet:
         """What is no packet, up to where packets begin again."""
@@ -277,8 +286,15 @@ class _Reader:
             if not (behind == len(data) and self._ended or _plausible(part, data, behind) is not None):
                 return self._bad("record: its length is wrong")
         fault = f"record: says that {kept} bytes of {length} were kept" if kept > length else None
-        packet = Packet(self._offset, size, _nanoseconds(seconds * face.units + fraction, face), face.link, length,
-                        data[at + RECORD:at + size], fault)
+        packet = Packet(
+            self._offset,
+            size,
+            _nanoseconds(seconds * face.units + fraction, face),
+            face.link,
+            length,
+            data[at + RECORD : at + size],
+            fault,
+        )
         self._at, self._before = at + size, seconds
         return packet
 
@@ -287,8 +303,15 @@ class _Reader:
         face, data, at = part.interfaces[0], self._data, self._at
         if _resumes(part, data, at + 1, True, seconds) is not None:
             return self._bad("record: says to be longer than the rest of the file")
-        packet = Packet(self._offset, left, _nanoseconds(seconds * face.units + fraction, face), face.link, length,
-                        data[at + RECORD:], "cut: the file ends within this packet")
+        packet = Packet(
+            self._offset,
+            left,
+            _nanoseconds(seconds * face.units + fraction, face),
+            face.link,
+            length,
+            data[at + RECORD :],
+            "cut: the file ends within this packet",
+        )
         self._at = len(data)
         return packet
 
@@ -301,8 +324,11 @@ class _Reader:
         if block is None:
             whole = left >= 8 and _length(self._part, data, at) or 0
             cut = left < 12 or left < whole <= LARGEST_BLOCK and _resumes(self._part, data, at + 1, True, None) is None
-            return self._bad("cut: the file ends within this block", left) if cut and self._ended else \
-                self._bad("block: its two lengths differ or make no sense")
+            return (
+                self._bad("cut: the file ends within this block", left)
+                if cut and self._ended
+                else self._bad("block: its two lengths differ or make no sense")
+            )
         kind, size = block
         offset = self._offset
         self._at += size
@@ -324,14 +350,20 @@ def _nanoseconds(stamp: int, face: Interface) -> int | None:
 
 def _order_of(data: bytes | mmap.mmap, at: int) -> str | None:
     """The byte order of a section that begins here."""
-    return next((order for order in "<>" if len(data) >= at + 12
-                 and struct.unpack_from(order + "I", data, at + 8)[0] == BYTE_ORDER), None)
+    return next(
+        (
+            order
+            for order in "<>"
+            if len(data) >= at + 12 and struct.unpack_from(order + "I", data, at + 8)[0] == BYTE_ORDER
+        ),
+        None,
+    )
 
 
 def _length(part: Part, data: bytes | mmap.mmap, at: int) -> int:
     kind, size = struct.unpack_from(part.order + "II", data, at)
     if kind == SECTION and (order := _order_of(data, at)):
-        size, = struct.unpack_from(order + "I", data, at + 4)
+        (size,) = struct.unpack_from(order + "I", data, at + 4)
     return int(size)
 
 
@@ -339,13 +371,13 @@ def _block(part: Part, data: bytes | mmap.mmap, at: int) -> tuple[int, int] | No
     """(type, size) of the block that begins here; None for what is no whole block."""
     if len(data) < at + 12:
         return None
-    kind, = struct.unpack_from(part.order + "I", data, at)
+    (kind,) = struct.unpack_from(part.order + "I", data, at)
     order = part.order
     if kind == SECTION:
         order = _order_of(data, at) or ""
         if not order:
             return None
-    size, = struct.unpack_from(order + "I", data, at + 4)
+    (size,) = struct.unpack_from(order + "I", data, at + 4)
     least = 28 if kind == SECTION else 12
     if size % 4 or not least <= size <= LARGEST_BLOCK or at + size > len(data):
         return None
@@ -362,13 +394,13 @@ def _described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: in
     units, offset, option, end = 1_000_000, 0, at + 16, at + size - 4
     while option + 4 <= end:
         code, length = struct.unpack_from(part.order + "HH", data, option)
-        value = data[option + 4:min(option + 4 + length, end)]
+        value = data[option + 4 : min(option + 4 + length, end)]
         if code == 0:
             break
         if code == 9 and len(value) == 1:
             units = 2 ** (value[0] & 127) if value[0] & 128 else 10 ** value[0]
         if code == 14 and len(value) == 8:
-            offset, = struct.unpack(part.order + "q", value)
+            (offset,) = struct.unpack(part.order + "q", value)
         option += 4 + length + -length % 4
     return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset)))
 
@@ -380,23 +412,32 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
         return Packet(offset, size, None, None, None, b"", "block: too short for a packet")
     number, stamp = 0, None
     if kind == SIMPLE:
-        length, = struct.unpack_from(part.order + "I", data, at + 8)
+        (length,) = struct.unpack_from(part.order + "I", data, at + 8)
         kept = min(length, size - room, (part.interfaces[0].snap if part.interfaces else 0) or length)
     else:
-        number, high, low, kept, length = struct.unpack_from(part.order + ("IIIII" if kind == PACKET else "HxxIIII"),
-                                                             data, at + 8)
+        number, high, low, kept, length = struct.unpack_from(
+            part.order + ("IIIII" if kind == PACKET else "HxxIIII"), data, at + 8
+        )
         stamp = high << 32 | low
     if number >= len(part.interfaces):
-        return Packet(offset, size, None, None, length, b"",
-                      f"block: of interface {number}, which the file does not describe")
+        return Packet(
+            offset, size, None, None, length, b"", f"block: of interface {number}, which the file does not describe"
+        )
     face = part.interfaces[number]
     start, fault = at + 8 + head, None
     if kept > size - room:
         kept, fault = size - room, f"block: says that {kept} bytes were kept and has room for {size - room}"
     elif kept > length:
         fault = f"block: says that {kept} bytes of {length} were kept"
-    return Packet(offset, size, None if stamp is None else _nanoseconds(stamp, face), face.link, length,
-                  data[start:start + kept], fault)
+    return Packet(
+        offset,
+        size,
+        None if stamp is None else _nanoseconds(stamp, face),
+        face.link,
+        length,
+        data[start : start + kept],
+        fault,
+    )
 
 
 # ---- where packets begin again
@@ -452,7 +493,7 @@ def _records(part: Part, data: bytes, start: int) -> Iterator[int]:
             words = raw[:-3] << 24 | raw[1:-2] << 16 | raw[2:-1] << 8 | raw[3:]
         else:
             words = raw[:-3] | raw[1:-2] << 8 | raw[2:-1] << 16 | raw[3:] << 24
-        fraction, kept, length = (words[shift:shift + size] for shift in (4, 8, 12))
+        fraction, kept, length = (words[shift : shift + size] for shift in (4, 8, 12))
         good = (fraction < part.interfaces[0].units) & (kept > 0) & (kept <= length) & (length <= LARGEST)
         yield from (near + int(place) for place in np.flatnonzero(good))
 

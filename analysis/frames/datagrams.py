@@ -4,6 +4,7 @@ As strict as node/wire.py in types and bounds, and no more: it needs no secret, 
 Names of messages and fields are the schema's; what the tables need of a message (to whom, on which channel, which
 event) is looked up by the name of its field, and is missing where the schema has no such field.
 """
+
 from __future__ import annotations
 
 import json
@@ -62,10 +63,16 @@ def read(payload: bytes) -> Datagram | None:
         raise Malformed("epoch: 0")
     tag = HEADER.tag_bytes if head["flags"] & _AUTHENTICATED else 0
     if len(payload) > HEADER.max_datagram or len(payload) < _LAYOUT.size + 1 + tag:
-        raise Malformed(f"oversize: {len(payload)} bytes" if len(payload) > HEADER.max_datagram
-                        else "short: no room for its tag")
-    return Datagram(head["sender"], head["epoch"], head["counter"], bool(tag),
-                    _messages(payload[_LAYOUT.size:len(payload) - tag], len(payload)))
+        raise Malformed(
+            f"oversize: {len(payload)} bytes" if len(payload) > HEADER.max_datagram else "short: no room for its tag"
+        )
+    return Datagram(
+        head["sender"],
+        head["epoch"],
+        head["counter"],
+        bool(tag),
+        _messages(payload[_LAYOUT.size : len(payload) - tag], len(payload)),
+    )
 
 
 def _messages(body: bytes, size: int) -> list[Message]:
@@ -118,8 +125,9 @@ def _names(message: str) -> tuple[str, ...]:
 @cache
 def _carried(message: str) -> int | None:
     """The field of a message that holds another."""
-    return next((place for place, field in enumerate(schema.messages()[message].fields)
-                 if field.type.kind == "message"), None)
+    return next(
+        (place for place, field in enumerate(schema.messages()[message].fields) if field.type.kind == "message"), None
+    )
 
 
 def _addressees(table: schema.MessageSchema, fields: list[Any]) -> list[dict[str, int | None]]:
@@ -127,9 +135,10 @@ def _addressees(table: schema.MessageSchema, fields: list[Any]) -> list[dict[str
     names = _names(table.name)
     if "addressees" in names:
         rows = [one if isinstance(one, list) else [one] for one in fields[names.index("addressees")]]
-        return [{"node": row[0], "nonce": row[1] if len(row) > 1 else None,
-                 "sequence": row[2] if len(row) > 2 else None}
-                for row in rows]
+        return [
+            {"node": row[0], "nonce": row[1] if len(row) > 1 else None, "sequence": row[2] if len(row) > 2 else None}
+            for row in rows
+        ]
     if "to" in names and table.fields[names.index("to")].type.kind == "node":
         nonce = fields[names.index("nonce")] if "nonce" in names else None
         return [{"node": fields[names.index("to")], "nonce": nonce, "sequence": None}]
@@ -166,8 +175,11 @@ def _check(kind: schema.Type) -> Check:
     if name == "list":
         return lambda value: isinstance(value, list) and len(value) <= bound and all(map(inner[0], value))
     if name == "tuple":
-        return lambda value: isinstance(value, list) and len(value) == len(inner) and all(
-            check(one) for check, one in zip(inner, value, strict=True))
+        return lambda value: (
+            isinstance(value, list)
+            and len(value) == len(inner)
+            and all(check(one) for check, one in zip(inner, value, strict=True))
+        )
     return _PLAIN[name](bound)
 
 
@@ -176,8 +188,15 @@ _PLAIN: dict[str, Callable[[int], Check]] = {
     "bool": lambda bound: lambda value: isinstance(value, bool),
     "text": lambda bound: lambda value: isinstance(value, str) and len(value.encode(errors="replace")) <= bound,
     "bytes": lambda bound: lambda value: isinstance(value, bytes) and len(value) <= bound,
-    "attributes": lambda bound: lambda value: isinstance(value, dict) and all(
-        isinstance(name, str) and isinstance(one, str | int | float | bool | bytes) for name, one in value.items()),
+    "attributes": lambda bound: (
+        lambda value: (
+            isinstance(value, dict)
+            and all(
+                isinstance(name, str) and isinstance(one, str | int | float | bool | bytes)
+                for name, one in value.items()
+            )
+        )
+    ),
     "filter": lambda bound: lambda value: isinstance(value, list),
     "message": lambda bound: lambda value: isinstance(value, list),
 }

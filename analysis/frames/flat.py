@@ -4,6 +4,7 @@ Runs where the tasks run. A batch of frames (analysis/frames/table.py) becomes a
 to the task that has all of their sender, and one for each of SUMS, which are small. Names of fields are looked up in
 node/schema/.
 """
+
 from __future__ import annotations
 
 import json
@@ -21,31 +22,93 @@ from analysis.frames.air import EVERYBODY, airtimes
 BEACON, HEARD, SEQUENCE, ACK, EXPECTED = "HELLO", "heard", "sequence", "ACK", "expected"
 BEACONS = (BEACON, "NEWS", "BEAT")  # the two last are short: what they leave out is as in the one before
 # of the table of frames, what is read
-COLUMNS = ("offset", "size", "time", "length", "link", "kind", "signal", "rate", "air", "retry", "target", "sender",
-           "epoch", "counter", "bytes", "messages", "malformed")
+COLUMNS = (
+    "offset",
+    "size",
+    "time",
+    "length",
+    "link",
+    "kind",
+    "signal",
+    "rate",
+    "air",
+    "retry",
+    "target",
+    "sender",
+    "epoch",
+    "counter",
+    "bytes",
+    "messages",
+    "malformed",
+)
 _TEXT, _WHOLE, _REAL, _FLAG = pa.string(), pa.int64(), pa.float64(), pa.bool_()
 # `frame` is its number among all; `capture` the number of its capture
 FLAT = {
-    "datagrams": pa.schema([("frame", _WHOLE), ("capture", _WHOLE), ("sender", _WHOLE), ("epoch", _WHOLE),
-                            ("counter", _WHOLE), ("retry", _WHOLE), ("time", _WHOLE), ("air", _REAL), ("bytes", _WHOLE),
-                            ("heard", _FLAG), ("whole", _FLAG)]),
-    "messages": pa.schema([("frame", _WHOLE), ("sender", _WHOLE), ("type", _TEXT), ("bytes", _WHOLE), ("event", _TEXT),
-                           ("received", _FLAG)]),
+    "datagrams": pa.schema(
+        [
+            ("frame", _WHOLE),
+            ("capture", _WHOLE),
+            ("sender", _WHOLE),
+            ("epoch", _WHOLE),
+            ("counter", _WHOLE),
+            ("retry", _WHOLE),
+            ("time", _WHOLE),
+            ("air", _REAL),
+            ("bytes", _WHOLE),
+            ("heard", _FLAG),
+            ("whole", _FLAG),
+        ]
+    ),
+    "messages": pa.schema(
+        [
+            ("frame", _WHOLE),
+            ("sender", _WHOLE),
+            ("type", _TEXT),
+            ("bytes", _WHOLE),
+            ("event", _TEXT),
+            ("received", _FLAG),
+        ]
+    ),
     "beacons": pa.schema([("frame", _WHOLE), ("sender", _WHOLE), ("number", _WHOLE)]),
     "named": pa.schema([("frame", _WHOLE), ("sender", _WHOLE), ("named", _WHOLE)]),
-    "addressed": pa.schema([("frame", _WHOLE), ("sender", _WHOLE), ("to", _WHOLE), ("nonce", _WHOLE),
-                            ("sequence", _WHOLE), ("event", _TEXT)]),
+    "addressed": pa.schema(
+        [
+            ("frame", _WHOLE),
+            ("sender", _WHOLE),
+            ("to", _WHOLE),
+            ("nonce", _WHOLE),
+            ("sequence", _WHOLE),
+            ("event", _TEXT),
+        ]
+    ),
     # `sender` opened the channel of which `node` has all below `expected`
     "acknowledged": pa.schema([("sender", _WHOLE), ("node", _WHOLE), ("nonce", _WHOLE), ("expected", _WHOLE)]),
 }
 SUMS = {
     "counts": pa.schema([("frames", _WHOLE), ("ours", _WHOLE), ("malformed", _WHOLE), ("unrated", _WHOLE)]),
-    "malformed": pa.schema([("capture", _WHOLE), ("what", _TEXT), ("rows", _WHOLE), ("bytes", _WHOLE),
-                            ("first_offset", _WHOLE), ("example", _TEXT)]),
-    "others": pa.schema([("capture", _WHOLE), ("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE),
-                         ("airtime", _REAL)]),
-    "signals": pa.schema([("capture", _WHOLE), ("sender", _WHOLE), ("signal", _WHOLE), ("frames", _WHOLE),
-                          ("first", _WHOLE), ("last", _WHOLE)]),
+    "malformed": pa.schema(
+        [
+            ("capture", _WHOLE),
+            ("what", _TEXT),
+            ("rows", _WHOLE),
+            ("bytes", _WHOLE),
+            ("first_offset", _WHOLE),
+            ("example", _TEXT),
+        ]
+    ),
+    "others": pa.schema(
+        [("capture", _WHOLE), ("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE), ("airtime", _REAL)]
+    ),
+    "signals": pa.schema(
+        [
+            ("capture", _WHOLE),
+            ("sender", _WHOLE),
+            ("signal", _WHOLE),
+            ("frames", _WHOLE),
+            ("first", _WHOLE),
+            ("last", _WHOLE),
+        ]
+    ),
     # captures that have a datagram of ours; whether one is to somebody else alone
     "captures": pa.schema([("capture", _WHOLE), ("to_others", _FLAG)]),
 }
@@ -66,8 +129,10 @@ def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iter
     good = frames.filter(pc.is_null(frames["malformed"]))
     air = airtimes(good, asked.rates)
     theirs = pc.is_valid(good["sender"])
-    yield "counts", _row("counts", len(frames), pc.sum(theirs).as_py() or 0, len(frames) - len(good),
-                         frames["rate"].null_count)
+    yield (
+        "counts",
+        _row("counts", len(frames), pc.sum(theirs).as_py() or 0, len(frames) - len(good), frames["rate"].null_count),
+    )
     if len(good) < len(frames):
         yield "malformed", _malformed(frames.filter(pc.is_valid(frames["malformed"])), capture)
     others = pc.invert(theirs)
@@ -80,8 +145,9 @@ def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iter
 
 
 def _row(name: str, *values: object) -> pa.Table:
-    return pa.table([pa.array([value], kind) for value, kind in zip(values, SUMS[name].types, strict=True)],
-                    schema=SUMS[name])
+    return pa.table(
+        [pa.array([value], kind) for value, kind in zip(values, SUMS[name].types, strict=True)], schema=SUMS[name]
+    )
 
 
 def _table(kind: pa.Schema, **columns: Any) -> pa.Table:
@@ -94,27 +160,48 @@ def _array(values: Any, kind: pa.DataType) -> Any:
 
 def _malformed(bad: pa.RecordBatch, capture: int) -> pa.Table:
     what = pc.list_element(pc.split_pattern(bad["malformed"], ":", max_splits=1), 0)
-    rows = pa.table({"what": what, "size": bad["size"], "offset": bad["offset"],
-                     "malformed": bad["malformed"]}).sort_by("offset")
+    rows = pa.table(
+        {"what": what, "size": bad["size"], "offset": bad["offset"], "malformed": bad["malformed"]}
+    ).sort_by("offset")
     found = rows.group_by("what", use_threads=False).aggregate(
-        [([], "count_all"), ("size", "sum"), ("offset", "min"), ("malformed", "first")])
-    return _table(SUMS["malformed"], capture=np.full(len(found), capture), what=found["what"], rows=found["count_all"],
-                  bytes=found["size_sum"], first_offset=found["offset_min"], example=found["malformed_first"])
+        [([], "count_all"), ("size", "sum"), ("offset", "min"), ("malformed", "first")]
+    )
+    return _table(
+        SUMS["malformed"],
+        capture=np.full(len(found), capture),
+        what=found["what"],
+        rows=found["count_all"],
+        bytes=found["size_sum"],
+        first_offset=found["offset_min"],
+        example=found["malformed_first"],
+    )
 
 
 def _others(frames: pa.RecordBatch, air: np.ndarray, capture: int) -> pa.Table:
-    kind = pc.if_else(pc.fill_null(pc.equal(frames["kind"], "data"), False), "other data",
-                      pc.fill_null(frames["kind"], "not read"))
+    kind = pc.if_else(
+        pc.fill_null(pc.equal(frames["kind"], "data"), False), "other data", pc.fill_null(frames["kind"], "not read")
+    )
     rows = pa.table({"type": kind, "length": frames["length"], "air": air})
     found = rows.group_by("type", use_threads=False).aggregate([([], "count_all"), ("length", "sum"), ("air", "sum")])
-    return _table(SUMS["others"], capture=np.full(len(found), capture), type=found["type"], messages=found["count_all"],
-                  bytes=found["length_sum"], airtime=found["air_sum"])
+    return _table(
+        SUMS["others"],
+        capture=np.full(len(found), capture),
+        type=found["type"],
+        messages=found["count_all"],
+        bytes=found["length_sum"],
+        airtime=found["air_sum"],
+    )
 
 
 def added(name: str, rows: pa.Table) -> pa.Table:
     """A table of SUMS with what is of one thing in one row."""
-    how = {"counts": ([], "sum"), "malformed": (["capture", "what"], "sum"), "others": (["capture", "type"], "sum"),
-           "signals": (["capture", "sender", "signal"], "sum"), "captures": (["capture"], "max")}
+    how = {
+        "counts": ([], "sum"),
+        "malformed": (["capture", "what"], "sum"),
+        "others": (["capture", "type"], "sum"),
+        "signals": (["capture", "sender", "signal"], "sum"),
+        "captures": (["capture"], "max"),
+    }
     by, usual = how[name]
     kinds = {"first_offset": "min", "example": "first", "first": "min", "last": "max"}
     if name == "malformed":
@@ -143,42 +230,84 @@ class _Messages(NamedTuple):
 def _messages(frames: pa.RecordBatch) -> _Messages:
     items = frames["messages"].flatten()
     to = pc.struct_field(items, "to")
-    return _Messages(pc.list_parent_indices(frames["messages"]).to_numpy(), items,
-                     pc.list_parent_indices(to).to_numpy(), to.flatten())
+    return _Messages(
+        pc.list_parent_indices(frames["messages"]).to_numpy(),
+        items,
+        pc.list_parent_indices(to).to_numpy(),
+        to.flatten(),
+    )
 
 
-def _ours(frames: pa.RecordBatch, numbers: np.ndarray, air: np.ndarray, capture: int,
-          asked: Asked) -> Iterator[tuple[str, pa.Table]]:
+def _ours(
+    frames: pa.RecordBatch, numbers: np.ndarray, air: np.ndarray, capture: int, asked: Asked
+) -> Iterator[tuple[str, pa.Table]]:
     host, sender = asked.hosts[capture], frames["sender"].to_numpy()
     own = sender == host if host is not None else np.zeros(len(sender), dtype=bool)
     heard = ~own if asked.of_hosts else np.ones(len(sender), dtype=bool)
     whole = pc.not_equal(frames["link"], "ethernet")
-    yield "datagrams", _table(FLAT["datagrams"], frame=numbers, capture=np.full(len(numbers), capture), sender=sender,
-                              epoch=frames["epoch"], counter=frames["counter"], retry=frames["retry"].cast(pa.int64()),
-                              time=frames["time"], air=air, bytes=frames["bytes"], heard=heard, whole=whole)
+    yield (
+        "datagrams",
+        _table(
+            FLAT["datagrams"],
+            frame=numbers,
+            capture=np.full(len(numbers), capture),
+            sender=sender,
+            epoch=frames["epoch"],
+            counter=frames["counter"],
+            retry=frames["retry"].cast(pa.int64()),
+            time=frames["time"],
+            air=air,
+            bytes=frames["bytes"],
+            heard=heard,
+            whole=whole,
+        ),
+    )
     found = _messages(frames)
     to_host = np.zeros(len(found.items), dtype=bool)
     to_host[found.message[found.to_of("node").to_numpy() == (-1 if host is None else host)]] = True
     count = np.bincount(found.message, minlength=len(found.items))
-    received = ~own[found.frame] & (to_host | (count == 0)) if host is not None \
-        else np.zeros(len(found.items), dtype=bool)
-    yield "messages", _table(FLAT["messages"], frame=numbers[found.frame], sender=sender[found.frame],
-                             type=found.of("type"), bytes=found.of("bytes"), event=found.of("event"), received=received)
+    received = (
+        ~own[found.frame] & (to_host | (count == 0)) if host is not None else np.zeros(len(found.items), dtype=bool)
+    )
+    yield (
+        "messages",
+        _table(
+            FLAT["messages"],
+            frame=numbers[found.frame],
+            sender=sender[found.frame],
+            type=found.of("type"),
+            bytes=found.of("bytes"),
+            event=found.of("event"),
+            received=received,
+        ),
+    )
     elsewhere = np.zeros(len(frames), dtype=bool)
     elsewhere[found.frame[(count > 0) & ~to_host]] = True
     alone = pc.fill_null(pc.not_equal(frames["target"], EVERYBODY), False).to_numpy(zero_copy_only=False)
-    yield "captures", _row("captures", capture,
-                           bool((elsewhere & alone & heard & whole.to_numpy(zero_copy_only=False)).any()))
+    yield (
+        "captures",
+        _row("captures", capture, bool((elsewhere & alone & heard & whole.to_numpy(zero_copy_only=False)).any())),
+    )
     yield "signals", _signals(frames.filter(pa.array(heard)), capture)
     yield from _beacons(found, numbers, sender)
     yield from _addressed(found, numbers, sender)
 
 
 def _signals(heard: pa.RecordBatch, capture: int) -> pa.Table:
-    found = pa.table({"sender": heard["sender"], "signal": heard["signal"], "time": heard["time"]}).group_by(
-        ["sender", "signal"], use_threads=False).aggregate([([], "count_all"), ("time", "min"), ("time", "max")])
-    return _table(SUMS["signals"], capture=np.full(len(found), capture), sender=found["sender"], signal=found["signal"],
-                  frames=found["count_all"], first=found["time_min"], last=found["time_max"])
+    found = (
+        pa.table({"sender": heard["sender"], "signal": heard["signal"], "time": heard["time"]})
+        .group_by(["sender", "signal"], use_threads=False)
+        .aggregate([([], "count_all"), ("time", "min"), ("time", "max")])
+    )
+    return _table(
+        SUMS["signals"],
+        capture=np.full(len(found), capture),
+        sender=found["sender"],
+        signal=found["signal"],
+        frames=found["count_all"],
+        first=found["time_min"],
+        last=found["time_max"],
+    )
 
 
 def _beacons(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Iterator[tuple[str, pa.Table]]:
@@ -192,23 +321,39 @@ def _beacons(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Itera
         return
     names = [list(map(node, fields.get(HEARD) or ())) for fields in told]
     by = np.repeat(frame, [len(some) for some in names])
-    yield "named", _table(FLAT["named"], frame=numbers[by], sender=sender[by],
-                          named=[one for some in names for one in some])
+    yield (
+        "named",
+        _table(FLAT["named"], frame=numbers[by], sender=sender[by], named=[one for some in names for one in some]),
+    )
 
 
 def _addressed(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Iterator[tuple[str, pa.Table]]:
     frame, by = found.frame[found.message], pa.array(found.message)
-    addressed = _table(FLAT["addressed"], frame=numbers[frame], sender=sender[frame], to=found.to_of("node"),
-                       nonce=found.to_of("nonce"), sequence=found.to_of("sequence"), event=found.of("event").take(by))
+    addressed = _table(
+        FLAT["addressed"],
+        frame=numbers[frame],
+        sender=sender[frame],
+        to=found.to_of("node"),
+        nonce=found.to_of("nonce"),
+        sequence=found.to_of("sequence"),
+        event=found.of("event").take(by),
+    )
     yield "addressed", addressed.filter(pc.is_valid(addressed["sequence"]))
     if not has(ACK, EXPECTED):
         return
     rows = np.flatnonzero(pc.is_in(found.of("type").take(by), pa.array(_with(EXPECTED))).to_numpy(zero_copy_only=False))
     told = [json.loads(fields)[EXPECTED] for fields in found.of("fields").take(by.take(pa.array(rows))).to_pylist()]
     # whom it is for has opened the channel, and who sends it has what came
-    yield "acknowledged", _table(FLAT["acknowledged"], sender=found.to_of("node").take(pa.array(rows)),
-                                 node=sender[frame[rows]], nonce=found.to_of("nonce").take(pa.array(rows)),
-                                 expected=told)
+    yield (
+        "acknowledged",
+        _table(
+            FLAT["acknowledged"],
+            sender=found.to_of("node").take(pa.array(rows)),
+            node=sender[frame[rows]],
+            nonce=found.to_of("nonce").take(pa.array(rows)),
+            expected=told,
+        ),
+    )
 
 
 @cache

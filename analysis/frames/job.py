@@ -4,6 +4,7 @@ Each task reads its pieces of the captures, or of the tables that `roamcast inge
 (flat.py). These meet by their sender (senders.py), and what that tells of events meets by event (reached.py). What is
 small goes along to the driver; the table of events the tasks write themselves.
 """
+
 from __future__ import annotations
 
 import zlib
@@ -49,12 +50,17 @@ def told(context: SparkContext, pieces: Sequence[Piece], asked: Asked, out: Path
         found = context.parallelize([numbered], 1).flatMap(lambda few: _alone(few, asked, place)).collect()
     else:
         tasks, readers = -(-frames // TOGETHER), min(len(pieces), 8 * context.defaultParallelism)
-        found = (context.parallelize([numbered[reader::readers] for reader in range(readers)], readers)
-                 .flatMap(lambda some: _scattered(_flat(some, asked), tasks))
-                 .partitionBy(tasks, int).values()
-                 .mapPartitions(lambda rows: _scattered(_by_sender(rows, asked), tasks))
-                 .partitionBy(tasks, int).values()
-                 .mapPartitionsWithIndex(lambda part, rows: _by_event(part, rows, asked, place)).collect())
+        found = (
+            context.parallelize([numbered[reader::readers] for reader in range(readers)], readers)
+            .flatMap(lambda some: _scattered(_flat(some, asked), tasks))
+            .partitionBy(tasks, int)
+            .values()
+            .mapPartitions(lambda rows: _scattered(_by_sender(rows, asked), tasks))
+            .partitionBy(tasks, int)
+            .values()
+            .mapPartitionsWithIndex(lambda part, rows: _by_event(part, rows, asked, place))
+            .collect()
+        )
     return _added(_gathered(found, SMALL))
 
 
@@ -103,13 +109,21 @@ def _recorded(path: str) -> pa.Table:
     whole = traffic.group_by("node").aggregate([("datagrams_sent", "sum")])
     sent = traffic["sent"].combine_chunks()
     items, node = sent.flatten(), traffic["node"].combine_chunks().take(pc.list_parent_indices(sent))
-    each = pa.table(
-        {"node": node, **{name: pc.struct_field(items, name) for name in ("type", "messages", "bytes")}}).group_by(
-            ["node", "type"]).aggregate([("messages", "sum"), ("bytes", "sum")])
+    each = (
+        pa.table({"node": node, **{name: pc.struct_field(items, name) for name in ("type", "messages", "bytes")}})
+        .group_by(["node", "type"])
+        .aggregate([("messages", "sum"), ("bytes", "sum")])
+    )
     none = pa.nulls(len(whole))
-    return pa.concat_tables([pa.table(columns, names=RECORDED.names).cast(RECORDED) for columns in (
-        [whole["node"], none, whole["datagrams_sent_sum"], none],
-        [each["node"], each["type"], each["messages_sum"], each["bytes_sum"]])])
+    return pa.concat_tables(
+        [
+            pa.table(columns, names=RECORDED.names).cast(RECORDED)
+            for columns in (
+                [whole["node"], none, whole["datagrams_sent_sum"], none],
+                [each["node"], each["type"], each["messages_sum"], each["bytes_sum"]],
+            )
+        ]
+    )
 
 
 def _delivered(path: str) -> pa.Table:

@@ -4,6 +4,7 @@ Sources: radiotap.org for the fields of radiotap; IEEE 802.11-2020, section 9.2 
 Nothing is believed: a length that leads out of the frame is a `fault`, unless the capture kept only a part of the
 frame.
 """
+
 from __future__ import annotations
 
 import struct
@@ -15,14 +16,45 @@ LINKS = {ETHERNET: "ethernet", IEEE802_11: "802.11", RADIOTAP: "radiotap"}
 IPV4, IPV6, VLANS, UDP = 0x0800, 0x86DD, (0x8100, 0x88A8), 17
 SNAP = bytes.fromhex("aaaa03000000")
 # radiotap's fields from bit 0 on: bytes and alignment
-FIELDS = ((8, 8), (1, 1), (1, 1), (4, 2), (2, 1), (1, 1), (1, 1), (2, 2), (2, 2), (2, 2), (1, 1), (1, 1), (1, 1),
-          (1, 1), (2, 2), (2, 2), (1, 1), (1, 1), (8, 4), (3, 1))
+FIELDS = (
+    (8, 8),
+    (1, 1),
+    (1, 1),
+    (4, 2),
+    (2, 1),
+    (1, 1),
+    (1, 1),
+    (2, 2),
+    (2, 2),
+    (2, 2),
+    (1, 1),
+    (1, 1),
+    (1, 1),
+    (1, 1),
+    (2, 2),
+    (2, 2),
+    (1, 1),
+    (1, 1),
+    (8, 4),
+    (3, 1),
+)
 FLAGS, RATE, CHANNEL, SIGNAL, MCS = 1, 2, 3, 5, 19
 FCS_INCLUDED, FCS_WRONG = 0x10, 0x40
 HT_RATES = (6.5e6, 13e6, 19.5e6, 26e6, 39e6, 52e6, 58.5e6, 65e6)  # bit/s, one stream, 20 MHz, long guard interval
 FCS_BYTES = 4
-MANAGEMENT = {0: "association", 1: "association", 2: "association", 3: "association", 4: "probe", 5: "probe",
-              8: "802.11 beacon", 10: "disassociation", 11: "authentication", 12: "deauthentication", 13: "action"}
+MANAGEMENT = {
+    0: "association",
+    1: "association",
+    2: "association",
+    3: "association",
+    4: "probe",
+    5: "probe",
+    8: "802.11 beacon",
+    10: "disassociation",
+    11: "authentication",
+    12: "deauthentication",
+    13: "action",
+}
 CONTROL = {8: "block ack", 9: "block ack", 10: "ps-poll", 11: "rts", 12: "cts", 13: "802.11 ack"}
 SHORT_CONTROL = (12, 13)  # they have one address
 
@@ -85,7 +117,7 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int]:
     while word & 1 << 31:
         if at + 4 > size:
             raise _Short("radiotap: its fields lead out of it")
-        word, = struct.unpack_from("<I", data, at)
+        (word,) = struct.unpack_from("<I", data, at)
         at += 4
     flags = 0
     for bit, (width, alignment) in enumerate(FIELDS):
@@ -99,9 +131,9 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int]:
         elif bit == RATE:
             found.rate = data[at] * 500_000.0 or None
         elif bit == CHANNEL:
-            found.frequency, = struct.unpack_from("<H", data, at)
+            (found.frequency,) = struct.unpack_from("<H", data, at)
         elif bit == SIGNAL:
-            found.signal, = struct.unpack_from("<b", data, at)
+            (found.signal,) = struct.unpack_from("<b", data, at)
         elif bit == MCS and data[at] & 2:
             found.rate = _ht_rate(data[at + 1], data[at + 2])
         at += width
@@ -144,18 +176,18 @@ def _ieee802_11(found: Layers, length: int, data: bytes) -> None:
     if subtype & 8 and flags & 0x80:
         head += 4
     _need(data, head + 8, "802.11")
-    if data[head:head + 6] == SNAP:
-        _network(found, int.from_bytes(data[head + 6:head + 8], "big"), length - head - 8, data[head + 8:])
+    if data[head : head + 6] == SNAP:
+        _network(found, int.from_bytes(data[head + 6 : head + 8], "big"), length - head - 8, data[head + 8 :])
 
 
 def _ethernet(found: Layers, length: int, data: bytes) -> None:
     _need(data, 14, "ethernet")
     found.target, found.station, found.kind = _mac(data[:6]), _mac(data[6:12]), "data"
     at = 12
-    while (kind := int.from_bytes(data[at:at + 2], "big")) in VLANS:
+    while (kind := int.from_bytes(data[at : at + 2], "big")) in VLANS:
         at += 4
         _need(data, at + 2, "ethernet")
-    _network(found, kind, length - at - 2, data[at + 2:])
+    _network(found, kind, length - at - 2, data[at + 2 :])
 
 
 def _network(found: Layers, kind: int, length: int, data: bytes) -> None:

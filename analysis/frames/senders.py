@@ -4,6 +4,7 @@ tell.
 Runs where the tasks run, on the tables of flat.FLAT with all rows of its senders. What comes out is small (SUMS), or
 goes on to the task that has all of an event (EVENTS).
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
@@ -43,8 +44,9 @@ SUMS = {
 def told(tables: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, pa.Table]]:
     """The tables of SUMS and EVENTS, of the senders that `tables` are of."""
     datagrams = tables["datagrams"].sort_by("frame")
-    beacons, named, messages, addressed = (_joined(tables[name], datagrams)
-                                           for name in ("beacons", "named", "messages", "addressed"))
+    beacons, named, messages, addressed = (
+        _joined(tables[name], datagrams) for name in ("beacons", "named", "messages", "addressed")
+    )
     yield "missed", _beacons_lost(beacons)
     yield "lost", _lost(datagrams.filter(pc.and_(datagrams["heard"], datagrams["whole"])))
     yield "said", _grouped("said", _distinct(named, [*LIFE, "named"]), ["sender", "named"], ([], "count_all"))
@@ -57,8 +59,15 @@ def told(tables: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, pa
     ours = datagrams.filter(_in(datagrams["capture"], _of_hosts(asked)))
     yield "seen", _grouped("seen", _distinct(ours, LIFE), ["sender"], ([], "count_all"))
     yield "carried", _carried(messages.filter(pc.is_valid(messages["event"])))
-    yield "shown", _shown(messages.filter(pc.is_valid(messages["event"])),
-                          addressed.filter(pc.is_valid(addressed["event"])), tables["acknowledged"], asked)
+    yield (
+        "shown",
+        _shown(
+            messages.filter(pc.is_valid(messages["event"])),
+            addressed.filter(pc.is_valid(addressed["event"])),
+            tables["acknowledged"],
+            asked,
+        ),
+    )
 
 
 def _joined(table: pa.Table, datagrams: pa.Table) -> pa.Table:
@@ -86,20 +95,27 @@ def _grouped(name: str, table: pa.Table, by: list[str], *what: tuple[object, str
 def _beacons_lost(beacons: pa.Table) -> pa.Table:
     """Between two beacons of a life those are missing that the numbers between them, modulo TURN, had."""
     rows = beacons.filter(pc.and_(beacons["heard"], pc.is_valid(beacons["number"]))).sort_by(
-        [(name, "ascending") for name in ("capture", *LIFE, "frame")])
+        [(name, "ascending") for name in ("capture", *LIFE, "frame")]
+    )
     keys = np.stack([rows[name].to_numpy() for name in ("capture", *LIFE)])
     rows = rows.filter(pa.array(np.any(np.diff(keys, prepend=-1) != 0, axis=0)))  # the first of each datagram
     keys, number = np.stack([rows[name].to_numpy() for name in ("capture", *LIFE[:2])]), rows["number"].to_numpy()
     follows = np.all(np.diff(keys, prepend=-1) == 0, axis=0)
     missed = np.where(follows, np.mod(np.diff(number, prepend=0) + TURN - 1, TURN), 0)
-    return _grouped("missed", rows.select(["capture", "sender"]).append_column("missed", pa.array(missed)),
-                    ["capture", "sender"], ([], "count_all"), ("missed", "sum"))
+    return _grouped(
+        "missed",
+        rows.select(["capture", "sender"]).append_column("missed", pa.array(missed)),
+        ["capture", "sender"],
+        ([], "count_all"),
+        ("missed", "sum"),
+    )
 
 
 def _lost(datagrams: pa.Table) -> pa.Table:
     """How many numbers between the first and the last of a life came and did not."""
     lives = datagrams.group_by(["capture", "sender", "epoch"], use_threads=False).aggregate(
-        [("counter", "count_distinct"), ("counter", "min"), ("counter", "max")])
+        [("counter", "count_distinct"), ("counter", "min"), ("counter", "max")]
+    )
     came = lives["counter_count_distinct"]
     missed = pc.subtract(pc.add(pc.subtract(lives["counter_max"], lives["counter_min"]), 1), came)
     rows = pa.table({"capture": lives["capture"], "sender": lives["sender"], "came": came, "missed": missed})
@@ -109,9 +125,11 @@ def _lost(datagrams: pa.Table) -> pa.Table:
 def _airtime(datagrams: pa.Table, messages: pa.Table) -> pa.Table:
     """Many captures may have one transmission: that one counts which has it most often, with the radio's retries."""
     sent = datagrams.group_by(["capture", *LIFE, "retry"], use_threads=False).aggregate(
-        [([], "count_all"), ("air", "max"), ("frame", "min")])
+        [([], "count_all"), ("air", "max"), ("frame", "min")]
+    )
     once = sent.group_by([*LIFE, "retry"], use_threads=False).aggregate(
-        [("count_all", "max"), ("air_max", "max"), ("frame_min", "min")])
+        [("count_all", "max"), ("air_max", "max"), ("frame_min", "min")]
+    )
     rows = pc.index_in(messages["frame"], once["frame_min_min"].combine_chunks())
     of, place = messages.filter(pc.is_valid(rows)), pc.drop_null(rows)
     times, air = once["count_all_max"].take(place).to_numpy(), once["air_max_max"].take(place).to_numpy()
@@ -122,7 +140,8 @@ def _airtime(datagrams: pa.Table, messages: pa.Table) -> pa.Table:
 
 def _channels(addressed: pa.Table) -> pa.Table:
     sent = addressed.group_by(["sender", "to", "epoch", "nonce", "sequence"], use_threads=False).aggregate(
-        [("counter", "count_distinct")])
+        [("counter", "count_distinct")]
+    )
     return _grouped("channels", sent, ["sender", "to"], ([], "count_all"), ("counter_count_distinct", "sum"))
 
 
@@ -141,10 +160,16 @@ def _doubled(datagrams: pa.Table) -> pa.Table:
 
 def _sent(datagrams: pa.Table, messages: pa.Table, asked: Asked) -> pa.Table:
     """By a host's own captures what it sent."""
-    by = {host: [capture for capture, of in enumerate(asked.hosts) if of == host]
-          for host in asked.hosts if host is not None}
-    own = [datagrams.filter(pc.and_(pc.equal(datagrams["sender"], host), _in(datagrams["capture"], by[host])))
-           for host in pc.unique(datagrams["sender"]).to_pylist() if host in by]
+    by = {
+        host: [capture for capture, of in enumerate(asked.hosts) if of == host]
+        for host in asked.hosts
+        if host is not None
+    }
+    own = [
+        datagrams.filter(pc.and_(pc.equal(datagrams["sender"], host), _in(datagrams["capture"], by[host])))
+        for host in pc.unique(datagrams["sender"]).to_pylist()
+        if host in by
+    ]
     if not own:
         return SUMS["sent"].empty_table()
     once = pa.concat_tables(own).group_by(LIFE, use_threads=False).aggregate([("frame", "min")])
@@ -152,8 +177,9 @@ def _sent(datagrams: pa.Table, messages: pa.Table, asked: Asked) -> pa.Table:
     each = _grouped("sent", sent, ["sender", "type"], ([], "count_all"), ("bytes", "sum"))
     whole = once.group_by("sender", use_threads=False).aggregate([([], "count_all")])
     none = pa.nulls(len(whole))
-    return pa.concat_tables([
-        each, pa.table([whole["sender"], none, whole["count_all"], none], names=SUMS["sent"].names).cast(SUMS["sent"])])
+    return pa.concat_tables(
+        [each, pa.table([whole["sender"], none, whole["count_all"], none], names=SUMS["sent"].names).cast(SUMS["sent"])]
+    )
 
 
 def _of_hosts(asked: Asked) -> list[int]:
@@ -163,8 +189,12 @@ def _of_hosts(asked: Asked) -> list[int]:
 def _carried(messages: pa.Table) -> pa.Table:
     times = messages.group_by("event", use_threads=False).aggregate([("time", "min"), ("time", "max")])
     sent = _distinct(messages, ["event", *LIFE]).group_by("event", use_threads=False).aggregate([([], "count_all")])
-    return times.join(sent, "event").select(["event", "time_min", "time_max", "count_all"]).rename_columns(
-        EVENTS["carried"].names).cast(EVENTS["carried"])
+    return (
+        times.join(sent, "event")
+        .select(["event", "time_min", "time_max", "count_all"])
+        .rename_columns(EVENTS["carried"].names)
+        .cast(EVENTS["carried"])
+    )
 
 
 def source_of(events: pa.ChunkedArray) -> pa.ChunkedArray:
@@ -181,10 +211,19 @@ def _shown(messages: pa.Table, addressed: pa.Table, acks: pa.Table, asked: Asked
     most = acks.group_by(["sender", "node", "nonce"], use_threads=False).aggregate([("expected", "max")])
     answered = to.join(most, ["sender", "to", "nonce"], ["sender", "node", "nonce"], "inner")
     answered = answered.filter(pc.greater(answered["expected_max"], answered["sequence"]))
-    found = [(forwarded["event"], forwarded["sender"], "forwarded"),
-             (got["event"], hosts.take(got["capture"].combine_chunks()), "received"),
-             (answered["event"], answered["to"], "acknowledged")]
-    return pa.concat_tables([pa.table({"event": event, "node": node, "how": pa.array([how] * len(event), pa.string())})
-                             for event, node, how in found]
-                            ).group_by(EVENTS["shown"].names, use_threads=False).aggregate([]).cast(EVENTS["shown"])
-
+    found = [
+        (forwarded["event"], forwarded["sender"], "forwarded"),
+        (got["event"], hosts.take(got["capture"].combine_chunks()), "received"),
+        (answered["event"], answered["to"], "acknowledged"),
+    ]
+    return (
+        pa.concat_tables(
+            [
+                pa.table({"event": event, "node": node, "how": pa.array([how] * len(event), pa.string())})
+                for event, node, how in found
+            ]
+        )
+        .group_by(EVENTS["shown"].names, use_threads=False)
+        .aggregate([])
+        .cast(EVENTS["shown"])
+    )

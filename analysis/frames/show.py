@@ -1,4 +1,5 @@
 """What `roamcast frames` prints and writes."""
+
 from __future__ import annotations
 
 import contextlib
@@ -30,13 +31,22 @@ NUMBER = re.compile("[0-9]+")  # a capture so named must not be taken for the no
 LEAST_AGAIN = (10, 0.1)
 TITLES = {
     "hearing": "Who heard whom (receiver: a capture or a node; said: beacons of the receiver that name the sender)",
-    "airtime": "Airtime by message", "channels": "Retransmissions over channels",
+    "airtime": "Airtime by message",
+    "channels": "Retransmissions over channels",
     "hidden": "Hidden terminals: never heard each other, shared receivers",
-    "events": "Events on the air", "malformed": "Malformed", "disagreements": "Frames against records",
+    "events": "Events on the air",
+    "malformed": "Malformed",
+    "disagreements": "Frames against records",
 }
-ORDER = {"hearing": ("receiver", "sender"), "airtime": ("-airtime", "type"),
-         "channels": ("-again", "sender", "receiver"), "hidden": ("a", "b"),
-         "events": ("first", "event"), "malformed": ("capture", "-rows", "what"), "disagreements": ("node", "what")}
+ORDER = {
+    "hearing": ("receiver", "sender"),
+    "airtime": ("-airtime", "type"),
+    "channels": ("-again", "sender", "receiver"),
+    "hidden": ("a", "b"),
+    "events": ("first", "event"),
+    "malformed": ("capture", "-rows", "what"),
+    "disagreements": ("node", "what"),
+}
 SMALLEST = 100  # bytes of a capture for a frame, about, and rather too few
 Tables = dict[str, pa.Table]
 UNITS = {"signal_median": "dBm", "signal_weak": "dBm", "bytes": "B", "airtime": "s", "first": "s", "last": "s"}
@@ -60,8 +70,9 @@ def divided(paths: Sequence[Path]) -> tuple[list[Run], list[Path]]:
             raise AnalysisError(f"{path}: not a capture ({why}); give a file in the format pcap or pcapng")
         name = path.name.partition(".")[0]
         if name in captures:
-            raise AnalysisError(f"{path} and {captures[name]} have one name, by which the tables tell captures "
-                                "apart; rename one")
+            raise AnalysisError(
+                f"{path} and {captures[name]} have one name, by which the tables tell captures apart; rename one"
+            )
         captures[name] = path
     return found, list(captures.values())
 
@@ -83,8 +94,9 @@ def places(out: Path | None, runs: Sequence[Run], captures: Sequence[Path]) -> l
     for run in runs if not found else ():
         name = run.path.resolve().name
         if out is not None and name in found:
-            raise AnalysisError(f"{run.path} and {found[name]} have one name, by which --out keeps their tables "
-                                "apart; rename one")
+            raise AnalysisError(
+                f"{run.path} and {found[name]} have one name, by which --out keeps their tables apart; rename one"
+            )
         found[name] = run.path
     if out is not None and (out.exists() or out.is_symlink()):
         raise AnalysisError(f"{out}: exists already; choose another folder with --out, or remove it")
@@ -98,8 +110,9 @@ def _writing(place: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise AnalysisError(f"{place}: cannot be written: {error.strerror or error}; choose another "
-                            "folder with --out") from None
+        raise AnalysisError(
+            f"{place}: cannot be written: {error.strerror or error}; choose another folder with --out"
+        ) from None
 
 
 @contextlib.contextmanager
@@ -125,24 +138,34 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
     rates, known = (BASE_RATE, DATA_RATE), False
     if run is not None:
         rates, known = _rates(run.scenario)
-    tables, counts, merged = of_captures(context, captures, rates, out) if run is None \
-        else of_run(context, run, rates, out)
-    yield (f"{', '.join(map(str, captures)) if run is None else f'{run.path}: {run.name}'}\n"
-           f"{counts['frames']:,} frames, {counts['ours']:,} of Roamcast, {counts['malformed']:,} malformed")
+    tables, counts, merged = (
+        of_captures(context, captures, rates, out) if run is None else of_run(context, run, rates, out)
+    )
+    yield (
+        f"{', '.join(map(str, captures)) if run is None else f'{run.path}: {run.name}'}\n"
+        f"{counts['frames']:,} frames, {counts['ours']:,} of Roamcast, {counts['malformed']:,} malformed"
+    )
     if counts["unrated"]:
-        yield (f"{'' if known else 'note: '}{counts['unrated']:,} frames have no rate: airtime as at "
-               f"{rates[0] / 1e6:g} Mbit/s to all and {rates[1] / 1e6:g} Mbit/s to one host, "
-               f"{'by the scenario' if known else 'a guess'}")
-    yield from (f"note: {note}"
-                for note in (*notes(), *(stored.captures(run)[1] if run is not None else _numbered(captures)), *merged))
+        yield (
+            f"{'' if known else 'note: '}{counts['unrated']:,} frames have no rate: airtime as at "
+            f"{rates[0] / 1e6:g} Mbit/s to all and {rates[1] / 1e6:g} Mbit/s to one host, "
+            f"{'by the scenario' if known else 'a guess'}"
+        )
+    yield from (
+        f"note: {note}"
+        for note in (*notes(), *(stored.captures(run)[1] if run is not None else _numbered(captures)), *merged)
+    )
     for name, table in tables.items():
-        order = [(column.removeprefix("-"), "descending" if column.startswith("-") else "ascending", "at_start")
-                 for column in ORDER[name]]
+        order = [
+            (column.removeprefix("-"), "descending" if column.startswith("-") else "ascending", "at_start")
+            for column in ORDER[name]
+        ]
         yield _table(TITLES[name], table.take(pc.sort_indices(table, sort_keys=order)))
 
 
-def of_run(context: SparkContext, run: Run, rates: tuple[float, float],
-           out: Path | None) -> tuple[Tables, dict[str, int], list[str]]:
+def of_run(
+    context: SparkContext, run: Run, rates: tuple[float, float], out: Path | None
+) -> tuple[Tables, dict[str, int], list[str]]:
     """The tables, how many frames there are, and notes."""
     store.bring(context, run)
     ask = store.asked(run, rates)
@@ -152,14 +175,22 @@ def of_run(context: SparkContext, run: Run, rates: tuple[float, float],
     return tables, _counts(told), _merged(told, ask)
 
 
-def of_captures(context: SparkContext, captures: Sequence[Path], rates: tuple[float, float],
-                out: Path | None) -> tuple[Tables, dict[str, int], list[str]]:
+def of_captures(
+    context: SparkContext, captures: Sequence[Path], rates: tuple[float, float], out: Path | None
+) -> tuple[Tables, dict[str, int], list[str]]:
     """As `of_run`, of captures."""
     names = sorted(path.name.partition(".")[0] for path in captures)
-    ask = Asked(tuple(f"capture {name}" if NUMBER.fullmatch(name) else name for name in names), (None,) * len(names),
-                False, rates, 0)
-    pieces = [job.Piece("capture", part, names.index(part.capture), _size(part.part) // SMALLEST)
-              for part in capture.cut(list(captures))]
+    ask = Asked(
+        tuple(f"capture {name}" if NUMBER.fullmatch(name) else name for name in names),
+        (None,) * len(names),
+        False,
+        rates,
+        0,
+    )
+    pieces = [
+        job.Piece("capture", part, names.index(part.capture), _size(part.part) // SMALLEST)
+        for part in capture.cut(list(captures))
+    ]
     told = job.told(context, pieces, ask, _events(out))
     tables = walk(told, ask)._asdict()
     _write(tables, out)
@@ -169,9 +200,12 @@ def of_captures(context: SparkContext, captures: Sequence[Path], rates: tuple[fl
 def _merged(told: Mapping[str, pa.Table], ask: Asked) -> list[str]:
     """Notes on captures that were merged from several, or are in the file twice."""
     least, share = LEAST_AGAIN
-    return [f"{name} has {again:,} of its {datagrams:,} datagrams again, though no radio sent them again, as in a "
-            "merge of several captures: frames, messages and airtime count them each time; give the captures one by one"
-            for name, datagrams, again in doubled(told, ask) if again >= max(least, share * datagrams)][:MOST]
+    return [
+        f"{name} has {again:,} of its {datagrams:,} datagrams again, though no radio sent them again, as in a "
+        "merge of several captures: frames, messages and airtime count them each time; give the captures one by one"
+        for name, datagrams, again in doubled(told, ask)
+        if again >= max(least, share * datagrams)
+    ][:MOST]
 
 
 def _size(part: capture.Part) -> int:
@@ -205,8 +239,10 @@ def _rates(scenario: Mapping[str, Any]) -> tuple[tuple[float, float], bool]:
     """Rates (bit/s) of broadcasts and unicasts, and whether the scenario states both. A field run has them with its
     nodes."""
     places = [place for place in (scenario.get("radio"), scenario.get("node")) if isinstance(place, dict)]
-    found = [next((float(place[key]) for place in places if _is_rate(place.get(key))), None)
-             for key in ("base_rate", "data_rate")]
+    found = [
+        next((float(place[key]) for place in places if _is_rate(place.get(key))), None)
+        for key in ("base_rate", "data_rate")
+    ]
     return (found[0] or BASE_RATE, found[1] or DATA_RATE), None not in found
 
 
@@ -215,20 +251,26 @@ def _is_rate(value: object) -> bool:
 
 
 def _numbered(captures: Sequence[Path]) -> list[str]:
-    return [f"{path}: given without its run, so it is taken for a sniffer's, which the tables call \"capture {name}\""
-            for path in captures if NUMBER.fullmatch(name := path.name.partition(".")[0])]
+    return [
+        f'{path}: given without its run, so it is taken for a sniffer\'s, which the tables call "capture {name}"'
+        for path in captures
+        if NUMBER.fullmatch(name := path.name.partition(".")[0])
+    ]
 
 
 def _table(title: str, table: pa.Table) -> str:
-    rows = table[:MOST + 1].to_pylist()
+    rows = table[: MOST + 1].to_pylist()
     if not rows:
         return f"\n{title}: none"
     names = [name for name in table.column_names if any(row[name] is not None for row in rows)]
-    lines = [[f"{name} ({UNITS[name]})" if name in UNITS else name.replace("_", " ") for name in names],
-             *([_text(name, row[name]) for name in names] for row in rows[:MOST])]
+    lines = [
+        [f"{name} ({UNITS[name]})" if name in UNITS else name.replace("_", " ") for name in names],
+        *([_text(name, row[name]) for name in names] for row in rows[:MOST]),
+    ]
     widths = [max(len(line[place]) for line in lines) for place in range(len(names))]
-    body = "\n".join("  " + "  ".join(text.rjust(width) for text, width in zip(line, widths, strict=True))
-                     for line in lines)
+    body = "\n".join(
+        "  " + "  ".join(text.rjust(width) for text, width in zip(line, widths, strict=True)) for line in lines
+    )
     return f"\n{title}\n{body}" + ("\n  ... more rows: --out DIR writes all" if len(rows) > MOST else "")
 
 
@@ -239,5 +281,8 @@ def _text(name: str, value: object) -> str:
         return ", ".join(map(str, value[:8])) + (" ..." if len(value) > 8 else "")
     if isinstance(value, float):
         return f"{value:.1%}" if name in ("loss", "share") else f"{value:.3f}"
-    return f"{value:,}" if isinstance(value, int) and name not in ("a", "b", "sender", "receiver", "node", "source") \
+    return (
+        f"{value:,}"
+        if isinstance(value, int) and name not in ("a", "b", "sender", "receiver", "node", "source")
         else str(value)
+    )

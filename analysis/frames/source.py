@@ -8,6 +8,7 @@
 
 What is wrong with a file is in the column `malformed` of its rows; only a path where nothing is raises an error.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator

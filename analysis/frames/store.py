@@ -4,6 +4,7 @@ once.
 Tasks read parts of captures and write parts of the table; only counts come back. Whether captures changed since is told
 by analysis/stored.py's rule: by their sizes and times of change.
 """
+
 from __future__ import annotations
 
 import shutil
@@ -43,17 +44,23 @@ def check(runs: Sequence[Run], version: str) -> list[str]:
     notes = []
     for run in runs:
         if not run.manifest:
-            raise AnalysisError(f"{run.path}: has no manifest.json that can be read, so nobody knows what its files "
-                                "belong to; wait for the run's end, or run it again")
+            raise AnalysisError(
+                f"{run.path}: has no manifest.json that can be read, so nobody knows what its files "
+                "belong to; wait for the run's end, or run it again"
+            )
         name = (run.name, run.world, run.seed, str(run.manifest.get("started")))
         if name in ids:
-            raise AnalysisError(f"{run.path} and {ids[name].path} are one run ({run.name}, {run.world}, seed "
-                                f"{run.seed}, started {name[3]}); give it once")
+            raise AnalysisError(
+                f"{run.path} and {ids[name].path} are one run ({run.name}, {run.world}, seed "
+                f"{run.seed}, started {name[3]}); give it once"
+            )
         ids[name] = run
         theirs = run.manifest.get("roamcast")
         if theirs is not None and theirs != version:
-            notes.append(f"{run.path}: was recorded by version {str(theirs)[:40]} of Roamcast, and this is {version}: "
-                         "what only one of the two knows is missing or named in notes")
+            notes.append(
+                f"{run.path}: was recorded by version {str(theirs)[:40]} of Roamcast, and this is {version}: "
+                "what only one of the two knows is missing or named in notes"
+            )
     return notes
 
 
@@ -103,8 +110,10 @@ def told(run: Run, found: Ingested) -> str:
     """What was ingested, in a few lines."""
     what = found.frames
     captures = f"{what.rows:,} frames of {what.files} captures" if what.files else "no captures"
-    lines = [f"{run.path}: {'records' if found.records else 'records as before'}, "
-             f"{captures}{'' if what.fresh else ' as before'}"]
+    lines = [
+        f"{run.path}: {'records' if found.records else 'records as before'}, "
+        f"{captures}{'' if what.fresh else ' as before'}"
+    ]
     return "\n".join([*lines, *(f"note: {note}" for note in (*what.notes, *found.notes))])
 
 
@@ -143,8 +152,10 @@ def _written(context: SparkContext, files: Sequence[Path], folder: Path) -> list
         inside.mkdir(exist_ok=True)
         rows, bad = 0, Counter[str]()
         schema = table.SCHEMA.remove(table.SCHEMA.get_field_index("capture"))
-        with (inside / f"part-{number}.parquet").open("wb") as file, \
-                pq.ParquetWriter(file, schema, compression="zstd") as writer:
+        with (
+            (inside / f"part-{number}.parquet").open("wb") as file,
+            pq.ParquetWriter(file, schema, compression="zstd") as writer,
+        ):
             for batch in table.batches(*captured):
                 rows += len(batch)
                 bad.update(why.partition(":")[0] for why in batch["malformed"].to_pylist() if why)
@@ -156,8 +167,9 @@ def _written(context: SparkContext, files: Sequence[Path], folder: Path) -> list
 
 def asked(run: Run, rates: tuple[float, float] = (BASE_RATE, DATA_RATE)) -> Asked:
     """What tasks must know of a run whose captures are in its tables."""
-    names = sorted({unquote(folder.name.partition("=")[2])
-                    for folder in (run.tables / stored.FRAMES).glob("capture=*")})
+    names = sorted(
+        {unquote(folder.name.partition("=")[2]) for folder in (run.tables / stored.FRAMES).glob("capture=*")}
+    )
     return Asked(tuple(names), tuple(map(_host, names)), True, rates, round(1e9 * (run.began or 0.0)))
 
 
@@ -170,8 +182,14 @@ def pieces(run: Run, ask: Asked) -> list[job.Piece]:
     """What tasks read of the tables of a run."""
     numbers = {name: number for number, name in enumerate(ask.captures)}
     place = run.tables.resolve()
-    found = [job.Piece("frames", str(file), numbers[unquote(file.parent.name.partition("=")[2])],
-                       pq.read_metadata(file).num_rows)
-             for file in sorted((place / stored.FRAMES).glob("capture=*/part-*.parquet"))]
-    return found + [job.Piece(kind, str(file), 0, 0) for kind in ("traffic", "delivered")
-                    for file in sorted((place / f"{kind}.parquet").glob("part-*"))]
+    found = [
+        job.Piece(
+            "frames", str(file), numbers[unquote(file.parent.name.partition("=")[2])], pq.read_metadata(file).num_rows
+        )
+        for file in sorted((place / stored.FRAMES).glob("capture=*/part-*.parquet"))
+    ]
+    return found + [
+        job.Piece(kind, str(file), 0, 0)
+        for kind in ("traffic", "delivered")
+        for file in sorted((place / f"{kind}.parquet").glob("part-*"))
+    ]

@@ -1,6 +1,7 @@
 """The table `frames`: its columns, and the rows of a part of a capture. `python -m analysis.frames.table` writes the
 columns into docs/captures.md.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -17,8 +18,16 @@ BATCH = 5000  # rows
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "captures.md"
 BEGIN, END = "<!-- frames: written by `python -m analysis.frames.table` -->\n", "<!-- end -->\n"
 CHANNEL = pa.struct([("node", pa.int64()), ("nonce", pa.int64()), ("sequence", pa.int64())])
-MESSAGE = pa.struct([("type", pa.string()), ("envelope", pa.string()), ("bytes", pa.int64()), ("to", pa.list_(CHANNEL)),
-                     ("event", pa.string()), ("fields", pa.string())])
+MESSAGE = pa.struct(
+    [
+        ("type", pa.string()),
+        ("envelope", pa.string()),
+        ("bytes", pa.int64()),
+        ("to", pa.list_(CHANNEL)),
+        ("event", pa.string()),
+        ("fields", pa.string()),
+    ]
+)
 
 
 class Column(NamedTuple):
@@ -29,18 +38,30 @@ class Column(NamedTuple):
 
 
 COLUMNS = (
-    Column("capture", pa.string(), "",
-           "the file's name up to its first dot; in a run the id of the host whose radio it was"),
+    Column(
+        "capture",
+        pa.string(),
+        "",
+        "the file's name up to its first dot; in a run the id of the host whose radio it was",
+    ),
     Column("offset", pa.int64(), "B", "from the beginning of the file (unpacked) to what this row is of"),
-    Column("size", pa.int64(), "B",
-           "of the file that this row is of, headers of the format included: rows leave out nothing but "
-           "the file's head and the blocks of pcapng that hold no packet"),
+    Column(
+        "size",
+        pa.int64(),
+        "B",
+        "of the file that this row is of, headers of the format included: rows leave out nothing but "
+        "the file's head and the blocks of pcapng that hold no packet",
+    ),
     Column("time", pa.int64(), "ns", "since 1970, by the clock of the capture; null where it has none"),
     Column("length", pa.int64(), "B", "of the frame, as the capture says"),
     Column("captured", pa.int64(), "B", "of it that the capture kept"),
     Column("link", pa.string(), "", "`ethernet`, `radiotap`, `802.11`, or the number of another type"),
-    Column("kind", pa.string(), "",
-           "`data`; of 802.11 also `802.11 beacon`, `802.11 ack`, `rts`, `cts`, `probe` and others"),
+    Column(
+        "kind",
+        pa.string(),
+        "",
+        "`data`; of 802.11 also `802.11 beacon`, `802.11 ack`, `rts`, `cts`, `probe` and others",
+    ),
     Column("signal", pa.int64(), "dBm", "null where the capture has none, as in what its own radio sent"),
     Column("rate", pa.float64(), "bit/s", "null where the capture has none"),
     Column("frequency", pa.int64(), "MHz", "of the channel; null where the capture has none"),
@@ -66,8 +87,9 @@ def batches(part: Part, capture: str) -> Iterator[pa.RecordBatch]:
     found = (_row(capture, packet) for packet in packets(part))
     while rows := list(islice(found, BATCH)):
         columns = zip(*rows, strict=True)
-        yield pa.record_batch([pa.array(values, column.type) for values, column in zip(columns, COLUMNS, strict=True)],
-                              schema=SCHEMA)
+        yield pa.record_batch(
+            [pa.array(values, column.type) for values, column in zip(columns, COLUMNS, strict=True)], schema=SCHEMA
+        )
 
 
 def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
@@ -84,11 +106,30 @@ def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
             fault = str(error)
     ours: tuple[Any, ...] = (None,) * 6
     if datagram is not None:
-        ours = (datagram.sender, datagram.epoch, datagram.counter, datagram.authenticated, len(found.payload or b""),
-                [message._asdict() for message in datagram.messages])
-    return (*head, layers.LINKS.get(packet.link, str(packet.link)), found.kind, found.signal, found.rate,
-            found.frequency, found.air, found.retry, found.station, found.target, found.source, found.destination,
-            *ours, fault)
+        ours = (
+            datagram.sender,
+            datagram.epoch,
+            datagram.counter,
+            datagram.authenticated,
+            len(found.payload or b""),
+            [message._asdict() for message in datagram.messages],
+        )
+    return (
+        *head,
+        layers.LINKS.get(packet.link, str(packet.link)),
+        found.kind,
+        found.signal,
+        found.rate,
+        found.frequency,
+        found.air,
+        found.retry,
+        found.station,
+        found.target,
+        found.source,
+        found.destination,
+        *ours,
+        fault,
+    )
 
 
 def page() -> str:

@@ -5,6 +5,7 @@ A field walk with one sniffer suffices: nodes say in their beacons whom they hea
 what they send over channels. Without a field of the schema what it would tell is null, and a note. One Spark job
 (job.py) reads the frames; here its sums are put together, which grow with hosts and pairs of them, not with frames.
 """
+
 from __future__ import annotations
 
 import re
@@ -39,9 +40,11 @@ class Walk(NamedTuple):
 
 def notes() -> list[str]:
     """What the schema of this version does not tell."""
-    return [f"the schema has no {BEACON}.{field}: {what} is unknown" for field, what in (
-        (HEARD, "whom nodes hear by their own word"), (SEQUENCE, "how many beacons were lost"))
-        if not has(BEACON, field)]
+    return [
+        f"the schema has no {BEACON}.{field}: {what} is unknown"
+        for field, what in ((HEARD, "whom nodes hear by their own word"), (SEQUENCE, "how many beacons were lost"))
+        if not has(BEACON, field)
+    ]
 
 
 def walk(told: Mapping[str, pa.Table], asked: Asked) -> Walk:
@@ -51,8 +54,9 @@ def walk(told: Mapping[str, pa.Table], asked: Asked) -> Walk:
     hearing = _hearing({**told, **of_captures}, asked)
     bad = told["malformed"]
     malformed = bad.set_column(0, "capture", names.take(bad["capture"].combine_chunks()))
-    return Walk(hearing, _airtime(told), _channels(told), _hidden(hearing, told, asked), job.first(told["events"]),
-                malformed)
+    return Walk(
+        hearing, _airtime(told), _channels(told), _hidden(hearing, told, asked), job.first(told["events"]), malformed
+    )
 
 
 def _named(table: pa.Table, names: pa.Array) -> pa.Table:
@@ -75,8 +79,22 @@ def _hearing(told: Mapping[str, pa.Table], asked: Asked) -> pa.Table:
     found = found.append_column("loss", loss)
     for name in ("first", "last"):
         found = found.set_column(found.column_names.index(name), name, seconds(found[name], asked.began))
-    return found.select([*PAIR, "frames", "signal_median", "signal_weak", "beacons", "beacons_missed", "loss",
-                         "datagrams", "datagrams_missed", "said", "first", "last"])
+    return found.select(
+        [
+            *PAIR,
+            "frames",
+            "signal_median",
+            "signal_weak",
+            "beacons",
+            "beacons_missed",
+            "loss",
+            "datagrams",
+            "datagrams_missed",
+            "said",
+            "first",
+            "last",
+        ]
+    )
 
 
 def _whole_channel(told: Mapping[str, pa.Table], asked: Asked) -> pa.ChunkedArray:
@@ -86,7 +104,8 @@ def _whole_channel(told: Mapping[str, pa.Table], asked: Asked) -> pa.ChunkedArra
     if not asked.of_hosts:
         return pc.is_valid(told["lost"]["sender"])
     names = pa.array(asked.captures, pa.string()).take(
-        captures.filter(captures["to_others"])["capture"].combine_chunks())
+        captures.filter(captures["to_others"])["capture"].combine_chunks()
+    )
     return pc.is_in(told["lost"]["receiver"], names)
 
 
@@ -103,8 +122,10 @@ def _percentiles(signals: pa.Table) -> pa.Table:
         middle, weak = (found[int(np.searchsorted(below, share * below[-1]))][0] for share in (0.5, 0.05))
         for column, value in zip(columns, (receiver, sender, middle, weak), strict=True):
             column.append(value)
-    return pa.table([pa.array(column, pa.string() if at == 0 else pa.int64()) for at, column in enumerate(columns)],
-                    names=[*PAIR, "signal_median", "signal_weak"])
+    return pa.table(
+        [pa.array(column, pa.string() if at == 0 else pa.int64()) for at, column in enumerate(columns)],
+        names=[*PAIR, "signal_median", "signal_weak"],
+    )
 
 
 def doubled(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, int, int]]:
@@ -129,8 +150,12 @@ def _channels(told: Mapping[str, pa.Table]) -> pa.Table:
     sent = told["channels"]
     again = pc.subtract(sent["transmissions"], sent["messages"])
     share = pc.divide(again.cast(pa.float64()), sent["transmissions"])
-    return sent.append_column("again", again).append_column("share", share).join(told["retries"], "sender").select(
-        [*sent.column_names, "again", "share", "radio_retries"])
+    return (
+        sent.append_column("again", again)
+        .append_column("share", share)
+        .join(told["retries"], "sender")
+        .select([*sent.column_names, "again", "share", "radio_retries"])
+    )
 
 
 def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa.Table:
@@ -138,8 +163,11 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
     links = set(zip(hearing["receiver"].to_pylist(), hearing["sender"].to_pylist(), strict=True))
     known = set(told["telling"]["node"].to_pylist())
     if asked.of_hosts:  # captures tell whom a host heard, too
-        known |= {int(name) for capture in told["captures"]["capture"].to_pylist()
-                  if HOST.fullmatch(name := asked.captures[capture])}
+        known |= {
+            int(name)
+            for capture in told["captures"]["capture"].to_pylist()
+            if HOST.fullmatch(name := asked.captures[capture])
+        }
     heard: dict[str, list[int]] = defaultdict(list)
     for receiver, sender in links:
         if sender in known:
@@ -150,6 +178,11 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
             if (str(a), b) not in links and (str(b), a) not in links:
                 shared[a, b].append(receiver)
     pairs = sorted(shared)
-    return pa.table([pa.array([a for a, _ in pairs], pa.int64()), pa.array([b for _, b in pairs], pa.int64()),
-                     pa.array([sorted(shared[pair]) for pair in pairs], pa.list_(pa.string()))],
-                    names=["a", "b", "receivers"])
+    return pa.table(
+        [
+            pa.array([a for a, _ in pairs], pa.int64()),
+            pa.array([b for _, b in pairs], pa.int64()),
+            pa.array([sorted(shared[pair]) for pair in pairs], pa.list_(pa.string())),
+        ],
+        names=["a", "b", "receivers"],
+    )

@@ -3,6 +3,7 @@
 include/uapi/linux/genetlink.h and netlink.h of the kernel; the messages' common parts are those of
 emulation/linux/netlink.py.
 """
+
 from __future__ import annotations
 
 import os

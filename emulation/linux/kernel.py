@@ -3,6 +3,7 @@
 namespaces(7), user_namespaces(7), pid_namespaces(7), prctl(2); TUN/TAP as in the kernel's
 Documentation/networking/tuntap.rst.
 """
+
 from __future__ import annotations
 
 import ctypes
@@ -74,10 +75,11 @@ def make_network() -> None:
         unshare(CLONE_NEWNET)
     except OSError as error:
         if error.errno == errno.ENOSPC:
-            raise Unsupported("no more network namespaces are allowed; raise the limit as root (sysctl "
-                              "user.max_net_namespaces), or use fewer hosts") from None
-        raise Unsupported(f"this system cannot create network namespaces ({error.strerror}); "
-                          "use --world sim") from None
+            raise Unsupported(
+                "no more network namespaces are allowed; raise the limit as root (sysctl "
+                "user.max_net_namespaces), or use fewer hosts"
+            ) from None
+        raise Unsupported(f"this system cannot create network namespaces ({error.strerror}); use --world sim") from None
 
 
 def setns(descriptor: int, kind: int) -> None:
@@ -108,8 +110,7 @@ def enter_namespaces() -> None:
         return
     except OSError as error:
         if error.errno != errno.EPERM:
-            raise Unsupported(f"this kernel cannot create pid namespaces ({error.strerror}); "
-                              "use --world sim") from None
+            raise Unsupported(f"this kernel cannot create pid namespaces ({error.strerror}); use --world sim") from None
     user, group = os.geteuid(), os.getegid()
     try:
         unshare(CLONE_NEWUSER | CLONE_NEWPID)
@@ -123,10 +124,14 @@ def enter_namespaces() -> None:
 def _no_user_namespaces(user: int, error: OSError) -> str:
     why = "none are left or allowed" if error.errno == errno.ENOSPC else error.strerror
     if user == 0:
-        return ("root lacks root's rights here, as in a container, and cannot create user namespaces either "
-                f"({why}); grant the capability SYS_ADMIN, or use --world sim")
-    return ("an ordinary user needs user namespaces for this world, and this system refuses them "
-            f"({why}); run as root, or use --world sim")
+        return (
+            "root lacks root's rights here, as in a container, and cannot create user namespaces either "
+            f"({why}); grant the capability SYS_ADMIN, or use --world sim"
+        )
+    return (
+        "an ordinary user needs user namespaces for this world, and this system refuses them "
+        f"({why}); run as root, or use --world sim"
+    )
 
 
 def open_tap(name: str, index: int) -> int:
@@ -164,8 +169,9 @@ def check_support(device: Callable[[], object]) -> None:
     try:
         child = os.fork()
     except OSError as error:
-        raise Unsupported(f"cannot start another process ({error.strerror}); raise the limit (ulimit -u), "
-                          "or use --world sim") from None
+        raise Unsupported(
+            f"cannot start another process ({error.strerror}); raise the limit (ulimit -u), or use --world sim"
+        ) from None
     if child == 0:
         reason = ""
         try:

@@ -3,6 +3,7 @@
 IPv6 addresses are set without duplicate address detection, which would keep them unusable for a
 second, and the kernel is told to make none of its own.
 """
+
 from __future__ import annotations
 
 import errno
@@ -42,13 +43,19 @@ def set_up(host: int, neighbors: bytes = b"", index: int = addresses.INDEX, ethe
         if ethernet:
             _ask(route, _link(index, attribute(IFLA_ADDRESS, addresses.mac(host))))
         inet6 = attribute(socket.AF_INET6, attribute(IFLA_INET6_ADDR_GEN_MODE, bytes([MODE_NONE])))
-        has_ipv6 = _ask(route, _link(index, attribute(IFLA_AF_SPEC, inet6)), errno.EAFNOSUPPORT,
-                        errno.EOPNOTSUPP)
+        has_ipv6 = _ask(route, _link(index, attribute(IFLA_AF_SPEC, inet6)), errno.EAFNOSUPPORT, errno.EOPNOTSUPP)
         _solicit_no_routers()
         _ask(route, _link(LOOPBACK, up=True))
         _ask(route, _link(index, up=True))
-        _ask(route, _address(index, addresses.ipv4(host).packed, addresses.IPV4_PREFIX,
-                             attribute(IFA_BROADCAST, addresses.IPV4_BROADCAST.packed)))
+        _ask(
+            route,
+            _address(
+                index,
+                addresses.ipv4(host).packed,
+                addresses.IPV4_PREFIX,
+                attribute(IFA_BROADCAST, addresses.IPV4_BROADCAST.packed),
+            ),
+        )
         if has_ipv6:
             for message in ipv6_addresses(host, index, ACKNOWLEDGE):
                 _ask(route, message)
@@ -60,8 +67,10 @@ def set_up(host: int, neighbors: bytes = b"", index: int = addresses.INDEX, ethe
 def ipv6_addresses(host: int, index: int, flags: int = 0) -> list[bytes]:
     """Messages that give the interface of that index a host's IPv6 addresses; refusals alone are answered."""
     without_detection = attribute(IFA_FLAGS, struct.pack("=I", IFA_F_NODAD))
-    return [_address(index, own.packed, addresses.IPV6_PREFIX, without_detection, scope, flags)
-            for own, scope in ((addresses.link_local(host), LINK_SCOPE), (addresses.ipv6(host), UNIVERSE))]
+    return [
+        _address(index, own.packed, addresses.IPV6_PREFIX, without_detection, scope, flags)
+        for own, scope in ((addresses.link_local(host), LINK_SCOPE), (addresses.ipv6(host), UNIVERSE))
+    ]
 
 
 def change(index: int, attributes: bytes = b"", up: bool = False) -> None:
@@ -99,7 +108,7 @@ def messages(data: bytes) -> Iterator[tuple[int, bytes]]:
         length, kind, *_ = HEADER.unpack_from(data, at)
         if length < HEADER.size:
             return
-        yield kind, data[at + HEADER.size:at + length]
+        yield kind, data[at + HEADER.size : at + length]
         at += (length + 3) & ~3
 
 
@@ -110,7 +119,7 @@ def attributes(data: bytes, at: int, end: int | None = None) -> dict[int, bytes]
         length, kind = struct.unpack_from("=HH", data, at)
         if length < 4 or at + length > end:
             raise ValueError("an attribute that is cut off")
-        found[kind & 0x3FFF] = data[at + 4:at + length]
+        found[kind & 0x3FFF] = data[at + 4 : at + length]
         at += (length + 3) & ~3
     return found
 
@@ -119,7 +128,7 @@ def _pieces(messages: bytes) -> Iterator[bytes]:
     """The messages in pieces that end with whole ones, the last of each asking for an answer."""
     start = end = last = 0
     while end < len(messages):
-        last, end = end, end + int.from_bytes(messages[end:end + 4], sys.byteorder)
+        last, end = end, end + int.from_bytes(messages[end : end + 4], sys.byteorder)
         if end - start >= BATCH or end >= len(messages):
             piece = bytearray(messages[start:end])
             length, kind, flags, sequence, port = HEADER.unpack_from(piece, last - start)
@@ -143,8 +152,9 @@ def _link(index: int, attributes: bytes = b"", up: bool = False) -> bytes:
     return _message(RTM_NEWLINK, REQUEST | ACKNOWLEDGE, body)
 
 
-def _address(index: int, address: bytes, prefix: int, attributes: bytes, scope: int = UNIVERSE,
-             flags: int = ACKNOWLEDGE) -> bytes:
+def _address(
+    index: int, address: bytes, prefix: int, attributes: bytes, scope: int = UNIVERSE, flags: int = ACKNOWLEDGE
+) -> bytes:
     family = socket.AF_INET if len(address) == 4 else socket.AF_INET6
     body = struct.pack("=BBBBI", family, prefix, 0, scope, index)
     body += attribute(IFA_LOCAL, address) + attribute(IFA_ADDRESS, address) + attributes

@@ -3,6 +3,7 @@
 What the device sends arrives here and goes on the emulated air as that host's; what the host would receive is sent out
 to the device. packet(7).
 """
+
 from __future__ import annotations
 
 import socket
@@ -37,7 +38,8 @@ def open_port(interface: str) -> int:
         opened.bind((interface, ALL_PROTOCOLS))
     except OSError as error:
         opened.close()
-        raise Unsupported(f"{interface} cannot be a host's radio ({error.strerror}); is it up? "
-                          f"(ip link set {interface} up)") from None
+        raise Unsupported(
+            f"{interface} cannot be a host's radio ({error.strerror}); is it up? (ip link set {interface} up)"
+        ) from None
     opened.setblocking(False)
     return opened.detach()

@@ -6,6 +6,7 @@ frame costs one copy here, and while we are late the ring takes what comes. What
 With `Monitor` a second interface of the same radio hears all that is on its channel, with a radiotap header before
 each frame: rate, signal, and also frames that are for others.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -57,8 +58,9 @@ def open_ring(interface: str, blocks: int = BLOCKS, retire: int = RETIRE) -> tup
     try:
         link_type = _link_type(opened, interface)
         opened.setsockopt(SOL_PACKET, PACKET_VERSION, TPACKET_V3)
-        opened.setsockopt(SOL_PACKET, PACKET_RX_RING,
-                          struct.pack("=7I", BLOCK, blocks, FRAME, BLOCK * blocks // FRAME, retire, 0, 0))
+        opened.setsockopt(
+            SOL_PACKET, PACKET_RX_RING, struct.pack("=7I", BLOCK, blocks, FRAME, BLOCK * blocks // FRAME, retire, 0, 0)
+        )
         opened.bind((interface, ALL_PROTOCOLS))
     except OSError as error:
         opened.close()
@@ -74,8 +76,9 @@ def open_ring(interface: str, blocks: int = BLOCKS, retire: int = RETIRE) -> tup
 
 def _link_type(opened: socket.socket, interface: str) -> int:
     """What frames an interface has now. Raises SnifferError, and OSError when it is gone."""
-    kind = struct.unpack_from("=H", fcntl.ioctl(opened, SIOCGIFHWADDR, struct.pack("40s", interface.encode()[:15])),
-                              16)[0]
+    kind = struct.unpack_from(
+        "=H", fcntl.ioctl(opened, SIOCGIFHWADDR, struct.pack("40s", interface.encode()[:15])), 16
+    )[0]
     if kind not in LINK_TYPES:
         raise SnifferError(f"{interface} carries neither Ethernet nor radiotap frames; give another interface")
     return LINK_TYPES[kind]
@@ -102,7 +105,7 @@ class Ring:
             for _ in range(frames):
                 to_next, record, _, to_data = _FRAME_HEAD.unpack_from(ring, at)
                 begin = at + to_data
-                yield record, ring[begin:begin + int.from_bytes(record[8:12], "little")]
+                yield record, ring[begin : begin + int.from_bytes(record[8:12], "little")]
                 at += to_next
             struct.pack_into("=I", ring, start + 8, 0)  # it is the kernel's again
             self._block = (self._block + 1) % self._blocks
@@ -195,8 +198,10 @@ class Sniffer:
 
     def _check(self, link_type: int) -> None:
         if link_type != self._link_type:
-            raise SnifferError(f"{self._interface} now carries frames of another kind, as when a radio enters or "
-                               f"leaves monitor mode; the capture ends after {self.frames:,} frames: start another")
+            raise SnifferError(
+                f"{self._interface} now carries frames of another kind, as when a radio enters or "
+                f"leaves monitor mode; the capture ends after {self.frames:,} frames: start another"
+            )
 
 
 class Monitor:
@@ -217,21 +222,33 @@ class Monitor:
         try:
             with genetlink.open_socket() as control:
                 kind = genetlink.family(control, NL80211)
-                genetlink.ask(control, kind, NEW_INTERFACE, attribute(IFINDEX, struct.pack("=I", index))
-                              + attribute(IFNAME, name.encode() + b"\0") + attribute(IFTYPE, struct.pack("=I", MONITOR))
-                              + attribute(FLAGS, heard))
+                genetlink.ask(
+                    control,
+                    kind,
+                    NEW_INTERFACE,
+                    attribute(IFINDEX, struct.pack("=I", index))
+                    + attribute(IFNAME, name.encode() + b"\0")
+                    + attribute(IFTYPE, struct.pack("=I", MONITOR))
+                    + attribute(FLAGS, heard),
+                )
                 self._index = socket.if_nametoindex(name)
                 _up(name)
         except OSError as error:
-            raise SnifferError(f"{self._interface} cannot go into monitor mode ({error.strerror}); capture without "
-                               "--monitor, or use a radio that has monitor mode") from None
+            raise SnifferError(
+                f"{self._interface} cannot go into monitor mode ({error.strerror}); capture without "
+                "--monitor, or use a radio that has monitor mode"
+            ) from None
         return name
 
     def __exit__(self, *failure: object) -> None:
         try:
             with genetlink.open_socket() as control:
-                genetlink.ask(control, genetlink.family(control, NL80211), DEL_INTERFACE,
-                              attribute(IFINDEX, struct.pack("=I", self._index)))
+                genetlink.ask(
+                    control,
+                    genetlink.family(control, NL80211),
+                    DEL_INTERFACE,
+                    attribute(IFINDEX, struct.pack("=I", self._index)),
+                )
         except OSError:
             pass  # the radio is gone, and it with it
 

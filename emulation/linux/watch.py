@@ -1,4 +1,5 @@
 """What a namespace's kernel tells of its interfaces: every change, over a routing socket (rtnetlink(7))."""
+
 from __future__ import annotations
 
 import errno
@@ -126,8 +127,13 @@ class Watch:
             self.link, self.index = None, GONE
             return Change("gone")
         both = netlink.IFF_UP | netlink.IFF_LOWER_UP
-        self.link = Link(name, flags & both == both, found.get(netlink.IFLA_ADDRESS, b""),
-                         _number(found.get(netlink.IFLA_MTU)), _number(found.get(netlink.IFLA_MASTER)))
+        self.link = Link(
+            name,
+            flags & both == both,
+            found.get(netlink.IFLA_ADDRESS, b""),
+            _number(found.get(netlink.IFLA_MTU)),
+            _number(found.get(netlink.IFLA_MASTER)),
+        )
         return Change("link", self.link)
 
     def _other(self, kind: int, index: int, name: str) -> Change | None:

@@ -1,4 +1,5 @@
 """A world in real time from the caller's side: whether this machine holds it, progress, Ctrl-C, the last word."""
+
 from __future__ import annotations
 
 import contextlib
@@ -46,16 +47,19 @@ class RealTimeWorld:
         wanted = hosts * FILES_PER_HOST + FILES
         if (allowed := kernel.allow_files(wanted)) < wanted:
             room = max((allowed - FILES) // FILES_PER_HOST, 0)
-            raise WorldError(f"{hosts} hosts need {wanted} open files and this session may have {allowed}, "
-                             f"enough for {room} hosts; raise the limit as root (ulimit -Hn {wanted}), or use "
-                             "--world sim")
+            raise WorldError(
+                f"{hosts} hosts need {wanted} open files and this session may have {allowed}, "
+                f"enough for {room} hosts; raise the limit as root (ulimit -Hn {wanted}), or use "
+                "--world sim"
+            )
         for host in range(hosts):
             if (interface := scenario.hosts.interface_of(host)) is not None:
                 _check_port(host, interface)
             command = scenario.hosts.command_of(host)
             if command and shutil.which(command[0]) is None:
-                raise WorldError(f"host {host}'s command {command[0]}: there is no such program; install it, or "
-                                 "give its path")
+                raise WorldError(
+                    f"host {host}'s command {command[0]}: there is no such program; install it, or give its path"
+                )
         try:
             self.fabric.check()
         except kernel.Unsupported as error:
@@ -85,9 +89,11 @@ def _crowded_tables(scenario: Scenario) -> str:
         return ""
     if scenario.netns.neighbors == "permanent" or hosts * ARP_ENTRIES <= limit:
         return ""
-    return (f"the ARP tables of all {hosts} hosts together hold {limit} entries, and unicasts fail when they "
-            'are full: set netns.neighbors = "permanent", or as root: '
-            f"sysctl net.ipv4.neigh.default.gc_thresh3={hosts * ARP_ENTRIES}")
+    return (
+        f"the ARP tables of all {hosts} hosts together hold {limit} entries, and unicasts fail when they "
+        'are full: set netns.neighbors = "permanent", or as root: '
+        f"sysctl net.ipv4.neigh.default.gc_thresh3={hosts * ARP_ENTRIES}"
+    )
 
 
 def _tidy(path: Path) -> None:
@@ -105,8 +111,9 @@ def _tidy(path: Path) -> None:
 class RealTimeRun:
     """emulation.world.Run: starts the other processes and listens to the supervisor."""
 
-    def __init__(self, fabric: Fabric, scenario: Scenario, movement: Movement, expected: Forecast,
-                 progress: Report | None) -> None:
+    def __init__(
+        self, fabric: Fabric, scenario: Scenario, movement: Movement, expected: Forecast, progress: Report | None
+    ) -> None:
         self._fabric, self._scenario, self._movement, self._expected = fabric, scenario, movement, expected
         self._progress = progress
         self.stopping = False
@@ -126,8 +133,12 @@ class RealTimeRun:
         return self._now
 
     def told(self) -> dict[str, object]:
-        return {"epoch": self._epoch, "workload": self._workload, "limits": self._scenario.run.fidelity.model_dump(),
-                "fidelity": {**self._fidelity, "expected_processors": round(self._expected.processors, 2)}}
+        return {
+            "epoch": self._epoch,
+            "workload": self._workload,
+            "limits": self._scenario.run.fidelity.model_dump(),
+            "fidelity": {**self._fidelity, "expected_processors": round(self._expected.processors, 2)},
+        }
 
     def run(self, directory: RunDirectory) -> None:
         path = directory.path
@@ -175,8 +186,15 @@ class RealTimeRun:
             if "now" in message:
                 self._now = message["now"]
                 if self._progress is not None:
-                    self._progress(Progress(self._now, self._scenario.run.duration, message["published"],
-                                            message["delivered"], message["hosts"]))
+                    self._progress(
+                        Progress(
+                            self._now,
+                            self._scenario.run.duration,
+                            message["published"],
+                            message["delivered"],
+                            message["hosts"],
+                        )
+                    )
             if "ended" in message:
                 self._end(message)
                 return

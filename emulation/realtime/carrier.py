@@ -4,6 +4,7 @@ hwsim.
 How a frame is read from a device, and written to one, is the world's (`Ends`). Frames are captured per host, and
 captures/medium.jsonl says of every try of a frame what became of it (decisions.py).
 """
+
 from __future__ import annotations
 
 import select
@@ -74,11 +75,20 @@ class RadioModel:
         scheduler, tally = self._scheduler, plan.medium
         scheduler.late = lambda seconds: tally.late(seconds, scheduler.time)
         ends = self._ends
-        self.air = Medium(scheduler, plan.movement, plan.scenario.radio, plan.scenario.run.seed, ends.deliver,
-                          self._measured(setting.record, plan.positions), end=plan.scenario.run.duration,
-                          off=plan.late(),
-                          overhead=ends.overhead, capture=self._captures, done=ends.done,
-                          tried=None if self._decisions is None else self._decisions.tried)
+        self.air = Medium(
+            scheduler,
+            plan.movement,
+            plan.scenario.radio,
+            plan.scenario.run.seed,
+            ends.deliver,
+            self._measured(setting.record, plan.positions),
+            end=plan.scenario.run.duration,
+            off=plan.late(),
+            overhead=ends.overhead,
+            capture=self._captures,
+            done=ends.done,
+            tried=None if self._decisions is None else self._decisions.tried,
+        )
         self._carrying = self.air  # the one that has the frames now
         for descriptor in setting.ends:
             plan.poll.register(descriptor, select.EPOLLIN)
@@ -93,9 +103,17 @@ class RadioModel:
 
     def probing(self, scheduler: RealTime) -> None:
         plan, ends = self._setting.plan, self._ends
-        self._carrying = Medium(scheduler, probe.standing(plan.movement), plan.scenario.radio, plan.scenario.run.seed,
-                                ends.deliver, lambda kind, **fields: None, off=plan.late(), overhead=ends.overhead,
-                                done=ends.done)
+        self._carrying = Medium(
+            scheduler,
+            probe.standing(plan.movement),
+            plan.scenario.radio,
+            plan.scenario.run.seed,
+            ends.deliver,
+            lambda kind, **fields: None,
+            off=plan.late(),
+            overhead=ends.overhead,
+            done=ends.done,
+        )
 
     def begin(self, epoch: float) -> None:
         self._carrying = self.air

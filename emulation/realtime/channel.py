@@ -1,4 +1,5 @@
 """How the processes of a run speak: JSON objects over a socket pair, with descriptors beside them."""
+
 from __future__ import annotations
 
 import json
@@ -36,8 +37,9 @@ class Channel:
         """Whether the other end is still there. Without `wait` a message is left out when the other end
         has too many to read."""
         try:
-            socket.send_fds(self._socket, [json.dumps(message).encode()], descriptors,
-                            0 if wait else socket.MSG_DONTWAIT)
+            socket.send_fds(
+                self._socket, [json.dumps(message).encode()], descriptors, 0 if wait else socket.MSG_DONTWAIT
+            )
         except BlockingIOError:
             return True
         except (BrokenPipeError, ConnectionError):

@@ -5,6 +5,7 @@ run: frames that follow one another on the air keep their exact distances howeve
 is, and lateness does not add up. It reports how late each action was, so that a run can be judged.
 Between actions now() is what the clock said last. It never goes back.
 """
+
 from __future__ import annotations
 
 import time

@@ -3,6 +3,7 @@
 Lateness is counted in classes whose bounds grow by a tenth, so that a percentile is known to a tenth
 of itself. The counts of each process lie in memory that all share: they survive its death.
 """
+
 from __future__ import annotations
 
 import math
@@ -68,7 +69,7 @@ class Tally:
 def tallies(count: int) -> list[Tally]:
     """So many tallies in memory that processes forked from now on share."""
     words = memoryview(mmap.mmap(-1, max(count, 1) * _WORDS * 8)).cast("Q")
-    return [Tally(words[k * _WORDS:(k + 1) * _WORDS]) for k in range(count)]
+    return [Tally(words[k * _WORDS : (k + 1) * _WORDS]) for k in range(count)]
 
 
 def lateness(tallied: Sequence[Tally]) -> dict[str, Any]:
@@ -78,10 +79,13 @@ def lateness(tallied: Sequence[Tally]) -> dict[str, Any]:
     counts = [sum(column) for column in zip(*rows, strict=True)]
     samples = sum(counts)
     worst, worst_from = max(((tally.worst, tally.worst_from) for tally in tallied), default=(0.0, 0.0))
-    return {"samples": samples, "median": _quantile(counts, samples, 0.5, worst),
-            "p99": _quantile(counts, samples, 0.99, worst),
-            "worst": round(max(worst, FINEST), 6) if samples else None,
-            "worst_from": round(worst_from, 3) if samples else None}
+    return {
+        "samples": samples,
+        "median": _quantile(counts, samples, 0.5, worst),
+        "p99": _quantile(counts, samples, 0.99, worst),
+        "worst": round(max(worst, FINEST), 6) if samples else None,
+        "worst_from": round(worst_from, 3) if samples else None,
+    }
 
 
 def _quantile(counts: Sequence[int], samples: int, share: float, worst: float) -> float | None:
@@ -100,12 +104,16 @@ def lost_inside(name: str, words: memoryview[int], lives: int, dropped: int) -> 
     """What a host's node and the medium ought to have had from each other and had not, in sentences. `dropped`: by the
     host's full sockets, which is judged elsewhere. A life that is cut short leaves a few uncounted."""
     said = []
-    for there, here, ways in ((REACHED, HEARD, "reached {}'s interface did not reach its node"),
-                              (CALLED, TAKEN, "{}'s node sent to all did not leave its interface")):
+    for there, here, ways in (
+        (REACHED, HEARD, "reached {}'s interface did not reach its node"),
+        (CALLED, TAKEN, "{}'s node sent to all did not leave its interface"),
+    ):
         lost = words[there] - words[here] - (dropped if there == REACHED else 0)
         if lost > lives * LOST_INSIDE[0] + LOST_INSIDE[1] * words[there]:
-            said.append(f"{lost} of {words[there]} datagrams that {ways.format(name)}: something at the host "
-                        "drops them, perhaps a firewall, a bridge or a queueing discipline")
+            said.append(
+                f"{lost} of {words[there]} datagrams that {ways.format(name)}: something at the host "
+                "drops them, perhaps a firewall, a bridge or a queueing discipline"
+            )
     return said
 
 
@@ -117,8 +125,9 @@ class Part(NamedTuple):
     host: bool = False  # a host's node: its percentile counts, too
 
 
-def judge(measured: dict[str, Any], limits: Limits, disturbances: Iterable[str],
-          parts: Iterable[Part] = ()) -> list[str]:
+def judge(
+    measured: dict[str, Any], limits: Limits, disturbances: Iterable[str], parts: Iterable[Part] = ()
+) -> list[str]:
     """Why a run is not valid, one sentence each; none when it kept to the limits of [run.fidelity].
 
     `measured`: the manifest's table fidelity. `disturbances`: what happened that was not in the scenario.
@@ -127,28 +136,37 @@ def judge(measured: dict[str, Any], limits: Limits, disturbances: Iterable[str],
     for name, what in LATE.items():
         p99, limit = measured[name]["p99"], getattr(limits, name)
         if p99 is not None and p99 > limit:
-            wrong.append(f"the 99th percentile of how late {what} ran is {p99 * 1e3:.4g} ms, more than "
-                         f"run.fidelity.{name} = {limit * 1e3:g} ms")
+            wrong.append(
+                f"the 99th percentile of how late {what} ran is {p99 * 1e3:.4g} ms, more than "
+                f"run.fidelity.{name} = {limit * 1e3:g} ms"
+            )
     dropped = measured["socket_drops"] + measured["tap_drops"]
     share = dropped / max(dropped + measured["receptions"], 1)
     if share > limits.dropped:
-        wrong.append(f"{dropped} frames were dropped because nobody read them in time ({share:.2%} of what was "
-                     f"received), more than run.fidelity.dropped = {limits.dropped:.2%}")
+        wrong.append(
+            f"{dropped} frames were dropped because nobody read them in time ({share:.2%} of what was "
+            f"received), more than run.fidelity.dropped = {limits.dropped:.2%}"
+        )
     if measured["records_lost"] > limits.records_lost:
-        wrong.append(f"{measured['records_lost']} records were lost, more than "
-                     f"run.fidelity.records_lost = {limits.records_lost}")
+        wrong.append(
+            f"{measured['records_lost']} records were lost, more than run.fidelity.records_lost = {limits.records_lost}"
+        )
     return wrong + list(disturbances)
 
 
 def _by_itself(part: Part, limits: Limits) -> list[str]:
     """What is wrong with one process, whatever the others did."""
     if part.tally.worst > limits.stall:
-        return [f"{part.name} stood still for {part.tally.worst:.2f} s from {part.tally.worst_from:.1f} s on, "
-                f"more than run.fidelity.stall = {limits.stall:g} s"]
+        return [
+            f"{part.name} stood still for {part.tally.worst:.2f} s from {part.tally.worst_from:.1f} s on, "
+            f"more than run.fidelity.stall = {limits.stall:g} s"
+        ]
     found = lateness([part.tally])
     if part.host and found["samples"] >= ENOUGH and found["p99"] > limits.host:
-        return [f"the 99th percentile of how late {part.name} ran is {found['p99'] * 1e3:.4g} ms, more than "
-                f"run.fidelity.host = {limits.host * 1e3:g} ms"]
+        return [
+            f"the 99th percentile of how late {part.name} ran is {found['p99'] * 1e3:.4g} ms, more than "
+            f"run.fidelity.host = {limits.host * 1e3:g} ms"
+        ]
     return []
 
 

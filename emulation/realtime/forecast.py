@@ -4,6 +4,7 @@ The constants were fitted to runs of the library of scenarios: datagrams to runs
 time to runs in this world (docs/worlds.md), on the machine whose `_loop` takes REFERENCE. What other
 programs of hosts take is not known.
 """
+
 from __future__ import annotations
 
 import os
@@ -51,8 +52,7 @@ def forecast(scenario: Scenario, movement: Movement, speed: float | None = None)
     received = nodes * beacons * degree(scenario, movement) + (sent - nodes * beacons) * UNICAST_HEARD
     slow = 1.0 / (_speed() if speed is None else speed)
     medium = slow * (sent * MEDIUM_SENT + received * MEDIUM_RECEIVED)
-    return Forecast(medium + slow * (sent * NODE_SENT + received * NODE_RECEIVED),
-                    len(os.sched_getaffinity(0)), medium)
+    return Forecast(medium + slow * (sent * NODE_SENT + received * NODE_RECEIVED), len(os.sched_getaffinity(0)), medium)
 
 
 def events(scenario: Scenario, hosts: int) -> float:

@@ -1,4 +1,5 @@
 """One host: the process that makes its namespace, answers the probes and then is its node."""
+
 from __future__ import annotations
 
 import os
@@ -46,8 +47,12 @@ def execute(plan: Plan, host: int, space: int, command: list[str], channel: Chan
     for descriptor, at in ((null, 0), (log, 1), (log, 2)):
         os.dup2(descriptor, at)
     os.chdir(plan.cwd)
-    names = {"ROAMCAST_HOST": str(host), "ROAMCAST_INTERFACE": addresses.INTERFACE,
-             "ROAMCAST_ADDRESS": str(addresses.ipv4(host)), "ROAMCAST_RUN": str(plan.path)}
+    names = {
+        "ROAMCAST_HOST": str(host),
+        "ROAMCAST_INTERFACE": addresses.INTERFACE,
+        "ROAMCAST_ADDRESS": str(addresses.ipv4(host)),
+        "ROAMCAST_RUN": str(plan.path),
+    }
     try:
         os.execvpe(command[0], command, {**os.environ, **names})
     except OSError as error:

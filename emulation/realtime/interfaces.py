@@ -3,6 +3,7 @@
 The medium follows what a radio would do, so that who is in range of whom stays the truth; what the kernel takes from an
 interface that goes down it gets back when it is up again; and every change is reported in a sentence.
 """
+
 from __future__ import annotations
 
 import ipaddress
@@ -39,8 +40,9 @@ class Interfaces:
     """The interfaces of all hosts of a run. `tell(host, what, record, **fields)` speaks to the medium, `now` is the
     run's time, `wanted(host)` whether the scenario has the host up."""
 
-    def __init__(self, plan: Plan, tell: Callable[..., None], now: Callable[[], float],
-                 wanted: Callable[[int], bool]) -> None:
+    def __init__(
+        self, plan: Plan, tell: Callable[..., None], now: Callable[[], float], wanted: Callable[[int], bool]
+    ) -> None:
         self._plan, self._tell, self._now, self._wanted = plan, tell, now, wanted
         self._watches: dict[int, Watch] = {}
         self._stories: dict[int, _Story] = {}
@@ -64,16 +66,23 @@ class Interfaces:
             if change.what in ("link", "gone", "missed"):
                 self._link(host, watch.link)
             elif change.what == "other":
-                self._say(host, f"host {host} got another interface {change.value} at {self._at()}: its traffic is "
-                          "not recorded")
+                self._say(
+                    host,
+                    f"host {host} got another interface {change.value} at {self._at()}: its traffic is not recorded",
+                )
             elif change.what == "address":
                 self._taken(host, change.value)
             elif change.what == "qdisc" and change.value is not None:
-                self._say(host, f"{name} got the queueing discipline {change.value} at {self._at()}: what it drops or "
-                          "delays is not recorded")
+                self._say(
+                    host,
+                    f"{name} got the queueing discipline {change.value} at {self._at()}: what it drops or "
+                    "delays is not recorded",
+                )
             elif change.what == "refused":
-                self._say(host, f"{name} could not get all its planned addresses at {self._at()} "
-                          f"({os.strerror(change.value)})")
+                self._say(
+                    host,
+                    f"{name} could not get all its planned addresses at {self._at()} ({os.strerror(change.value)})",
+                )
         self._look_for_addresses(host)
 
     def started(self, host: int) -> None:
@@ -125,8 +134,11 @@ class Interfaces:
             more = f": frames above {port.LONGEST} bytes were refused" if link.mtu > MTU else ""
             self._say(host, f"{name} got the MTU {link.mtu} at {self._at()}{more}")
         if link.master and not before.master:
-            self._say(host, f"{name} became part of another interface (a bridge, a bond) at {self._at()}, to which "
-                      "its frames may go")
+            self._say(
+                host,
+                f"{name} became part of another interface (a bridge, a bond) at {self._at()}, to which "
+                "its frames may go",
+            )
         if link.name != before.name:
             self._say(host, f"{name} was renamed {link.name} at {self._at()}")
             self._tell(host, "name", name=link.name)
@@ -138,8 +150,11 @@ class Interfaces:
     def _up(self, host: int) -> None:
         """On again: the kernel has taken its IPv6 addresses, and the neighbors that were known for ever."""
         story = self._stories[host]
-        self._say(host, f"{self._name(host)} was down from {story.down:.2f} to {self._now():.2f} s; then it got back "
-                  "its addresses, but no other routes")
+        self._say(
+            host,
+            f"{self._name(host)} was down from {story.down:.2f} to {self._now():.2f} s; then it got back "
+            "its addresses, but no other routes",
+        )
         story.down = None
         self._give_back(host)
         self._record(host, "plug", "up")
@@ -167,19 +182,25 @@ class Interfaces:
         """It has another Ethernet address, by which the medium finds it from now on."""
         station = link.station
         named, name = station.hex(":"), self._name(host)
-        same = [other for other, story in self._stories.items()
-                if other != host and story.link is not None and story.link.station == station]
+        same = [
+            other
+            for other, story in self._stories.items()
+            if other != host and story.link is not None and story.link.station == station
+        ]
         if same:
-            self._wrong.append(f"{name} took the Ethernet address of host {same[0]}, {named}, at {self._at()}: "
-                               "frames to it reached only one of the two")
+            self._wrong.append(
+                f"{name} took the Ethernet address of host {same[0]}, {named}, at {self._at()}: "
+                "frames to it reached only one of the two"
+            )
         elif self._plan.fabric.switches:
-            self._wrong.append(f"{name} got the Ethernet address {named} at {self._at()}, which the medium does "
-                               "not know")
+            self._wrong.append(
+                f"{name} got the Ethernet address {named} at {self._at()}, which the medium does not know"
+            )
         else:
-            self._say(host, f"{name} got the Ethernet address {named} at {self._at()}, and was reached by it "
-                      "from then on")
-        self._tell(host, "station", "host_interface", address=named,
-                   state="up" if link.up else "down")
+            self._say(
+                host, f"{name} got the Ethernet address {named} at {self._at()}, and was reached by it from then on"
+            )
+        self._tell(host, "station", "host_interface", address=named, state="up" if link.up else "down")
         if self._plan.neighbors:
             for other, story in self._stories.items():
                 if other == host and link.up:
@@ -204,8 +225,10 @@ class Interfaces:
         """An address was away, or still is (`until` None), while the interface was up."""
         if (self._now() if until is None else until) - since < SETTLES:
             return
-        sentence = (f"{self._name(host)} was without its address {ipaddress.ip_address(address)} from {since:.1f} s to "
-                    + ("the end" if until is None else f"{until:.1f} s"))
+        sentence = (
+            f"{self._name(host)} was without its address {ipaddress.ip_address(address)} from {since:.1f} s to "
+            + ("the end" if until is None else f"{until:.1f} s")
+        )
         if len(address) == 4 and self._plan.scenario.hosts.runs_node(host):
             self._wrong.append(f"{sentence}: in range of others, and deaf")
         else:
@@ -215,8 +238,11 @@ class Interfaces:
         """A host has given itself an address, or given one up; whether it is another's."""
         if address in self._watches[host].known and address not in self._stories[host].own:
             if (other := addresses.owner(address, self._plan.hosts)) not in (None, host):
-                self._say(host, f"{self._name(host)} took {ipaddress.ip_address(address)}, the address of host "
-                          f"{other}, at {self._at()}")
+                self._say(
+                    host,
+                    f"{self._name(host)} took {ipaddress.ip_address(address)}, the address of host "
+                    f"{other}, at {self._at()}",
+                )
 
     # ---- telling -----------------------------------------------------------------------------------
     def _record(self, host: int, what: str, state: str) -> None:

@@ -2,6 +2,7 @@
 
 Its supervisor holds the namespaces open and says in live.json under which descriptors.
 """
+
 from __future__ import annotations
 
 import json
@@ -33,8 +34,7 @@ class LiveRun:
             manifest = path / "manifest.json"
             if not manifest.is_file():
                 raise NotLive(f"{path}: not a run directory; give the one that `roamcast run` made") from None
-            raise NotLive(f"{path}: no live run in a real-time world; hosts exist only while a run "
-                          "lasts") from None
+            raise NotLive(f"{path}: no live run in a real-time world; hosts exist only while a run lasts") from None
         self._check()
 
     def _check(self) -> None:
@@ -54,8 +54,10 @@ class LiveRun:
         """Move this process into a host's network, its children into the run's processes. Raises NotLive."""
         if self._spaces[host] < 0:
             raise NotLive(f"host {host} of {self.path} is a real device behind an interface; log in there")
-        kinds = [(kernel.CLONE_NEWPID, f"/proc/{self._pid}/ns/pid"),
-                 (kernel.CLONE_NEWNET, f"/proc/{self._pid}/fd/{self._spaces[host]}")]
+        kinds = [
+            (kernel.CLONE_NEWPID, f"/proc/{self._pid}/ns/pid"),
+            (kernel.CLONE_NEWNET, f"/proc/{self._pid}/fd/{self._spaces[host]}"),
+        ]
         user = f"/proc/{self._pid}/ns/user"
         try:
             if os.stat(user).st_ino != os.stat("/proc/self/ns/user").st_ino:
@@ -69,8 +71,10 @@ class LiveRun:
             raise self._over() from None
         except OSError as error:
             self._check_for(ENDING)  # one that is ending lets nobody in, and is there for a moment still
-            raise NotLive(f"host {host} of {self.path} cannot be entered ({error.strerror}); run this as the "
-                          "user who started the run") from None
+            raise NotLive(
+                f"host {host} of {self.path} cannot be entered ({error.strerror}); run this as the "
+                "user who started the run"
+            ) from None
 
     def execute(self, host: int, command: list[str], variables: dict[str, str]) -> int:
         """Run a command inside a host, on this terminal; its exit code as a shell gives it.

@@ -3,6 +3,7 @@
 It keeps the run's time, does what the supervisor says of the hosts' radios, writes down who is in range of whom, writes
 files out, and counts what kernels dropped. What carries the frames is the world's (emulation.realtime.plan.Carrier).
 """
+
 from __future__ import annotations
 
 import gc
@@ -84,13 +85,21 @@ class MediumProcess:
     def report(self) -> dict[str, Any]:
         """What the supervisor is told when the run is over."""
         now, before = self._dropped(), self._before
-        sockets, devices = ([max(count - first, 0) for count, first in zip(*both, strict=True)]
-                            for both in zip(now, before, strict=True))
-        return {"receptions": self.carrier.air.receptions, "ended": self.scheduler.now(),
-                "tap_refused": self.carrier.refused,
-                "ports": self.stations.told(), "disturbances": self.stations.disturbances(),
-                "socket_drops": sum(sockets),
-                "device_drops": sum(devices), "socket_drops_of": sockets, **self.carrier.told()}
+        sockets, devices = (
+            [max(count - first, 0) for count, first in zip(*both, strict=True)]
+            for both in zip(now, before, strict=True)
+        )
+        return {
+            "receptions": self.carrier.air.receptions,
+            "ended": self.scheduler.now(),
+            "tap_refused": self.carrier.refused,
+            "ports": self.stations.told(),
+            "disturbances": self.stations.disturbances(),
+            "socket_drops": sum(sockets),
+            "device_drops": sum(devices),
+            "socket_drops_of": sockets,
+            **self.carrier.told(),
+        }
 
     # ---- running ---------------------------------------------------------------------------------
     def _start(self) -> None:
@@ -177,8 +186,11 @@ class MediumProcess:
             if space < 0:
                 continue  # a real device's host
             kernel.setns(space, kernel.CLONE_NEWNET)
-            snmp = [line.split()[1:] for line in Path("/proc/self/net/snmp").read_text().splitlines()
-                    if line.startswith("Udp:")]
+            snmp = [
+                line.split()[1:]
+                for line in Path("/proc/self/net/snmp").read_text().splitlines()
+                if line.startswith("Udp:")
+            ]
             drops.sockets[host] = int(dict(zip(*snmp, strict=True)).get("RcvbufErrors", 0))
             # an interface that goes down drops what is on its way, and late is nobody
             if host not in self.stations.disturbed:
@@ -203,7 +215,8 @@ def run(plan: Plan, ends: list[int], spaces: list[int], channel: Channel) -> Non
     except DiskFull as error:
         report["disk_full"] = str(error)
     processor = time.process_time() - setting_up
-    channel.send({"report": {**report, **process.report(), "processor": processor,
-                             "whole_processor": time.process_time()}})
+    channel.send(
+        {"report": {**report, **process.report(), "processor": processor, "whole_processor": time.process_time()}}
+    )
     while channel.receive(LEAVES):
         pass  # the hosts have their interfaces until their programs have ended, and the channel is closed

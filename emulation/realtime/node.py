@@ -4,6 +4,7 @@ It differs from `roamcast node` in what a run needs: the epoch and the random st
 clock counts from the run's begin, every record is written at once (a crash loses none), and how late its
 timers are is counted.
 """
+
 from __future__ import annotations
 
 import math
@@ -66,9 +67,12 @@ def run(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel
 async def _live(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
     control_at = Path("control", f"{host}.sock")
     settings = Settings(
-        node=host, interface=addresses.INTERFACE, control=control_at,
+        node=host,
+        interface=addresses.INTERFACE,
+        control=control_at,
         journal=Path("journals", f"{host}.journal") if plan.scenario.run.journal else None,
-        config=NodeConfig(**plan.scenario.node.model_dump()))
+        config=NodeConfig(**plan.scenario.node.model_dump()),
+    )
     tally = plan.nodes[host]
     radio = Radio(settings)
     control = None
@@ -84,8 +88,16 @@ async def _live(plan: Plan, host: int, epoch: int, began: float | None, channel:
             await trio.sleep(max(begins - time.monotonic(), 0.0))
             tally.late(time.monotonic() - begins)
         tally.words[SETTING_UP] += time.process_time_ns()
-        await daemon.serve(port, broker, control, client.drive, client.count, client.end,
-                           lambda: radio.follow(port.tick), started=client.start)
+        await daemon.serve(
+            port,
+            broker,
+            control,
+            client.drive,
+            client.count,
+            client.end,
+            lambda: radio.follow(port.tick),
+            started=client.start,
+        )
     finally:
         if control is not None:
             control.close()
@@ -96,8 +108,14 @@ async def _live(plan: Plan, host: int, epoch: int, began: float | None, channel:
 def _node(plan: Plan, settings: Settings, port: daemon.Port, journal: Journal | None) -> Broker | Device:
     """The host's broker, or its device if the host roams."""
     if settings.node in plan.scenario.workload.roam:
-        return Device(settings.node, port.epoch, settings.config, port, port.radio.learning(wire.decode),
-                      devices.key(plan.scenario.run.seed, settings.node))
+        return Device(
+            settings.node,
+            port.epoch,
+            settings.config,
+            port,
+            port.radio.learning(wire.decode),
+            devices.key(plan.scenario.run.seed, settings.node),
+        )
     return daemon.make_broker(settings, port, journal)
 
 
@@ -151,8 +169,9 @@ class _Counts:
 class _Client:
     """The host's client: the same plan as in `sim`, from the same random streams, at the clock's times."""
 
-    def __init__(self, plan: Plan, host: int, port: daemon.Port, broker: Broker | Device,
-                 journal: Journal | None) -> None:
+    def __init__(
+        self, plan: Plan, host: int, port: daemon.Port, broker: Broker | Device, journal: Journal | None
+    ) -> None:
         self._host, self._port, self._broker, self._journal = host, port, broker, journal
         self._tally = plan.nodes[host]
         # in former lives
@@ -160,8 +179,17 @@ class _Client:
         self._clock = Clock()
         self._up = False
         scenario = plan.scenario
-        self._workload = Workload(self._clock, scenario.workload, plan.hosts, scenario.run.seed, scenario.run.duration,
-                                  self._of, only=[host], counts=_Counts(self._tally), log=publications.of(scenario))
+        self._workload = Workload(
+            self._clock,
+            scenario.workload,
+            plan.hosts,
+            scenario.run.seed,
+            scenario.run.duration,
+            self._of,
+            only=[host],
+            counts=_Counts(self._tally),
+            log=publications.of(scenario),
+        )
         self._clock.run(max(port.tick(), 0.0))  # what was to happen while the host was down
 
     def _of(self, host: int) -> Broker | Device | None:
@@ -202,7 +230,12 @@ class _Client:
     def _count(self) -> None:
         words, port = self._tally.words, self._port
         ended = self._journal is not None and self._journal.ended  # with a line that could not be written
-        for k, count in ((RECORDS_LOST, port.records.lost + ended), (UNSENT, port.radio.unsent),
-                         (REFUSED, port.radio.refused), (CALLED, port.radio.called), (HEARD, port.radio.heard)):
+        for k, count in (
+            (RECORDS_LOST, port.records.lost + ended),
+            (UNSENT, port.radio.unsent),
+            (REFUSED, port.radio.refused),
+            (CALLED, port.radio.called),
+            (HEARD, port.radio.heard),
+        ):
             words[k] = self._before[k] + count
         words[SEEN] = int(port.now() * 1e9)

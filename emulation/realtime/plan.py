@@ -1,4 +1,5 @@
 """What all processes of a run know before they part, and what a world in real time supplies to them: its fabric."""
+
 from __future__ import annotations
 
 import select

@@ -5,6 +5,7 @@ their places of time 0, one host after the other; all listen. What was heard mus
 trace and the radio model say, computed here apart from the medium: pairs in range must hear each
 other, pairs out of range must not. Lossy links are asked several times, and longer where the machine is busy.
 """
+
 from __future__ import annotations
 
 import socket
@@ -77,8 +78,13 @@ def places(movement: mobility.Movement, t: float = 0.0) -> np.ndarray:
     return found
 
 
-def reception(movement: mobility.Movement, radio: UnitDiskRadio | LogDistanceRadio, propagation: UnitDisk | LogDistance,
-              off: set[int], edge: float = 0.0) -> np.ndarray:
+def reception(
+    movement: mobility.Movement,
+    radio: UnitDiskRadio | LogDistanceRadio,
+    propagation: UnitDisk | LogDistance,
+    off: set[int],
+    edge: float = 0.0,
+) -> np.ndarray:
     """The probability that one broadcast of a host (row) is received by another (column) at time 0; NaN within
     the share `edge` of the range about it, at the least at the very edge of a unit disk."""
     at = places(movement)
@@ -108,8 +114,11 @@ def disagreement(heard: Sequence[set[int]], expected: np.ndarray) -> str | None:
     if not walls and not deaf:
         return None
     (sender, receiver), rest = (walls or deaf)[0], len(walls) + len(deaf) - 1
-    what = (f"host {receiver} hears host {sender}, which is out of its range" if walls else
-            f"host {receiver} does not hear host {sender}, which is in its range")
+    what = (
+        f"host {receiver} hears host {sender}, which is out of its range"
+        if walls
+        else f"host {receiver} does not hear host {sender}, which is in its range"
+    )
     more = f" (and {rest} more pairs)" if rest else ""
     return f"the self-check disagrees with trace and radio at time 0: {what}{more}"
 

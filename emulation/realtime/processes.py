@@ -1,4 +1,5 @@
 """The processes of the hosts, as the supervisor keeps them: started, struck by faults, missed when gone."""
+
 from __future__ import annotations
 
 import os
@@ -36,8 +37,10 @@ def fork(job: Callable[[Channel], None], keep: Iterable[int] = ()) -> tuple[int,
     try:
         pid = os.fork()
     except OSError as error:
-        raise Failed(f"cannot start another process ({error.strerror}); raise the limit (ulimit -u, or as "
-                     "root sysctl kernel.pid_max), or use fewer hosts") from None
+        raise Failed(
+            f"cannot start another process ({error.strerror}); raise the limit (ulimit -u, or as "
+            "root sysctl kernel.pid_max), or use fewer hosts"
+        ) from None
     if pid:
         there.close()
         return pid, here
@@ -124,8 +127,8 @@ class Hosts:
         made = [host for host in self.all if host.number not in ports]
         for host in made:
             host.node, host.channel = fork(
-                partial(host_process.make, plan, host.number),
-                keep=plan.stations[host.number:host.number + 1])
+                partial(host_process.make, plan, host.number), keep=plan.stations[host.number : host.number + 1]
+            )
         for host in made:
             self.answer(host, "made")
             host.tap, host.space, host.watch = host.way.descriptors
@@ -136,7 +139,8 @@ class Hosts:
         if answer and key in answer:
             return answer
         reason = (answer or {}).get("failed") or (
-            f"it did not answer for {PATIENCE:g} s" if answer == {} else "its process ended")
+            f"it did not answer for {PATIENCE:g} s" if answer == {} else "its process ended"
+        )
         raise Failed(f"host {host.number} cannot be created: {reason}")
 
     def prepare(self, late: set[int]) -> None:
@@ -182,8 +186,8 @@ class Hosts:
             if self._has_node(host):
                 plan, epoch, began, space = self._plan, host.epoch, self._began, host.space
                 host.node, channel = fork(
-                    lambda channel: host_process.again(plan, number, space, epoch, began, channel),
-                    keep=[space])
+                    lambda channel: host_process.again(plan, number, space, epoch, began, channel), keep=[space]
+                )
                 channel.close()
             self._start_command(host)
 
@@ -251,8 +255,9 @@ class Hosts:
                 self.start(host.number)
         elif pid == host.node:
             host.node, host.up = None, False
-            how = (f"was killed from outside (signal {-code})" if code < 0 else
-                   f"ended (exit code {code}; see hosts.log)")
+            how = (
+                f"was killed from outside (signal {-code})" if code < 0 else f"ended (exit code {code}; see hosts.log)"
+            )
             self.disturbances.append(f"host {host.number}'s node {how} at {self._now():.1f} s")
             self._tell(host.number, "down", "host_down", how="died")
         else:
@@ -263,8 +268,9 @@ class Hosts:
         """A process that somebody had stopped runs again, or has ended."""
         host, what, since = self._halted.pop(pid, (None, "", 0.0))
         if host is not None and self._now() - since > self._plan.scenario.run.fidelity.stall:
-            self.disturbances.append(f"host {host.number}'s {what} was stopped from outside (SIGSTOP) from "
-                                     f"{since:.1f} s to {until}")
+            self.disturbances.append(
+                f"host {host.number}'s {what} was stopped from outside (SIGSTOP) from {since:.1f} s to {until}"
+            )
 
     def last_look(self) -> None:
         """The run ends: what does not end or stands still tells nothing of it itself."""
@@ -273,8 +279,9 @@ class Hosts:
         now, patience = self._now(), self._plan.scenario.run.fidelity.stall
         for host in self.all:
             if host.leaving is not None and now - host.told > patience:
-                self.disturbances.append(f"host {host.number}'s node was asked to stop at {host.told:.1f} s and "
-                                         "still ran at the end")
+                self.disturbances.append(
+                    f"host {host.number}'s node was asked to stop at {host.told:.1f} s and still ran at the end"
+                )
             tally = self._plan.nodes[host.number]
             last = max(host.since, tally.words[SEEN] * 1e-9, tally.words[THAWED] * 1e-9) + COUNT
             if host.node is not None and not host.frozen and now > last:
@@ -329,8 +336,8 @@ class Hosts:
                 host.spoken.close()
             plan, number, space = self._plan, host.number, host.space
             host.command, host.spoken = fork(
-                lambda channel: host_process.execute(plan, number, space, list(command), channel),
-                keep=[space])
+                lambda channel: host_process.execute(plan, number, space, list(command), channel), keep=[space]
+            )
 
 
 def reaped() -> list[tuple[int, int]]:

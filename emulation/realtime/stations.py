@@ -3,6 +3,7 @@
 Hosts have the addresses of the plan until they give themselves others. One real device a port: the Ethernet address
 that a port last heard is that host's on the air.
 """
+
 from __future__ import annotations
 
 from emulation import addresses
@@ -66,10 +67,17 @@ class Stations:
 
     def told(self) -> dict[str, dict[str, object]]:
         """For the manifest: interface, device and trouble of each port."""
-        return {str(host): {"interface": interface, "device": self._at[host].hex(":") if host in self._at else None,
-                            "down_at": self._gone.get(host)} for host, interface in self.ports.items()}
+        return {
+            str(host): {
+                "interface": interface,
+                "device": self._at[host].hex(":") if host in self._at else None,
+                "down_at": self._gone.get(host),
+            }
+            for host, interface in self.ports.items()
+        }
 
     def disturbances(self) -> list[str]:
         """What went wrong with ports, in sentences."""
-        return [f"host {host}'s interface {self.ports[host]} went down at {at:.1f} s"
-                for host, at in self._gone.items()]
+        return [
+            f"host {host}'s interface {self.ports[host]} went down at {at:.1f} s" for host, at in self._gone.items()
+        ]

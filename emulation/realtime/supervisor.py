@@ -5,6 +5,7 @@ connectivity checked and the run begun for all at one instant, strikes the scena
 and ends the run. It tells its caller, in messages: {"made": s}, {"began", "epoch", "up"}, every second
 {"now", "published", "delivered", "hosts"}, at last {"ended", ...} or {"failed": sentence}.
 """
+
 from __future__ import annotations
 
 import json
@@ -73,8 +74,10 @@ class Supervisor:
         self._plan.fabric.begin(self._plan)
         hosts.make()
         taps, spaces = [host.tap for host in hosts.all], [host.space for host in hosts.all]
-        self._medium_pid, self._channel = fork(partial(medium.run, self._plan, taps, spaces),
-                                               keep=[*taps, *spaces, self._plan.poll.fileno(), *self._network()])
+        self._medium_pid, self._channel = fork(
+            partial(medium.run, self._plan, taps, spaces),
+            keep=[*taps, *spaces, self._plan.poll.fileno(), *self._network()],
+        )
         for tap in taps:
             os.close(tap)
         self._caller.send({"made": round(time.monotonic() - begun, 3)})
@@ -134,8 +137,7 @@ class Supervisor:
     def _write_live(self) -> None:
         """live.json: how `roamcast exec` finds the hosts of this run while it lasts."""
         pid = int(os.readlink("/proc/self"))  # as those outside of our pid namespace see it
-        live = {"pid": pid, "start": kernel.process_start(pid),
-                "spaces": [host.space for host in self._hosts.all]}
+        live = {"pid": pid, "start": kernel.process_start(pid), "spaces": [host.space for host in self._hosts.all]}
         scratch = self._plan.path / "live.json.new"
         scratch.write_text(json.dumps(live))
         scratch.replace(self._plan.path / "live.json")
@@ -156,12 +158,23 @@ class Supervisor:
 
     def _tick(self) -> None:
         words = [tally.words for tally in self._plan.nodes]
-        hosts = [{"epoch": host.epoch, "state": host.state(), "neighbors": word[NEIGHBORS],
-                  "published": word[PUBLISHED], "delivered": word[DELIVERED], "unsent": word[UNSENT]}
-                 for host, word in zip(self._hosts.all, words, strict=True)]
-        progress = {"now": self._now(), "published": sum(word[PUBLISHED] for word in words),
-                    "delivered": sum(word[DELIVERED] for word in words),
-                    "hosts": hosts if len(hosts) <= WATCHED else None}
+        hosts = [
+            {
+                "epoch": host.epoch,
+                "state": host.state(),
+                "neighbors": word[NEIGHBORS],
+                "published": word[PUBLISHED],
+                "delivered": word[DELIVERED],
+                "unsent": word[UNSENT],
+            }
+            for host, word in zip(self._hosts.all, words, strict=True)
+        ]
+        progress = {
+            "now": self._now(),
+            "published": sum(word[PUBLISHED] for word in words),
+            "delivered": sum(word[DELIVERED] for word in words),
+            "hosts": hosts if len(hosts) <= WATCHED else None,
+        }
         self._caller.send(progress, wait=False)  # it may be stopped
         self._at(self._now() + TICK, self._tick)
 
@@ -213,23 +226,36 @@ class Supervisor:
         self._medium.close()
         wait_for([self._medium_pid])
         measured = self._measured(report)
-        disturbances = [*self._hosts.told(), *report["disturbances"], *self._interfaces.disturbances(),
-                        *self._lost_inside(report["socket_drops_of"])]
+        disturbances = [
+            *self._hosts.told(),
+            *report["disturbances"],
+            *self._interfaces.disturbances(),
+            *self._lost_inside(report["socket_drops_of"]),
+        ]
         because = fidelity.judge(measured, self._plan.scenario.run.fidelity, disturbances, self._parts())
         notes = fidelity.few([*notes, *self._refused(), *_told(measured)], "incidents at hosts", MOST_NOTES)
         counts = [tally.words for tally in self._plan.nodes]
-        self._caller.send({"ended": report["ended"], "disk_full": report.get("disk_full"),
-                           "fidelity": {"valid": not because, "invalid_because": because, "notes": notes, **measured},
-                           "workload": {"published": sum(words[PUBLISHED] for words in counts),
-                                        "delivered": sum(words[DELIVERED] for words in counts)}})
+        self._caller.send(
+            {
+                "ended": report["ended"],
+                "disk_full": report.get("disk_full"),
+                "fidelity": {"valid": not because, "invalid_because": because, "notes": notes, **measured},
+                "workload": {
+                    "published": sum(words[PUBLISHED] for words in counts),
+                    "delivered": sum(words[DELIVERED] for words in counts),
+                },
+            }
+        )
 
     def _parts(self) -> list[Part]:
         """The processes that are judged by themselves too, whatever the others did."""
         plan = self._plan
         nodes = [Part(f"host {host}'s node", tally, host=True) for host, tally in enumerate(plan.nodes)]
-        return [Part("the medium", plan.medium),
-                Part("the run's supervisor, which carries out the faults,", plan.supervisor),
-                *nodes]
+        return [
+            Part("the medium", plan.medium),
+            Part("the run's supervisor, which carries out the faults,", plan.supervisor),
+            *nodes,
+        ]
 
     def _lost_inside(self, dropped: list[int]) -> list[str]:
         """Datagrams that hosts lost within, in sentences; of a host that stood still that is told already."""
@@ -245,13 +271,18 @@ class Supervisor:
 
     def _refused(self) -> list[str]:
         """Datagrams that kernels did not take of nodes whose interfaces were up, in a sentence."""
-        refused = {host: tally.words[REFUSED] for host, tally in enumerate(self._plan.nodes)
-                   if tally.words[REFUSED] and not self._interfaces.disturbed(host)}
+        refused = {
+            host: tally.words[REFUSED]
+            for host, tally in enumerate(self._plan.nodes)
+            if tally.words[REFUSED] and not self._interfaces.disturbed(host)
+        }
         if not refused:
             return []
         some = ", ".join(map(str, list(refused)[:MOST_HOSTS])) + (", ..." if len(refused) > MOST_HOSTS else "")
-        return [f"kernels refused {sum(refused.values())} datagrams from the nodes of hosts {some} (a full table of "
-                "neighbors, a full queue or a firewall; hosts.log has the first of each): they count as sent"]
+        return [
+            f"kernels refused {sum(refused.values())} datagrams from the nodes of hosts {some} (a full table of "
+            "neighbors, a full queue or a firewall; hosts.log has the first of each): they count as sent"
+        ]
 
     def _measured(self, report: dict[str, Any]) -> dict[str, Any]:
         """The manifest's table fidelity but for the judgement."""
@@ -260,24 +291,34 @@ class Supervisor:
         setting_up = sum(word[SETTING_UP] for word in words) * 1e-9
         hosts = self._hosts.processor() - report["whole_processor"] - setting_up
         more = {name: report[name] for name in ("ports", "capture_drops") if report.get(name)}
-        return {"real_time": True, **more, "medium": fidelity.lateness([plan.medium]),
-                "positions": fidelity.lateness([plan.positions]), "nodes": fidelity.lateness(plan.nodes),
-                "latest_node": max(range(plan.hosts), key=lambda host: plan.nodes[host].worst),
-                "supervisor": fidelity.lateness([plan.supervisor]),
-                "receptions": report["receptions"], "socket_drops": report["socket_drops"],
-                "tap_drops": report["device_drops"], "tap_refused": report["tap_refused"],
-                "records_lost": sum(word[RECORDS_LOST] for word in words),
-                "unsent": sum(word[UNSENT] for word in words), "medium_priority": report["priority"],
-                "medium_processors": round(report["processor"] / max(report["ended"], 1e-3), 3),
-                "setting_up_processor_seconds": round(setting_up, 3),
-                "host_processors": round(max(hosts, 0.0) / max(report["ended"], 1e-3), 3)}
+        return {
+            "real_time": True,
+            **more,
+            "medium": fidelity.lateness([plan.medium]),
+            "positions": fidelity.lateness([plan.positions]),
+            "nodes": fidelity.lateness(plan.nodes),
+            "latest_node": max(range(plan.hosts), key=lambda host: plan.nodes[host].worst),
+            "supervisor": fidelity.lateness([plan.supervisor]),
+            "receptions": report["receptions"],
+            "socket_drops": report["socket_drops"],
+            "tap_drops": report["device_drops"],
+            "tap_refused": report["tap_refused"],
+            "records_lost": sum(word[RECORDS_LOST] for word in words),
+            "unsent": sum(word[UNSENT] for word in words),
+            "medium_priority": report["priority"],
+            "medium_processors": round(report["processor"] / max(report["ended"], 1e-3), 3),
+            "setting_up_processor_seconds": round(setting_up, 3),
+            "host_processors": round(max(hosts, 0.0) / max(report["ended"], 1e-3), 3),
+        }
 
 
 def _ahead() -> tuple[float, float]:
     """By how many s the wall clock, and the clock that runs while the machine sleeps, are ahead of the monotonic
     one."""
-    return (time.time() - time.monotonic(),
-            time.clock_gettime(time.CLOCK_BOOTTIME) - time.clock_gettime(time.CLOCK_MONOTONIC))
+    return (
+        time.time() - time.monotonic(),
+        time.clock_gettime(time.CLOCK_BOOTTIME) - time.clock_gettime(time.CLOCK_MONOTONIC),
+    )
 
 
 def clocks_said(before: tuple[float, float], after: tuple[float, float], devices: bool) -> list[str]:
@@ -286,11 +327,15 @@ def clocks_said(before: tuple[float, float], after: tuple[float, float], devices
     step = after[0] - before[0] - slept  # while it sleeps the wall clock goes on
     said = []
     if slept > SLEPT:
-        said.append(f"the machine slept for {slept:.1f} s during the run, which paused"
-                    + ("; the real devices did not" if devices else ""))
+        said.append(
+            f"the machine slept for {slept:.1f} s during the run, which paused"
+            + ("; the real devices did not" if devices else "")
+        )
     if abs(step) > STEP:
-        said.append(f"the machine's wall clock was set by {step:+.1f} s during the run; the records do not depend "
-                    "on it, but times that other programs noted do")
+        said.append(
+            f"the machine's wall clock was set by {step:+.1f} s during the run; the records do not depend "
+            "on it, but times that other programs noted do"
+        )
     return said
 
 

@@ -1,5 +1,6 @@
 """A scenario run in `sim` and analysed in the same process: every metric of analysis/metrics.py, and no run directory
 is left."""
+
 from __future__ import annotations
 
 import json
@@ -32,15 +33,20 @@ def analysed(given: dict[str, Any]) -> dict[str, Any]:
             raise OSError(why)
         found = findings(Local(), run.read(path))
         numbers = found.numbers | metrics.numbers(sides.families_sent(found.run, found.deliveries["remote"]))
-    return {"numbers": {metric.key: None if math.isnan(value := numbers[metric.key]) else value for metric in METRICS},
-            "notes": found.notes}
+    return {
+        "numbers": {metric.key: None if math.isnan(value := numbers[metric.key]) else value for metric in METRICS},
+        "notes": found.notes,
+    }
 
 
 def outcome(path: Path) -> str | None:
     """Why a run in its directory ended early; None if it did not."""
     manifest = json.loads((path / "manifest.json").read_text())
-    return None if manifest["outcome"] == rundir.COMPLETE \
+    return (
+        None
+        if manifest["outcome"] == rundir.COMPLETE
         else f"the run ended early: {manifest['outcome']}, {manifest['reason']}"
+    )
 
 
 @contextmanager

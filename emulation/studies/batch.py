@@ -1,5 +1,6 @@
 """Many runs of one simulator, asked for by lines of JSON: `--batch` of `roamcast run` and `roamcast reproduce
 overlay`."""
+
 from __future__ import annotations
 
 import json
@@ -17,8 +18,13 @@ from node.schema.once import Twice, once
 _KEY = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}")  # the stem of a file in the folder, and nowhere else
 
 
-def batch(lines: Iterable[str], out: Path, simulator: str, say: Callable[[str], None] = lambda note: None,
-          at_once: int | None = None) -> int:
+def batch(
+    lines: Iterable[str],
+    out: Path,
+    simulator: str,
+    say: Callable[[str], None] = lambda note: None,
+    at_once: int | None = None,
+) -> int:
     """Do the run of each line, a JSON object {"key": file stem, "parameters": {...}}, and write out/KEY.json; prints a
     line
     `ended KEY` for each. A run that fails leaves {"failed": why}; `say` hears each note on a scenario once. Returns how
@@ -60,14 +66,19 @@ def _read(lines: Iterable[str]) -> dict[str, dict[str, Any]]:
             except (ValueError, KeyError, TypeError, RecursionError):
                 raise OverlayError(f"line {number}: not a JSON object with key and parameters: {line[:60]!r}") from None
             if more := [name for name in given if name not in ("key", "parameters")]:
-                raise OverlayError(f"line {number}: found {more[0][:60]!r} beside key and parameters; put what a run "
-                                   "takes into parameters")
+                raise OverlayError(
+                    f"line {number}: found {more[0][:60]!r} beside key and parameters; put what a run "
+                    "takes into parameters"
+                )
             if not isinstance(key, str) or not _KEY.fullmatch(key):
-                raise OverlayError(f"line {number}: key: found {str(key)[:60]!r}; give a file name without a "
-                                   "folder: up to 100 letters, digits, _, . and -")
+                raise OverlayError(
+                    f"line {number}: key: found {str(key)[:60]!r}; give a file name without a "
+                    "folder: up to 100 letters, digits, _, . and -"
+                )
             if key in found:
-                raise OverlayError(f"line {number}: key: found {key!r} again; give each run its own, which names "
-                                   "the result")
+                raise OverlayError(
+                    f"line {number}: key: found {key!r} again; give each run its own, which names the result"
+                )
             found[key] = values
     except UnicodeDecodeError:
         raise OverlayError(f"line {number + 1}: not UTF-8 text; give one line of JSON per run") from None

@@ -1,4 +1,5 @@
 """The figures drawn: means over seeds, with their 95% confidence intervals as bars or bands."""
+
 from __future__ import annotations
 
 import io
@@ -18,11 +19,23 @@ from mobility.wholefile import write_whole  # noqa: E402
 
 
 def _style() -> AbstractContextManager[None]:
-    return matplotlib.rc_context({
-        "svg.fonttype": "none", "svg.hashsalt": "roamcast", "font.family": "sans-serif", "font.size": 9,
-        "axes.labelsize": 8,
-        "axes.spines.top": False, "axes.spines.right": False, "axes.grid": True, "grid.color": "#e5e7eb",
-        "axes.axisbelow": True, "legend.frameon": False, "legend.fontsize": 8, "lines.linewidth": 1.5})
+    return matplotlib.rc_context(
+        {
+            "svg.fonttype": "none",
+            "svg.hashsalt": "roamcast",
+            "font.family": "sans-serif",
+            "font.size": 9,
+            "axes.labelsize": 8,
+            "axes.spines.top": False,
+            "axes.spines.right": False,
+            "axes.grid": True,
+            "grid.color": "#e5e7eb",
+            "axes.axisbelow": True,
+            "legend.frameon": False,
+            "legend.fontsize": 8,
+            "lines.linewidth": 1.5,
+        }
+    )
 
 
 def draw(evaluation: Evaluation, panel: Panel, tables: Tables, folder: Path) -> Path:
@@ -63,19 +76,22 @@ def _curves(axes: Axes, evaluation: Evaluation, panel: Panel, tables: Tables) ->
         xs, means = [x for x, _ in points], [point.mean for _, point in points]
         label = (look.label or name) + (f", ρ = {rate}" if rate else "")
         dashes = "--" if rate == "3" else "-"
-        axes.plot(xs, means, dashes, color=look.color, label=label, markersize=3.5,
-                  marker="" if over_time else look.marker)
+        axes.plot(
+            xs, means, dashes, color=look.color, label=label, markersize=3.5, marker="" if over_time else look.marker
+        )
         if not any(math.isnan(point.low) for _, point in points):
-            axes.fill_between(xs, [p.low for _, p in points], [p.high for _, p in points], color=look.color, alpha=0.12,
-                              linewidth=0)
+            axes.fill_between(
+                xs, [p.low for _, p in points], [p.high for _, p in points], color=look.color, alpha=0.12, linewidth=0
+            )
     for x in panel.dots:
         axes.axvline(x, color="#9ca3af", linewidth=0.8, linestyle=":")
     if panel.log:
         axes.set_xscale("log")
         axes.set_xticks(panel.sweep[1], [f"{x:g}" for x in panel.sweep[1]])  # what was swept, not powers of ten
         axes.minorticks_off()
-    shown = [point.mean for (name, _, _), point in tables.points.items()
-             if name == panel.name and not math.isnan(point.mean)]
+    shown = [
+        point.mean for (name, _, _), point in tables.points.items() if name == panel.name and not math.isnan(point.mean)
+    ]
     if panel.ylog:
         axes.set_yscale("symlog", linthresh=1)
     elif shown:  # few seeds have bands wider than the means are apart

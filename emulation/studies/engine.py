@@ -4,6 +4,7 @@ The tasks are jobs of their own, started from threads here, so that a result is 
 that takes its process with it is one failed run. Results come back through Spark: workers on other machines need the
 code and the traces under the same path, and no common folder.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -22,8 +23,13 @@ MOST = 64  # jobs at once on another master, which knows its places
 DIED = ("Python worker exited unexpectedly", "ExecutorLostFailure", "Python worker failed")  # as Spark says it
 
 
-def work(run: Callable[[Given], Result], todo: Sequence[Given], ended: Callable[[Given, Result], None],
-         at_once: int | None = None, master: str | None = None) -> None:
+def work(
+    run: Callable[[Given], Result],
+    todo: Sequence[Given],
+    ended: Callable[[Given, Result], None],
+    at_once: int | None = None,
+    master: str | None = None,
+) -> None:
     """Do all runs; `ended(given, result)` hears of each when it ends, in this thread, in any order.
 
     `run` must be a function of a module, and raise nothing. A process that dies leaves {"failed": why}. `at_once`:
@@ -59,8 +65,9 @@ def _one(context: SparkContext, run: Callable[[Given], Result], given: Given) ->
         told = [line.strip() for line in str(error).splitlines() if line.strip()]
         if any(sign in str(error) for sign in DIED):
             return {"parameters": given, "failed": "the process died: it was killed, or the machine ran out of memory"}
-        what = next((line for line in reversed(told) if "Error" in line and not line.startswith("at ")),
-                    (told or [type(error).__name__])[0])
+        what = next(
+            (line for line in reversed(told) if "Error" in line and not line.startswith("at ")),
+            (told or [type(error).__name__])[0],
+        )
         raise AnalysisError(f"Spark cannot do the runs: {what[:300]}") from error
     return result
-

@@ -5,6 +5,7 @@ that they show, and what its paper claims. A run is the parameters that it is gi
 overlay`, or the dotted keys of a scenario for `roamcast run --measure`, of which the seed's is one
 (simulators.ASKED_BY).
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -111,5 +112,6 @@ class Evaluation:
 
     def of(self, figures: tuple[Figure, ...]) -> tuple[Panel, ...]:
         """Their panels, and what else is measured in the same runs."""
-        return tuple(panel for panel in self.panels
-                     if self.shared.get(panel.name, frozenset((panel.figure,))) & set(figures))
+        return tuple(
+            panel for panel in self.panels if self.shared.get(panel.name, frozenset((panel.figure,))) & set(figures)
+        )

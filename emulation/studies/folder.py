@@ -1,4 +1,5 @@
 """The folder of an evaluation or a study: of one of them, and one process at a time works there."""
+
 from __future__ import annotations
 
 import fcntl
@@ -28,8 +29,10 @@ def alone(out: Path, kind: str, name: str, lost: str) -> Iterator[Path]:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise AnalysisError(f"{out}: another `roamcast {'sweep' if kind == 'study' else 'reproduce'}` works there; "
-                                "wait until it ends, or give another --out") from None
+            raise AnalysisError(
+                f"{out}: another `roamcast {'sweep' if kind == 'study' else 'reproduce'}` works there; "
+                "wait until it ends, or give another --out"
+            ) from None
         except OSError:  # a file system that has no locks
             pass
         file.seek(0)

@@ -2,6 +2,7 @@
 
 The numbers are those that `roamcast run` would have printed (analysis/tally.py).
 """
+
 from __future__ import annotations
 
 import math
@@ -48,9 +49,13 @@ class Measure:
         involvement = None if tally.treeless else Involvement()
         observe(scenario, tally.record, involvement)
         numbers = {key: None if math.isnan(value) else value for key, value in tally.numbers(self._known).items()}
-        return {"numbers": numbers, "records": dict(sorted(tally.counts.items())), "link_messages": numbers["messages"],
-                "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
-                "cpu": round(time.process_time() - began, 3)}
+        return {
+            "numbers": numbers,
+            "records": dict(sorted(tally.counts.items())),
+            "link_messages": numbers["messages"],
+            "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
+            "cpu": round(time.process_time() - began, 3),
+        }
 
 
 def tables_of(values: dict[str, Any]) -> dict[str, Any]:

@@ -1,5 +1,6 @@
 """The points of figures: means over seeds with their 95% confidence intervals, and what the runs behind them were
 like."""
+
 from __future__ import annotations
 
 import math

@@ -3,6 +3,7 @@
 Everything is in one folder: evaluation (its name), results/ (a file a run), figure-*.csv, figure-*.svg,
 figure-*.png, verdicts.csv and reproduction.html. Starting again does only what is missing or damaged.
 """
+
 from __future__ import annotations
 
 import csv
@@ -32,9 +33,14 @@ class Outcome(NamedTuple):
     retried: int  # of them because they had failed before
 
 
-def reproduce(evaluation: Evaluation, out: Path, figures: Iterable[Figure] = (), seeds: int = 30,
-              readings: Given | None = None,
-              report: Report = lambda done, of, failed: None) -> Outcome:
+def reproduce(
+    evaluation: Evaluation,
+    out: Path,
+    figures: Iterable[Figure] = (),
+    seeds: int = 30,
+    readings: Given | None = None,
+    report: Report = lambda done, of, failed: None,
+) -> Outcome:
     """Figures of an evaluation, all unless given, into `out`. `readings`: parameters of the simulator that are not the
     evaluation's. `report` hears of the runs. Raises AnalysisError, one line."""
     chosen = _chosen(evaluation, figures)
@@ -42,18 +48,27 @@ def reproduce(evaluation: Evaluation, out: Path, figures: Iterable[Figure] = (),
         raise AnalysisError(f"seeds: found {seeds}; give 1 to {MOST_SEEDS}, at least 2 for confidence intervals")
     common = evaluation.readings | (readings or {})
     if common.keys() != evaluation.readings.keys():
-        raise AnalysisError(f"{', '.join(common.keys() - evaluation.readings.keys())}: {evaluation.name} does not "
-                            "leave it open")
+        raise AnalysisError(
+            f"{', '.join(common.keys() - evaluation.readings.keys())}: {evaluation.name} does not leave it open"
+        )
     try:
         with alone(out, "evaluation", evaluation.name, "page") as folder:
             return _reproduce(evaluation, out, folder, chosen, seeds, common, report)
     except OSError as error:
-        raise AnalysisError(f"{error.filename or out}: cannot be written: {error.strerror}; finished runs "
-                            "are kept") from None
+        raise AnalysisError(
+            f"{error.filename or out}: cannot be written: {error.strerror}; finished runs are kept"
+        ) from None
 
 
-def _reproduce(evaluation: Evaluation, out: Path, folder: Path, chosen: tuple[Figure, ...], seeds: int, common: Given,
-               report: Report) -> Outcome:
+def _reproduce(
+    evaluation: Evaluation,
+    out: Path,
+    folder: Path,
+    chosen: tuple[Figure, ...],
+    seeds: int,
+    common: Given,
+    report: Report,
+) -> Outcome:
     panels = evaluation.of(chosen)
     todo, damaged, failed = results.missing(folder, sweep.runs(evaluation, panels, seeds, common))
     if todo:
@@ -79,9 +94,11 @@ def _reproduce(evaluation: Evaluation, out: Path, folder: Path, chosen: tuple[Fi
 def _judged(evaluation: Evaluation, chosen: tuple[Figure, ...], found: Tables) -> list[verdicts.Verdict]:
     """What is claimed of these figures, and of the whole as far as they tell."""
     own, all_figures = set(map(str, chosen)), set(map(str, evaluation.figures))
-    return [one for one in verdicts.judge(evaluation.claims, found)
-            if one.figure in own or one.figure not in all_figures
-            and (one.verdict != "unmeasured" or own == all_figures)]
+    return [
+        one
+        for one in verdicts.judge(evaluation.claims, found)
+        if one.figure in own or one.figure not in all_figures and (one.verdict != "unmeasured" or own == all_figures)
+    ]
 
 
 def _chosen(evaluation: Evaluation, figures: Iterable[Figure]) -> tuple[Figure, ...]:

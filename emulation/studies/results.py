@@ -4,6 +4,7 @@ One file a run (docs/reproduction.md has the form): a line `roamcast-overlay 1 S
 which SHA256 is the digest, with the `key` that names the file. It appears whole or not at all. So a torn or altered
 file is known from a whole one, and is as good as missing.
 """
+
 from __future__ import annotations
 
 import hashlib

@@ -1,4 +1,5 @@
 """One scenario with several seeds in `sim`, a run directory each, by the engine of the sweeps."""
+
 from __future__ import annotations
 
 import tomllib
@@ -16,8 +17,14 @@ from topologies import Scenario
 MOST = 1000  # run directories
 
 
-def run(scenario: Scenario, seeds: Sequence[int], out: Path | None, report: Callable[[int, int, int], None],
-        at_once: int | None = None, master: str | None = None) -> tuple[list[Path], dict[int, str]]:
+def run(
+    scenario: Scenario,
+    seeds: Sequence[int],
+    out: Path | None,
+    report: Callable[[int, int, int], None],
+    at_once: int | None = None,
+    master: str | None = None,
+) -> tuple[list[Path], dict[int, str]]:
     """The run directories that were made, in the order of the seeds, and why others were not: `out`/sSEED, or
     runs/NAME-sSEED-DATE-TIME. `report(ended, of, failed)` hears of each. Raises AnalysisError, before anything has
     started for a folder that is there already."""
@@ -37,8 +44,13 @@ def run(scenario: Scenario, seeds: Sequence[int], out: Path | None, report: Call
 
     report(0, len(seeds), 0)
     text = scenario.to_toml()
-    engine.work(_recorded, [{"scenario": text, "seed": seed, "path": str(paths[seed].absolute())} for seed in seeds],
-                ended, at_once, master)
+    engine.work(
+        _recorded,
+        [{"scenario": text, "seed": seed, "path": str(paths[seed].absolute())} for seed in seeds],
+        ended,
+        at_once,
+        master,
+    )
     return [made[seed] for seed in seeds if seed in made], dict(sorted(failed.items()))
 
 

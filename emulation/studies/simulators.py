@@ -4,6 +4,7 @@ is analysed.
 A run is a dictionary of parameters, and so is its result. One of the parameters says which of the three it is
 (ASKED_BY).
 """
+
 from __future__ import annotations
 
 import hashlib
@@ -18,9 +19,11 @@ from typing import Any, NamedTuple
 
 LONGEST = 1800  # s that one run may take
 # The parameter that a run of a simulator has and those of the others have not -> the simulator's name.
-ASKED_BY = {"scenario": "analyse",  # the tables of a scenario
-            "run.seed": "measure",  # a dotted key of one
-            "seed": "overlay"}  # of the papers' evaluation
+ASKED_BY = {
+    "scenario": "analyse",  # the tables of a scenario
+    "run.seed": "measure",  # a dotted key of one
+    "seed": "overlay",
+}  # of the papers' evaluation
 
 
 class Simulator(NamedTuple):
@@ -38,8 +41,10 @@ def command(given: dict[str, Any]) -> str:
     """The name of the simulator that does one run with these parameters. ValueError where they do not say which."""
     asked = [name for key, name in ASKED_BY.items() if key in given]
     if len(asked) != 1:
-        raise ValueError(f"the parameters of a run: found {', '.join(map(repr, given))[:200] or 'none'}; one of "
-                         f"{', '.join(ASKED_BY)} must be among them, and no two, for it says what does the run")
+        raise ValueError(
+            f"the parameters of a run: found {', '.join(map(repr, given))[:200] or 'none'}; one of "
+            f"{', '.join(ASKED_BY)} must be among them, and no two, for it says what does the run"
+        )
     return asked[0]
 
 
@@ -88,6 +93,7 @@ def result_of(simulator: Simulator, given: dict[str, Any]) -> dict[str, Any]:
 @contextmanager
 def _limited(seconds: int) -> Iterator[None]:
     """Raise _Late after so long, where signals may be had."""
+
     def late(number: int, frame: FrameType | None) -> None:
         raise _Late
 

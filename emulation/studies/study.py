@@ -4,6 +4,7 @@ All is in one folder: study (its name), results/ (a file a run), and the table (
 its content, the complete scenario and the trace that it follows: what is there and was made by the same code is not run
 again.
 """
+
 from __future__ import annotations
 
 import difflib
@@ -59,15 +60,20 @@ def notes(study: Study) -> list[str]:
     StudyError, emulation.workload.WorkloadError and mobility.TraceError."""
     for setting in study.settings:
         if setting.scenario.run.world != "sim":
-            raise StudyError(f'{study.path}: run.world: found "{setting.scenario.run.world}"; a sweep simulates, '
-                             'give "sim"')
+            raise StudyError(
+                f'{study.path}: run.world: found "{setting.scenario.run.world}"; a sweep simulates, give "sim"'
+            )
         runner.check(setting.scenario)
     if study.stop is not None and study.stop.metric not in BY_KEY:
         near = difflib.get_close_matches(study.stop.metric, BY_KEY, 1)
-        raise StudyError(f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is no metric; "
-                         + (f'did you mean "{near[0]}"?' if near else "docs/analysis.md lists them by their keys"))
-    return [*_wide(study),
-            *dict.fromkeys(note for setting in study.settings for note in runner.notes(setting.scenario))]
+        raise StudyError(
+            f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is no metric; "
+            + (f'did you mean "{near[0]}"?' if near else "docs/analysis.md lists them by their keys")
+        )
+    return [
+        *_wide(study),
+        *dict.fromkeys(note for setting in study.settings for note in runner.notes(setting.scenario)),
+    ]
 
 
 def _wide(study: Study) -> Iterator[str]:
@@ -77,16 +83,25 @@ def _wide(study: Study) -> Iterator[str]:
     metric, half = BY_KEY[study.stop.metric], study.stop.half_width
     longest = min(setting.scenario.run.deadline for setting in study.settings)
     if metric.form == "share" and half >= WIDEST:
-        yield (f"stop.half_width: {half:g} for a share, from 0 to 1, so the sweep ends after {study.stop.least} seeds "
-               "whatever they say; expected a share, not %")
+        yield (
+            f"stop.half_width: {half:g} for a share, from 0 to 1, so the sweep ends after {study.stop.least} seeds "
+            "whatever they say; expected a share, not %"
+        )
     elif metric.form == "seconds" and metric.section == "Latency" and half >= WIDEST * longest:
-        yield (f"stop.half_width: {half:g} s, and no latency exceeds run.deadline = {longest:g} s, so the sweep ends "
-               f"after {study.stop.least} seeds whatever they "
-               "say; expected s, not ms")
+        yield (
+            f"stop.half_width: {half:g} s, and no latency exceeds run.deadline = {longest:g} s, so the sweep ends "
+            f"after {study.stop.least} seeds whatever they "
+            "say; expected s, not ms"
+        )
 
 
-def sweep(study: Study, out: Path, report: Report = lambda done, of, failed: None, at_once: int | None = None,
-          master: str | None = None) -> Outcome:
+def sweep(
+    study: Study,
+    out: Path,
+    report: Report = lambda done, of, failed: None,
+    at_once: int | None = None,
+    master: str | None = None,
+) -> Outcome:
     """Do what is missing of a study in `out`, and write its table. Raises AnalysisError, one line; whatever ends this
     early keeps what is done."""
     try:
@@ -95,13 +110,15 @@ def sweep(study: Study, out: Path, report: Report = lambda done, of, failed: Non
                 check_place(out / name)
             return _Sweep(study, out, folder, report, at_once, master).outcome()
     except OSError as error:
-        raise AnalysisError(f"{error.filename or out}: cannot be written: {error.strerror}; finished runs "
-                            "are kept") from None
+        raise AnalysisError(
+            f"{error.filename or out}: cannot be written: {error.strerror}; finished runs are kept"
+        ) from None
 
 
 class _Sweep:
-    def __init__(self, study: Study, out: Path, folder: Path, report: Report, at_once: int | None,
-                 master: str | None) -> None:
+    def __init__(
+        self, study: Study, out: Path, folder: Path, report: Report, at_once: int | None, master: str | None
+    ) -> None:
         self._study, self._out, self._folder, self._report = study, out, folder, report
         self._at_once, self._master = at_once, master
         self._code = simulators.simulator("analyse").code
@@ -119,8 +136,10 @@ class _Sweep:
                 self._do([one for one in planned if one.key not in self._results])
             if stop is None:
                 break
-            widest = max(_half(self._results, [one for one in planned if one.setting is setting], stop)
-                         for setting in self._study.settings)
+            widest = max(
+                _half(self._results, [one for one in planned if one.setting is setting], stop)
+                for setting in self._study.settings
+            )
             if widest <= stop.half_width or count == len(seeds):
                 break
             count = min(len(seeds), _next(count, widest / stop.half_width))
@@ -138,9 +157,11 @@ class _Sweep:
     def _refuse_strangers(self) -> None:
         there = {path.stem for path in self._folder.glob("*.json")}
         if there and not any(one.key in there for one in self._plan(self._study.seeds)):
-            raise AnalysisError(f"{self._out}: holds the results of {len(there)} runs, and none is a run of this "
-                                "study: they are another's, or its scenario was changed; give another --out, or remove "
-                                "the folder")
+            raise AnalysisError(
+                f"{self._out}: holds the results of {len(there)} runs, and none is a run of this "
+                "study: they are another's, or its scenario was changed; give another --out, or remove "
+                "the folder"
+            )
 
     def _do(self, planned: list[Planned]) -> None:
         """All of them have a result after that, read or made."""
@@ -176,13 +197,24 @@ class _Sweep:
 
     def _table(self, planned: Sequence[Planned]) -> table.Table:
         keys = [table.Column(key, (known := about(key, Scenario))[0], "", known[1]) for key in self._study.keys]
-        values = {setting.label: _values(tables, self._study.keys) for setting, tables in
-                  zip(self._study.settings, self._tables, strict=True)}
-        return table.Table(keys, [table.Row(one.setting.label, values[one.setting.label], one.seed,
-                                            _numbers(self._results[one.key]),
-                                            one_line(self._results[one.key].get("failed", "")),
-                                            "\n".join(map(one_line, self._results[one.key].get("notes", ()))))
-                                  for one in planned])
+        values = {
+            setting.label: _values(tables, self._study.keys)
+            for setting, tables in zip(self._study.settings, self._tables, strict=True)
+        }
+        return table.Table(
+            keys,
+            [
+                table.Row(
+                    one.setting.label,
+                    values[one.setting.label],
+                    one.seed,
+                    _numbers(self._results[one.key]),
+                    one_line(self._results[one.key].get("failed", "")),
+                    "\n".join(map(one_line, self._results[one.key].get("notes", ()))),
+                )
+                for one in planned
+            ],
+        )
 
 
 def _tables(scenario: Scenario) -> dict[str, Any]:
@@ -203,8 +235,9 @@ def _key(scenario: dict[str, Any]) -> str:
     if motion.get("model") == "outside":
         motion["sha256"] = outside.models()[motion["name"]].sha256
     metrics = sorted(part.sha256 for part in outside.parts(outside.METRICS))
-    return results.key(scenario | {"mobility": motion, "workload": workload}
-                       | ({"metrics": metrics} if metrics else {}))
+    return results.key(
+        scenario | {"mobility": motion, "workload": workload} | ({"metrics": metrics} if metrics else {})
+    )
 
 
 @cache

@@ -1,4 +1,5 @@
 """The runs that the figures of an evaluation need, done side by side (engine.py)."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -14,8 +15,13 @@ Report = Callable[[int, int, int], None]  # runs that ended, of how many, failed
 
 def parameters(panel: Panel, series: Series, x: Swept, seed: int, common: Given) -> Given:
     """What a run of this curve is given; the same run in two figures is the same dictionary."""
-    return (common if panel.seed == "seed" else {}) | panel.base | {panel.sweep[0]: x} | series.overrides \
+    return (
+        (common if panel.seed == "seed" else {})
+        | panel.base
+        | {panel.sweep[0]: x}
+        | series.overrides
         | {panel.seed: seed}
+    )
 
 
 def runs(evaluation: Evaluation, panels: Iterable[Panel], seeds: int, common: Given) -> list[Given]:
@@ -43,10 +49,12 @@ def sweep(evaluation: Evaluation, todo: list[Given], folder: Path, report: Repor
         try:
             results.keep(folder / f"{(key := results.key(given))}.json", result | {"key": key})
         except OSError as error:
-            raise AnalysisError(f"{error.filename or folder}: {error.strerror}; finished runs are kept; start again to "
-                                "continue") from None
+            raise AnalysisError(
+                f"{error.filename or folder}: {error.strerror}; finished runs are kept; start again to continue"
+            ) from None
         ended, failed = ended + 1, failed + ("failed" in result)
         report(ended, len(todo), failed)
 
-    engine.work(simulators.done,
-                sorted(todo, key=lambda given: (simulators.command(given), -evaluation.expense(given))), keep)
+    engine.work(
+        simulators.done, sorted(todo, key=lambda given: (simulators.command(given), -evaluation.expense(given))), keep
+    )

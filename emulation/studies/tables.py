@@ -3,6 +3,7 @@
 A plain quantity has Student's interval over the runs. A comparison is a ratio of means, each
 run paired with its rival's of the same seed; its interval is Student's over the linearized residuals.
 """
+
 from __future__ import annotations
 
 import csv
@@ -24,8 +25,16 @@ def build(evaluation: Evaluation, panels: Iterable[Panel], seeds: int, common: G
     for panel in panels:
         for series in panel.series:
             for x in panel.sweep[1]:
-                _points(reader, panel, series, x, [
-                    evaluation.plain(sweep.parameters(panel, series, x, seed, common)) for seed in range(1, seeds + 1)])
+                _points(
+                    reader,
+                    panel,
+                    series,
+                    x,
+                    [
+                        evaluation.plain(sweep.parameters(panel, series, x, seed, common))
+                        for seed in range(1, seeds + 1)
+                    ],
+                )
     return reader.tables
 
 
@@ -44,16 +53,22 @@ class _Reader:
         """A quantity of a run; None if there is no such run, or nothing to tell in it."""
         key, known = results.key(given), self.evaluation.quantities
         if (key, quantity) not in self._numbers:
-            self._take(key, given, lambda result: self._numbers.update(
-                {(key, name): known.scalar(name, result) for name in (quantity, *known.names)}))
+            self._take(
+                key,
+                given,
+                lambda result: self._numbers.update(
+                    {(key, name): known.scalar(name, result) for name in (quantity, *known.names)}
+                ),
+            )
         return self._numbers[key, quantity] if self._known[key] else None
 
     def over_time(self, given: Given, quantity: str) -> list[tuple[float, float]]:
         """A quantity over the time of a run; nothing if there is no such run."""
         key, known = results.key(given), self.evaluation.quantities
         if (key, quantity) not in self._over_time:
-            self._take(key, given,
-                       lambda result: self._over_time.update({(key, quantity): known.over_time[quantity](result)}))
+            self._take(
+                key, given, lambda result: self._over_time.update({(key, quantity): known.over_time[quantity](result)})
+            )
         return self._over_time[key, quantity] if self._known[key] else []
 
     def _take(self, key: str, given: Given, keep: Callable[[Result], None]) -> None:
@@ -63,8 +78,12 @@ class _Reader:
         try:
             keep(result)
         except (LookupError, TypeError, AttributeError) as error:
-            self._lacking(key, given, f"its file is from another version of the code and lacks {error}; remove "
-                                      f"{self.folder / key}.json to run it again")
+            self._lacking(
+                key,
+                given,
+                f"its file is from another version of the code and lacks {error}; remove "
+                f"{self.folder / key}.json to run it again",
+            )
 
     def _read(self, key: str, given: Given) -> Result | None:
         tables = self.tables

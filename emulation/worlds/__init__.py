@@ -2,6 +2,7 @@
 
 A world is loaded when it is asked for: the simulator needs nothing of Linux.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable

@@ -5,6 +5,7 @@ each attribute, type and operator it is known which filters a value violates; wh
 the violated ones are taken out has matched. The cost of an event grows with the kinds of constraints and
 hardly with the filters: the interpreter works on thousands of bits at a step.
 """
+
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
@@ -242,7 +243,7 @@ class _Bounds(_Kind):
         slots.insert(place, slot)
         self._ends[piece] = bounds[-1]
         self._bits[piece] |= 1 << slot
-        del self._below[piece + 1:]
+        del self._below[piece + 1 :]
         if len(bounds) > PIECE:
             half = len(bounds) // 2
             self._take(piece)
@@ -259,7 +260,7 @@ class _Bounds(_Kind):
         self._ends[piece] = bounds[-1] if bounds else self._ends[piece]
         self._bits[piece] ^= 1 << slot
         self.all ^= 1 << slot
-        del self._below[piece + 1:]
+        del self._below[piece + 1 :]
         if not bounds:
             self._take(piece)
         elif len(bounds) <= PIECE // 4:  # small pieces are joined, or many of them would be left
@@ -268,7 +269,7 @@ class _Bounds(_Kind):
 
     def _join(self, piece: int) -> None:
         """A piece and the next one, if they are small."""
-        if sum(map(len, self._bounds[piece:piece + 2])) <= PIECE // 2 and piece + 1 < len(self._ends):
+        if sum(map(len, self._bounds[piece : piece + 2])) <= PIECE // 2 and piece + 1 < len(self._ends):
             bounds, slots = self._take(piece)
             upper, its_slots = self._take(piece)
             self._put(piece, bounds + upper, slots + its_slots)
@@ -281,10 +282,10 @@ class _Bounds(_Kind):
         self._slots.insert(piece, slots)
         self._ends.insert(piece, bounds[-1])
         self._bits.insert(piece, bits)
-        del self._below[piece + 1:]
+        del self._below[piece + 1 :]
 
     def _take(self, piece: int) -> tuple[list[Any], list[int]]:
-        del self._ends[piece], self._bits[piece], self._below[piece + 1:]
+        del self._ends[piece], self._bits[piece], self._below[piece + 1 :]
         return self._bounds.pop(piece), self._slots.pop(piece)
 
     def violated(self, value: Value) -> int:
@@ -402,9 +403,9 @@ class _Patterns(_Values):
         if self._op == "prefix":
             pieces: Iterable[Hashable] = [value[:length] for length in lengths]
         elif self._op == "suffix":
-            pieces = [value[size - length:] for length in lengths]
+            pieces = [value[size - length :] for length in lengths]
         elif sum(size - length + 1 for length in lengths) < len(self._slots):
-            pieces = {value[at:at + length] for length in lengths for at in range(size - length + 1)}
+            pieces = {value[at : at + length] for length in lengths for at in range(size - length + 1)}
         else:
             pieces = [pattern for pattern in self._slots if pattern in value]
         found = 0
@@ -420,5 +421,9 @@ def _length(constraint: Constraint) -> int:
 
 
 _MAKE: dict[str, Callable[[str], _Kind]] = {
-    "=": _Equal, "in": _Equal, "!=": _Unequal,
-    **dict.fromkeys(ORDERINGS, _Bounds), **dict.fromkeys(("prefix", "suffix", "contains"), _Patterns)}
+    "=": _Equal,
+    "in": _Equal,
+    "!=": _Unequal,
+    **dict.fromkeys(ORDERINGS, _Bounds),
+    **dict.fromkeys(("prefix", "suffix", "contains"), _Patterns),
+}

@@ -10,6 +10,7 @@ A constraint is a set of values for each of the four types. Numbers are the fini
 the next double; text and bytes are taken to be of any length, so `> "a"` starts at "a\\0", and `<= s` is
 `< s\\0`.
 """
+
 from __future__ import annotations
 
 import math
@@ -29,8 +30,9 @@ _LAST_BUT_ONE: dict[str, Any] = {"text": "\U0010fffe", "bytes": b"\xfe"}
 
 def covers(f: Filter, g: Filter) -> bool:
     """Whether f matches every event that g matches; False if single constraints do not show it."""
-    return (all(any(constraint_covers(wide, narrow) for narrow in g.constraints) for wide in f.constraints)
-            or any(_is_empty(narrow) for narrow in g.constraints))
+    return all(any(constraint_covers(wide, narrow) for narrow in g.constraints) for wide in f.constraints) or any(
+        _is_empty(narrow) for narrow in g.constraints
+    )
 
 
 def constraint_covers(wide: Constraint, narrow: Constraint) -> bool:
@@ -73,8 +75,10 @@ def never(f: Filter) -> str:
     found = contradiction(f)
     if not found:
         return ""
-    return f"{' and '.join(map(str, found))}, " \
+    return (
+        f"{' and '.join(map(str, found))}, "
         f"{'which exclude each other' if len(found) > 1 else 'which nothing satisfies'}"
+    )
 
 
 def contradiction(f: Filter) -> tuple[Constraint, ...]:
@@ -83,8 +87,9 @@ def contradiction(f: Filter) -> tuple[Constraint, ...]:
     Exact where all on one attribute are about numbers or booleans, or one of them is `=` or `in`; of texts and bytes
     two constraints are compared at a time.
     """
-    names = {constraint.name: [one for one in f.constraints if one.name == constraint.name]
-             for constraint in f.constraints}
+    names = {
+        constraint.name: [one for one in f.constraints if one.name == constraint.name] for constraint in f.constraints
+    }
     for together in names.values():
         pairs = (pair for pair in combinations(together, 2) if _exclude(pair))
         if found := next(pairs, tuple(together) if _exclude(together) else ()):
@@ -105,8 +110,10 @@ def _apart(kind: str, sets: Sequence[_Set]) -> bool:
     """Whether these sets of one type have nothing in common."""
     chosen = next((one.low for one in sets if one.shape == "values"), None)
     if chosen is None and kind == "number":  # the least number of all of them is one of these
-        chosen = [-_LARGEST,
-                  *(one.low if one.shape == "between" else math.nextafter(one.low, math.inf) for one in sets)]
+        chosen = [
+            -_LARGEST,
+            *(one.low if one.shape == "between" else math.nextafter(one.low, math.inf) for one in sets),
+        ]
     if chosen is not None:
         return not any(all(_holds(one, value) for one in sets) for value in chosen)
     return any(_texts_apart(one, other) for one, other in permutations(sets, 2))
@@ -119,7 +126,7 @@ def _texts_apart(one: _Set, other: _Set) -> bool:
             return not one.low.startswith(other.low) and not other.low.startswith(one.low)
         case "suffix", "suffix":
             return not one.low.endswith(other.low) and not other.low.endswith(one.low)
-        case ("from" | "prefix"), "below":
+        case (("from" | "prefix"), "below"):
             return bool(one.low >= other.low)
         case "prefix", "from":
             return bool(one.low < other.low and not other.low.startswith(one.low))
@@ -228,9 +235,11 @@ def _includes(kind: str, wide: _Set, narrow: _Set) -> bool:
         return _from_includes(kind, wide.low, narrow)
     if wide.shape == "below":
         # Only sets that end somewhere: another `below`, and a prefix all of whose extensions are less.
-        return (narrow.low <= wide.low if narrow.shape == "below"
-                else narrow.shape == "prefix" and narrow.low < wide.low
-                and not wide.low.startswith(narrow.low))
+        return (
+            narrow.low <= wide.low
+            if narrow.shape == "below"
+            else narrow.shape == "prefix" and narrow.low < wide.low and not wide.low.startswith(narrow.low)
+        )
     if wide.shape == "values" or narrow.shape in ("below", "except"):
         return False  # finite against infinite; a pattern against a set that has "", or nearly everything
     return _pattern_includes(kind, wide, narrow)
@@ -313,7 +322,7 @@ def _all_contain(kind: str, infix: AnyStr, low: AnyStr) -> bool:
     if infix not in low:
         return False
     for i in range(len(low)):
-        letter = low[i:i + 1]
+        letter = low[i : i + 1]
         start = low[:i] + _LAST[kind] if letter == _LAST_BUT_ONE[kind] else low[:i]
         if letter != _LAST[kind] and infix not in start:
             return False

@@ -4,6 +4,7 @@ SQL, MQTT, JSONPath, XPath, C and the forms of `roamcast pub`: if a filter canno
 it here, translated where that is easy. Each entry is a pattern and its cure; the first pattern found in the text
 applies.
 """
+
 from __future__ import annotations
 
 import re
@@ -54,11 +55,14 @@ def _like(found: re.Match[str]) -> str:
         return "there is no `not`; use `!=`"
     inner = text.strip("%*")
     if re.search(r"[%*_?]", inner) or text in ("%", "*"):
-        return f"there are no patterns; write `{name} prefix \"...\"`, `suffix` or `contains`" if inner else \
-            f"write `{name} exists`"
+        return (
+            f'there are no patterns; write `{name} prefix "..."`, `suffix` or `contains`'
+            if inner
+            else f"write `{name} exists`"
+        )
     begins, ends = text[:1] in "%*" and text != inner, text[-1:] in "%*" and text != inner
     op = "contains" if begins and ends else "prefix" if ends else "suffix" if begins else "="
-    return f"write `{name} {op} \"{inner}\"`"
+    return f'write `{name} {op} "{inner}"`'
 
 
 def _between(found: re.Match[str]) -> str:
@@ -73,21 +77,48 @@ def _null(found: re.Match[str]) -> str:
 
 
 _TURNED = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "=": "=", "==": "=", "!=": "!="}
-_ALIKE = {"≥": ">=", "≤": "<=", "≠": "!=", "=~": "contains", "^=": "prefix", "$=": "suffix", "*=": "contains",
-          "~=": "contains", "~": "contains", "===": "=", "!==": "!=", "eq": "=", "ne": "!=", "gt": ">", "ge": ">=",
-          "lt": "<", "le": "<=", "is": "=", "equals": "=", "startswith": "prefix", "starts_with": "prefix",
-          "starts with": "prefix",
-          "begins with": "prefix", "endswith": "suffix", "ends_with": "suffix", "ends with": "suffix",
-          "includes": "contains",
-          "matches": "contains", "regexp": "contains"}
+_ALIKE = {
+    "≥": ">=",
+    "≤": "<=",
+    "≠": "!=",
+    "=~": "contains",
+    "^=": "prefix",
+    "$=": "suffix",
+    "*=": "contains",
+    "~=": "contains",
+    "~": "contains",
+    "===": "=",
+    "!==": "!=",
+    "eq": "=",
+    "ne": "!=",
+    "gt": ">",
+    "ge": ">=",
+    "lt": "<",
+    "le": "<=",
+    "is": "=",
+    "equals": "=",
+    "startswith": "prefix",
+    "starts_with": "prefix",
+    "starts with": "prefix",
+    "begins with": "prefix",
+    "endswith": "suffix",
+    "ends_with": "suffix",
+    "ends with": "suffix",
+    "includes": "contains",
+    "matches": "contains",
+    "regexp": "contains",
+}
 _NO_PATTERNS = ("=~", "~", "~=", "matches", "regexp")
 
 
 def _alike(found: re.Match[str]) -> str:
     op = " ".join(found["op"].lower().split())
     said = f"write `{_name(found['name'])} {_ALIKE[op]} {_value(found['value'])}`"
-    return f"there are no patterns; `prefix`, `suffix` and `contains` take text as it is: {said}" \
-        if op in _NO_PATTERNS else said
+    return (
+        f"there are no patterns; `prefix`, `suffix` and `contains` take text as it is: {said}"
+        if op in _NO_PATTERNS
+        else said
+    )
 
 
 def _not(found: re.Match[str]) -> str:
@@ -109,7 +140,7 @@ def _topic(found: re.Match[str]) -> str:
 def _path(found: re.Match[str]) -> str:
     name = re.split(r"[./@\[\]'\"$]+", found["path"].strip("'\"]"))[-1]
     if not name or not is_plain_name(name):
-        return "this is a path into a document; write an attribute by its plain name, as in `kind = \"temp\"`"
+        return 'this is a path into a document; write an attribute by its plain name, as in `kind = "temp"`'
     return f"this is a path into a document; write an attribute by its plain name: `{name} = ...`"
 
 
@@ -125,37 +156,56 @@ _FREE = r"(?<![\w.\"'-])"  # where a word begins
 _TEXTS = r"""^(?:[^"']|"[^"]*"|'[^']*')*?"""  # up to a place outside of texts
 _KNOWN = [
     _known(r"[“”„‘’‚«»]", "these are typographic quotes; write plain ones: \"...\" or '...'"),
-    _known(r"^\s*[{\[]", "this is JSON; write a filter as in `kind = \"temp\" and value > 30`"),
-    _known(r"^\s*select\b", "this is an SQL query; write only what follows WHERE, as in `kind = \"temp\"`"),
+    _known(r"^\s*[{\[]", 'this is JSON; write a filter as in `kind = "temp" and value > 30`'),
+    _known(r"^\s*select\b", 'this is an SQL query; write only what follows WHERE, as in `kind = "temp"`'),
     _known(r"^\s*where\b\s*", "leave out the word `where`"),
     _known(r"^\s*(?P<topic>[\w$+#*-]+(?:/[\w$+#*. -]*)+|#|\+)\s*$", _topic),
-    _known(rf"{_FREE}(?P<name>{_NAME})\s*(?:=~|~|\s(?:matches|regexp?)\s)\s*/",
-           "there are no patterns; `prefix`, `suffix` and "
-           "`contains` take text as it is"),
+    _known(
+        rf"{_FREE}(?P<name>{_NAME})\s*(?:=~|~|\s(?:matches|regexp?)\s)\s*/",
+        "there are no patterns; `prefix`, `suffix` and `contains` take text as it is",
+    ),
     _known(rf"{_TEXTS}(?:^|\s)(?P<path>(?:\$|/{{1,2}}|@)\.?{_NAME}(?:[./]{_NAME})*|\$\[['\"]{_NAME}['\"]\])", _path),
     _known(rf"{_FREE}(?P<name>{_NAME})\s+(?P<no>not\s+)?in\s*[({{](?P<values>[^()]*)(?:[)}}]|$)", _choices),
-    _known(rf"{_FREE}(?P<name>{_NAME})\s*==?\s*(?P<value>[\w.-]+)\*",
-           lambda found: f"write `{_name(found['name'])} prefix {quoted(found['value'])}`"),
+    _known(
+        rf"{_FREE}(?P<name>{_NAME})\s*==?\s*(?P<value>[\w.-]+)\*",
+        lambda found: f"write `{_name(found['name'])} prefix {quoted(found['value'])}`",
+    ),
     _known(r"'(?:[^'\\]|'')*''(?:[^'\\]|'')*'", _doubled),
     _known(rf"{_FREE}(?P<name>{_NAME})\s+(?P<no>not\s+)?(?:i?like|glob)\s+(?P<value>{_VALUE})", _like),
     _known(rf"{_FREE}(?P<name>{_NAME})\s+between\s+(?P<low>{_VALUE})\s+and\s+(?P<high>{_VALUE})", _between),
     _known(rf"{_FREE}(?P<name>{_NAME})\s*(?P<op>is|==?|!=|<>)\s+(?P<no>not\s+)?(?:null|none|nil|undefined)\b", _null),
-    _known(rf"(?:^|\band)\s*exists\s*\(?\s*(?P<name>(?!exists\b){_NAME})",
-           lambda found: f"write `{_name(found['name'])} exists`"),
+    _known(
+        rf"(?:^|\band)\s*exists\s*\(?\s*(?P<name>(?!exists\b){_NAME})",
+        lambda found: f"write `{_name(found['name'])} exists`",
+    ),
     _known(rf"{_FREE}(?:not\b|!)\s*\(?\s*(?P<name>{_NAME})\s*(?P<op><=|>=|==|!=|=|<|>)\s*(?P<value>{_VALUE})", _not),
-    _known(rf"{_FREE}(?P<name>{_NAME})\s*:=\s*(?P<value>{_VALUE})",
-           lambda found: f"`:=` is for `roamcast pub`; write `{_name(found['name'])} = {_value(found['value'])}`"),
-    _known(rf"^\s*(?P<low>[-+\d.]+)\s*(?P<op><=?|>=?)\s*(?P<name>{_NAME})\s*(?P<op2><=?|>=?)\s*(?P<high>[-+\d.]+)\s*$",
-           lambda found: f"write `{_name(found['name'])} {_TURNED[found['op']]} {found['low']} and "
-                         f"{_name(found['name'])} {found['op2']} {found['high']}`"),
-    _known(rf"^\s*(?P<value>[-+]?[\d.]+|'[^']*'|\"[^\"]*\")\s*(?P<op><=|>=|==|!=|=|<|>)\s*(?P<name>{_NAME})\s*$",
-           lambda found: f"the name comes first: write `{_name(found['name'])} {_TURNED[found['op']]} "
-           f"{_value(found['value'])}`"),
+    _known(
+        rf"{_FREE}(?P<name>{_NAME})\s*:=\s*(?P<value>{_VALUE})",
+        lambda found: f"`:=` is for `roamcast pub`; write `{_name(found['name'])} = {_value(found['value'])}`",
+    ),
+    _known(
+        rf"^\s*(?P<low>[-+\d.]+)\s*(?P<op><=?|>=?)\s*(?P<name>{_NAME})\s*(?P<op2><=?|>=?)\s*(?P<high>[-+\d.]+)\s*$",
+        lambda found: (
+            f"write `{_name(found['name'])} {_TURNED[found['op']]} {found['low']} and "
+            f"{_name(found['name'])} {found['op2']} {found['high']}`"
+        ),
+    ),
+    _known(
+        rf"^\s*(?P<value>[-+]?[\d.]+|'[^']*'|\"[^\"]*\")\s*(?P<op><=|>=|==|!=|=|<|>)\s*(?P<name>{_NAME})\s*$",
+        lambda found: (
+            f"the name comes first: write `{_name(found['name'])} {_TURNED[found['op']]} {_value(found['value'])}`"
+        ),
+    ),
     _known(rf"{_FREE}(?P<name>{_NAME})\s*(?P<op>===|!==|=~|\^=|\$=|\*=|~=|~|≥|≤|≠)\s*(?P<value>{_VALUE})", _alike),
-    _known(rf"{_FREE}(?P<name>{_NAME})\s+(?P<op>eq|ne|gt|ge|lt|le|is|equals|starts?_?\s?with|startswith|begins\s+with|ends_?\s?with|"
-           rf"endswith|includes|matches|regexp)\s+(?P<value>{_VALUE})", _alike),
-    _known(rf"^\s*(?P<name>[A-Za-z_][\w.-]*):\s*(?P<value>{_VALUE})\s*$",
-           lambda found: f"write `{_name(found['name'])} = {_value(found['value'])}`"),
+    _known(
+        rf"{_FREE}(?P<name>{_NAME})\s+(?P<op>eq|ne|gt|ge|lt|le|is|equals|starts?_?\s?with|startswith|begins\s+with|ends_?\s?with|"
+        rf"endswith|includes|matches|regexp)\s+(?P<value>{_VALUE})",
+        _alike,
+    ),
+    _known(
+        rf"^\s*(?P<name>[A-Za-z_][\w.-]*):\s*(?P<value>{_VALUE})\s*$",
+        lambda found: f"write `{_name(found['name'])} = {_value(found['value'])}`",
+    ),
     _known(rf"{_TEXTS}(?P<at>[,;]|(?<!&)&(?!&))\s*{_NAME}\s*[=<>!]", "join constraints with `and`"),
     _known(rf"{_TEXTS}(?<!\|)\|(?!\|)", "there is no `or`: subscribe once for each alternative"),
 ]

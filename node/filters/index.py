@@ -7,6 +7,7 @@ costs nothing. Filters without an equality share one cluster. In a cluster few f
 many are sorted by the attributes that they are about, and those about the same are matched together
 (node/filters/bits.py).
 """
+
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
@@ -139,8 +140,9 @@ class _Cluster:
         else:
             self._ungroup(entry)
             if self.size <= _FEW // 2:  # not at the same size as in `add`, which would flutter
-                entries = [one for groups in self.groups.values() for group in groups.values()
-                           for one in group.dissolve()]
+                entries = [
+                    one for groups in self.groups.values() for group in groups.values() for one in group.dissolve()
+                ]
                 self.few = {one.filter: one for one in entries}
                 self.groups = {}
 

@@ -12,6 +12,7 @@ A Filter is canonical: neither the order of its constraints nor repetitions matt
 single value is `=`. In its wire form a filter is an array of constraints, a constraint the array [name,
 operator, value, value, ...], sorted; the filter's hash is BLAKE2s over the CBOR of that.
 """
+
 from __future__ import annotations
 
 import math
@@ -198,8 +199,9 @@ class Filter:
         # The head of a CBOR array of up to 23 items is one byte.
         key = bytes([0x80 | len(ordered)]) + b"".join(constraint.key for constraint in ordered)
         if len(key) > MAX_FILTER:
-            raise FilterError(f"found a filter of {len(key)} bytes; expected at most {MAX_FILTER}, so shorten "
-                              "its values")
+            raise FilterError(
+                f"found a filter of {len(key)} bytes; expected at most {MAX_FILTER}, so shorten its values"
+            )
         put = object.__setattr__
         put(self, "constraints", ordered)
         put(self, "key", key)
@@ -272,8 +274,13 @@ WORDS = ("and", "exists", "in", *PATTERNS, "true", "false", "or", "not")
 def is_plain_name(name: str) -> bool:
     """Whether the text form writes this name without quotes: a letter or _, then also digits and . : -, but no : at
     its end, which would be a typing error."""
-    return (name.isascii() and (name[0].isalpha() or name[0] == "_") and name.lower() not in WORDS and name[-1] != ":"
-            and all(letter.isalnum() or letter in "_.:-" for letter in name))
+    return (
+        name.isascii()
+        and (name[0].isalpha() or name[0] == "_")
+        and name.lower() not in WORDS
+        and name[-1] != ":"
+        and all(letter.isalnum() or letter in "_.:-" for letter in name)
+    )
 
 
 ESCAPES = {"n": "\n", "r": "\r", "t": "\t", '"': '"', "'": "'", "\\": "\\"}
@@ -316,8 +323,12 @@ def _canonical(op: str, values: tuple[Value, ...]) -> tuple[str, tuple[Value, ..
     for value in values:
         check_value(value)
     # Whole floats up to 2**53 are the integers that they equal; -0.0 is 0.
-    values = tuple([int(value) if type(value) is float and value.is_integer() and abs(value) <= MAX_INTEGER
-                    else value for value in values])
+    values = tuple(
+        [
+            int(value) if type(value) is float and value.is_integer() and abs(value) <= MAX_INTEGER else value
+            for value in values
+        ]
+    )
     if op == "exists":
         if values:
             raise FilterError("found a value after `exists`; expected none")

@@ -11,6 +11,7 @@
 Words may be in capitals. A name that is one of the words, or has other letters, is written as text: `"in" = 3`. `*` is
 the filter without constraints, which matches every event. language.py defines the meaning.
 """
+
 from __future__ import annotations
 
 import re
@@ -30,21 +31,28 @@ from node.schema.numbers import beyond_doubles
 
 MAX_TEXT = 65536  # characters read
 
-_TOKEN = re.compile(r"""
+_TOKEN = re.compile(
+    r"""
       (?P<space>  \s+ )
     | (?P<text>   "(?:[^"\\]|\\.)*" | '(?:[^'\\]|\\.)*' )
     | (?P<bytes>  0[xX][0-9a-zA-Z_]* )
     | (?P<number> [-+]? (?: [0-9]+ (?:\.[0-9]*)? | \.[0-9]+ ) (?:[eE][-+]?[0-9]+)? (?![\w.]) )
     | (?P<word>   [A-Za-z_][A-Za-z0-9_.:-]* )
     | (?P<sign>   <= | >= | != | == | <> | && | \|\| | [=<>\[\],*()!] )
-""", re.VERBOSE | re.DOTALL)
+""",
+    re.VERBOSE | re.DOTALL,
+)
 _ESCAPE = re.compile(r"\\(?:u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|(.))", re.DOTALL)
 # What people type who know another language, and what they would have to type here.
 _HINTS = {
-    "==": "write `=`", "<>": "write `!=`", "&&": "write `and`", "!": "write `!=`, or subscribe without it",
+    "==": "write `=`",
+    "<>": "write `!=`",
+    "&&": "write `and`",
+    "!": "write `!=`, or subscribe without it",
     "||": "there is no `or`: subscribe once for each alternative",
     "or": "there is no `or`: subscribe once for each alternative",
-    "not": "there is no `not`: write `!=`", "(": "there are no parentheses: join constraints with `and`",
+    "not": "there is no `not`: write `!=`",
+    "(": "there are no parentheses: join constraints with `and`",
 }
 _COMPARISONS = [op for op in OPERATORS if op not in ("exists", "in")]
 
@@ -87,11 +95,14 @@ def _tokens(text: str) -> list[Token]:
         found = _TOKEN.match(text, at)
         if not found:
             if text[at] in "\"'":
-                raise _Unread(f"column {at + 1}: found a text without a closing {text[at]}",
-                              f"write {text[at]} at its end")
+                raise _Unread(
+                    f"column {at + 1}: found a text without a closing {text[at]}", f"write {text[at]} at its end"
+                )
             start = text[at:].split(maxsplit=1)[0]
-            raise _Unread(f"column {at + 1}: found `{start[:40]}`, which is not a name, operator or value",
-                          "put text, and names with unusual letters, in quotes")
+            raise _Unread(
+                f"column {at + 1}: found `{start[:40]}`, which is not a name, operator or value",
+                "put text, and names with unusual letters, in quotes",
+            )
         kind = str(found.lastgroup)  # every alternative is a group
         if kind != "space":
             tokens.append(Token(kind, found.group(), at + 1))
@@ -141,11 +152,11 @@ class _Parser:
         if token.kind == "text":
             return _unquoted(self._take())
         if token.kind == "word" and token.text.endswith(":"):
-            self._refuse(f"a name that does not end in `:` (put it in quotes if you mean one: \"{token.text}\")")
+            self._refuse(f'a name that does not end in `:` (put it in quotes if you mean one: "{token.text}")')
         if token.kind == "word" and token.word not in WORDS:
             return self._take().text
         if token.kind == "word":
-            self._refuse(f"the name of an attribute (put it in quotes if you mean one: \"{token.text}\")")
+            self._refuse(f'the name of an attribute (put it in quotes if you mean one: "{token.text}")')
         self._refuse("the name of an attribute" + ("" if self._at else ", or `*` for all events"))
 
     def _choices(self) -> list[Value]:
@@ -171,8 +182,8 @@ class _Parser:
             return _bytes(self._take())
         if token.word in ("true", "false"):
             return self._take().word == "true"
-        hint = f" (put text in quotes: \"{token.text}\")" if token.kind == "word" else ""
-        self._refuse(f"a value: \"text\", a number, true, false or 0x...{hint}")
+        hint = f' (put text in quotes: "{token.text}")' if token.kind == "word" else ""
+        self._refuse(f'a value: "text", a number, true, false or 0x...{hint}')
 
     def _peek(self) -> Token:
         return self._tokens[self._at]
@@ -203,8 +214,10 @@ def _unquoted(token: Token) -> str:
             return ESCAPES[letter]
         code = int(short or long, 16)
         if code > 0x10FFFF or 0xD800 <= code < 0xE000:
-            raise FilterError(f"{where}: found `{escape.group()}`, which is not a character; expected a code point "
-                              "outside D800 to DFFF, up to 10FFFF")
+            raise FilterError(
+                f"{where}: found `{escape.group()}`, which is not a character; expected a code point "
+                "outside D800 to DFFF, up to 10FFFF"
+            )
         return chr(code)
 
     return _ESCAPE.sub(plain, token.text[1:-1])
@@ -212,19 +225,23 @@ def _unquoted(token: Token) -> str:
 
 def _number(token: Token) -> int | float:
     if len(token.text) > 400:
-        raise FilterError(f"column {token.column}: found a number of {len(token.text)} characters; expected at "
-                          "most 400")
+        raise FilterError(
+            f"column {token.column}: found a number of {len(token.text)} characters; expected at most 400"
+        )
     try:
         return int(token.text)
     except ValueError:
         value = float(token.text)
     if value == 0.0 and re.search("[1-9]", re.split("[eE]", token.text)[0]):
-        raise FilterError(f"column {token.column}: found `{token.text[:40]}`, which is too close to 0 to tell "
-                          "apart; write 0")
+        raise FilterError(
+            f"column {token.column}: found `{token.text[:40]}`, which is too close to 0 to tell apart; write 0"
+        )
     if beyond_doubles(token.text):
-        raise FilterError(f"column {token.column}: found `{token.text[:40]}`, which has more digits than a number can "
-                          f"hold; write {value!r}, "
-                          "its nearest value")
+        raise FilterError(
+            f"column {token.column}: found `{token.text[:40]}`, which has more digits than a number can "
+            f"hold; write {value!r}, "
+            "its nearest value"
+        )
     return value
 
 
@@ -232,5 +249,7 @@ def _bytes(token: Token) -> bytes:
     try:
         return bytes.fromhex(token.text[2:])
     except ValueError:
-        raise FilterError(f"column {token.column}: found `{token.text[:40]}`, which is not bytes; "
-                          "write pairs of hex digits, as in 0xdeadbeef") from None
+        raise FilterError(
+            f"column {token.column}: found `{token.text[:40]}`, which is not bytes; "
+            "write pairs of hex digits, as in 0xdeadbeef"
+        ) from None

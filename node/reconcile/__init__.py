@@ -21,6 +21,7 @@ neighbor back within a timer is another matter altogether.
 
 What a protocol calls are its `Surroundings`, and nothing else.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping

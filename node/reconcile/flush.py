@@ -10,6 +10,7 @@ would send it nowhere else until subscriptions stop; but they may all turn off t
 path, and the old end would wait for T_u.) path: to the next broker of the reconfiguration path only; where
 that is unknown or no neighbor any more, to all.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Collection

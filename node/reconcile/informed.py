@@ -12,6 +12,7 @@ A new end waits `activate_wait` for ACTIVATE. It goes on at once where it was an
 lost link are no longer in its table) or where no path is known that ACTIVATE could take; which of these it was is
 recorded.
 """
+
 from __future__ import annotations
 
 from node.ids import LinkId

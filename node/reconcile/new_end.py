@@ -9,6 +9,7 @@ ACTIVATE it is told no filters but those of local clients, which are in no P (an
 may move them). Over radio ACTIVATE may never come: when the wait is over, the new end goes on with an
 empty P.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -109,7 +110,8 @@ class NewEnd:
         self._env.record("link_activated", rid=str(rid), link=str(link), held=len(tagged), cause=cause)
         if tagged:
             self._tagged[link] = self._env.call_later(  # [3]
-                self._config.subscription_timer, lambda: self._subscription_timer_expires(link))
+                self._config.subscription_timer, lambda: self._subscription_timer_expires(link)
+            )
         self._flush.begin(rid)
         self._routing.release(link, still=tagged)  # [4]
         self._flush.send(link, waiting.replacement)  # [5]

@@ -5,6 +5,7 @@ a lost link wait as `pending`. When the link that replaces it opens, [2] each en
 [3] FLUSH(rId) right behind them in the same FIFO channel. [4] Whoever receives FLUSH passes it on. [5] An old end that
 receives it, or else [1] the timer T_u, processes `pending[rId]`.
 """
+
 from __future__ import annotations
 
 from node.ids import LinkId

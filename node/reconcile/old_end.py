@@ -3,6 +3,7 @@
 cugola-frey-murphy-picco-dynamic-topology, section IV-B, step 2: ACTIVATE(rId, P), P = the filters that were wanted
 towards the lost neighbor only.
 """
+
 from __future__ import annotations
 
 from node import wire
@@ -37,11 +38,11 @@ class OldEnd:
         if turn is None or me not in (path[0], path[-1]):
             self._station.dropped("bad_path")
             return
-        route = path[:turn + 1] if me == path[0] else path[:turn:-1]
+        route = path[: turn + 1] if me == path[0] else path[:turn:-1]
         if len(route) == 1:
             return
         only = self._overtaken.pop(rid, None) or self.only(rid)
         size = min((ROOM - ID * len(route)) // HASH, 256)
-        pieces = [tuple(only[i:i + size]) for i in range(0, len(only), size)] or [()]
+        pieces = [tuple(only[i : i + size]) for i in range(0, len(only), size)] or [()]
         for part, piece in enumerate(pieces):
             self._courier.send(route, wire.InformedActivate(rid, part, len(pieces), piece))

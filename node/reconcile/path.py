@@ -20,6 +20,7 @@ Refused, it is done by informed link activation: the initiator tells the far old
 ACTIVATEs of both tell the new ends. Where a path breaks and REC had begun, its links exchange snapshots of all that was
 told.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -65,10 +66,16 @@ class ReconfigurationPath:
         self.new_end = NewEnd(around, self.flush)
         self.reservation = Reservation(around, self.new_end, self._reserved, self._refused, self._broken)
         self.link_messages: LinkMessages = {
-            **self.flush.link_messages, wire.Flush: self._flush_received, **self.reservation.link_messages,
-            wire.Rec: self._rec_received, wire.RecAck: self._rec_ack_received}
-        self.routed_messages: RoutedMessages = {**self.new_end.routed_messages,
-                                                wire.PathRefused: self._refusal_received}
+            **self.flush.link_messages,
+            wire.Flush: self._flush_received,
+            **self.reservation.link_messages,
+            wire.Rec: self._rec_received,
+            wire.RecAck: self._rec_ack_received,
+        }
+        self.routed_messages: RoutedMessages = {
+            **self.new_end.routed_messages,
+            wire.PathRefused: self._refusal_received,
+        }
 
     # ---- the tree's notices ---------------------------------------------------------------------
     def lost(self, link: LinkId) -> None:

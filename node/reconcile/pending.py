@@ -5,6 +5,7 @@ entries of a lost link leave the table at once and wait here as figure 7's `pend
 link that shares this dispatcher, and do not count when others subscribe or unsubscribe meanwhile. A timer touches
 only the entries of the link that was lost, never those of a newer link to the same neighbor.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator

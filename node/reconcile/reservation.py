@@ -7,6 +7,7 @@ back from the last, or from the first that refuses, with its reason. If a link o
 
 While a broker takes part, a new link of its that is told nothing yet waits for the course and not for ACTIVATE.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -48,9 +49,14 @@ class Reservation:
     """Of one broker. `reserved(course)` and `refused(rid, new, path, reason)` are called at the initiator;
     `broken(course, links, reason)` wherever a path breaks, with those of its links that are left here."""
 
-    def __init__(self, around: Surroundings[Routing], new_end: NewEnd, reserved: Callable[[Course], None],
-                 refused: Callable[[LinkId, LinkId, Path, str], None],
-                 broken: Callable[[Course, list[LinkId], str], None]) -> None:
+    def __init__(
+        self,
+        around: Surroundings[Routing],
+        new_end: NewEnd,
+        reserved: Callable[[Course], None],
+        refused: Callable[[LinkId, LinkId, Path, str], None],
+        broken: Callable[[Course, list[LinkId], str], None],
+    ) -> None:
         self._channels, self._routing = around.channels, around.routing
         self._env, self._config = around.station.env, around.station.config
         self._me = around.station.me.node
@@ -58,8 +64,10 @@ class Reservation:
         self._reserved, self._refused, self._broken = reserved, refused, broken
         self.course: Course | None = None
         self.link_messages: LinkMessages = {
-            wire.Reserve: self._reserve_received, wire.Reserved: self._reserved_received,
-            wire.Broken: self._broken_received}
+            wire.Reserve: self._reserve_received,
+            wire.Reserved: self._reserved_received,
+            wire.Broken: self._broken_received,
+        }
 
     def __len__(self) -> int:
         """Reconfigurations that the broker takes part in: one or none."""
@@ -103,8 +111,7 @@ class Reservation:
         """Something came: the wait begins anew."""
         if course.timer is not None:
             course.timer.cancel()
-        course.timer = self._env.call_later(
-            self._config.path_wait, lambda: self._break(course, "timeout", None))
+        course.timer = self._env.call_later(self._config.path_wait, lambda: self._break(course, "timeout", None))
 
     def leave(self, course: Course) -> None:
         """This broker's part is over; a new link that is told nothing yet waits for ACTIVATE again."""
@@ -124,8 +131,9 @@ class Reservation:
             self.take_part(course)
         else:
             onward = course.path[course.at + 1]
-            course.next = next((link for link in self._routing.links
-                                if link.far_end(self._me) == onward and link != course.rid), None)
+            course.next = next(
+                (link for link in self._routing.links if link.far_end(self._me) == onward and link != course.rid), None
+            )
         if course.next is None:
             self._answer(course, "gone")
         else:
@@ -135,8 +143,7 @@ class Reservation:
         rid, new, path = LinkId(*message.rid), LinkId(*message.new), message.path
         at = place(path, self._me, link.far_end(self._me))
         turn = crossing(path, new)
-        if turn is None or not at \
-                or (at == turn + 1) != (link == new) or {path[0], path[-1]} != {rid.low, rid.high}:
+        if turn is None or not at or (at == turn + 1) != (link == new) or {path[0], path[-1]} != {rid.low, rid.high}:
             self._channels.send([link], wire.Reserved(rid, "unknown"))
         elif self.course is not None:
             self._channels.send([link], wire.Reserved(rid, "busy"))

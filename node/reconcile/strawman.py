@@ -4,6 +4,7 @@ cugola-frey-murphy-picco-dynamic-topology, section III-B and figure 2. Numbers i
 figure's. Needs nothing of the tree but the two ends' own notices, and never looks at how a
 lost and a new link belong together.
 """
+
 from __future__ import annotations
 
 from node.ids import LinkId
@@ -25,8 +26,7 @@ class Strawman:
         """addLinkTo(n): SUB(p) for every filter in the table."""
         self._routing.add_link(link)  # [2]
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId,
-                 path: Path | None, role: str) -> None:
+    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         """Steps 1 and 2 did all there is to do, in whatever order they came."""
 
     def abandoned(self, rid: LinkId) -> None:

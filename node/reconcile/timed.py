@@ -4,6 +4,7 @@ cugola-frey-murphy-picco-dynamic-topology, section IV-A.1 and figure 7; numbers 
 Subscriptions that a new link brings meet a tree that is still dense, and so travel not far (observation 1).
 Needs nothing of the tree but the two ends' own notices. What waits is `pending`.
 """
+
 from __future__ import annotations
 
 from node.ids import LinkId

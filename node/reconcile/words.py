@@ -2,6 +2,7 @@
 
 cugola-frey-murphy-picco-dynamic-topology, section IV-B. The set P of an ACTIVATE(rId, P) may be larger than a datagram.
 """
+
 from __future__ import annotations
 
 from node import wire

@@ -13,6 +13,7 @@ an event matches, and for publisher pull the dispatchers that it has met. Both t
 fields are those of EVENT, so routing takes either. With push or none an event is a plain EVENT and costs what it did.
 Local clients get plain EVENTs always.
 """
+
 from __future__ import annotations
 
 from typing import NamedTuple, Protocol
@@ -43,8 +44,9 @@ class Recovery(Protocol):
     def start(self) -> None:
         """This life begins: gossip rounds run from here on."""
 
-    def passing(self, event: AnyEvent, arrival: LinkId | None,
-                clients: list[str], born: float | None = None) -> tuple[AnyEvent, list[str]]:
+    def passing(
+        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None = None
+    ) -> tuple[AnyEvent, list[str]]:
         """An event on its way through this node, once: published here (`arrival` None) or come over a tree link for
         the first time; `clients` are the local ones that it goes to; `born` is when it was published (s) if it comes
         late. What to send on in its place (tagged at its source, its route one longer elsewhere), and to whom of them

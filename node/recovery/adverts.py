@@ -6,6 +6,7 @@ filter when the neighbor tells the filter (a new link, two networks that meet), 
 by another way than an event sent over that link; where links do not retransmit (`retransmission = false`), those too,
 because the event may have been lost. Counters spread hop by hop, and only along links that want them.
 """
+
 from __future__ import annotations
 
 from node import wire

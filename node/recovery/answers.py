@@ -3,6 +3,7 @@
 costa-epidemic-reliability, section 4 ("the sending of the missing event": out of band). Whoever asks for much, often,
 or for the same thing again and again is served no faster than this: the relay carries the tree's repairs too.
 """
+
 from __future__ import annotations
 
 from collections import deque

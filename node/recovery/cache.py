@@ -4,6 +4,7 @@ costa-epidemic-reliability, section 4 (Cache) and section 5 (which events to dis
 passes is kept; when room is needed those go first for which this node is neither source nor subscriber, and among
 equals the oldest ("fifo") or any ("random", so that an event does not leave all caches at about the same time).
 """
+
 from __future__ import annotations
 
 from collections import OrderedDict

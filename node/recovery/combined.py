@@ -3,6 +3,7 @@
 costa-epidemic-reliability, section 5 (subscriber-based and publisher-based pull are dual and complementary). Where the
 one drawn has nobody to ask (no other subscriber, no route), the other has its turn.
 """
+
 from __future__ import annotations
 
 from node.recovery.publisher_pull import PublisherPull

@@ -8,6 +8,7 @@ published while the network is in two parts could not be missed in the other.
 A counter begins at the source's count of its own events, of which each adds at most one to it. So a counter that was
 forgotten and begins again never goes back.
 """
+
 from __future__ import annotations
 
 from collections import OrderedDict
@@ -54,11 +55,12 @@ class Published:
         now = self._now()
         while self._withdrawn and (key := next(iter(self._withdrawn))) and self._withdrawn[key][1] < now:
             del self._withdrawn[key]
-        keys = live + [key for key, (wanted, _) in self._withdrawn.items()
-                       if key not in live and wanted.matches(attributes)]
+        keys = live + [
+            key for key, (wanted, _) in self._withdrawn.items() if key not in live and wanted.matches(attributes)
+        ]
         if len(keys) > ATTACHED:
             start = sequence * ATTACHED % len(keys)
-            keys = (keys + keys)[start:start + ATTACHED]
+            keys = (keys + keys)[start : start + ATTACHED]
         counters = []
         for key in keys:
             number = self.current(key) + 1

@@ -4,6 +4,7 @@ costa-epidemic-reliability, figures 2 and 3 (digest). An identifier is a tuple t
 in all the rest share an entry. A digest fits a datagram together with the longest route, whoever made it; one
 that names more is not of a node that plays by the rules, and is refused before it is looked through.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -50,5 +51,5 @@ def chosen(found: Sequence[Item], chance: Random) -> Sequence[Item]:
     first."""
     if len(found) <= MOST:
         return found[::-1]
-    newest, others = found[-(MOST // 2):], found[:-(MOST // 2)]
+    newest, others = found[-(MOST // 2) :], found[: -(MOST // 2)]
     return [*newest[::-1], *chance.sample(others, min(MOST - len(newest), len(others)))]

@@ -5,6 +5,7 @@ paper leaves it open: gossip goes "towards one or more subscribers" by one of th
 random, and each of the others with probability 1/2; it carries its route, so that answers find back and
 nothing goes in a circle; a round that has nothing to say sends nothing; an answer counts only if it was asked for.
 """
+
 from __future__ import annotations
 
 from node import wire
@@ -69,8 +70,9 @@ class Gossip:
         raise NotImplementedError
 
     # ---- what the routing tells; a pull has more to do in them -----------------------------------------
-    def passing(self, event: AnyEvent, arrival: LinkId | None, clients: list[str],
-                born: float | None = None) -> tuple[AnyEvent, list[str]]:
+    def passing(
+        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None = None
+    ) -> tuple[AnyEvent, list[str]]:
         self.cache.add(event, arrival is None or bool(clients), born)
         return event, self._not_recovered(event, arrival, clients)
 
@@ -105,8 +107,12 @@ class Gossip:
         if self._config.forwarding == "covering" and hops:
             # what a filter covers was not told where that filter was, so its events are to be had under its name
             wanted = table.filter(key)
-            hops += [hop for other, own in table if other != key and (covers(wanted, own) or covers(own, wanted))
-                     for hop in table.hops_of(other)]
+            hops += [
+                hop
+                for other, own in table
+                if other != key and (covers(wanted, own) or covers(own, wanted))
+                for hop in table.hops_of(other)
+            ]
         return list(dict.fromkeys(hops))
 
     def came_well(self, link: LinkId, route: Route, digest: Digest) -> bool:
@@ -166,7 +172,12 @@ class Gossip:
             born = self._env.now() - message.age / 1000
             self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, True, born)
             since, rounds = asked
-            self._env.record("event_recovered", event=str(name), giver=route[0], rounds=rounds,
-                                  seconds=round(self._env.now() - since, 6))
+            self._env.record(
+                "event_recovered",
+                event=str(name),
+                giver=route[0],
+                rounds=rounds,
+                seconds=round(self._env.now() - since, 6),
+            )
             hops = min(event.hops + len(route) - 1, 255)
             self._delivery.deliver_recovered(event._replace(hops=hops), born)

@@ -3,6 +3,7 @@
 costa-epidemic-reliability, section 5, after PlanetP (Cuenca-Acuna and others, 2001): a round that comes to nothing
 makes the interval longer, and the first sign of work makes it the shortest again.
 """
+
 from __future__ import annotations
 
 from random import Random

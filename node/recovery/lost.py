@@ -4,6 +4,7 @@ costa-epidemic-reliability, section 4.2 and figure 3 (LostBuffer). An entry is w
 the source with its epoch, and the number among the source's events for that filter. It leaves when the event comes,
 by whatever way, or when patience ends. Bounded: the oldest entry makes room.
 """
+
 from __future__ import annotations
 
 from collections import OrderedDict

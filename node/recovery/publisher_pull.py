@@ -4,6 +4,7 @@ costa-epidemic-reliability, section 4.2 and figure 3, right. Events record the b
 that of the source's last one. It is the first cache on the way that answers: what a broker answers it takes out of the
 digest, as the paper's text has it ("by the first dispatcher holding the desired event found along the path").
 """
+
 from __future__ import annotations
 
 from node import wire
@@ -61,4 +62,4 @@ class PublisherPull(Pull):
 
     def _pass_on(self, at: int, message: wire.PublisherPull) -> None:
         """To the next of the route; each of its brokers looks into its cache."""
-        self._courier.send(message.route[at:at + 2], message)
+        self._courier.send(message.route[at : at + 2], message)

@@ -4,6 +4,7 @@ costa-epidemic-reliability, section 4.2. A loss is noticed when a number is high
 event that came, or in a neighbor's advertisement. It is asked for from the next gossip round on, with what else was
 lost meanwhile (the paper's footnote 6).
 """
+
 from __future__ import annotations
 
 from node import wire
@@ -35,23 +36,28 @@ class Pull(Gossip):
         self.link_messages |= {wire.Counters: self._counters_received}
 
     # ---- events on their way -----------------------------------------------------------------------
-    def passing(self, event: AnyEvent, arrival: LinkId | None, clients: list[str],
-                born: float | None = None) -> tuple[AnyEvent, list[str]]:
+    def passing(
+        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None = None
+    ) -> tuple[AnyEvent, list[str]]:
         if arrival is None:
             if event.source == self._me:  # a device's are counted by no broker: the next one would count anew
                 event = self._tagged(event)
         elif type(event) is wire.TaggedEvent:
             event = self._met(event, arrival)
             self._take(event, arrival)
-        self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event,
-                       arrival is None or bool(clients), born)
+        self.cache.add(
+            event._replace(route=()) if type(event) is wire.TaggedEvent else event,
+            arrival is None or bool(clients),
+            born,
+        )
         return event, self._not_recovered(event, arrival, clients)
 
     def _tagged(self, event: AnyEvent) -> wire.TaggedEvent:
         """An event of this node with the numbers that others will miss it by."""
         table = self._table
-        live = [key for key in table.matching(event.attributes)
-                if any(type(hop) is LinkId for hop in table.hops_of(key))]
+        live = [
+            key for key in table.matching(event.attributes) if any(type(hop) is LinkId for hop in table.hops_of(key))
+        ]
         counters = self._published.attach(event.sequence, event.attributes, live)
         for key, number in counters:
             self._heard((key, event.source, event.epoch), number, None)

@@ -3,6 +3,7 @@
 costa-epidemic-reliability, section 4.1 and figure 2. Nothing is noticed and nothing is tagged: who has events tells
 their identifiers, and who lacks them asks. The names of the figure's actions are in the comments.
 """
+
 from __future__ import annotations
 
 from collections import OrderedDict

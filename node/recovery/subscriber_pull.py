@@ -3,6 +3,7 @@
 costa-epidemic-reliability, section 4.2 and figure 3, left. What a broker answers it takes out of the digest before it
 passes the gossip on; the figure passes it on whole, and every cache on the way would send the same event.
 """
+
 from __future__ import annotations
 
 from node import wire

@@ -5,6 +5,7 @@ behind a UDP socket tell no signal strength; what a device can measure is which 
 what counts in the end. The choice has hysteresis, so that a device does not flap between two brokers: another one
 must be heard better by `roam_margin` for `roam_dwell` s on end; only a broker that is gone is left at once.
 """
+
 from __future__ import annotations
 
 import math
@@ -121,8 +122,11 @@ class Beacons:
         """Whom to move to while attached; None to stay."""
         now, current = self._env.now(), self._of.get(than)
         least = (current.quality(now) if current is not None else 0.0) + self._config.roam_margin
-        fit = [one for one in self._of.values()
-               if one.peer.node != than and self._is_fit(one, now) and one.quality(now) >= least]
+        fit = [
+            one
+            for one in self._of.values()
+            if one.peer.node != than and self._is_fit(one, now) and one.quality(now) >= least
+        ]
         best = max(fit, key=lambda one: (one.quality(now), -one.peer.node), default=None)
         if best is None:
             self._better_since = None
@@ -146,7 +150,7 @@ class Beacons:
             return 0.0
         entry = known.entry
         missed = max(int((self._env.now() - entry.heard_at) / entry.interval - 0.25), 0)
-        return entry.loss ** missed * (1 - (1 - entry.loss) ** 2) ** tries
+        return entry.loss**missed * (1 - (1 - entry.loss) ** 2) ** tries
 
     def give_up(self, node: NodeId) -> None:
         """It does not answer: if it is silent, it is gone until it is heard again; if not, it does not hear us."""
@@ -172,5 +176,4 @@ class Beacons:
     def _is_fit(self, one: Heard, now: float) -> bool:
         """Heard often enough of late to be asked."""
         recent = one.entry.beacons & (1 << self._config.hello_window) - 1
-        return (recent.bit_count() >= self._config.hello_up and not one.is_gone(now)
-                and now >= one.barred_until)
+        return recent.bit_count() >= self._config.hello_up and not one.is_gone(now) and now >= one.barred_until

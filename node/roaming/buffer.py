@@ -4,6 +4,7 @@ cugola-murphy-picco-mobile-environment, section 4 (the messages addressed to a c
 broker's for one device, a device's for what it publishes. The policy: what does not fit drops the oldest event
 that is not on the air, and what has waited longer than `age` is dropped. Whoever owns a buffer records that.
 """
+
 from __future__ import annotations
 
 from collections import deque

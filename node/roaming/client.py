@@ -10,6 +10,7 @@ cugola-murphy-picco-mobile-environment, section 4. It attaches to the broker tha
 (docs/roaming.md). Nothing here waits for a broker: what is subscribed and published while none is in reach goes
 out when one is. The device runs in a thread of its own over `node.shell.radio`; programs may call from any other.
 """
+
 from __future__ import annotations
 
 import math
@@ -50,9 +51,17 @@ class RoamingClient:
     `id` identifies it in the network; `lost` counts the events that it dropped because they were read too slowly.
     """
 
-    def __init__(self, interface: str | None = None, *, address: str | None = None, id: NodeId | None = None,
-                 port: int = wire.PORT, config: NodeConfig | None = None, state: str | Path | None = None,
-                 records: str | Path | None = None) -> None:
+    def __init__(
+        self,
+        interface: str | None = None,
+        *,
+        address: str | None = None,
+        id: NodeId | None = None,
+        port: int = wire.PORT,
+        config: NodeConfig | None = None,
+        state: str | Path | None = None,
+        records: str | Path | None = None,
+    ) -> None:
         """`interface`: by name, or the one with this IPv4 `address`. `id`: unique in the network, nodes included;
         random by default. `config`: the network's, for its beacons and its secret. `state`: a file that keeps epoch and
         key, so that a restarted program is the same device. `records`: a file for its records (JSON Lines)."""
@@ -61,8 +70,14 @@ class RoamingClient:
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
         self._events: queue.Queue[Received | None] = queue.Queue(WAITING)
-        self._settings = Settings(self.id, interface, address, port=port, config=config or NodeConfig(),
-                                  records=None if records is None else Path(records))
+        self._settings = Settings(
+            self.id,
+            interface,
+            address,
+            port=port,
+            config=config or NodeConfig(),
+            records=None if records is None else Path(records),
+        )
         self._up = threading.Event()
         self._failure: BaseException | None = None
         self._locks: list[Lock] = []
@@ -91,6 +106,7 @@ class RoamingClient:
     def publish(self, attributes: Mapping[str, object], payload: bytes = b"") -> str:
         """Publish an event; returns its id. It goes out when a broker serves this device; its record is with the
         operating system when this returns."""
+
         def published() -> str:
             name = self._device.publish(NAME, attributes, payload)
             self._port.records.flush()
@@ -177,8 +193,9 @@ class RoamingClient:
     async def _live(self) -> None:
         port = daemon.Port(self._settings, self._radio, self._epoch)
         self._port = port
-        self._device = Device(self.id, self._epoch, self._settings.config, port, self._radio.learning(wire.decode),
-                              self._key)
+        self._device = Device(
+            self.id, self._epoch, self._settings.config, port, self._radio.learning(wire.decode), self._key
+        )
         self._token = trio.lowlevel.current_trio_token()
         port.tick()
         self._device.start()
@@ -200,9 +217,11 @@ class RoamingClient:
 
     def _deliver(self, event: wire.Event, recovered: bool = False) -> bool:
         try:
-            self._events.put_nowait(Received(str(id_of(event)),
-                                             dict(event.attributes), event.payload, event.hops, event.published,
-                                             recovered))
+            self._events.put_nowait(
+                Received(
+                    str(id_of(event)), dict(event.attributes), event.payload, event.hops, event.published, recovered
+                )
+            )
         except queue.Full:
             self.lost += 1
             return False
@@ -210,6 +229,7 @@ class RoamingClient:
 
     def _do(self, what: Callable[[], T]) -> T:
         """One input of the device, in its thread."""
+
         def input_() -> T:
             self._port.tick()
             return what()

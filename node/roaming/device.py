@@ -6,6 +6,7 @@ simulator, the daemon's shell and the programs on the host do not know which of 
 beacons, attaches to the broker that it hears best, tells it the filters of its clients, hands them the events
 that come, once, and sends what they publish, once, when it is attached.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -97,8 +98,15 @@ class Nobody:
 class Device:
     """One life of one device. Public methods as those of `broker.Broker`, and `move_out`, `move_in`."""
 
-    def __init__(self, node: NodeId, epoch: Epoch, config: NodeConfig, env: Environment,
-                 decode: Decode = wire.decode, key: bytes = b"") -> None:
+    def __init__(
+        self,
+        node: NodeId,
+        epoch: Epoch,
+        config: NodeConfig,
+        env: Environment,
+        decode: Decode = wire.decode,
+        key: bytes = b"",
+    ) -> None:
         """`key`: 16 bytes, the same in all lives of the device; drawn for this life if none is given."""
         self.config = config
         self.env = env
@@ -116,11 +124,19 @@ class Device:
         self._holders: list[Holding] = []  # earliest first
         self._left_at: float | None = None
         self._hop: HopMessages = {
-            **self.links.hop_messages, wire.Hello: self._beacons.hello, wire.News: self._beacons.short,
-            wire.Beat: self._beacons.short, wire.Attached: self._attached,
-            wire.MovedOut: self._moved_out, wire.Served: self._served}
+            **self.links.hop_messages,
+            wire.Hello: self._beacons.hello,
+            wire.News: self._beacons.short,
+            wire.Beat: self._beacons.short,
+            wire.Attached: self._attached,
+            wire.MovedOut: self._moved_out,
+            wire.Served: self._served,
+        }
         self._link: dict[type[wire.Message], Callable[[Attachment, Any], None]] = {
-            wire.Ready: self._ready, wire.Settled: self._settled, wire.HandOut: self._handed_out}
+            wire.Ready: self._ready,
+            wire.Settled: self._settled,
+            wire.HandOut: self._handed_out,
+        }
 
     # ---- inputs ---------------------------------------------------------------------------
     def start(self) -> None:
@@ -293,8 +309,7 @@ class Device:
         self.links.open(at.link, self.uplink.acknowledged)
         self._question.begin(at.broker, at.nonce)
         away = None if self._left_at is None else round(at.since - self._left_at, 6)
-        self.env.record("moved_in", broker=sender.node, turn=at.turn, holders=[one.broker for one in others],
-                        away=away)
+        self.env.record("moved_in", broker=sender.node, turn=at.turn, holders=[one.broker for one in others], away=away)
         self.uplink.open(at.link)
 
     def _served(self, sender: Peer, message: wire.Served) -> None:
@@ -306,14 +321,18 @@ class Device:
     def _ready(self, at: Attachment, message: wire.Ready) -> None:
         if at.phase is Phase.ATTACHED:
             at.enter(Phase.SERVED)
-            self.env.record("let_in", broker=at.broker.node, turn=at.turn, waited=message.waited,
-                            seconds=round(self.env.now() - at.since, 6))
+            self.env.record(
+                "let_in",
+                broker=at.broker.node,
+                turn=at.turn,
+                waited=message.waited,
+                seconds=round(self.env.now() - at.since, 6),
+            )
             self.uplink.serve()
 
     def _settled(self, at: Attachment, message: wire.Settled) -> None:
         gone = message.holder, message.session
-        self._holders = [one for one in self._holders
-                         if (one.broker, one.session) != gone or one is at.holding]
+        self._holders = [one for one in self._holders if (one.broker, one.session) != gone or one is at.holding]
 
     def _handed_out(self, at: Attachment, message: wire.HandOut) -> None:
         one = held(message.event, self.env.now())

@@ -11,6 +11,7 @@ A former broker keeps what it holds until the new one has all of it (FETCH behin
 moves on in the midst of it finds everything at one of the two. Both ends of every step are repeated by the new
 broker's STOP, which each holder answers from the beginning; nothing here fails a tree link.
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -89,8 +90,9 @@ class Owner(Protocol):
 class Handoffs:
     """All handoffs of a broker, on either side."""
 
-    def __init__(self, station: Host, channels: DeviceChannels, routing: FencedRouter, tree: Placed,
-                 sessions: Owner) -> None:
+    def __init__(
+        self, station: Host, channels: DeviceChannels, routing: FencedRouter, tree: Placed, sessions: Owner
+    ) -> None:
         self._station = station
         self._env, self._config = station.env, station.config
         self._channels = channels
@@ -104,8 +106,7 @@ class Handoffs:
         # of the latest STOP; drawn at the first, or all that is drawn would be another
         self._request: int | None = None
         self._passes: Memory[NodeId, Bucket] = Memory(NEIGHBORS)  # of STOPs, by the tree neighbor that brings them
-        self.link_messages: LinkMessages = {
-            wire.Stop: self._stop, wire.Handed: self._handed, wire.Fetch: self._fetch}
+        self.link_messages: LinkMessages = {wire.Stop: self._stop, wire.Handed: self._handed, wire.Fetch: self._fetch}
 
     # ---- the new broker ---------------------------------------------------------------------------
     def begin(self, session: Session) -> None:
@@ -140,10 +141,12 @@ class Handoffs:
             self._request = self._env.random.getrandbits(32)
         self._request = self._request + 1 & 0xFFFFFFFF
         handoff.requests[self._request] = None
-        proof = proofs.of_stop(session.key, session.device, session.epoch, session.turn, self._request,
-                               session.holders, self._me)
-        message = wire.Stop(session.device, session.epoch, session.turn, self._request, session.holders, proof,
-                            (self._me,), ())
+        proof = proofs.of_stop(
+            session.key, session.device, session.epoch, session.turn, self._request, session.holders, self._me
+        )
+        message = wire.Stop(
+            session.device, session.epoch, session.turn, self._request, session.holders, proof, (self._me,), ()
+        )
         ways = [] if len(handoff.requests) > 1 else self._ways(session)
         if not ways:
             handoff.asked_all = True
@@ -153,8 +156,10 @@ class Handoffs:
 
     def _ways(self, session: Session) -> list[Route]:
         """To each former broker along the tree; none where one of them is not known."""
-        ways = [between(self._tree.root_path, session.paths.get(node, ()))
-                for node in dict.fromkeys(one[0] for one in session.holders)]
+        ways = [
+            between(self._tree.root_path, session.paths.get(node, ()))
+            for node in dict.fromkeys(one[0] for one in session.holders)
+        ]
         return ways if all(1 < len(way) <= LONGEST_ROUTE and self._next(way[1]) is not None for way in ways) else []
 
     def _next(self, node: NodeId) -> LinkId | None:
@@ -199,9 +204,19 @@ class Handoffs:
             self._station.dropped("unasked")
         elif message.status == "unknown":
             self._settle(handoff, holder, "unknown")
-        elif not proofs.holds(message.proof, proofs.of_handed(
-                session.key, message.device, message.request, message.serial, message.last, message.events,
-                message.route[0], self._me)) or any(held(one, 0.0) is None for one in message.events):
+        elif not proofs.holds(
+            message.proof,
+            proofs.of_handed(
+                session.key,
+                message.device,
+                message.request,
+                message.serial,
+                message.last,
+                message.events,
+                message.route[0],
+                self._me,
+            ),
+        ) or any(held(one, 0.0) is None for one in message.events):
             self._station.dropped("bad_proof")
         else:
             self._take(handoff, holder, message)
@@ -245,14 +260,29 @@ class Handoffs:
         for holder in done:  # of several, the first tells the duplicates of all
             self._record(handoff, holder, duplicates, late=False)
             holder.events, duplicates = [], 0
-        self._env.record("handoff_waited", device=session.device, seconds=round(self._env.now() - handoff.began, 6),
-                         waited=waited, holders=len(handoff.holders), events=len(session.buffer))
+        self._env.record(
+            "handoff_waited",
+            device=session.device,
+            seconds=round(self._env.now() - handoff.began, 6),
+            waited=waited,
+            holders=len(handoff.holders),
+            events=len(session.buffer),
+        )
         self._sessions.serve(session, waited)
 
     def _record(self, handoff: Handoff, holder: Holder, duplicates: int, late: bool) -> None:
-        self._env.record("handoff", device=handoff.session.device, holder=holder.broker, outcome=holder.outcome,
-                         events=len(holder.events), bytes=holder.bytes, duplicates=duplicates, late=late,
-                         asked=len(handoff.requests), seconds=round(self._env.now() - handoff.began, 6))
+        self._env.record(
+            "handoff",
+            device=handoff.session.device,
+            holder=holder.broker,
+            outcome=holder.outcome,
+            events=len(holder.events),
+            bytes=holder.bytes,
+            duplicates=duplicates,
+            late=late,
+            asked=len(handoff.requests),
+            seconds=round(self._env.now() - handoff.began, 6),
+        )
 
     # ---- every broker: STOP along the tree, or through all of it ---------------------------------------------
     def _stop(self, link: LinkId, message: wire.Stop) -> None:
@@ -261,7 +291,7 @@ class Handoffs:
             self._station.dropped("bad_route")
             return
         way, here = message.way, (*route, self._me)
-        if way and way[:len(here)] != here:
+        if way and way[: len(here)] != here:
             self._station.dropped("bad_route")
             return
         question = (message.device, message.epoch, message.turn, message.request, route[0], *way[-1:])
@@ -298,8 +328,9 @@ class Handoffs:
             if named:
                 self._answer(message, "unknown")
             return
-        right = proofs.of_stop(known.key, message.device, message.epoch, message.turn, message.request,
-                               message.holders, message.route[0])
+        right = proofs.of_stop(
+            known.key, message.device, message.epoch, message.turn, message.request, message.holders, message.route[0]
+        )
         if not proofs.holds(message.proof, right):
             self._station.dropped("bad_proof")
             self._answer(message, "refused")
@@ -343,7 +374,7 @@ class Handoffs:
         """Hand over a part, along the route reversed."""
         events: list[wire.Event | wire.Late] = []
         size, now = 0, self._env.now()
-        for one in stopped.events[serial:serial + PART_EVENTS]:
+        for one in stopped.events[serial : serial + PART_EVENTS]:
             event = one.carried(now)
             size += len(wire.encode_message(event))
             if events and size > PART_BYTES:
@@ -351,12 +382,17 @@ class Handoffs:
             events.append(event)
         last = serial + len(events) >= len(stopped.events)
         proof = proofs.of_handed(stopped.key, device, request, serial, last, tuple(events), self._me, route[0])
-        self._pass_on(wire.Handed(device, request, "events", serial, last, tuple(events), proof,
-                                  tuple(reversed(route))), 0)
+        self._pass_on(
+            wire.Handed(device, request, "events", serial, last, tuple(events), proof, tuple(reversed(route))), 0
+        )
 
     def _answer(self, message: wire.Stop, status: str) -> None:
-        self._pass_on(wire.Handed(message.device, message.request, status, 0, True, (), b"",
-                                  (self._me, *reversed(message.route))), 0)
+        self._pass_on(
+            wire.Handed(
+                message.device, message.request, status, 0, True, (), b"", (self._me, *reversed(message.route))
+            ),
+            0,
+        )
 
     def _fetch(self, link: LinkId, message: wire.Fetch) -> None:
         if not self._along(link, message):
@@ -364,8 +400,9 @@ class Handoffs:
         stopped, new = self._stopped.get(message.device), message.route[0]
         if stopped is None:
             self._station.dropped("unasked")
-        elif not proofs.holds(message.proof, proofs.of_fetch(stopped.key, message.device, message.request,
-                                                            message.serial, new, self._me)):
+        elif not proofs.holds(
+            message.proof, proofs.of_fetch(stopped.key, message.device, message.request, message.serial, new, self._me)
+        ):
             self._station.dropped("bad_proof")
         elif message.serial < len(stopped.events):
             self._part(stopped, message.device, message.request, message.serial, message.route)

@@ -3,6 +3,7 @@
 A key is chosen by the device and told to each broker that it attaches to. Through the tree goes no key, but a
 BLAKE2s of the message's fields under it, so that neither a stranger's STOP nor a stranger's answer counts.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -17,8 +18,15 @@ from node.ids import NodeId
 KEY_BYTES = 16
 
 
-def of_stop(key: bytes, device: NodeId, epoch: int, turn: int, request: int, holders: Sequence[tuple[NodeId, int, int]],
-            new: NodeId) -> bytes:
+def of_stop(
+    key: bytes,
+    device: NodeId,
+    epoch: int,
+    turn: int,
+    request: int,
+    holders: Sequence[tuple[NodeId, int, int]],
+    new: NodeId,
+) -> bytes:
     return _proof(key, ["stop", device, epoch, turn, request, [list(one) for one in holders], new])
 
 
@@ -26,11 +34,19 @@ def of_fetch(key: bytes, device: NodeId, request: int, serial: int, new: NodeId,
     return _proof(key, ["fetch", device, request, serial, new, holder])
 
 
-def of_handed(key: bytes, device: NodeId, request: int, serial: int, last: bool, events: Sequence[wire.Message],
-              holder: NodeId,
-              new: NodeId) -> bytes:
-    return _proof(key, ["handed", device, request, serial, last, [wire.encode_message(event) for event in events],
-                        holder, new])
+def of_handed(
+    key: bytes,
+    device: NodeId,
+    request: int,
+    serial: int,
+    last: bool,
+    events: Sequence[wire.Message],
+    holder: NodeId,
+    new: NodeId,
+) -> bytes:
+    return _proof(
+        key, ["handed", device, request, serial, last, [wire.encode_message(event) for event in events], holder, new]
+    )
 
 
 def holds(proof: bytes, right: bytes) -> bool:

@@ -6,6 +6,7 @@ a beacon is missing. A question is repeated until it is answered, or until the m
 rarer than RUN_ODDS for a broker in range, by the share of beacons that get lost: then the device is on its own. That
 takes MOST_TRIES at most.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -40,9 +41,14 @@ CHANGES: Changes[Phase] = {
 class Question:
     """Of one device. `say(broker, message)` sends; `unanswered()` is called once, when the broker is given up."""
 
-    def __init__(self, config: NodeConfig, env: Runtime, beacons: Beacons,
-                 say: Callable[[NodeId, wire.Message], object],
-                 unanswered: Callable[[], object]) -> None:
+    def __init__(
+        self,
+        config: NodeConfig,
+        env: Runtime,
+        beacons: Beacons,
+        say: Callable[[NodeId, wire.Message], object],
+        unanswered: Callable[[], object],
+    ) -> None:
         self._config = config
         self._env = env
         self._beacons = beacons

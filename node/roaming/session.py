@@ -3,6 +3,7 @@
 cugola-murphy-picco-mobile-environment, section 4: the entry point of a client that may be away. The routing
 knows a session as a hop by its name, as it knows a local client; so subscription forwarding needs no change.
 """
+
 from __future__ import annotations
 
 from enum import auto
@@ -105,8 +106,9 @@ class Session:
             return
         while (entry := self.buffer.next()) is not None and self.link is not None:
             self._serial += 1
-            self._channels.send([self.link],
-                                wire.HandOut(self._serial, entry.late, entry.held.carried(self._env.now())))
+            self._channels.send(
+                [self.link], wire.HandOut(self._serial, entry.late, entry.held.carried(self._env.now()))
+            )
             self.buffer.sent(self._serial, self._channels.sent_position(self.link))
 
     def acknowledged(self) -> None:

@@ -4,6 +4,7 @@ cugola-murphy-picco-mobile-environment, section 4. Everything that a device may 
 refused is counted (`traffic.dropped`) or recorded. docs/roaming.md has the protocol; what brokers tell each
 other about a device that moved is in handoff.py.
 """
+
 from __future__ import annotations
 
 import math
@@ -29,8 +30,9 @@ BARRED = 10.0  # s that an impostor's or a flood's author is refused
 class Sessions:
     """All sessions of a broker."""
 
-    def __init__(self, station: Radio, neighbors: Neighborhood, channels: DeviceChannels, routing: FencedRouter,
-                 tree: Placed) -> None:
+    def __init__(
+        self, station: Radio, neighbors: Neighborhood, channels: DeviceChannels, routing: FencedRouter, tree: Placed
+    ) -> None:
         self._station = station
         self._env, self._config = station.env, station.config
         self._me = station.me.node
@@ -46,10 +48,16 @@ class Sessions:
         self._sweeping = False
         self.handoffs = Handoffs(station, channels, routing, tree, self)
         self.hop_messages: HopMessages = {
-            wire.Attach: self._attach, wire.Alive: self._alive, wire.MoveOut: self._move_out}
+            wire.Attach: self._attach,
+            wire.Alive: self._alive,
+            wire.MoveOut: self._move_out,
+        }
         self.device_messages: LinkMessages = {
-            wire.Want: self._want, wire.Unwant: self._unwant, wire.MoveIn: self._move_in,
-            wire.Publish: self._publish}
+            wire.Want: self._want,
+            wire.Unwant: self._unwant,
+            wire.MoveIn: self._move_in,
+            wire.Publish: self._publish,
+        }
         self.link_messages = self.handoffs.link_messages
 
     def stop(self) -> None:
@@ -58,16 +66,20 @@ class Sessions:
             self._station.unicast(session.device, wire.Reset(link.nonce))
         for session in self.of.values():
             for held in session.buffer.events():
-                self._env.record("buffer_dropped", device=session.device, event=str(id_of(held.event)),
-                                 reason="broker_stopped")
+                self._env.record(
+                    "buffer_dropped", device=session.device, event=str(id_of(held.event)), reason="broker_stopped"
+                )
         self.handoffs.stop()
 
     # ---- attaching ------------------------------------------------------------------------------
     def _attach(self, sender: Peer, message: wire.Attach) -> None:
         device = sender.node
         session = self.of.get(device)
-        if session is not None and (session.epoch, session.turn, session.nonce) == (
-                sender.epoch, message.turn, message.nonce) and session.link is not None:
+        if (
+            session is not None
+            and (session.epoch, session.turn, session.nonce) == (sender.epoch, message.turn, message.nonce)
+            and session.link is not None
+        ):
             # our answer was lost
             self._station.unicast(device, wire.Attached(message.nonce, session.id, "", self._path()))
             return
@@ -116,8 +128,7 @@ class Sessions:
     def _begin_again(self, session: Session, message: wire.Attach) -> None:
         """The device is back at the broker that holds its session."""
         self._close_channel(session)
-        had = next((had for node, held, had in message.holders
-                    if (node, held) == (self._me, session.id)), 0)
+        had = next((had for node, held, had in message.holders if (node, held) == (self._me, session.id)), 0)
         session.buffer.trim(had)
         session.resumed = True
 
@@ -132,8 +143,14 @@ class Sessions:
         session.link = LinkId.between(me, session.device, message.nonce)
         self.links[session.link] = session
         self._channels.open(session.link, session.acknowledged)
-        self._env.record("session_opened", device=session.device, epoch=session.epoch, turn=session.turn,
-                         resumed=session.resumed, holders=[node for node, _, _ in session.holders])
+        self._env.record(
+            "session_opened",
+            device=session.device,
+            epoch=session.epoch,
+            turn=session.turn,
+            resumed=session.resumed,
+            holders=[node for node, _, _ in session.holders],
+        )
         self._station.unicast(session.device, wire.Attached(message.nonce, session.id, "", self._path()))
         for node, held, _ in message.holders:
             if node == me and held != session.id:
@@ -178,8 +195,9 @@ class Sessions:
                 self._station.dropped("too_many_filters")
                 if not session.refused_filters:
                     session.refused_filters = True
-                    self._env.record("refused", what=f"filters of device {session.device}",
-                                     limit=MAX_FILTERS_PER_CLIENT)
+                    self._env.record(
+                        "refused", what=f"filters of device {session.device}", limit=MAX_FILTERS_PER_CLIENT
+                    )
                 return
             session.filters[wanted.hash] = wanted
             self._routing.subscribe(session.hop, wanted)
@@ -197,8 +215,9 @@ class Sessions:
         if session.may_change(changes):
             return True
         self._station.dropped("flood")
-        self._env.record("refused", what=f"changes of filters of device {session.device}, a second",
-                         limit=int(CHANGES_A_SECOND))
+        self._env.record(
+            "refused", what=f"changes of filters of device {session.device}, a second", limit=int(CHANGES_A_SECOND)
+        )
         self._bar(session, "flood")
         return False
 
@@ -284,8 +303,9 @@ class Sessions:
             self._take_back(session, key)
         del self.of[session.device], self.hops[session.hop]
         self.handoffs.forget(session)
-        self._env.record("session_closed", device=session.device, turn=session.turn, reason=reason,
-                         events=len(session.buffer))
+        self._env.record(
+            "session_closed", device=session.device, turn=session.turn, reason=reason, events=len(session.buffer)
+        )
         return session.buffer.clear()
 
     def refuse(self, session: Session) -> None:

@@ -3,6 +3,7 @@
 cugola-murphy-picco-mobile-environment, section 4. Each broker that the device attaches to is told all that is wanted;
 what is published waits until a broker serves the device, and until that broker is known to have it.
 """
+
 from __future__ import annotations
 
 from typing import Protocol

@@ -9,6 +9,7 @@ A number far ahead is either what is left of many events that did not come here,
 whoever passed it on; so the window that it leaves behind stays, and the source's next event is
 found new in one or the other. To silence a source a forger has to be heard more often than it.
 """
+
 from __future__ import annotations
 
 from node.ids import Epoch, NodeId

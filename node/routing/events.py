@@ -4,6 +4,7 @@ cugola-murphy-picco-mobile-environment, section 2 (message forwarding);
 cugola-frey-murphy-picco-dynamic-topology, section V-C.4 and figure 26. The table holds the local clients'
 filters only, so a tree that changes leaves nothing to reconcile.
 """
+
 from __future__ import annotations
 
 from node.event import AnyEvent

@@ -5,6 +5,7 @@ broadcast per node and event, after a random while so that those who heard the s
 answer it at once (Ni, Tseng, Chen and Sheu, MobiCom 1999, call what happens otherwise a broadcast storm).
 What was seen is known by (source, epoch, sequence), as everywhere.
 """
+
 from __future__ import annotations
 
 from node import wire

@@ -10,6 +10,7 @@ a filter's hops change what is wanted only when they go from none to one, from o
 So with identity the work is in proportion to the change. With covering a filter that comes is compared with
 all that a link was told, and one that goes with the whole table, for what it stood for.
 """
+
 from __future__ import annotations
 
 import math
@@ -52,8 +53,12 @@ class SubscriptionForwarding(Strategy):
         self._replay: Replay | None = None
         if self._window:
             self._recent = Recent(self._window)
-            self._replay = Replay(self._env, around.channels, self._recent,
-                                  lambda link, one: self._forward(one.event, None, [link], one.born))
+            self._replay = Replay(
+                self._env,
+                around.channels,
+                self._recent,
+                lambda link, one: self._forward(one.event, None, [link], one.born),
+            )
         self.unsent: dict[LinkId, Told] = {}  # what `flush` sends
         self._rider: LinkId | None = None
         self._ridden: set[LinkId] = set()
@@ -248,8 +253,9 @@ class SubscriptionForwarding(Strategy):
             return
         # nobody has more than its window
         since = None if ago is None or not self._window else self._env.now() - min(ago * AGO, self._window)
-        filters = [wanted for wanted in filters
-                   if self.enter(link, wanted, since) or link in self.table.hops_of(wanted.hash)]
+        filters = [
+            wanted for wanted in filters if self.enter(link, wanted, since) or link in self.table.hops_of(wanted.hash)
+        ]
         self._resync.changed(link)
         self.flush()
         self.replay(link, filters, since)
@@ -276,9 +282,10 @@ class SubscriptionForwarding(Strategy):
         links = list(self.links.items())
         if len(links) > MAX_DIGESTS:  # a beacon has no room for all: take turns
             self._turn = (self._turn + MAX_DIGESTS) % len(links)
-            links = (links + links)[self._turn:self._turn + MAX_DIGESTS]
-        return [(link.far_end(me), link.nonce, state.position, state.digest.to_bytes(8, "big"))
-                for link, state in links]
+            links = (links + links)[self._turn : self._turn + MAX_DIGESTS]
+        return [
+            (link.far_end(me), link.nonce, state.position, state.digest.to_bytes(8, "big")) for link, state in links
+        ]
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
@@ -323,8 +330,13 @@ class SubscriptionForwarding(Strategy):
         for link, state in self.links.items():
             if link == hop:
                 continue
-            told = [key] if key in state.filters else [
-                other for other, one in state.filters.items() if dominates(one, wanted)] if self._covering else []
+            told = (
+                [key]
+                if key in state.filters
+                else [other for other, one in state.filters.items() if dominates(one, wanted)]
+                if self._covering
+                else []
+            )
             for one in told:
                 if state.ask(one, since):
                     self.unsent[link] = state
@@ -370,8 +382,9 @@ class SubscriptionForwarding(Strategy):
         hops = self.table.hops_of(key)
         return len(hops) > (link in hops)
 
-    def more_wanted(self, link: LinkId, state: Told, key: FilterHash, wanted: Filter,
-                    since: float | None = None) -> None:
+    def more_wanted(
+        self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
+    ) -> None:
         """The filter became wanted on the link."""
         held = self.holding.back
         if key in state.filters or held and self._is_held(link, key):
@@ -430,7 +443,7 @@ class SubscriptionForwarding(Strategy):
                 self._ridden.update(links)
         for keys, links in unsubs.items():
             for i in range(0, len(keys), MAX_UNSUB):
-                self._channels.send(links, wire.Unsub(keys[i:i + MAX_UNSUB]))
+                self._channels.send(links, wire.Unsub(keys[i : i + MAX_UNSUB]))
         for link, state in sent.items():
             state.position = self._channels.sent_position(link)
 

@@ -5,6 +5,7 @@ parent what it and those below want. An event goes up to the root from wherever 
 each child that wants it. When the parent is another one, what the former was told is withdrawn and the new
 one is told all; what the same link's far end told as a child goes the same way.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -62,8 +63,9 @@ class HierarchicalForwarding(SubscriptionForwarding):
     def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
         return link.far_end(self._me) == self._parent and super().is_wanted(link, key)
 
-    def more_wanted(self, link: LinkId, state: Told, key: FilterHash, wanted: Filter,
-                    since: float | None = None) -> None:
+    def more_wanted(
+        self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
+    ) -> None:
         if link.far_end(self._me) == self._parent:
             super().more_wanted(link, state, key, wanted, since)
 

@@ -4,6 +4,7 @@ cugola-frey-murphy-picco-dynamic-topology, section IV. Three exceptions: filters
 *kept* of a lost one, and filters *assumed* of a link before its far end knows, whose UNSUB is older than that
 knowledge. This part remembers them. It knows no table and sends nothing; what follows from them is the routing's to do.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping

@@ -8,6 +8,7 @@ been missed; each broker on its way sends what it had, and what it sends is pass
 
 So nothing that a closed channel left unacknowledged is lost: it has not gone over the link that takes its place.
 """
+
 from __future__ import annotations
 
 from collections import deque
@@ -42,8 +43,9 @@ class Recent:
         self._events: deque[Passed] = deque()  # in the order in which they came
         self._bytes = 0
 
-    def passed(self, event: AnyEvent, now: float, born: float, arrival: LinkId | None,
-               links: Collection[LinkId]) -> None:
+    def passed(
+        self, event: AnyEvent, now: float, born: float, arrival: LinkId | None, links: Collection[LinkId]
+    ) -> None:
         """Remember an event that came by `arrival` and goes on over `links`."""
         one = Passed(event, now, born, {*links} if arrival is None else {arrival, *links})
         self._events.append(one)

@@ -5,6 +5,7 @@ After a long break that is more than a channel should have to carry at once, bes
 in the memory of recent events (recent.py), and no longer than there: what that has forgotten meanwhile is given up, on
 record.
 """
+
 from __future__ import annotations
 
 from collections import deque
@@ -35,8 +36,9 @@ class _Link:
 class Replay:
     """Of one broker. `forward(link, passed)` sends."""
 
-    def __init__(self, env: Runtime, channels: AcknowledgedChannels, recent: Recent,
-                 forward: Callable[[LinkId, Passed], object]) -> None:
+    def __init__(
+        self, env: Runtime, channels: AcknowledgedChannels, recent: Recent, forward: Callable[[LinkId, Passed], object]
+    ) -> None:
         self._env = env
         self._channels = channels
         self._recent = recent
@@ -87,5 +89,6 @@ class Replay:
 
     def _record(self, link: LinkId, portion: list[Passed], given_up: int) -> None:
         if portion or given_up:
-            self._env.record("replayed", link=str(link), events=[str(id_of(one.event)) for one in portion],
-                             left=given_up)
+            self._env.record(
+                "replayed", link=str(link), events=[str(id_of(one.event)) for one in portion], left=given_up
+            )

@@ -6,6 +6,7 @@ asks with RESYNC on a difference, and is answered by a SNAPSHOT of all filters i
 same FIFO channel as SUB and UNSUB. Both sides are limited in rate, because a difference that a
 limit of the receiver makes (see forwarding.MAX_FILTERS_PER_LINK) does not go away.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -135,7 +136,7 @@ class Resync:
             state.parts, state.filters = None, []
             return
         state.parts += 1
-        state.filters += message.filters[:MAX_FILTERS_PER_LINK + 1 - len(state.filters)]
+        state.filters += message.filters[: MAX_FILTERS_PER_LINK + 1 - len(state.filters)]
         if not message.last:
             return
         filters = state.filters

@@ -4,6 +4,7 @@ cugola-murphy-picco-mobile-environment, section 2. A strategy holds the subscrip
 tree neighbors are told of it and where an event goes. The services that reconcilers ask for
 (node/reconcile/) exist in every strategy; where nothing is told there is nothing to hold back or to keep.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
@@ -54,7 +55,9 @@ class Strategy:
         self.table = around.table
         self.links: dict[LinkId, Told] = {}  # what was told over each: nothing, by most strategies
         self.link_messages: LinkMessages = {
-            **dict.fromkeys(wire.EVENTS, self._event_received), wire.Late: self._late_received}
+            **dict.fromkeys(wire.EVENTS, self._event_received),
+            wire.Late: self._late_received,
+        }
         self.hop_messages: HopMessages = {}
 
     def start(self) -> None:
@@ -145,9 +148,14 @@ class Strategy:
                 record("event_dropped", event=str(id_of(event)), link=str(link), reason="hops")
             return
         if not self._quiet:
-            record("forwarded", **{"event": str(id_of(event)),
-                                   "from": None if arrival is None else str(arrival),
-                                   "to": [str(link) for link in links]})
+            record(
+                "forwarded",
+                **{
+                    "event": str(id_of(event)),
+                    "from": None if arrival is None else str(arrival),
+                    "to": [str(link) for link in links],
+                },
+            )
         onward: wire.Message = event._replace(hops=event.hops + 1)
         if born is not None:
             onward = wire.Late(age_of(born, self._env.now()), onward)

@@ -5,6 +5,7 @@ tree link's incarnation (`LinkId`) or the name of a local client (`str`); the ta
 which, except that `match` tells the two apart. Per hop it keeps a digest, the exclusive or of the
 filters' hashes, so that two ends of a link can compare what one told with what the other holds.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping

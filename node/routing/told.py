@@ -1,5 +1,6 @@
 """What the far end of a link was told, and what is still to be sent: the *told* of wanted against told
 (forwarding.py)."""
+
 from __future__ import annotations
 
 from node.filters import Filter
@@ -9,8 +10,18 @@ from node.routing.table import FilterHash, digest_of
 class Told:
     """One link: what its far end was told, and what is still to be sent."""
 
-    __slots__ = ("filters", "digest", "position", "missed_since", "to_sub", "again", "since", "asked",
-                 "to_unsub", "refused")
+    __slots__ = (
+        "filters",
+        "digest",
+        "position",
+        "missed_since",
+        "to_sub",
+        "again",
+        "since",
+        "asked",
+        "to_unsub",
+        "refused",
+    )
 
     def __init__(self, missed_since: float | None = None) -> None:
         self.filters: dict[FilterHash, Filter] = {}  # as the far end will know them once all is sent

@@ -6,6 +6,7 @@ so it needs the standard library only and imports nothing of ours.
 
 A mistake in a file is a SchemaError that names the file, the table and what would do.
 """
+
 from __future__ import annotations
 
 import struct
@@ -118,12 +119,12 @@ def _message_type(text: str, listed: bool = False) -> tuple[Type, str]:
         found, rest = Type("tuple", len(items), tuple(items)), rest[1:]
     else:
         word = _word(text)
-        rest = text[len(word):]
+        rest = text[len(word) :]
         if word in BOUNDED:
             number = _word(rest[1:])
             if not rest.startswith(":") or not number.isdecimal():
                 raise ValueError(f"`{word}` needs a bound, as in `{word}:16`")
-            rest = rest[1 + len(number):]
+            rest = rest[1 + len(number) :]
             inside: tuple[Type, ...] = ()
             if word == "list":
                 if not rest.startswith(":"):
@@ -161,9 +162,9 @@ def _record_type(text: str) -> tuple[RecordType, str]:
         rest = text
         while not rest.startswith("}"):
             name = _word(rest[1:])
-            if not name or not rest[1 + len(name):].startswith(":"):
+            if not name or not rest[1 + len(name) :].startswith(":"):
                 raise ValueError(f"a struct has `name: type` pairs, not `{rest[1:]}`")
-            inner, rest = _record_type(rest[2 + len(name):])
+            inner, rest = _record_type(rest[2 + len(name) :])
             fields.append((name, inner))
             if not rest.startswith((",", "}")):
                 raise ValueError(f"a struct goes on with `,` or `}}`, not `{rest}`")
@@ -175,7 +176,7 @@ def _record_type(text: str) -> tuple[RecordType, str]:
         found, rest = RecordType("list", items=(inner,)), rest[1:]
     else:
         word = _word(text)
-        rest = text[len(word):]
+        rest = text[len(word) :]
         if word in RECORD_NAMES:
             found = parse_record_type(RECORD_NAMES[word])
         elif word in RECORD_PLAIN:
@@ -192,9 +193,14 @@ def _record_type(text: str) -> tuple[RecordType, str]:
 def header() -> HeaderSchema:
     table = read("header.toml")
     return HeaderSchema(
-        table["version"], table["magic"].encode("ascii"), table["max_datagram"], table["max_depth"],
-        table["tag_bytes"], table["port"],
-        tuple((field["name"], field["struct"], field["doc"]) for field in table["fields"]))
+        table["version"],
+        table["magic"].encode("ascii"),
+        table["max_datagram"],
+        table["max_depth"],
+        table["tag_bytes"],
+        table["port"],
+        tuple((field["name"], field["struct"], field["doc"]) for field in table["fields"]),
+    )
 
 
 @cache
@@ -210,8 +216,9 @@ def messages_from(tables: dict[str, Any]) -> dict[str, MessageSchema]:
     for name, table in tables.items():
         message = _message(name, table)
         if message.code in codes:
-            raise SchemaError(f"messages.toml: [{name}] code: {message.code} is {codes[message.code]}'s; "
-                              f"{max(codes) + 1} is free")
+            raise SchemaError(
+                f"messages.toml: [{name}] code: {message.code} is {codes[message.code]}'s; {max(codes) + 1} is free"
+            )
         codes[message.code] = name
         found[name] = message
     return found
@@ -228,10 +235,10 @@ def _message(name: str, table: dict[str, Any]) -> MessageSchema:
     if type(table["code"]) is not int or not 0 <= table["code"] <= 255:
         raise SchemaError(f"{where} code: {table['code']!r} is not a number from 0 to 255")
     if table["scope"] not in ("hop", "link"):
-        raise SchemaError(f"{where} scope: {table['scope']!r} is neither \"hop\" nor \"link\"")
+        raise SchemaError(f'{where} scope: {table["scope"]!r} is neither "hop" nor "link"')
     inside = table.get("inside", False)
     if table["scope"] == "link" and not inside:
-        raise SchemaError(f"{where} inside: messages of scope \"link\" travel in others; say inside = true")
+        raise SchemaError(f'{where} inside: messages of scope "link" travel in others; say inside = true')
     fields: list[Field] = []
     for entry in table["fields"]:
         unknown = set(entry) - {"name", "type", "doc", "unit"}
@@ -244,8 +251,7 @@ def _message(name: str, table: dict[str, Any]) -> MessageSchema:
         except ValueError as error:
             raise SchemaError(f"{where} {entry['name']}: type {entry['type']!r}: {error}") from None
         fields.append(Field(entry["name"], kind, entry["doc"], entry.get("unit", "")))
-    return MessageSchema(name, table["code"], table["scope"], table["family"], inside, table["doc"],
-                         tuple(fields))
+    return MessageSchema(name, table["code"], table["scope"], table["family"], inside, table["doc"], tuple(fields))
 
 
 @cache
@@ -281,8 +287,14 @@ def faults(record: dict[str, Any]) -> list[str]:
     return wrong
 
 
-_PYTHON: dict[str, tuple[Any, ...]] = {"int": (int,), "float": (int, float), "text": (str,), "bool": (bool,),
-                                       "list": (list, tuple), "struct": (dict,)}
+_PYTHON: dict[str, tuple[Any, ...]] = {
+    "int": (int,),
+    "float": (int, float),
+    "text": (str,),
+    "bool": (bool,),
+    "list": (list, tuple),
+    "struct": (dict,),
+}
 
 
 def _value_faults(where: str, value: Any, wanted: RecordType) -> list[str]:
@@ -291,8 +303,9 @@ def _value_faults(where: str, value: Any, wanted: RecordType) -> list[str]:
     if not isinstance(value, _PYTHON[wanted.kind]) or (isinstance(value, bool) and wanted.kind != "bool"):
         return [f"{where}: {value!r} is not {wanted.kind}"]
     if wanted.kind == "list":
-        return [fault for i, item in enumerate(value)
-                for fault in _value_faults(f"{where}[{i}]", item, wanted.items[0])]
+        return [
+            fault for i, item in enumerate(value) for fault in _value_faults(f"{where}[{i}]", item, wanted.items[0])
+        ]
     if wanted.kind != "struct":
         return []
     names = dict(wanted.fields)

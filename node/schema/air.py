@@ -4,6 +4,7 @@ node/airtime.py weighs broadcasts against unicasts by it, emulation/airtime.py t
 analysis/frames/ the frames of captures. OFDM is clause 17 (20 MHz, 5 GHz timing), what the nodes' radios are taken to
 use; DSSS, clauses 15 and 16 with the long preamble, and HT, clause 19, occur in captures.
 """
+
 from __future__ import annotations
 
 SLOT = 9e-6  # s; also the time it takes to sense that another has begun

@@ -3,6 +3,7 @@
 records.toml has the types. Who reads logs that may be damaged or mixed up checks them by this: emulation/fieldlog.py
 line by line, as they came off a card, and analysis/records.py column by column. Both may know more, and refuse more.
 """
+
 from __future__ import annotations
 
 import sys
@@ -12,14 +13,20 @@ ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)  # of a node, and of one of its lives
 # of whole numbers that no range is for, as beyond 2**53 JSON's may be another's; of others
 COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)
 # who they name
-HOSTS = frozenset(("from", "to", "host", "neighbor", "other", "leader", "parent", "giver", "broker",
-                   "device", "holder"))
+HOSTS = frozenset(
+    ("from", "to", "host", "neighbor", "other", "leader", "parent", "giver", "broker", "device", "holder")
+)
 RANGES: dict[str, tuple[float, float]] = {
-    **dict.fromkeys((*HOSTS, "counter", "turn"), ID), "epoch": EPOCH, "epochs": EPOCH, "hops": (0, 255),
+    **dict.fromkeys((*HOSTS, "counter", "turn"), ID),
+    "epoch": EPOCH,
+    "epochs": EPOCH,
+    "hops": (0, 255),
     "depth": (0, 2**16),
     "wall": (0, 1e10),  # s of unix time: the year 2286
-    "published": (-LIFE, LIFE), **dict.fromkeys(("seconds", "away", "airtime"), (0, LIFE)),  # s
-    "n": (-sys.float_info.max, sys.float_info.max)}  # of an attribute: what programs publish has no other bounds
+    "published": (-LIFE, LIFE),
+    **dict.fromkeys(("seconds", "away", "airtime"), (0, LIFE)),  # s
+    "n": (-sys.float_info.max, sys.float_info.max),
+}  # of an attribute: what programs publish has no other bounds
 
 # The text forms of node/ids.py, as far as a pattern tells; whole texts match. Of a link the ids are in order besides.
 _ID = r"(0|[1-9][0-9]{0,9})"

@@ -1,5 +1,6 @@
 """CBOR in its one canonical form, of Python's own types only: the bounded decoder for all that strangers send or
 recorded."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
@@ -35,8 +36,14 @@ class NotCbor(Exception):
 def loads(encoded: bytes, max_depth: int) -> Any:
     """The value that these bytes are. Raises NotCbor and NotCanonical, and nothing else."""
     try:
-        value = cbor2.loads(encoded, max_depth=max_depth, allow_indefinite=False, allow_duplicate_keys=False,
-                            strict_hashable_types=True, semantic_decoders=_NO_TAGS)
+        value = cbor2.loads(
+            encoded,
+            max_depth=max_depth,
+            allow_indefinite=False,
+            allow_duplicate_keys=False,
+            strict_hashable_types=True,
+            semantic_decoders=_NO_TAGS,
+        )
         again = cbor2.dumps(value)
     except (cbor2.CBORError, ValueError, TypeError, OverflowError) as error:
         raise NotCbor(str(error)) from None

@@ -4,6 +4,7 @@ The node, a field node's file, a scenario's table [node], the papers' overlay an
 ranges and choices from here, and the findings too, so that all of them judge a configuration alike. A finding is (key,
 what was found, what would do); texts write keys as people do, in the table [node]: `node.tree`.
 """
+
 from __future__ import annotations
 
 import json
@@ -87,8 +88,10 @@ def _choices_from_outside(part: Part) -> Iterator[tuple[str, str, Choice]]:
     """(key, name, choice) of what a file of PARTS declares, in the form of config.toml. Raises OutsideError."""
     tables = part.value
     if not isinstance(tables, dict) or not all(isinstance(table, dict) for table in tables.values()):
-        raise OutsideError(f"{part.source}: found {type(tables).__name__} as PARTS; give {{\"strategy\": {{NAME: "
-                           f"{{\"part\": CLASS, \"doc\": ...}}}}}}")
+        raise OutsideError(
+            f'{part.source}: found {type(tables).__name__} as PARTS; give {{"strategy": {{NAME: '
+            f'{{"part": CLASS, "doc": ...}}}}}}'
+        )
     for key, table in tables.items():
         if key not in OPEN:
             raise OutsideError(f"{part.source}: found {key!r} in PARTS; from outside come {_or(OPEN)}")
@@ -98,19 +101,27 @@ def _choices_from_outside(part: Part) -> Iterator[tuple[str, str, Choice]]:
 
 def _choice_from_outside(part: Part, where: str, name: object, table: object) -> Choice:
     if not isinstance(name, str) or not name.isidentifier() or len(name) > 64 or not isinstance(table, dict):
-        raise OutsideError(f"{where}: found {type(table).__name__} under {str(name)[:64]!r}; a name of letters, digits "
-                           "and _, and a table")
+        raise OutsideError(
+            f"{where}: found {type(table).__name__} under {str(name)[:64]!r}; a name of letters, digits "
+            "and _, and a table"
+        )
     made = table.get("part")
     if not isinstance(made, type):
         raise OutsideError(f"{where} part: found {'nothing' if made is None else repr(made)[:64]}; give the class")
     words = {key: table.get(key, ()) for key in ("supplies", "needs", "excludes", "keys")}
-    if odd := [key for key, value in words.items()
-               if isinstance(value, str) or not all(isinstance(word, str) for word in value)]:
+    if odd := [
+        key
+        for key, value in words.items()
+        if isinstance(value, str) or not all(isinstance(word, str) for word in value)
+    ]:
         raise OutsideError(f"{where} {odd[0]}: found {words[odd[0]]!r}; give a list of texts")
     for key, known in (("supplies", supplies()), ("needs", supplies()), ("excludes", supplies()), ("keys", ours())):
         if strange := [word for word in words[key] if word not in known]:
-            near = f"; known are {', '.join(known)}" if key != "keys" \
+            near = (
+                f"; known are {', '.join(known)}"
+                if key != "keys"
                 else "; give keys of [node], as docs/scenario.md lists them"
+            )
             raise OutsideError(f"{where} {key}: found {strange[0]!r}, which is none{near}")
     try:
         choice = _choice(where, name, {key: value for key, value in table.items() if key != "part"})
@@ -122,8 +133,9 @@ def _choice_from_outside(part: Part, where: str, name: object, table: object) ->
 def from_outside(values: Mapping[str, Any]) -> dict[str, Part]:
     """By key the parts from outside the checkout that this configuration has."""
     chosen = {name: keys()[name].choices.get(values[name]) for name in OPEN}
-    return {name: choice.outside
-            for name, choice in chosen.items() if choice is not None and choice.outside is not None}
+    return {
+        name: choice.outside for name, choice in chosen.items() if choice is not None and choice.outside is not None
+    }
 
 
 @cache
@@ -141,12 +153,18 @@ def keys_from(tables: Mapping[str, Any]) -> dict[str, Key]:
     found = {name: _key(name, table) for name, table in tables.items() if name != "supplies"}
     for key in found.values():
         where = f"config.toml: [{key.name}]"
-        named = {key.at_least, key.at_most, *key.keys,
-                 *(name for choice in key.choices.values() for name in choice.keys)}
+        named = {
+            key.at_least,
+            key.at_most,
+            *key.keys,
+            *(name for choice in key.choices.values() for name in choice.keys),
+        }
         if strange := sorted(named - {"", *found}):
             raise SchemaError(f"{where} names the key {strange[0]}, which is none")
-        words = {key.needs, *(word for choice in key.choices.values()
-                              for word in (*choice.supplies, *choice.needs, *choice.excludes))}
+        words = {
+            key.needs,
+            *(word for choice in key.choices.values() for word in (*choice.supplies, *choice.needs, *choice.excludes)),
+        }
         if strange := sorted(words - {"", *tables["supplies"]}):
             raise SchemaError(f"{where} names {strange[0]}, which is not in [supplies]")
         if list(_value_faults(key, key.default)) or type(key.default) is not key.python:
@@ -164,12 +182,25 @@ def _key(name: str, table: Mapping[str, Any]) -> Key:
         raise SchemaError(f"{where} type: {table['type']!r} is none of {', '.join(_PYTHON)}")
     if (table["type"] in ("int", "float")) != ("range" in table) or (table["type"] == "choice") != ("choices" in table):
         raise SchemaError(f"{where}: a number has a range, a choice has choices, and nothing else has them")
-    choices = {choice: _choice(f"config.toml: [{name}.choices.{choice}]", choice, inner)
-               for choice, inner in table.get("choices", {}).items()}
+    choices = {
+        choice: _choice(f"config.toml: [{name}.choices.{choice}]", choice, inner)
+        for choice, inner in table.get("choices", {}).items()
+    }
     low, high = table.get("range", (0, 0))
-    return Key(name, table["type"], table["default"], table["doc"], table.get("unit", ""),
-               (low, high) if "range" in table else None, table.get("at_least", ""), table.get("at_most", ""),
-               table.get("longest", 0), table.get("with", ""), tuple(table.get("keys", ())), choices)
+    return Key(
+        name,
+        table["type"],
+        table["default"],
+        table["doc"],
+        table.get("unit", ""),
+        (low, high) if "range" in table else None,
+        table.get("at_least", ""),
+        table.get("at_most", ""),
+        table.get("longest", 0),
+        table.get("with", ""),
+        tuple(table.get("keys", ())),
+        choices,
+    )
 
 
 def _choice(where: str, name: str, table: Mapping[str, Any]) -> Choice:
@@ -201,8 +232,11 @@ def _value_faults(key: Key, value: Any) -> Iterator[Finding]:
     if key.longest and len(value) > key.longest:
         yield key.name, f"{len(value)} characters", f"at most {key.longest}"
     if key.choices and value not in key.choices:
-        yield key.name, _shown(value), f"{_or(key.choices)}, or {FROM_OUTSIDE}" if key.name in OPEN \
-            else _or(key.choices)
+        yield (
+            key.name,
+            _shown(value),
+            f"{_or(key.choices)}, or {FROM_OUTSIDE}" if key.name in OPEN else _or(key.choices),
+        )
 
 
 def mismatches(values: Mapping[str, Any]) -> Iterator[Finding]:
@@ -228,8 +262,7 @@ def _amiss(name: str, choice: Choice, chosen: Mapping[str, Choice]) -> Iterator[
 
 def _supplier(supply: str) -> str:
     """The key whose choices supply this."""
-    return next(name for name, key in keys().items()
-                for choice in key.choices.values() if supply in choice.supplies)
+    return next(name for name, key in keys().items() for choice in key.choices.values() if supply in choice.supplies)
 
 
 def _suppliers(supply: str) -> tuple[str, ...]:
@@ -239,8 +272,10 @@ def _suppliers(supply: str) -> tuple[str, ...]:
 def _finding(name: str, choice: Choice, supply: str, by: str, chosen: Mapping[str, Choice]) -> Finding:
     """What would do: the choices of the other key that mend this, and those of this key that go with all others."""
     words, lacking = supplies()[supply], supply in choice.needs
-    found = f"{_shown(choice.name)} with node.{by} = {_shown(chosen[by].name)}, which " \
+    found = (
+        f"{_shown(choice.name)} with node.{by} = {_shown(chosen[by].name)}, which "
         f"{words.lacks if lacking else words.has}"
+    )
     others = [other.name for other in keys()[by].choices.values() if (supply in other.supplies) == lacking]
     own = [other.name for other in keys()[name].choices.values() if not list(_amiss(name, other, chosen))]
     cures = [f"node.{key} = {_or(names)}" for key, names in ((by, others), (name, own)) if names]
@@ -253,8 +288,11 @@ def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
     without: dict[str, list[str]] = {}
     for name in keys():
         users = _users(name)
-        at_work = [by for by, choices in users.items()
-                   if values[by] in choices and (not keys()[by].needs or keys()[by].needs in supplied)]
+        at_work = [
+            by
+            for by, choices in users.items()
+            if values[by] in choices and (not keys()[by].needs or keys()[by].needs in supplied)
+        ]
         if users and not at_work:
             missing = {keys()[by].needs for by, choices in users.items() if values[by] in choices}
             cures = {_supplier(need): _suppliers(need) for need in missing} or users
@@ -272,8 +310,12 @@ def used(name: str) -> tuple[str, ...]:
 @cache
 def _users(name: str) -> dict[str, tuple[str, ...]]:
     """By key the choices that look at this key; nothing where the node itself does."""
-    users = {by: tuple(choice.name for choice in key.choices.values()
-                       if name in choice.keys or name in key.keys and choice.part) for by, key in keys().items()}
+    users = {
+        by: tuple(
+            choice.name for choice in key.choices.values() if name in choice.keys or name in key.keys and choice.part
+        )
+        for by, key in keys().items()
+    }
     return {by: choices for by, choices in users.items() if choices}
 
 
@@ -282,6 +324,6 @@ def _shown(value: object) -> str:
 
 
 def _or(names: Any) -> str:
-    """"a", "b" or "c"."""
+    """ "a", "b" or "c"."""
     *most, last = map(_shown, names)
     return f"{', '.join(most)} or {last}" if most else last

@@ -1,4 +1,5 @@
 """Which decimal numbers a double holds: one rule for filters, attributes, the command line and scenarios."""
+
 from __future__ import annotations
 
 import math

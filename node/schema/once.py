@@ -1,4 +1,5 @@
 """Objects of JSON in which no name stands twice: which of the two is meant, nobody knows."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence

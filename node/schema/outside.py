@@ -46,8 +46,9 @@ class Part(NamedTuple):
         try:
             text = self.file.read_bytes()
         except OSError as error:
-            raise OutsideError(f"{self.file}: cannot be read any more: {error.strerror}; put it back "
-                               "and start again") from None
+            raise OutsideError(
+                f"{self.file}: cannot be read any more: {error.strerror}; put it back and start again"
+            ) from None
         if hashlib.sha256(text).hexdigest() != self.sha256:
             raise OutsideError(f"{self.file}: has changed since it was loaded; start again")
         return text
@@ -56,8 +57,10 @@ class Part(NamedTuple):
 def parts(kind: Kind) -> tuple[Part, ...]:
     """All parts of a kind. Raises OutsideError."""
     if kind in _loading:
-        raise OutsideError(f"{kind[1]}: a file imports what is made of the parts themselves, such as the broker; "
-                           "import what docs/extending.md names")
+        raise OutsideError(
+            f"{kind[1]}: a file imports what is made of the parts themselves, such as the broker; "
+            "import what docs/extending.md names"
+        )
     _loading.add(kind)
     try:
         return loaded(kind, os.environ.get(kind[1], ""))
@@ -69,8 +72,10 @@ def parts(kind: Kind) -> tuple[Part, ...]:
 def loaded(kind: Kind, files: str) -> tuple[Part, ...]:
     """The same, of these files and what is installed; each is loaded once."""
     group, variable, attribute = kind
-    return (*_installed(group),
-            *(_of_file(Path(name), variable, attribute) for name in files.split(os.pathsep) if name))
+    return (
+        *_installed(group),
+        *(_of_file(Path(name), variable, attribute) for name in files.split(os.pathsep) if name),
+    )
 
 
 def _installed(group: str) -> Iterator[Part]:
@@ -80,8 +85,10 @@ def _installed(group: str) -> Iterator[Part]:
             value = point.load()
             spec = importlib.util.find_spec(point.module)
         except Exception as error:  # other people's code
-            raise OutsideError(f"{source}: {group}: {point.value}: cannot be loaded ({type(error).__name__}: {error}); "
-                               "correct or uninstall it") from None
+            raise OutsideError(
+                f"{source}: {group}: {point.value}: cannot be loaded ({type(error).__name__}: {error}); "
+                "correct or uninstall it"
+            ) from None
         file = Path(spec.origin) if spec is not None and spec.origin is not None else Path(point.module)
         yield Part(point.name, value, file, source, _digest(file))
 
@@ -90,8 +97,9 @@ def _of_file(file: Path, variable: str, attribute: str) -> Part:
     try:
         digest = hashlib.sha256(file.read_bytes()).hexdigest()
     except OSError as error:
-        raise OutsideError(f"{variable}: {file}: cannot be read: {error.strerror}; give Python files, with "
-                           f"{os.pathsep} between them") from None
+        raise OutsideError(
+            f"{variable}: {file}: cannot be read: {error.strerror}; give Python files, with {os.pathsep} between them"
+        ) from None
     spec = importlib.util.spec_from_file_location(f"roamcast_part_{file.stem}_{digest[:8]}", file)
     if spec is None or spec.loader is None:
         raise OutsideError(f"{variable}: {file}: not a Python file; give one whose name ends in .py")
@@ -99,8 +107,9 @@ def _of_file(file: Path, variable: str, attribute: str) -> Part:
     try:
         spec.loader.exec_module(module)
     except Exception as error:
-        raise OutsideError(f"{variable}: {file}: cannot be loaded ({type(error).__name__}: "
-                           f"{error}); correct it") from None
+        raise OutsideError(
+            f"{variable}: {file}: cannot be loaded ({type(error).__name__}: {error}); correct it"
+        ) from None
     if not hasattr(module, attribute):
         raise OutsideError(f"{variable}: {file}: found no {attribute} in it; see docs/extending.md")
     return Part(file.stem, getattr(module, attribute), file, file.name, digest)

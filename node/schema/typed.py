@@ -4,6 +4,7 @@
 
 tests/test_types.py holds it all current.
 """
+
 from __future__ import annotations
 
 import json
@@ -14,8 +15,16 @@ from node.schema import FOLDER, UNSIGNED, Field, MessageSchema, Type, config, me
 NODE = FOLDER.parent
 _OF_THE_RADIO = ("base_rate", "data_rate")  # a scenario takes them from its table [radio]
 _PYTHON = dict.fromkeys(UNSIGNED, "int") | {
-    "node": "NodeId", "epoch": "Epoch", "f64": "float", "bool": "bool", "text": "str", "bytes": "bytes",
-    "attributes": "Mapping[str, Value]", "filter": "Filter", "message": "Message"}
+    "node": "NodeId",
+    "epoch": "Epoch",
+    "f64": "float",
+    "bool": "bool",
+    "text": "str",
+    "bytes": "bytes",
+    "attributes": "Mapping[str, Value]",
+    "filter": "Filter",
+    "message": "Message",
+}
 _MESSAGES = '''\
 """Written by `python -m node.schema.typed` from schema/messages.toml: change it there, and write this again."""
 
@@ -68,9 +77,13 @@ def files() -> dict[Path, str]:
 
 def _tables() -> dict[str, dict[str, list[str]]]:
     """The written tables of each page, by the name in the comment above them."""
-    return {"scenario.md": {"keys": key_rows(), "choices": choice_rows(*config.ours())},
-            "protocols.md": {"routing": choice_rows("strategy", "forwarding"),
-                             "reconciliation": choice_rows("reconcile", with_keys=True)}}
+    return {
+        "scenario.md": {"keys": key_rows(), "choices": choice_rows(*config.ours())},
+        "protocols.md": {
+            "routing": choice_rows("strategy", "forwarding"),
+            "reconciliation": choice_rows("reconcile", with_keys=True),
+        },
+    }
 
 
 def _page(page: Path, tables: dict[str, list[str]]) -> str:
@@ -83,17 +96,19 @@ def _page(page: Path, tables: dict[str, list[str]]) -> str:
 
 def write() -> list[Path]:
     """Write those that say something else; gives them."""
-    old = [path for path, text in files().items()
-           if not path.exists() or path.read_text(encoding="utf-8") != text]
+    old = [path for path, text in files().items() if not path.exists() or path.read_text(encoding="utf-8") != text]
     for path in old:
         path.write_text(files()[path], encoding="utf-8")
     return old
 
 
 def _keys() -> str:
-    return _KEYS.format(fields="\n".join(
-        f"    {key.name}: {key.python.__name__} = {_literal(key.default)}  # {_unit(key)}{key.doc}"
-        for key in config.ours().values()))
+    return _KEYS.format(
+        fields="\n".join(
+            f"    {key.name}: {key.python.__name__} = {_literal(key.default)}  # {_unit(key)}{key.doc}"
+            for key in config.ours().values()
+        )
+    )
 
 
 def _literal(value: object) -> str:
@@ -124,29 +139,44 @@ def choice_rows(*names: str, with_keys: bool = False) -> list[str]:
 
 def _of(supply: str) -> str:
     """The choices that supply this, as the docs name them."""
-    return " or ".join(f'`{key.name} = "{choice.name}"`' for key in config.ours().values()
-                       for choice in key.choices.values() if supply in choice.supplies)
+    return " or ".join(
+        f'`{key.name} = "{choice.name}"`'
+        for key in config.ours().values()
+        for choice in key.choices.values()
+        if supply in choice.supplies
+    )
 
 
 def _range(key: config.Key) -> str:
     if key.range is not None:
         bounds = f"from {key.range[0]:g} to {key.range[1]:.10g}"
-        return bounds + "".join(f", {word} `{other}`" for word, other in
-                                (("at least", key.at_least), ("at most", key.at_most)) if other)
+        return bounds + "".join(
+            f", {word} `{other}`" for word, other in (("at least", key.at_least), ("at most", key.at_most)) if other
+        )
     return f"at most {key.longest} characters" if key.longest else ", ".join(f'`"{name}"`' for name in key.choices)
 
 
 def _messages() -> str:
     tables = messages().values()
-    return _MESSAGES.format(names="\n".join(f'    "{table.class_name}",' for table in tables),
-                            classes="\n".join(_class(table) for table in tables))
+    return _MESSAGES.format(
+        names="\n".join(f'    "{table.class_name}",' for table in tables),
+        classes="\n".join(_class(table) for table in tables),
+    )
 
 
 def _class(table: MessageSchema) -> str:
     """In two: a NamedTuple takes no second base."""
     fields = [f"    {field.name}: {_python(field.type)}  # {_unit(field)}{field.doc}" for field in table.fields]
-    return "\n".join([f"class _{table.class_name}(NamedTuple):", *(fields or ["    pass"]), "",
-                      f"class {table.class_name}(_{table.class_name}, Message):", f'    """{table.doc}"""', ""])
+    return "\n".join(
+        [
+            f"class _{table.class_name}(NamedTuple):",
+            *(fields or ["    pass"]),
+            "",
+            f"class {table.class_name}(_{table.class_name}, Message):",
+            f'    """{table.doc}"""',
+            "",
+        ]
+    )
 
 
 def _unit(of: Field | config.Key) -> str:

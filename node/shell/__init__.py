@@ -1,4 +1,5 @@
 """What a node needs on a real host besides timers: its radio, its files, its boot epoch."""
+
 from __future__ import annotations
 
 import contextlib

@@ -1,4 +1,5 @@
 """The boot epoch of a node: a state file stores it, and it grows at every start, with or without a clock."""
+
 from __future__ import annotations
 
 import json
@@ -33,8 +34,10 @@ def next_epoch(path: Path, node: NodeId) -> Epoch:
         clock = int(time.time())
         epoch = max(last + 1, clock if last == 0 and clock < 2**32 - 2**20 else 1)
         if last == 0 and epoch < BORN:
-            say(f"{path}: not found, and the clock is wrong: this life has epoch {epoch}; if this node ran "
-                "before, other nodes will consider this life older; set the clock and start again")
+            say(
+                f"{path}: not found, and the clock is wrong: this life has epoch {epoch}; if this node ran "
+                "before, other nodes will consider this life older; set the clock and start again"
+            )
         if epoch >= 2**32:
             raise DaemonError(f"{path}: epoch {last} is the largest possible; give the node another id")
         scratch = path.with_name(path.name + ".new")
@@ -49,8 +52,9 @@ def next_epoch(path: Path, node: NodeId) -> Epoch:
         finally:
             os.close(folder)
     except OSError as error:
-        raise DaemonError(f"{path}: cannot store the boot epoch ({error.strerror}); "
-                          "give another path for --state") from None
+        raise DaemonError(
+            f"{path}: cannot store the boot epoch ({error.strerror}); give another path for --state"
+        ) from None
     return epoch
 
 
@@ -65,8 +69,9 @@ def _last_epoch(path: Path, node: NodeId) -> Epoch:
         if not (type(epoch) is int and 0 < epoch < 2**32):
             raise ValueError
     except (ValueError, TypeError, KeyError):
-        raise DaemonError(f"{path}: not a node's state; remove it if you do not need it "
-                          "(the clock then gives the next epoch)") from None
+        raise DaemonError(
+            f"{path}: not a node's state; remove it if you do not need it (the clock then gives the next epoch)"
+        ) from None
     if owner != node:
         raise DaemonError(f"{path}: found the state of node {owner}, not of {node}; give another path for --state")
     if more:

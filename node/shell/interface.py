@@ -3,6 +3,7 @@
 The kernel reports over rtnetlink that links or addresses changed. Their new state is looked up by name, because
 a device that vanished and returned is another one with the old name.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -103,8 +104,9 @@ class Bell:
     def __init__(self) -> None:
         self._socket: socket.socket | None = None
         with contextlib.suppress(OSError):  # without it one looks now and then
-            self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK,
-                                         socket.NETLINK_ROUTE)
+            self._socket = socket.socket(
+                socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.NETLINK_ROUTE
+            )
             self._socket.bind((0, LINKS | IPV4 | IPV6))
 
     async def rings(self) -> None:

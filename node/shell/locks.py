@@ -3,6 +3,7 @@
 Two nodes that write the same records, or use the same boot epoch, ruin both lives. The lock (flock) ends with its
 process, however that ends. A lock file that was left behind blocks nobody.
 """
+
 from __future__ import annotations
 
 import contextlib

@@ -10,6 +10,7 @@ A full file of records becomes a piece `NAME.1`, `NAME.2`, ... and a new file be
 current state (this life, its subscriptions, links, neighbors), so that the oldest pieces can be deleted. A journal
 cannot be cut within a life, or it would not replay: pieces of earlier lives are deleted first, and then it ends.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -29,14 +30,21 @@ from node.shell import DaemonError, say
 PIECES = 8  # in a budget, the one being written included
 SLOW = 0.5  # s; a disk that takes longer to sync is told of
 # what a record begins, and which fields it is known by; the record that ends it; a later one takes its place
-STANDING = {"node_started": (), "subscribed": ("client", "hash"), "link_gained": ("link",),
-            "neighbor_up": ("neighbor",), "tree_state": (), "interface": (), "clock": ()}
+STANDING = {
+    "node_started": (),
+    "subscribed": ("client", "hash"),
+    "link_gained": ("link",),
+    "neighbor_up": ("neighbor",),
+    "tree_state": (),
+    "interface": (),
+    "clock": (),
+}
 ENDS = {"unsubscribed": "subscribed", "link_lost": "link_gained", "neighbor_down": "neighbor_up"}
 
 
 def pieces(path: Path) -> list[Path]:
     """The full pieces of a rotated file, oldest first."""
-    found = [p for p in path.parent.glob(f"{_escaped(path.name)}.*") if p.name[len(path.name) + 1:].isdecimal()]
+    found = [p for p in path.parent.glob(f"{_escaped(path.name)}.*") if p.name[len(path.name) + 1 :].isdecimal()]
     return sorted(found, key=lambda p: int(p.suffix[1:]))
 
 
@@ -167,7 +175,7 @@ class Records:
         whole = os.fstat(self._disk.fileno()).st_size
         try:
             while data:
-                data = data[self._disk.write(data):]
+                data = data[self._disk.write(data) :]
         except OSError as error:
             if not self.lost:
                 say(f"{self._disk.name}: {error.strerror}; records are lost until this is fixed")
@@ -245,8 +253,11 @@ class FieldRecords(Records):
         if self._synced and (self._journal is None or self._journal.synced):
             return self._sync or self._file is None
         full = None
-        if self._budget is not None and self._standing and self._size() >= max(self._budget // PIECES,
-                                                                               2 * self._carried):
+        if (
+            self._budget is not None
+            and self._standing
+            and self._size() >= max(self._budget // PIECES, 2 * self._carried)
+        ):
             full = self._rotate(list(self._standing.values()))
         return await trio.to_thread.run_sync(self._sync_all, full)
 
@@ -269,8 +280,10 @@ class FieldRecords(Records):
             self._journal.sync()
         if (took := time.monotonic() - began) > SLOW and not self._slow and self._file is not None:
             self._slow = True
-            say(f"the disk took {took:.1f} s to sync {self._path}: a power cut may lose that much more than "
-                "the last second")
+            say(
+                f"the disk took {took:.1f} s to sync {self._path}: a power cut may lose that much more than "
+                "the last second"
+            )
             self._from_thread.append(self._line("slow_sync", self._now, seconds=round(took, 3)))
         return worked
 
@@ -280,8 +293,7 @@ class FieldRecords(Records):
             os.fsync(self._disk.fileno())
         except OSError as error:
             self._sync = self._synced = False
-            say(f"{self._path}: cannot be synced ({error.strerror}); a power cut may lose more than the last "
-                "second")
+            say(f"{self._path}: cannot be synced ({error.strerror}); a power cut may lose more than the last second")
         return self._sync
 
     def _size(self) -> int:
@@ -304,8 +316,9 @@ class FieldRecords(Records):
             self._no_more_pieces(error)
             return None
         full, self._file = self._file, fresh
-        self._write([self._line("continued", self._now, piece=int(piece.suffix[1:]) + 1, carried=len(standing)),
-                     *standing])
+        self._write(
+            [self._line("continued", self._now, piece=int(piece.suffix[1:]) + 1, carried=len(standing)), *standing]
+        )
         self._synced, self._carried = False, self._size()
         return full
 
@@ -320,8 +333,7 @@ class FieldRecords(Records):
             self._no_more_pieces(error)
 
     def _no_more_pieces(self, error: OSError) -> None:
-        say(f"{self._path}: cannot be rotated ({error.strerror}); it will exceed its part of the disk "
-            "budget")
+        say(f"{self._path}: cannot be rotated ({error.strerror}); it will exceed its part of the disk budget")
         self._budget = None
 
 

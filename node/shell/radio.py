@@ -3,6 +3,7 @@
 What cannot be sent is lost, as over any radio. If the interface goes down, changes its address, vanishes or
 returns, the radio follows it by name.
 """
+
 from __future__ import annotations
 
 import errno
@@ -144,9 +145,11 @@ class Radio:
     def warn(self) -> None:
         """Tell people if the interface is in a mode in which the node hears no neighbors."""
         if managed(self.interface):
-            say(f"{self.interface} is in managed mode, so it hears only what an access point forwards, and no "
+            say(
+                f"{self.interface} is in managed mode, so it hears only what an access point forwards, and no "
                 "neighbor directly; "
-                f"use `roamcast radio up {self.interface} --ibss NAME --channel N` for ad hoc mode")
+                f"use `roamcast radio up {self.interface} --ibss NAME --channel N` for ad hoc mode"
+            )
 
     async def follow(self, tick: Callable[[], object]) -> None:
         """Follow the interface when it goes down, changes its address, vanishes or returns. `tick()` is called before
@@ -207,20 +210,26 @@ class Radio:
         name = self.interface
         if seen is None or seen.address is None:
             example = "10.77.0.1/24 brd +" if self._family == "ipv4" else "fe80::77:1/64"
-            raise DaemonError(f"interface {name} has no {_NAMES[self._family]} address; give it one, for "
-                              "example "
-                              f"`ip address add {example} dev {name}`, or use `ip link set {name} up` if it "
-                              "then gets one itself")
+            raise DaemonError(
+                f"interface {name} has no {_NAMES[self._family]} address; give it one, for "
+                "example "
+                f"`ip address add {example} dev {name}`, or use `ip link set {name} up` if it "
+                "then gets one itself"
+            )
         if seen.broadcast is None and self._broadcast is None:
             # the kernel takes none for a loopback, and says nothing
-            cure = ("give --broadcast 127.255.255.255" if seen.address.startswith("127.") else
-                    f"set one (`ip address change ... brd + dev {name}`) or give --broadcast")
+            cure = (
+                "give --broadcast 127.255.255.255"
+                if seen.address.startswith("127.")
+                else f"set one (`ip address change ... brd + dev {name}`) or give --broadcast"
+            )
             raise DaemonError(f"interface {name} has no broadcast address; {cure}")
 
     def _open(self) -> socket.socket:
         """The socket on the interface as it is now. Raises DaemonError."""
-        opened = socket.socket(socket.AF_INET6 if self._family == "ipv6" else socket.AF_INET,
-                               socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+        opened = socket.socket(
+            socket.AF_INET6 if self._family == "ipv6" else socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK
+        )
         try:
             if self._family == "ipv6":
                 opened.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
@@ -235,8 +244,10 @@ class Radio:
         except OSError as error:
             opened.close()
             if error.errno == errno.EADDRINUSE:
-                raise DaemonError(f"UDP port {self._port} is in use on {self.interface}, perhaps by another node; "
-                                  "stop that, or give another --port") from None
+                raise DaemonError(
+                    f"UDP port {self._port} is in use on {self.interface}, perhaps by another node; "
+                    "stop that, or give another --port"
+                ) from None
             raise DaemonError(f"UDP port {self._port} on {self.interface}: {error.strerror}") from None
         return opened
 

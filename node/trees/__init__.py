@@ -7,6 +7,7 @@ routing), with the incarnations and reconfiguration identifiers of the design. A
 restarted since hears neither. The `rid` of a reconfiguration is the lost link's LinkId. Merges, joins and elections are
 plain `gained`.
 """
+
 from __future__ import annotations
 
 from typing import NamedTuple, Protocol

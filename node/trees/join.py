@@ -56,6 +56,7 @@ Liveness. The leader that comes first in a connected part never asks to join ano
 never, or only to a walk that it is about to refuse; whoever borders on its tree is granted. Two that wait
 for each other both get "busy" at once, and try again after random pauses.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -132,16 +133,21 @@ class Join:
         # (seeker, request) -> its join; one that was granted just now is needed longest
         self._crossings: Memory[tuple[NodeId, int], _Crossing] = Memory(REMEMBERED)
         self.relayed: HopMessages = {
-            wire.Join: self._join, wire.Grant: self._answer, wire.Refuse: self._answer,
-            wire.Activate: self._activate, wire.Replaced: self._replaced}
+            wire.Join: self._join,
+            wire.Grant: self._answer,
+            wire.Refuse: self._answer,
+            wire.Activate: self._activate,
+            wire.Replaced: self._replaced,
+        }
 
     @property
     def pending(self) -> bool:
         return self._pending is not None
 
     # ---- the root that asks ---------------------------------------------------------------------
-    def start(self, route: tuple[NodeId, ...], rid: LinkId | None, path: tuple[NodeId, ...] | None,
-              hops: int, done: Done) -> None:
+    def start(
+        self, route: tuple[NodeId, ...], rid: LinkId | None, path: tuple[NodeId, ...] | None, hops: int, done: Done
+    ) -> None:
         """Ask to join over `route` (this root, ..., near end, far end); `done(outcome)` is called once.
 
         That is always later. `hops`: how many there are to the other root, as far as is known.
@@ -180,8 +186,11 @@ class Join:
     # ---- the walk -----------------------------------------------------------------------------------
     def _join(self, sender: Peer, message: wire.Join) -> None:
         route, walk = message.route, message.walk
-        if len(route) < 2 or len({*route, *walk}) != len(route) + len(walk) - (1 if walk else 0) \
-                or (walk and walk[0] != route[-1]):
+        if (
+            len(route) < 2
+            or len({*route, *walk}) != len(route) + len(walk) - (1 if walk else 0)
+            or (walk and walk[0] != route[-1])
+        ):
             self._station.dropped("bad_route")
         elif not walk:
             self._join_on_route(sender.node, message)
@@ -199,8 +208,10 @@ class Join:
             self._station.dropped("bad_route")
             return
         if at + 1 == len(route):
-            self._crossings.remember((route[0], message.request), _Crossing(
-                sender, _link(message.rid), message.path or None, self._env.now() + self._memory()))
+            self._crossings.remember(
+                (route[0], message.request),
+                _Crossing(sender, _link(message.rid), message.path or None, self._env.now() + self._memory()),
+            )
             self._walk(message._replace(walk=(self._me,), path=()), sender)
         elif self._tree.parent != sender or self._next_hop(route, at) is None:
             self._refuse(message, sender, "gone")
@@ -238,8 +249,13 @@ class Join:
         at = chain.index(self._me) if self._me in chain else -1
         last = at + 1 == len(chain)
         granted = isinstance(message, wire.Grant)
-        if at < 0 or len(message.route) < 2 or (message.walk and message.walk[0] != message.route[-1]) \
-                or (last and granted) or (not last and chain[at + 1] != sender.node):
+        if (
+            at < 0
+            or len(message.route) < 2
+            or (message.walk and message.walk[0] != message.route[-1])
+            or (last and granted)
+            or (not last and chain[at + 1] != sender.node)
+        ):
             self._station.dropped("bad_route")
         elif at == 0:
             self._conclude(message)
@@ -304,8 +320,7 @@ class Join:
         new = LinkId.between(route[-2], route[-1], message.nonce)
         opens = at + 2 == len(route)
         link = new if opens else tree.links[node]
-        self._relay.send(node, message._replace(over=link.nonce),
-                        lambda: tree.lose(link, "unanswered", tell=True))
+        self._relay.send(node, message._replace(over=link.nonce), lambda: tree.lose(link, "unanswered", tell=True))
         if not opens:
             tree.set_parent(node)
         self._notify(rid, new, message.path or None, route)
@@ -351,8 +366,9 @@ class Join:
         return None
 
     # ---- who is told of a replacement ------------------------------------------------------------------
-    def _notify(self, rid: LinkId | None, new: LinkId, path: tuple[NodeId, ...] | None,
-                route: tuple[NodeId, ...]) -> None:
+    def _notify(
+        self, rid: LinkId | None, new: LinkId, path: tuple[NodeId, ...] | None, route: tuple[NodeId, ...]
+    ) -> None:
         for role in roles(self._me, rid, route):
             if rid is not None and (role not in OLD_ENDS or self._tree.had(rid)):
                 self._notices.replaced(rid, rid, new, path, role)

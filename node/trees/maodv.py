@@ -15,6 +15,7 @@ Supplies the whole reconfiguration path. `replaced` is called with one role a ca
 new_near and new_far (ends of the new link, before its `gained`), old_far (far end of the lost link) or
 on_path.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -64,8 +65,12 @@ class Maodv:
         self.search = Search(around, self, self.join)
         self.merge = Merge(around, self, self.join)
         self.relayed_messages: HopMessages = {
-            **self.join.relayed, **self.search.relayed, **self.merge.relayed, wire.Leave: self._leave,
-            wire.Probe: self._probe}
+            **self.join.relayed,
+            **self.search.relayed,
+            **self.merge.relayed,
+            wire.Leave: self._leave,
+            wire.Probe: self._probe,
+        }
         self.hop_messages: HopMessages = {wire.Rreq: self.search.request_heard}
         self.link_messages: LinkMessages = {wire.Leader: self._leader}
 
@@ -92,8 +97,9 @@ class Maodv:
         """Ask over the link, to a parent or a child: no answer says sooner than silence that it is gone."""
         link = self.links.get(peer.node)
         if link is not None:
-            self._relay.send(peer.node, wire.Probe(link.nonce), lambda: self.lose(link, "unanswered", tell=True),
-                             tries=tries)
+            self._relay.send(
+                peer.node, wire.Probe(link.nonce), lambda: self.lose(link, "unanswered", tell=True), tries=tries
+            )
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.merge.hello_received(peer.node, hello)
@@ -192,6 +198,7 @@ class Maodv:
             self.lose(link, "unanswered", tell=True)
             if failed is not None:
                 failed()
+
         self._relay.send(self.parent, message, unanswered)
 
     def _probe(self, sender: Peer, message: wire.Probe) -> None:
@@ -224,9 +231,17 @@ class Maodv:
 
     def _tell(self, links: list[LinkId]) -> None:
         if links:
-            self._channels.send(links, wire.Leader(
-                leader=self.leader, epoch=self.leader_epoch, sequence=self.sequence, depth=self.depth,
-                seeking=self.standing in SEEKING, path=self.root_path))
+            self._channels.send(
+                links,
+                wire.Leader(
+                    leader=self.leader,
+                    epoch=self.leader_epoch,
+                    sequence=self.sequence,
+                    depth=self.depth,
+                    seeking=self.standing in SEEKING,
+                    path=self.root_path,
+                ),
+            )
 
     def _changed(self) -> None:
         self._record()
@@ -239,8 +254,11 @@ class Maodv:
             self._station.dropped("not_parent")
             return
         path = message.path
-        if (not has_come(path[::-1], self.me, far)
-                or message.depth >= DEEPEST - 1 or len(path) != min(message.depth + 1, PATH)):
+        if (
+            not has_come(path[::-1], self.me, far)
+            or message.depth >= DEEPEST - 1
+            or len(path) != min(message.depth + 1, PATH)
+        ):
             self._station.dropped("bad_path")
             return
         same = message.leader == self.leader
@@ -266,6 +284,7 @@ class Maodv:
         status = self.status()
         if status != self._recorded:
             self._recorded = status
-            self._env.record("tree_state", leader=status.leader, depth=status.depth, parent=status.parent,
-                            seeking=status.seeking)
+            self._env.record(
+                "tree_state", leader=status.leader, depth=status.depth, parent=status.parent, seeking=status.seeking
+            )
             self._notices.tree_changed()

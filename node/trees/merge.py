@@ -6,6 +6,7 @@ leader (OFFER, up the tree, collecting the way back); the leader gathers offers 
 through the best, as in join.py. Refused as busy it tries again after random, growing pauses: the leader of
 lowest id never gives in, so it is never busy for long, and every merge leaves one tree less.
 """
+
 from __future__ import annotations
 
 from enum import auto
@@ -136,11 +137,14 @@ class Merge:
 
     def _offer(self, sender: Peer, message: wire.Offer) -> None:
         hops, far = message.hops, message.far
-        if not has_come(hops, self._me, sender.node) or far in hops or far == self._me \
-                or not self._tree.is_child(sender.node):
+        if (
+            not has_come(hops, self._me, sender.node)
+            or far in hops
+            or far == self._me
+            or not self._tree.is_child(sender.node)
+        ):
             self._station.dropped("bad_route")
-        elif self._tree.settled and message.leader != self._tree.leader \
-                and self._allowed(message.leader, FORWARDS):
+        elif self._tree.settled and message.leader != self._tree.leader and self._allowed(message.leader, FORWARDS):
             self._rise(message)
 
     # ---- the leader that gives in ------------------------------------------------------------------
@@ -165,14 +169,18 @@ class Merge:
         self._env.call_later(delay, self._join)
 
     def _join(self) -> None:
-        if self._tree.standing is not Standing.LEADER or not self._offers or self._tries + self._busy == TRIES \
-                + BUSY_TRIES:
+        if (
+            self._tree.standing is not Standing.LEADER
+            or not self._offers
+            or self._tries + self._busy == TRIES + BUSY_TRIES
+        ):
             self._end("refused")
             return
         best = min(self._offers)
         self._enter(Phase.JOINING)
-        self._joins.start(best.route, None, None, len(best.route) + best.distance,
-                              lambda outcome: self._answered(best, outcome))
+        self._joins.start(
+            best.route, None, None, len(best.route) + best.distance, lambda outcome: self._answered(best, outcome)
+        )
 
     def _answered(self, offer: Offer, outcome: str) -> None:
         if outcome == "joined":
@@ -192,6 +200,11 @@ class Merge:
     def _end(self, outcome: str) -> None:
         self._offers = []
         self._enter(Phase.IDLE)
-        self._env.record("repair_ended", rid=None, cause="merge", outcome=outcome,
-                         attempts=self._tries + self._busy + (outcome == "joined"),
-                         seconds=self._env.now() - self._began)
+        self._env.record(
+            "repair_ended",
+            rid=None,
+            cause="merge",
+            outcome=outcome,
+            attempts=self._tries + self._busy + (outcome == "joined"),
+            seconds=self._env.now() - self._began,
+        )

@@ -1,4 +1,5 @@
 """No tree: for routing that needs none (node/routing/flooding.py). Every node stands alone."""
+
 from __future__ import annotations
 
 from node.seams import TreeStatus

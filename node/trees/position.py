@@ -1,4 +1,5 @@
 """Where a node of `maodv` stands in its tree: the states, and what the tree's parts may read and ask of it."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping

@@ -15,6 +15,7 @@ within milliseconds, and are the best by its measure. And a fragment that seeks,
 higher: where a leader dies, or a tree breaks into many, all who are left are orphans (section 5.1.2 has a protocol of
 its own for that). They gather below the lowest id, who elects itself as soon as an attempt has found nobody but such.
 """
+
 from __future__ import annotations
 
 from enum import auto
@@ -64,8 +65,9 @@ class Candidate(NamedTuple):
     seeking: bool  # an orphan's, too
 
 
-def reconfiguration_path(former: tuple[NodeId, ...], route: tuple[NodeId, ...],
-                         far_path: tuple[NodeId, ...]) -> tuple[NodeId, ...] | None:
+def reconfiguration_path(
+    former: tuple[NodeId, ...], route: tuple[NodeId, ...], far_path: tuple[NodeId, ...]
+) -> tuple[NodeId, ...] | None:
     """From the near old end over the new link to the far old end; None if the far side's trees do not meet.
 
     `former`: root path of the near old end before the loss, (near old end, far old end, ...); `route`: (near
@@ -75,8 +77,8 @@ def reconfiguration_path(former: tuple[NodeId, ...], route: tuple[NodeId, ...],
     ancestors = former[1:]
     for up, node in enumerate(far_path):
         if node in ancestors:
-            down = ancestors[:ancestors.index(node)]
-            path = (*route[:-1], *far_path[:up + 1], *reversed(down))
+            down = ancestors[: ancestors.index(node)]
+            path = (*route[:-1], *far_path[: up + 1], *reversed(down))
             return path if len(path) <= PATH and len(set(path)) == len(path) else None
     return None
 
@@ -85,7 +87,7 @@ def meeting(root_path: tuple[NodeId, ...], former: tuple[NodeId, ...]) -> tuple[
     """A root path up to where it meets the seeker's former one, which is all that the seeker needs of it."""
     for up, node in enumerate(root_path):
         if node in former:
-            return root_path[:up + 1]
+            return root_path[: up + 1]
     return root_path
 
 
@@ -157,9 +159,17 @@ class Search:
 
     def _ask(self) -> None:
         self._request = (self._request + 1) & 0xFFFFFFFF
-        self._station.broadcast(wire.Rreq(
-            rid=self._rid, request=self._request, attempt=self._attempt, depth=self._depth,
-            former=self._former[:PATH], hops=(self._me,), crossing=None))
+        self._station.broadcast(
+            wire.Rreq(
+                rid=self._rid,
+                request=self._request,
+                attempt=self._attempt,
+                depth=self._depth,
+                former=self._former[:PATH],
+                hops=(self._me,),
+                crossing=None,
+            )
+        )
 
     def _choose(self) -> None:
         if not self._candidates or self._tries == TRIES:
@@ -195,8 +205,14 @@ class Search:
         self._candidates = []
         if self._timer is not None:
             self._timer.cancel()
-        self._env.record("repair_ended", rid=_text(rid), cause="repair", outcome=outcome,
-                         attempts=self._attempt, seconds=self._env.now() - self._began)
+        self._env.record(
+            "repair_ended",
+            rid=_text(rid),
+            cause="repair",
+            outcome=outcome,
+            attempts=self._attempt,
+            seconds=self._env.now() - self._began,
+        )
         if outcome == "elected":
             if rid is not None:
                 self._notices.abandoned(rid)
@@ -217,7 +233,7 @@ class Search:
         elif self._me not in message.path:
             far_path = (*hops[crossing:], *message.path[1:])[:PATH]
             far_depth = message.depth + len(hops) - 1 - crossing
-            self._candidates.append(Candidate(hops[:crossing + 1], far_path, far_depth, message.seeking))
+            self._candidates.append(Candidate(hops[: crossing + 1], far_path, far_depth, message.seeking))
             if message.seeking:
                 return
             if self._phase is Phase.COLLECTING and not self._answered:
@@ -243,8 +259,9 @@ class Search:
         if tree.parent == sender.node:
             if self._first(message) and len(hops) <= self._config.request_hops:
                 forward = message._replace(hops=(*hops, self._me))
-                self._env.call_later(self._env.random.random() * FORWARD_JITTER,
-                                     lambda: self._station.broadcast(forward))
+                self._env.call_later(
+                    self._env.random.random() * FORWARD_JITTER, lambda: self._station.broadcast(forward)
+                )
         elif sender.node not in tree.links:
             self._crossed(message, len(hops))
 
@@ -269,16 +286,23 @@ class Search:
         if seeking and hops[0] < tree.leader:
             return
         if tree.depth <= message.depth or message.attempt > 1 or seeking:
-            self._relay.send(hops[-2], wire.Rrep(
-                request=message.request, hops=hops, crossing=crossing, depth=tree.depth,
-                path=meeting(tree.root_path, message.former[1:]), seeking=seeking))
+            self._relay.send(
+                hops[-2],
+                wire.Rrep(
+                    request=message.request,
+                    hops=hops,
+                    crossing=crossing,
+                    depth=tree.depth,
+                    path=meeting(tree.root_path, message.former[1:]),
+                    seeking=seeking,
+                ),
+            )
         elif len(hops) < HOPS and len(hops) - crossing <= self._config.request_hops:
             tree.relay_up(message._replace(hops=hops, crossing=crossing))
 
     def _sound(self, sender: Peer, message: wire.Rreq) -> bool:
         hops = message.hops
-        return (has_come(hops, self._me, sender.node) and len(hops) < HOPS
-                and sender.node in self._neighbors.two_way)
+        return has_come(hops, self._me, sender.node) and len(hops) < HOPS and sender.node in self._neighbors.two_way
 
     def _first(self, message: wire.Rreq) -> bool:
         return self._seen.first_time((message.hops[0], message.request))

@@ -1,4 +1,5 @@
 """What a tree does that nothing moves: none of what others tell it matters, and it has no messages of its own."""
+
 from __future__ import annotations
 
 from node import wire

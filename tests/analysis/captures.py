@@ -1,5 +1,6 @@
 """Captures for the tests, byte by byte: pcap and pcapng of both byte orders, frames of each link type with a datagram
 inside."""
+
 from __future__ import annotations
 
 import struct
@@ -21,14 +22,23 @@ def message(name: str, **fields: object) -> list:
 
 
 def datagram(sender: int, counter: int, *messages: list, epoch: int = 1) -> bytes:
-    values = {"magic": HEADER.magic, "version": HEADER.version, "flags": 0, "sender": sender, "epoch": epoch,
-              "counter": counter}
+    values = {
+        "magic": HEADER.magic,
+        "version": HEADER.version,
+        "flags": 0,
+        "sender": sender,
+        "epoch": epoch,
+        "counter": counter,
+    }
     return HEADER.layout.pack(*(values[name] for name, _, _ in HEADER.fields)) + cbor2.dumps(list(messages))
 
 
 def hello(sender: int, counter: int, heard: tuple[int, ...] = (), sequence: int | None = None) -> bytes:
-    return datagram(sender, counter,
-                    message("HELLO", sequence=counter if sequence is None else sequence, heard=[[h, 1] for h in heard]))
+    return datagram(
+        sender,
+        counter,
+        message("HELLO", sequence=counter if sequence is None else sequence, heard=[[h, 1] for h in heard]),
+    )
 
 
 def udp(sender: int, payload: bytes, to: int | None = None) -> bytes:
@@ -47,22 +57,31 @@ def ethernet(sender: int, payload: bytes, to: int | None = None) -> bytes:
 
 
 def ieee802_11(sender: int, payload: bytes, to: int | None = None, retry: bool = False) -> bytes:
-    return (bytes([8, 8 if retry else 0, 0, 0]) + mac(to) + mac(sender) + b"\2romcx" + b"\0\0"
-            + bytes.fromhex("aaaa030000000800")
-            + udp(sender, payload, to))
+    return (
+        bytes([8, 8 if retry else 0, 0, 0])
+        + mac(to)
+        + mac(sender)
+        + b"\2romcx"
+        + b"\0\0"
+        + bytes.fromhex("aaaa030000000800")
+        + udp(sender, payload, to)
+    )
 
 
-def radiotap(sender: int, payload: bytes, to: int | None = None, signal: int = -60, rate: int = 12,
-             retry: bool = False) -> bytes:
-    return (struct.pack("<BBHIBxHHb", 0, 0, 15, 1 << 2 | 1 << 3 | 1 << 5, rate, 5180, 0x140, signal)
-            + ieee802_11(sender, payload, to, retry))
+def radiotap(
+    sender: int, payload: bytes, to: int | None = None, signal: int = -60, rate: int = 12, retry: bool = False
+) -> bytes:
+    return struct.pack("<BBHIBxHHb", 0, 0, 15, 1 << 2 | 1 << 3 | 1 << 5, rate, 5180, 0x140, signal) + ieee802_11(
+        sender, payload, to, retry
+    )
 
 
 FRAMES = {1: ethernet, 127: radiotap, 105: ieee802_11}
 
 
-def pcap(frames: list[bytes], link: int = 1, order: str = "<", nano: bool = True, start: float = 0.0,
-         step: float = 1.0) -> bytes:
+def pcap(
+    frames: list[bytes], link: int = 1, order: str = "<", nano: bool = True, start: float = 0.0, step: float = 1.0
+) -> bytes:
     units = 10**9 if nano else 10**6
     whole = struct.pack(order + "IHHiIII", 0xA1B23C4D if nano else 0xA1B2C3D4, 2, 4, 0, 0, 65535, link)
     for k, frame in enumerate(frames):
@@ -86,8 +105,10 @@ def pcapng(frames: list[bytes], link: int = 1, order: str = "<", nano: bool = Tr
     whole += described * (1 if kind == 3 else 2)
     for k, frame in enumerate(frames):
         high, low = divmod((SECOND + k) * units, 2**32)
-        head = {6: lambda size: struct.pack(order + "IIIII", 1, high, low, size, size),
-                2: lambda size: struct.pack(order + "HHIIII", 1, 0, high, low, size, size),
-                3: lambda size: struct.pack(order + "I", size)}[kind](len(frame))
+        head = {
+            6: lambda size: struct.pack(order + "IIIII", 1, high, low, size, size),
+            2: lambda size: struct.pack(order + "HHIIII", 1, 0, high, low, size, size),
+            3: lambda size: struct.pack(order + "I", size),
+        }[kind](len(frame))
         whole += block(kind, head + frame, order)
     return whole + block(5, struct.pack(order + "III", 0, 0, 0), order)

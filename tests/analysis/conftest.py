@@ -1,4 +1,5 @@
 """One Spark for all tests of the analysis: to start it takes longer than most of them."""
+
 from __future__ import annotations
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 @pytest.fixture(scope="session")
 def spark():
     from analysis.session import context
+
     return context()
 
 
@@ -15,4 +17,5 @@ def study(spark):
     """study(path) -> the Findings of a run directory."""
     from analysis import run as runs
     from analysis.findings import findings as analyse
+
     return lambda path: analyse(spark, runs.read(path))

@@ -10,6 +10,7 @@ whoever loses its parent seeks, rather than leads at once.
 A link's break is noticed after some 0.2 to 1.1 s (docs/protocols.md), and a new neighbor counts after three
 beacons, 0.9 s at the least; the windows of publication keep clear of both.
 """
+
 from __future__ import annotations
 
 import copy
@@ -40,23 +41,42 @@ def moments(times: int) -> list[float]:
     return [SETTLED + CYCLE * k for k in range(times)]
 
 
-def scenario(times: int, positions: list[list[int]], published: Iterable[Table], subscribers: list[int],
-             faults: list[Table] | None = None,
-             **tables: Table) -> Table:
+def scenario(
+    times: int,
+    positions: list[list[int]],
+    published: Iterable[Table],
+    subscribers: list[int],
+    faults: list[Table] | None = None,
+    **tables: Table,
+) -> Table:
     found: Table = {
-        "run": {"duration": SETTLED + CYCLE * times, "deadline": 5, "grace": 2, "warm_up": 1, "capture": False,
-                "window": [1, SETTLED + CYCLE * times - 5]},
-        "mobility": {"model": "static", "positions": positions}, "radio": {"range": 110}, "node": {"replay_window": 0},
+        "run": {
+            "duration": SETTLED + CYCLE * times,
+            "deadline": 5,
+            "grace": 2,
+            "warm_up": 1,
+            "capture": False,
+            "window": [1, SETTLED + CYCLE * times - 5],
+        },
+        "mobility": {"model": "static", "positions": positions},
+        "radio": {"range": 110},
+        "node": {"replay_window": 0},
         "workload": {"subscribe": [{"hosts": subscribers, "filter": WANTED}], "publish": list(published)},
-        "faults": sorted(faults or [], key=lambda fault: fault["at"])}
+        "faults": sorted(faults or [], key=lambda fault: fault["at"]),
+    }
     for name, table in tables.items():
         found[name] = {**found.get(name, {}), **table}
     return copy.deepcopy(found)
 
 
 def burst(at: float, until: float, host: int = 0, every: float = 0.01, **event: object) -> Table:
-    return {"hosts": [host], "at": round(at, 6), "every": every, "until": round(until, 6),
-            "event": {"kind": "x", **event}}
+    return {
+        "hosts": [host],
+        "at": round(at, 6),
+        "every": every,
+        "until": round(until, 6),
+        "event": {"kind": "x", **event},
+    }
 
 
 def at_once(at: float, events: int, **event: object) -> list[Table]:
@@ -79,45 +99,62 @@ def flips(times: int, later: float = 0.0) -> list[Table]:
 
 def gaps(times: int, seconds: float) -> list[Table]:
     """The publisher's side is parted from the subscribers for so long before each moment."""
-    return [link(0, "cut", 0, 3)] + [fault for t in moments(times)
-                                     for fault in (link(t - seconds, "cut", 0, 1), link(t, "restore", 0, 1))]
+    return [link(0, "cut", 0, 3)] + [
+        fault for t in moments(times) for fault in (link(t - seconds, "cut", 0, 1), link(t, "restore", 0, 1))
+    ]
 
 
 # ---- the radio ----------------------------------------------------------------------------------------------
 def partitioned(times: int) -> Table:
-    return scenario(times, FORK, (burst(t - 8, t - 7.5, every=0.02) for t in moments(times)), [1, 2, 3],
-                    gaps(times, 10))
+    return scenario(
+        times, FORK, (burst(t - 8, t - 7.5, every=0.02) for t in moments(times)), [1, 2, 3], gaps(times, 10)
+    )
 
 
 def apart(times: int) -> Table:
-    return scenario(times, FORK, (burst(t - 4, t - 3.5, every=0.02) for t in moments(times)), [1, 2, 3],
-                    gaps(times, 10))
+    return scenario(
+        times, FORK, (burst(t - 4, t - 3.5, every=0.02) for t in moments(times)), [1, 2, 3], gaps(times, 10)
+    )
 
 
 # ---- the tree ---------------------------------------------------------------------------------------------------
 def in_flight(times: int) -> Table:
-    return scenario(times, FORK, (burst(t + 0.01, t + 0.1, every=0.005) for t in moments(times)), [1, 2, 3],
-                    flips(times))
+    return scenario(
+        times, FORK, (burst(t + 0.01, t + 0.1, every=0.005) for t in moments(times)), [1, 2, 3], flips(times)
+    )
 
 
 def seeking(times: int) -> Table:
-    return scenario(times, FORK, (burst(t + 1.05, t + 1.2) for t in moments(times)), [1, 2, 3], flips(times, 0.4),
-                    node={"replay_window": 0, "request_attempts": 6})
+    return scenario(
+        times,
+        FORK,
+        (burst(t + 1.05, t + 1.2) for t in moments(times)),
+        [1, 2, 3],
+        flips(times, 0.4),
+        node={"replay_window": 0, "request_attempts": 6},
+    )
 
 
 def unmerged(times: int) -> Table:
-    return scenario(times, FORK, (burst(t + 0.05, t + 0.5, every=0.02) for t in moments(times)), [1, 2, 3],
-                    gaps(times, 8))
+    return scenario(
+        times, FORK, (burst(t + 0.05, t + 0.5, every=0.02) for t in moments(times)), [1, 2, 3], gaps(times, 8)
+    )
 
 
 # ---- tables ---------------------------------------------------------------------------------------------------------
 def not_spread(times: int) -> Table:
     """A subscription and, in the same millisecond and four hops away, the event that it wants."""
     found = scenario(times, ROW, [], [4], run={"grace": 0})
-    found["workload"] = {"subscribe": [{"hosts": [4], "filter": f'kind = "x{t:g}-{n}"', "at": t} for t in moments(times)
-                                       for n in range(40)],
-                         "publish": [{"hosts": [0], "at": t + 0.0002, "event": {"kind": f"x{t:g}-{n}"}}
-                                     for t in moments(times) for n in range(40)]}
+    found["workload"] = {
+        "subscribe": [
+            {"hosts": [4], "filter": f'kind = "x{t:g}-{n}"', "at": t} for t in moments(times) for n in range(40)
+        ],
+        "publish": [
+            {"hosts": [0], "at": t + 0.0002, "event": {"kind": f"x{t:g}-{n}"}}
+            for t in moments(times)
+            for n in range(40)
+        ],
+    }
     return found
 
 
@@ -127,12 +164,21 @@ def held_back(times: int) -> Table:
     its end. The end itself wants nothing, since its own clients' filters are told at once."""
     faults = [link(0, "cut", 2, 3)]
     for t in moments(times):
-        faults += [link(t - 4, "restore", 2, 3), {"at": t, "host": 1, "action": "crash"},
-                   {"at": t + 10, "host": 1, "action": "start"},
-                   link(t + 14, "cut", 2, 3)]
+        faults += [
+            link(t - 4, "restore", 2, 3),
+            {"at": t, "host": 1, "action": "crash"},
+            {"at": t + 10, "host": 1, "action": "start"},
+            link(t + 14, "cut", 2, 3),
+        ]
     published = [burst(t + 4, t + 6, host=host, every=0.04) for t in moments(times) for host in (0, 2)]
-    return scenario(times, FORK[:4], published, [0, 2], faults,
-                    node={"replay_window": 0, "reconcile": "informed", "activate_wait": 8, "digest": False})
+    return scenario(
+        times,
+        FORK[:4],
+        published,
+        [0, 2],
+        faults,
+        node={"replay_window": 0, "reconcile": "informed", "activate_wait": 8, "digest": False},
+    )
 
 
 def held_beyond(times: int) -> Table:
@@ -152,36 +198,62 @@ def hops(times: int) -> Table:
 
 # ---- queues ----------------------------------------------------------------------------------------------------------
 def full_channel(times: int) -> Table:
-    return scenario(times, ROW, [event for t in moments(times) for event in at_once(t, 50, text="y" * 900)], [4],
-                    node={"replay_window": 0, "channel_queue": 4096})
+    return scenario(
+        times,
+        ROW,
+        [event for t in moments(times) for event in at_once(t, 50, text="y" * 900)],
+        [4],
+        node={"replay_window": 0, "channel_queue": 4096},
+    )
 
 
 def full_radio(times: int) -> Table:
     """Events that are sent once, each a datagram, and room for two frames."""
-    return scenario(times, ROW[:2], [event for t in moments(times) for event in at_once(t, 50, text="y" * 900)], [1],
-                    radio={"range": 110, "queue": 2},
-                    node={"replay_window": 0, "retransmission": False})
+    return scenario(
+        times,
+        ROW[:2],
+        [event for t in moments(times) for event in at_once(t, 50, text="y" * 900)],
+        [1],
+        radio={"range": 110, "queue": 2},
+        node={"replay_window": 0, "retransmission": False},
+    )
 
 
 FLOOD = {"tree": "none", "strategy": "flood"}
 
 
 def too_large(times: int) -> Table:
-    return scenario(times, ROW, (burst(t, t + 1, every=0.05, text="y" * 800, more="y" * 800) for t in moments(times)),
-                    [2, 4], node=FLOOD)
+    return scenario(
+        times,
+        ROW,
+        (burst(t, t + 1, every=0.05, text="y" * 800, more="y" * 800) for t in moments(times)),
+        [2, 4],
+        node=FLOOD,
+    )
 
 
 # ---- frames ----------------------------------------------------------------------------------------------------------
 def bad_radio(times: int) -> Table:
     """Sent once over a link that loses one frame in ten. On a busy machine that is enough to lose a link, too."""
-    return scenario(times, ROW[:3], (burst(t, t + 9, every=0.05) for t in moments(times)), [1, 2],
-                    radio={"range": 110, "retries": 0, "links": [
-        {"from": 0, "to": 1, "loss": 0.1}]}, node={"replay_window": 0, "retransmission": False})
+    return scenario(
+        times,
+        ROW[:3],
+        (burst(t, t + 9, every=0.05) for t in moments(times)),
+        [1, 2],
+        radio={"range": 110, "retries": 0, "links": [{"from": 0, "to": 1, "loss": 0.1}]},
+        node={"replay_window": 0, "retransmission": False},
+    )
 
 
 def bad_broadcasts(times: int) -> Table:
-    return scenario(times, ROW[:3], (burst(t, t + 4, every=0.05) for t in moments(times)), [1, 2],
-                    radio={"range": 110, "loss": 0.4}, node=FLOOD)
+    return scenario(
+        times,
+        ROW[:3],
+        (burst(t, t + 4, every=0.05) for t in moments(times)),
+        [1, 2],
+        radio={"range": 110, "loss": 0.4},
+        node=FLOOD,
+    )
 
 
 # ---- hosts -----------------------------------------------------------------------------------------------------------
@@ -189,17 +261,29 @@ def next_down(times: int) -> Table:
     """The broker on the way dies, and another way is there at once."""
     faults = [link(0, "cut", 0, 3)]
     for t in moments(times):
-        faults += [{"at": t, "host": 1, "action": "crash"}, link(t, "restore", 0, 3),
-                   {"at": t + 8, "host": 1, "action": "start"}, link(t + 12, "cut", 0, 3)]
+        faults += [
+            {"at": t, "host": 1, "action": "crash"},
+            link(t, "restore", 0, 3),
+            {"at": t + 8, "host": 1, "action": "start"},
+            link(t + 12, "cut", 0, 3),
+        ]
     return scenario(times, FORK, (burst(t + 0.01, t + 0.15, every=0.004) for t in moments(times)), [2, 3], faults)
 
 
 def publisher_down(times: int) -> Table:
     """An instant after it published, before a frame can have left."""
-    faults = [fault for t in moments(times)
-              for fault in ({"at": t, "host": 0, "action": "crash"}, {"at": t + 5, "host": 0, "action": "start"})]
-    return scenario(times, FORK, ({"hosts": [0], "at": t - 0.00001, "event": {"kind": "x", "n": n}}
-                                  for t in moments(times) for n in range(20)), [1, 2, 3], faults)
+    faults = [
+        fault
+        for t in moments(times)
+        for fault in ({"at": t, "host": 0, "action": "crash"}, {"at": t + 5, "host": 0, "action": "start"})
+    ]
+    return scenario(
+        times,
+        FORK,
+        ({"hosts": [0], "at": t - 0.00001, "event": {"kind": "x", "n": n}} for t in moments(times) for n in range(20)),
+        [1, 2, 3],
+        faults,
+    )
 
 
 # ---- time ------------------------------------------------------------------------------------------------------------
@@ -211,17 +295,30 @@ def late_replay(times: int) -> Table:
 
 
 def late_frames(times: int) -> Table:
-    return scenario(times, ROW, (burst(t, t + 3, every=0.05) for t in moments(times)), [4],
-                    radio={"range": 110, "delay": 0.03}, run={"deadline": 0.1})
+    return scenario(
+        times,
+        ROW,
+        (burst(t, t + 3, every=0.05) for t in moments(times)),
+        [4],
+        radio={"range": 110, "delay": 0.03},
+        run={"deadline": 0.1},
+    )
 
 
 # ---- clients that roam -----------------------------------------------------------------------------------------------
 def away(times: int) -> Table:
     """A device (4) that no broker reaches; what waits for it is given up after a second."""
     faults = [fault for t in moments(times) for fault in (link(t, "cut", 0, 4), link(t + 7, "restore", 0, 4))]
-    return scenario(times, FORK, (burst(t + 3, t + 5, host=2, every=0.05) for t in moments(times)), [4], faults,
-                    run={"deadline": 6},
-                    node={"client_age": 1}, workload={"roam": [4]})
+    return scenario(
+        times,
+        FORK,
+        (burst(t + 3, t + 5, host=2, every=0.05) for t in moments(times)),
+        [4],
+        faults,
+        run={"deadline": 6},
+        node={"client_age": 1},
+        workload={"roam": [4]},
+    )
 
 
 # ---- records ---------------------------------------------------------------------------------------------------------

@@ -3,6 +3,7 @@
 The model has real movement and real contacts, a tree that is mended once a second, and events that
 walk it with losses; it is no emulator, it only leaves records as a run does.
 """
+
 from __future__ import annotations
 
 import json
@@ -23,11 +24,21 @@ class Log:
     def __init__(self, hosts: int, duration: float, **run: object) -> None:
         self.hosts, self.lines = hosts, defaultdict(list)
         self.scenario = {
-            "run": {"name": "made", "duration": duration, "warm_up": 0.0, "deadline": 10.0, "grace": 0.0, "seed": 1,
-                    "world": "sim", **run},
+            "run": {
+                "name": "made",
+                "duration": duration,
+                "warm_up": 0.0,
+                "deadline": 10.0,
+                "grace": 0.0,
+                "seed": 1,
+                "world": "sim",
+                **run,
+            },
             "hosts": {"count": hosts, "names": [f"h{i}" for i in range(hosts)]},
-            "mobility": {"model": "random_waypoint", "area": [600.0, 600.0]}, "radio": {"range": 150.0},
-            "node": {"tree": "maodv", "strategy": "subscription", "retransmission": True}}
+            "mobility": {"model": "random_waypoint", "area": [600.0, 600.0]},
+            "radio": {"range": 150.0},
+            "node": {"tree": "maodv", "strategy": "subscription", "retransmission": True},
+        }
         run_table = self.scenario["run"]
         run_table.setdefault("window", [run_table["warm_up"], duration - run_table["deadline"]])
         self.manifest: dict = {"outcome": "complete", "ended": duration, "reason": None, "epoch": 0.0}
@@ -56,13 +67,29 @@ class Log:
         return name
 
     def subscribe(self, node: int, t: float, client: str, constraints: list, name: str) -> None:
-        self.add(node, t, "subscribed", client=client, filter=name, hash=name, constraints=[
-            {"name": attribute, "op": op, "values": [value(v) for v in values]}
-            for attribute, op, values in constraints])
+        self.add(
+            node,
+            t,
+            "subscribed",
+            client=client,
+            filter=name,
+            hash=name,
+            constraints=[
+                {"name": attribute, "op": op, "values": [value(v) for v in values]}
+                for attribute, op, values in constraints
+            ],
+        )
 
     def publish(self, node: int, t: float, event: str, attributes: dict, client: str = "app") -> None:
-        self.add(node, t, "published", client=client, event=event, bytes=0,
-                 attributes=[{"name": k, "value": value(v)} for k, v in attributes.items()])
+        self.add(
+            node,
+            t,
+            "published",
+            client=client,
+            event=event,
+            bytes=0,
+            attributes=[{"name": k, "value": value(v)} for k, v in attributes.items()],
+        )
 
     def deliver(self, node: int, t: float, event: str, hops: int, published: float, client: str = "app") -> None:
         self.add(node, t, "delivered", client=client, event=event, hops=hops, published=published, recovered=False)
@@ -73,8 +100,12 @@ class Log:
         (path / "manifest.json").write_text(json.dumps(self.manifest))
         world, ended = self.lines[-1], self.manifest.get("ended")
         media = self.scenario["run"].get("world") in MEDIA
-        if world and media and isinstance(ended, float) and not any(record["kind"] == "radio_traffic"
-                                                                    for _, record in world):
+        if (
+            world
+            and media
+            and isinstance(ended, float)
+            and not any(record["kind"] == "radio_traffic" for _, record in world)
+        ):
             # it lived on
             self.add(-1, ended, "radio_traffic", **dict.fromkeys(schema.records()["radio_traffic"].fields, 0))
         for node in [-1, *range(self.hosts)]:
@@ -94,8 +125,18 @@ def value(x: object) -> dict:
     return {"x": x.hex()} if isinstance(x, bytes) else {"s": x}
 
 
-def network(hosts: int, duration: float, seed: int, radius: float = 150.0, interval: float = 5.0, kinds: int = 20,
-            loss: float = 0.02, side: float = 600.0, crash: bool = False, **run: object) -> Log:
+def network(
+    hosts: int,
+    duration: float,
+    seed: int,
+    radius: float = 150.0,
+    interval: float = 5.0,
+    kinds: int = 20,
+    loss: float = 0.02,
+    side: float = 600.0,
+    crash: bool = False,
+    **run: object,
+) -> Log:
     """A run of the model. `loss` is the chance that a hop swallows an event."""
     rng = random.Random(seed)
     log = Log(hosts, duration, seed=seed, **run)
@@ -110,8 +151,9 @@ def network(hosts: int, duration: float, seed: int, radius: float = 150.0, inter
         for kind in chosen:
             log.subscribe(host, 0.0, "app", [("kind", "=", [f"k{kind}"])], f"{kind:016x}")
     tree: dict[tuple[int, int], str] = {}
-    due = sorted((rng.uniform(0, interval) + k * interval, h) for h in range(hosts)
-                 for k in range(int(duration / interval)))
+    due = sorted(
+        (rng.uniform(0, interval) + k * interval, h) for h in range(hosts) for k in range(int(duration / interval))
+    )
     counts: dict[int, int] = defaultdict(int)
     down_hosts: set[int] = set()
     for tick in range(int(duration)):
@@ -150,8 +192,16 @@ def _mend(log: Log, rng: random.Random, tick: int, contacts: list, tree: dict, h
             if a not in down:
                 log.add(a, t, "link_lost", link=link, neighbor=b, reason="silent")
         log.add(pair[1], t, "repair_started", rid=link, cause="repair")
-        log.add(pair[1], t + 0.4, "repair_ended", rid=link, cause="repair", outcome="joined", attempts=1,
-                seconds=rng.expovariate(2.0))
+        log.add(
+            pair[1],
+            t + 0.4,
+            "repair_ended",
+            rid=link,
+            cause="repair",
+            outcome="joined",
+            attempts=1,
+            seconds=rng.expovariate(2.0),
+        )
     root = list(range(hosts))
 
     def find(x: int) -> int:
@@ -171,19 +221,42 @@ def _mend(log: Log, rng: random.Random, tick: int, contacts: list, tree: dict, h
 
 
 def _traffic(log: Log, tick: int, hosts: int, down: set[int]) -> None:
-    sent = [{"type": "HELLO", "messages": 1, "bytes": 120}, {"type": "DATA", "messages": 4, "bytes": 400},
-            {"type": "ACK", "messages": 3, "bytes": 60}]
+    sent = [
+        {"type": "HELLO", "messages": 1, "bytes": 120},
+        {"type": "DATA", "messages": 4, "bytes": 400},
+        {"type": "ACK", "messages": 3, "bytes": 60},
+    ]
     for host in range(hosts):
         if host not in down:
-            log.add(host, tick + 0.5, "traffic", sent=sent, received=sent,
-                    dropped=[{"reason": "version", "datagrams": 1}],
-                    datagrams_sent=8, datagrams_received=30)
-    log.add(-1, tick + 0.5, "radio_traffic", broadcasts=hosts, unicasts=3 * hosts, retries=1, receptions=20 * hosts,
-            lost=1, gave_up=0, collided=0, overflowed=0, airtime=0.004)
+            log.add(
+                host,
+                tick + 0.5,
+                "traffic",
+                sent=sent,
+                received=sent,
+                dropped=[{"reason": "version", "datagrams": 1}],
+                datagrams_sent=8,
+                datagrams_received=30,
+            )
+    log.add(
+        -1,
+        tick + 0.5,
+        "radio_traffic",
+        broadcasts=hosts,
+        unicasts=3 * hosts,
+        retries=1,
+        receptions=20 * hosts,
+        lost=1,
+        gave_up=0,
+        collided=0,
+        overflowed=0,
+        airtime=0.004,
+    )
 
 
-def _event(log: Log, rng: random.Random, t: float, source: int, sequence: int, tree: dict, wants: dict, kinds: int,
-           loss: float) -> None:
+def _event(
+    log: Log, rng: random.Random, t: float, source: int, sequence: int, tree: dict, wants: dict, kinds: int, loss: float
+) -> None:
     beside = defaultdict(list)
     for (i, j), link in tree.items():
         beside[i].append((j, link))

@@ -1,4 +1,5 @@
 """Whole runs whose records were damaged at random, or written by somebody hostile: still a report, and a safe one."""
+
 from __future__ import annotations
 
 import json
@@ -35,9 +36,16 @@ def battered(path, chance: random.Random):
             few = {key: value for key, value in record.items() if chance.random() < 0.9}
             wrong = every_value(record, lambda value: chance.choice(WRONG) if chance.random() < 0.2 else value)
             odd = {**record, "kind": EVIL}
-            lines += chance.choice([[line, line], [line[:chance.randrange(len(line))]], [json.dumps(few).encode()],
-                                    [json.dumps(wrong).encode()], [json.dumps(odd).encode()],
-                                    [chance.randbytes(30).replace(b"\n", b"")]])
+            lines += chance.choice(
+                [
+                    [line, line],
+                    [line[: chance.randrange(len(line))]],
+                    [json.dumps(few).encode()],
+                    [json.dumps(wrong).encode()],
+                    [json.dumps(odd).encode()],
+                    [chance.randbytes(30).replace(b"\n", b"")],
+                ]
+            )
         file.write_bytes(b"\n".join(lines)[:-5])
     return path
 
@@ -56,14 +64,21 @@ def test_hostile_texts_stay_texts_in_the_report(tmp_path, spark):
     log = network(6, 60.0, 3)
     log.scenario["run"]["name"] = EVIL.replace("\x1b", "")
     log.scenario["hosts"]["names"] = [f"{EVIL}{host}".replace("\x1b", "") for host in range(6)]
-    log.manifest |= {"outcome": "failed", "reason": EVIL, "roamcast": EVIL, "started": EVIL,
-                     "fidelity": {EVIL: EVIL, "valid": False, "invalid_because": [EVIL]}}
+    log.manifest |= {
+        "outcome": "failed",
+        "reason": EVIL,
+        "roamcast": EVIL,
+        "started": EVIL,
+        "fidelity": {EVIL: EVIL, "valid": False, "invalid_because": [EVIL]},
+    }
     named = {"filter", "s", "reason", "type", "what", "version", "outcome", "cause"}
 
     def poison(value):
         if isinstance(value, dict):
-            return {key: inner + EVIL if key in named and isinstance(inner, str) else poison(inner)
-                    for key, inner in value.items()}
+            return {
+                key: inner + EVIL if key in named and isinstance(inner, str) else poison(inner)
+                for key, inner in value.items()
+            }
         return [poison(inner) for inner in value] if isinstance(value, list) else value
 
     log.lines = {node: [(t, poison(record)) for t, record in lines] for node, lines in log.lines.items()}
@@ -82,8 +97,10 @@ def test_a_run_directory_may_have_any_name(tmp_path, spark):
     assert (path / "report.html").is_file() and "are no records" not in "".join(summary.notes)
 
 
-@pytest.mark.parametrize(("name", "what"), [("nodes/2.jsonl", "folder"), ("nodes/2.jsonl", "loop"), ("tables", "file"),
-                                            ("report.html", "folder")])
+@pytest.mark.parametrize(
+    ("name", "what"),
+    [("nodes/2.jsonl", "folder"), ("nodes/2.jsonl", "loop"), ("tables", "file"), ("report.html", "folder")],
+)
 def test_something_else_in_place_of_a_file_is_one_line(tmp_path, spark, name, what):
     path = network(3, 15.0, 4, deadline=5.0).write(tmp_path / "run")
     place = path / name

@@ -1,5 +1,6 @@
 """Captures as tables: every format and byte order, what is cut, damaged or lies, large files in parts, and Spark's
 source."""
+
 from __future__ import annotations
 
 import gzip
@@ -24,8 +25,9 @@ def frames(link: int = 1) -> list[bytes]:
 
 
 def rows(path: Path, split: int = capture.SPLIT) -> list[dict]:
-    return [row for part in capture.parts(path, split) for batch in table.batches(part, "x")
-            for row in batch.to_pylist()]
+    return [
+        row for part in capture.parts(path, split) for batch in table.batches(part, "x") for row in batch.to_pylist()
+    ]
 
 
 def written(folder: Path, data: bytes, name: str = "x.pcap") -> Path:
@@ -40,10 +42,12 @@ def assert_accounted(data: bytes, found: list[dict]) -> None:
     at = capture.HEAD if pcap and len(data) >= capture.HEAD else 0
     for row in found:
         while at < row["offset"]:  # a block that says how long it is
-            sizes = [int.from_bytes(data[at + 4:at + 8], order) for order in ("little", "big")]
+            sizes = [int.from_bytes(data[at + 4 : at + 8], order) for order in ("little", "big")]
             size = next(size for size in sizes if 12 <= size <= row["offset"] - at)
-            assert int.from_bytes(data[at + size - 4:at + size], "little") in sizes or \
-                int.from_bytes(data[at + size - 4:at + size], "big") in sizes
+            assert (
+                int.from_bytes(data[at + size - 4 : at + size], "little") in sizes
+                or int.from_bytes(data[at + size - 4 : at + size], "big") in sizes
+            )
             at += size
         assert row["offset"] == at, (row["offset"], at)
         at += row["size"]
@@ -61,8 +65,9 @@ def test_every_format_is_read(tmp_path, form, link, nano, order, packed):
     found = rows(written(tmp_path, gzip.compress(data) if packed else data))
     assert [row["malformed"] for row in found] == [None] * len(BEATS)
     assert [row["time"] for row in found] == [(made.SECOND + k) * 10**9 for k in range(len(BEATS))]
-    assert [(row["sender"], row["counter"], row["epoch"]) for row in found] == [(k % 2, k // 2 + 1, 1)
-                                                                                for k in range(len(BEATS))]
+    assert [(row["sender"], row["counter"], row["epoch"]) for row in found] == [
+        (k % 2, k // 2 + 1, 1) for k in range(len(BEATS))
+    ]
     assert {row["link"] for row in found} == {layers.LINKS[link]} and {row["kind"] for row in found} == {"data"}
     assert {row["signal"] for row in found} == ({-60} if link == 127 else {None})
     assert {row["rate"] for row in found} == ({6e6} if link == 127 else {None})
@@ -83,10 +88,10 @@ def test_a_cut_capture_says_where_and_keeps_what_came_before(tmp_path, form):
     size = len(data) - len(form(frames()[:-1]))
     end = len(data) - (24 if form is made.pcapng else 0)  # without the statistics
     for cut in range(1, size):
-        found = rows(written(tmp_path, data[:end - cut]))
+        found = rows(written(tmp_path, data[: end - cut]))
         assert [row["counter"] for row in found[:-1]] == [k // 2 + 1 for k in range(len(BEATS) - 1)], cut
         assert found[-1]["malformed"].startswith("cut: "), cut
-        assert_accounted(data[:end - cut], found)
+        assert_accounted(data[: end - cut], found)
     packed = gzip.compress(data, mtime=0)[:-12]
     assert rows(written(tmp_path, packed))[-1]["malformed"].startswith("gzip: ")
 
@@ -105,9 +110,16 @@ def test_a_record_that_lies_about_its_length_costs_itself_alone(tmp_path, victim
     assert_accounted(bytes(data), found)
 
 
-@pytest.mark.parametrize(("data", "why"),
-                         [(b"", "empty"), (b"no capture, whatever it may be", "neither"), (b"\x1f\x8b", "damaged"),
-                          (made.pcap([])[:23], "neither"), (bytes(1000), "neither")])
+@pytest.mark.parametrize(
+    ("data", "why"),
+    [
+        (b"", "empty"),
+        (b"no capture, whatever it may be", "neither"),
+        (b"\x1f\x8b", "damaged"),
+        (made.pcap([])[:23], "neither"),
+        (bytes(1000), "neither"),
+    ],
+)
 def test_what_is_no_capture_is_a_row_that_says_so(tmp_path, data, why):
     found = rows(written(tmp_path, data))
     assert len(found) == 1 and why in found[0]["malformed"]
@@ -123,7 +135,7 @@ def test_a_tail_of_zeros_and_other_link_types_are_said(tmp_path):
 def test_a_packet_of_an_interface_that_nobody_described_and_blocks_of_unknown_types_are_said(tmp_path):
     data = made.pcapng(frames())
     head = len(made.block(0x0A0D0D0A, bytes(16)))
-    only = data[:head] + data[head + int.from_bytes(data[head + 4:head + 8], "little"):]  # one description less
+    only = data[:head] + data[head + int.from_bytes(data[head + 4 : head + 8], "little") :]  # one description less
     assert ["does not describe" in row["malformed"] for row in rows(written(tmp_path, only))] == [True] * len(BEATS)
     found = rows(written(tmp_path, data + made.block(0x4242, b"what")))
     assert found[-1]["malformed"] == "block: of the unknown type 0x4242"
@@ -147,20 +159,26 @@ def test_a_capture_inside_of_packets_is_not_taken_for_the_capture(tmp_path):
 
 
 def test_parts_that_do_not_meet_say_so(tmp_path):
-    whole, = capture.parts(written(tmp_path, made.pcap(frames())))
+    (whole,) = capture.parts(written(tmp_path, made.pcap(frames())))
     found = [row for batch in table.batches(whole._replace(end=whole.start + 100), "x") for row in batch.to_pylist()]
     assert "leads into the middle" in found[-1]["malformed"] and sum(row["size"] for row in found) == 100
 
 
 @settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-@given(st.sampled_from([made.pcap, made.pcapng]), st.sampled_from(["<", ">"]), st.sampled_from([1, 127, 105]),
-       st.lists(st.tuples(st.integers(0, 2000), st.integers(0, 7)), max_size=12), st.integers(0, 2000), st.booleans())
+@given(
+    st.sampled_from([made.pcap, made.pcapng]),
+    st.sampled_from(["<", ">"]),
+    st.sampled_from([1, 127, 105]),
+    st.lists(st.tuples(st.integers(0, 2000), st.integers(0, 7)), max_size=12),
+    st.integers(0, 2000),
+    st.booleans(),
+)
 @example(made.pcap, "<", 1, [(33, 0), (34, 2)], 0, False)
 def test_no_damage_is_an_exception_and_every_byte_is_in_a_row(tmp_path, form, order, link, flips, cut, packed):
     data = bytearray(form(frames(link), link, order))
     for at, bit in flips:
         data[at % len(data)] ^= 1 << bit
-    data = data[:max(0, len(data) - cut)] if cut < len(data) else data
+    data = data[: max(0, len(data) - cut)] if cut < len(data) else data
     found = rows(written(tmp_path, bytes(data)))
     assert_accounted(bytes(data), found)
     if packed:
@@ -200,10 +218,11 @@ def test_datagrams_are_read_as_the_node_reads_them(data):
 
 
 def test_envelopes_addressees_and_events(tmp_path):
-    event = made.message("EVENT", source=3, epoch=2, sequence=9, published=1.5, hops=1, attributes={"a": 1},
-                         payload=b"x")
+    event = made.message(
+        "EVENT", source=3, epoch=2, sequence=9, published=1.5, hops=1, attributes={"a": 1}, payload=b"x"
+    )
     data = made.message("DATA", addressees=[[4, 77, 5], [6, 78, 8]], message=event)
-    one, = datagrams.read(made.datagram(3, 1, data)).messages
+    (one,) = datagrams.read(made.datagram(3, 1, data)).messages
     assert (one.type, one.envelope, one.event) == ("EVENT", "DATA", "3.2.9")
     assert one.to == [{"node": 4, "nonce": 77, "sequence": 5}, {"node": 6, "nonce": 78, "sequence": 8}]
     assert '"payload":"78"' in one.fields
@@ -211,14 +230,19 @@ def test_envelopes_addressees_and_events(tmp_path):
 
 def test_spark_reads_a_folder_of_captures(spark, tmp_path):
     from analysis.session import session
+
     written(tmp_path, made.pcap(frames()), "0.pcap")
     written(tmp_path, gzip.compress(made.pcapng(frames(127), 127)), "sniffer.pcapng.gz")
     (tmp_path / "medium.jsonl").write_text("{}\n")
     found = session()
     source.register(found)
     counted = found.read.format("pcap").load(str(tmp_path)).groupBy("capture", "link", "sender").count().collect()
-    assert sorted(map(tuple, counted)) == [("0", "ethernet", 0, 5), ("0", "ethernet", 1, 5),
-                                           ("sniffer", "radiotap", 0, 5), ("sniffer", "radiotap", 1, 5)]
+    assert sorted(map(tuple, counted)) == [
+        ("0", "ethernet", 0, 5),
+        ("0", "ethernet", 1, 5),
+        ("sniffer", "radiotap", 0, 5),
+        ("sniffer", "radiotap", 1, 5),
+    ]
     with pytest.raises(Exception, match="no such file or folder"):
         found.read.format("pcap").load(str(tmp_path / "nothing")).count()
 

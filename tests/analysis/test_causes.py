@@ -1,4 +1,5 @@
 """Each cause of loss injected alone, and named: by runs in which one thing goes wrong at moments that are known."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -21,8 +22,9 @@ REAL = {name: one for name, one in INJECTIONS.items() if one.real}
 LIMITS = {"medium": 60, "nodes": 60, "positions": 60, "host": 60, "stall": 60, "dropped": 1}  # the machine may be busy
 
 
-def lost(injection: Injection, out: Path, study, monkeypatch, times: int, seed: int = 1,
-         world: str = "sim") -> pd.DataFrame:
+def lost(
+    injection: Injection, out: Path, study, monkeypatch, times: int, seed: int = 1, world: str = "sim"
+) -> pd.DataFrame:
     """Run the injection so many times in one run; its lost pairs."""
     tables = injection.scenario(times)
     tables["run"] |= {"seed": seed, "world": world}
@@ -60,8 +62,9 @@ def test_an_injected_cause_is_named(tmp_path, study, monkeypatch, name):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", INJECTIONS)
 def test_an_injected_cause_is_named_with_every_seed(tmp_path, study, monkeypatch, name):
-    found = [lost(INJECTIONS[name], tmp_path / str(seed), study, monkeypatch, TIMES, seed)
-             for seed in range(1, SEEDS + 1)]
+    found = [
+        lost(INJECTIONS[name], tmp_path / str(seed), study, monkeypatch, TIMES, seed) for seed in range(1, SEEDS + 1)
+    ]
     check(INJECTIONS[name], pd.concat(found), SEEDS * ENOUGH)
 
 

@@ -1,4 +1,5 @@
 """docs/analysis.md has every column of every table that a run directory gets, with its type and unit."""
+
 from __future__ import annotations
 
 import re
@@ -35,13 +36,17 @@ def documented() -> dict[str, dict[str, tuple[str, str]]]:
     part = PAGE.partition(columns.BEGIN)[2].partition(columns.END)[0]
     found = {}
     for text in re.split(r"^(?=\*\*`)", part, flags=re.MULTILINE)[1:]:
-        found[re.match(r"\*\*`(\w+)`", text)[1]] = {name: (kind, unit.strip())
-                                                    for name, kind, unit, _ in ROW.findall(text)}
-    for kind, fields in re.findall(r"^\| `(\w+)` \| [^|]* \| (.*) \|$", part.partition("| kind of record |")[2],
-                                   re.MULTILINE):
+        found[re.match(r"\*\*`(\w+)`", text)[1]] = {
+            name: (kind, unit.strip()) for name, kind, unit, _ in ROW.findall(text)
+        }
+    for kind, fields in re.findall(
+        r"^\| `(\w+)` \| [^|]* \| (.*) \|$", part.partition("| kind of record |")[2], re.MULTILINE
+    ):
         told = re.findall(r"`(\w+)` \(((?:[^()]|\([^)]*\))*)\)(?:, |$)", fields)
-        found[kind] = {name: tuple(inside.rpartition(", ")[::2]) if re.search(r", (s|B|s since 1970)$", inside)
-                       else (inside, "") for name, inside in told}
+        found[kind] = {
+            name: tuple(inside.rpartition(", ")[::2]) if re.search(r", (s|B|s since 1970)$", inside) else (inside, "")
+            for name, inside in told
+        }
     return found
 
 
@@ -69,23 +74,42 @@ def test_the_page_is_current_and_the_fields_of_all_kinds_are_in_it():
 
 def test_every_column_of_every_table_of_a_run_is_documented(tables):
     told = documented()
-    assert {"outcomes", "lives", "contacts", "radio_links", "tree_links", "outages", "moves", "published", "delivered",
-            "traffic", "frames", "ingested"} <= tables.keys()
+    assert {
+        "outcomes",
+        "lives",
+        "contacts",
+        "radio_links",
+        "tree_links",
+        "outages",
+        "moves",
+        "published",
+        "delivered",
+        "traffic",
+        "frames",
+        "ingested",
+    } <= tables.keys()
     for name, found in tables.items():
         if name == "frames":
             frames = (columns.PAGE.parent / "captures.md").read_text(encoding="utf-8")
             assert {field.name for field in found} <= set(re.findall(r"^\| `(\w+)` \|", frames, re.MULTILINE))
             continue
-        expected = told[name] if name in columns.DERIVED \
-            else {column.name: (column.type, column.unit) for column in columns.HEAD} \
+        expected = (
+            told[name]
+            if name in columns.DERIVED
+            else {column.name: (column.type, column.unit) for column in columns.HEAD}
             | {field: (kind.replace("list<", "list<item: "), unit) for field, (kind, unit) in told[name].items()}
+        )
         types = {field.name: str(field.type).replace("element: ", "item: ").replace(" not null", "") for field in found}
         assert list(types) == list(expected), name
-        wrong = {field: (kind, expected[field][0]) for field, kind in types.items()
-                 if kind.replace("large_string", "string") != plain(expected[field][0])}
+        wrong = {
+            field: (kind, expected[field][0])
+            for field, kind in types.items()
+            if kind.replace("large_string", "string") != plain(expected[field][0])
+        }
         assert not wrong, name
-    assert {field.name: str(field.type) for field in signals.SCHEMA} \
-        == {name: kind for name, (kind, _) in told["signals"].items()}
+    assert {field.name: str(field.type) for field in signals.SCHEMA} == {
+        name: kind for name, (kind, _) in told["signals"].items()
+    }
 
 
 def plain(kind: str) -> str:
@@ -96,8 +120,12 @@ def test_every_number_that_is_no_count_has_a_unit():
     """A float is a time, a speed or a rate; what is called bytes is in B, also inside of lists."""
     for name, table in documented().items():
         for column, (kind, unit) in table.items():
-            assert bool(unit) == (kind == "double" or column in ("bytes", "signal") and kind == "int64"), \
-                (name, column, kind, unit)
+            assert bool(unit) == (kind == "double" or column in ("bytes", "signal") and kind == "int64"), (
+                name,
+                column,
+                kind,
+                unit,
+            )
     page = PAGE.partition(columns.BEGIN)[2]
     for kind in schema.records():
         fields = re.search(rf"^\| `{kind}` \| [^|]* \| (.*) \|$", page, re.MULTILINE)[1]

@@ -1,4 +1,5 @@
 """Runs side by side: numbers worked out by hand, what may be compared, the printed table and the files."""
+
 from __future__ import annotations
 
 import copy
@@ -35,17 +36,37 @@ from analysis.summary import SAFETY
 from cli.main import main
 
 SCENARIO = {
-    "run": {"name": "park", "duration": 60.0, "warm_up": 5.0, "deadline": 10.0, "grace": 5.0, "window": [5.0, 50.0],
-            "seed": 1, "world": "sim", "journal": False, "capture": True},
-    "hosts": {"count": 3}, "mobility": {"model": "random_waypoint", "area": [100.0, 100.0]},
+    "run": {
+        "name": "park",
+        "duration": 60.0,
+        "warm_up": 5.0,
+        "deadline": 10.0,
+        "grace": 5.0,
+        "window": [5.0, 50.0],
+        "seed": 1,
+        "world": "sim",
+        "journal": False,
+        "capture": True,
+    },
+    "hosts": {"count": 3},
+    "mobility": {"model": "random_waypoint", "area": [100.0, 100.0]},
     "radio": {"model": "unit_disk", "range": 150.0, "links": []},
-    "node": {"hello_interval": 1.0, "reconcile": "strawman"}, "netns": {"neighbors": "frames"},
-    "workload": {"kinds": 8, "publish": [{"at": 1.0, "every": 1.0}]}}
+    "node": {"hello_interval": 1.0, "reconcile": "strawman"},
+    "netns": {"neighbors": "frames"},
+    "workload": {"kinds": 8, "publish": [{"at": 1.0, "every": 1.0}]},
+}
 NUMBERS = {**{metric.key: 0.0 for metric in METRICS}, "deliveries": 10.0, "expected": 100.0, "bound": 1.0}
 
 
-def made(path: Path, seed: int = 1, numbers: dict | None = None, trace: bytes = b"0 1 2", invalid: str | None = None,
-         window: tuple = (5.0, 50.0), **keys: object) -> Path:
+def made(
+    path: Path,
+    seed: int = 1,
+    numbers: dict | None = None,
+    trace: bytes = b"0 1 2",
+    invalid: str | None = None,
+    window: tuple = (5.0, 50.0),
+    **keys: object,
+) -> Path:
     """A run directory with its analysis; `keys` (a__b for a.b) change the scenario."""
     scenario = copy.deepcopy(SCENARIO)
     scenario["run"]["seed"] = seed
@@ -58,19 +79,22 @@ def made(path: Path, seed: int = 1, numbers: dict | None = None, trace: bytes = 
     (path / "manifest.json").write_text(json.dumps({"outcome": "complete", "ended": 60.0, "fidelity": fidelity}))
     (path / "trace.movements.gz").write_bytes(gzip.compress(trace))
     whole = {k: None if math.isnan(v) else v for k, v in (NUMBERS | (numbers or {})).items()}
-    (path / "summary.json").write_text(json.dumps({"rules": RULES, "window": window, "ended": 60.0, "correct": True,
-                                                   "notes": [],
-                                                   "numbers": whole}))
-    sent = [[{"type": "HELLO", "messages": 20, "bytes": 400}, {"type": "DATA", "messages": 5, "bytes": 100}],
-            [{"type": "HELLO", "messages": 10, "bytes": 200}, {"type": "SUB", "messages": 1, "bytes": 70}]]
+    (path / "summary.json").write_text(
+        json.dumps({"rules": RULES, "window": window, "ended": 60.0, "correct": True, "notes": [], "numbers": whole})
+    )
+    sent = [
+        [{"type": "HELLO", "messages": 20, "bytes": 400}, {"type": "DATA", "messages": 5, "bytes": 100}],
+        [{"type": "HELLO", "messages": 10, "bytes": 200}, {"type": "SUB", "messages": 1, "bytes": 70}],
+    ]
     parquet.write_table(pa.table({"t": [1.0, 2.0], "sent": sent}), path / "tables" / "traffic.parquet")
     return path
 
 
 def both(folder: Path, left: list[float], right: list[float], key: str = "ratio", first: int = 1) -> list[Path]:
     """Runs in sim and in netns, a seed each, that have these numbers."""
-    return ([made(folder / f"a{i}", i, {key: v}) for i, v in enumerate(left, 1)]
-            + [made(folder / f"b{i}", i, {key: v}, run__world="netns") for i, v in enumerate(right, first)])
+    return [made(folder / f"a{i}", i, {key: v}) for i, v in enumerate(left, 1)] + [
+        made(folder / f"b{i}", i, {key: v}, run__world="netns") for i, v in enumerate(right, first)
+    ]
 
 
 def compare(*given, **more):
@@ -143,15 +167,26 @@ def test_shared_seeds_are_hinted_at(tmp_path):
 def test_verdicts(tmp_path):
     left, right = [], []
     for seed, wobble in enumerate((0.0, 0.1, -0.1, 0.05, -0.05), 1):
-        left.append(made(tmp_path / f"l{seed}", seed,
-                         {"hops_mean": 2.0, "repairs": 4, "merges": 1, "latency_p95": 1.0}))
-        right.append(made(tmp_path / f"r{seed}", seed, node__reconcile="path", numbers={
-            "hops_mean": 2.0 + wobble, "repairs": 5, "merges": 3 + wobble, "latency_p95": 1.1 + wobble}))
+        left.append(
+            made(tmp_path / f"l{seed}", seed, {"hops_mean": 2.0, "repairs": 4, "merges": 1, "latency_p95": 1.0})
+        )
+        right.append(
+            made(
+                tmp_path / f"r{seed}",
+                seed,
+                node__reconcile="path",
+                numbers={"hops_mean": 2.0 + wobble, "repairs": 5, "merges": 3 + wobble, "latency_p95": 1.1 + wobble},
+            )
+        )
     found = compare(left + right)
     assert (found.left.label, found.right.label) == ("strawman", "path")
     # errors sqrt(0.00625 / 5): t = 0, 56.6 and 2.83 (p = 0.047), of three numbers tested
     assert {key: row(found, key).verdict for key in ("hops_mean", "repairs", "merges", "latency_p95")} == {
-        "hops_mean": NOISE, "repairs": CONSTANT, "merges": DIFFERS, "latency_p95": UNCLEAR}
+        "hops_mean": NOISE,
+        "repairs": CONSTANT,
+        "merges": DIFFERS,
+        "latency_p95": UNCLEAR,
+    }
     text = table(found)
     assert "Not noise: merges." in text and "among so many: 95th percentile latency." in text
     assert "so there is nothing to test: repairs." in text and "for 3 numbers" in text
@@ -159,8 +194,10 @@ def test_verdicts(tmp_path):
 
 def test_families_of_messages(tmp_path):
     found = compare(both(tmp_path, [1, 1], [1, 1]))
-    assert row(found, "messages_neighbors").left.mean == pytest.approx(3) \
+    assert (
+        row(found, "messages_neighbors").left.mean == pytest.approx(3)
         and row(found, "bytes_neighbors").right.mean == 60
+    )
     assert row(found, "bytes_links").left.mean == 10 and row(found, "bytes_subscriptions").left.mean == 7
     assert not any(r.metric.key in ("bytes_tree", "bytes_other", "lost_radio") for r in found.rows), "nothing of them"
 
@@ -180,12 +217,18 @@ def test_one_run_a_side_tells_no_noise(tmp_path, capsys):
     assert "noise," not in shown and "Test:" not in shown
 
 
-@pytest.mark.parametrize("changed, key", [
-    ({"radio__range": 100.0}, "radio.range: found 100.0, and 150.0"), ({"run__duration": 61.0}, "run.duration"),
-    ({"run__window": [5.0, 40.0]}, "run.window"),
-    ({"workload__publish": [{"at": 1.0, "every": 2.0}]}, "publish[0].every"),
-    ({"radio__loss": 0.1}, "radio.loss: found 0.1, and nothing"), ({"trace": b"0 1 3"}, "the hosts move differently"),
-    ({"window": (5.0, 20.0)}, "measured 5-20 s")])
+@pytest.mark.parametrize(
+    "changed, key",
+    [
+        ({"radio__range": 100.0}, "radio.range: found 100.0, and 150.0"),
+        ({"run__duration": 61.0}, "run.duration"),
+        ({"run__window": [5.0, 40.0]}, "run.window"),
+        ({"workload__publish": [{"at": 1.0, "every": 2.0}]}, "publish[0].every"),
+        ({"radio__loss": 0.1}, "radio.loss: found 0.1, and nothing"),
+        ({"trace": b"0 1 3"}, "the hosts move differently"),
+        ({"window": (5.0, 20.0)}, "measured 5-20 s"),
+    ],
+)
 def test_different_scenarios_are_refused(tmp_path, changed, key):
     paths = [made(tmp_path / "a"), made(tmp_path / "b", run__world="netns", **changed)]
     with pytest.raises(AnalysisError) as error:
@@ -201,12 +244,16 @@ def test_each_seed_may_have_its_movement_but_a_trace_is_one(tmp_path):
 
 
 def test_a_log_of_publications_has_one_name_everywhere_and_is_compared_by_its_content(tmp_path):
-    paths = [made(tmp_path / name, workload__log="publications.csv", **more)
-             for name, more in (("a", {}), ("b", {"run__world": "netns"}))]
+    paths = [
+        made(tmp_path / name, workload__log="publications.csv", **more)
+        for name, more in (("a", {}), ("b", {"run__world": "netns"}))
+    ]
     for path, rows in zip(paths, ("1,0,a\n", "1,0,a\n2,0,a\n"), strict=True):
         (path / "publications.csv").write_text(f"time,host,kind\n{rows}")
-    with pytest.raises(AnalysisError, match="b: publications.csv: the log of publications is another than that in .*/a"
-                                            "; only runs of one scenario"):
+    with pytest.raises(
+        AnalysisError,
+        match="b: publications.csv: the log of publications is another than that in .*/a; only runs of one scenario",
+    ):
         compare(paths)
     (paths[1] / "publications.csv").write_bytes((paths[0] / "publications.csv").read_bytes())
     assert compare(paths).left.label == "sim"
@@ -214,6 +261,7 @@ def test_a_log_of_publications_has_one_name_everywhere_and_is_compared_by_its_co
 
 def test_a_model_from_outside_moves_by_its_seed_and_must_have_one_code_and_parameters(tmp_path):
     """The run directory has a copy of the movement in its place, whatever made it."""
+
     def modelled(name: str, seed: int, radius: float, **more: object) -> Path:
         path = made(tmp_path / name, seed, trace=name.encode(), mobility__model="static", **more)
         told = json.loads((path / "manifest.json").read_text())
@@ -222,25 +270,35 @@ def test_a_model_from_outside_moves_by_its_seed_and_must_have_one_code_and_param
         return path
 
     assert compare([modelled("a", 1, 100.0), modelled("b", 2, 100.0)], [modelled("c", 3, 100.0, run__world="netns")])
-    with pytest.raises(AnalysisError, match=r'mobility.name: found circle with {"radius": 50.0}, code abc, and circle '
-                                            r'with {"radius": 100.0}'):
+    with pytest.raises(
+        AnalysisError,
+        match=r'mobility.name: found circle with {"radius": 50.0}, code abc, and circle '
+        r'with {"radius": 100.0}',
+    ):
         compare([tmp_path / "a", modelled("d", 2, 50.0)])
 
 
 def test_what_no_sides_can_be_made_of(tmp_path):
     a, b, c = (made(tmp_path / f"a{seed}", seed) for seed in (1, 2, 3))
     other = made(tmp_path / "b", 1, node__hello_interval=2.0)
-    for left, right, said in [([a], [], "one run is not enough"), ([a, b, c], [], "--with"),
-                              ([a, a, other], [], "one run of each"),
-                              ([b, other], [c], "differ only in their seed")]:
+    for left, right, said in [
+        ([a], [], "one run is not enough"),
+        ([a, b, c], [], "--with"),
+        ([a, a, other], [], "one run of each"),
+        ([b, other], [c], "differ only in their seed"),
+    ]:
         with pytest.raises(AnalysisError, match=said):
             compare(left, right)
     assert compare([a, b], [c]).left.seeds == [1, 2], "said by hand, settings need not differ"
 
 
 def test_how_namespaces_are_set_up_does_not_part_simulations(tmp_path):
-    paths = [made(tmp_path / "a", 1), made(tmp_path / "b", 2, netns__neighbors="permanent"),
-             made(tmp_path / "c", 1, run__world="netns"), made(tmp_path / "d", 2, run__world="netns")]
+    paths = [
+        made(tmp_path / "a", 1),
+        made(tmp_path / "b", 2, netns__neighbors="permanent"),
+        made(tmp_path / "c", 1, run__world="netns"),
+        made(tmp_path / "d", 2, run__world="netns"),
+    ]
     assert len(compare(paths).left.members) == 2
 
 
@@ -264,7 +322,8 @@ def test_runs_of_different_versions_are_named_and_compared(tmp_path):
     assert notes(*[one] * 4, *[other] * 4) == [
         "these runs are from different versions of Roamcast, which may explain what differs (0.1.0 (aaaaaaa): sim "
         "seed 1, sim seed 2, sim seed 3 and 1 more; 0.1.0 (bbbbbbb): netns seed 1, netns seed 2, netns seed 3 and 1 "
-        "more)"]
+        "more)"
+    ]
     assert "unknown: netns seed 4" in notes(*[one] * 7, {})[0]
 
 
@@ -308,12 +367,18 @@ def test_an_old_analysis_is_made_again(tmp_path, monkeypatch):
 
 def test_keys():
     assert flat({"a": {"b": [{"c": 1}, {"c": 2}], "d": [], "e": {}}, "f": [1, 2]}) == {
-        "a.b[0].c": 1, "a.b[1].c": 2, "a.d": [], "a.e": {}, "f": [1, 2]}
+        "a.b[0].c": 1,
+        "a.b[1].c": 2,
+        "a.d": [],
+        "a.e": {},
+        "f": [1, 2],
+    }
 
 
 def test_an_analysis_by_other_rules_or_older_than_the_records_is_made_again(tmp_path):
     from analysis.run import read
     from analysis.sides import _summary
+
     path = made(tmp_path / "a")
     assert _summary(read(path), list(NUMBERS)) is not None
     (path / "nodes").mkdir()
@@ -334,6 +399,7 @@ def test_an_analysis_of_other_times_or_other_records_is_made_again(tmp_path):
     from analysis import _save, run
     from analysis.sides import _summary
     from analysis.summary import Summary
+
     path = made(tmp_path / "a")
     (path / "nodes").mkdir()
     (path / "nodes" / "0.jsonl").write_text("1")
@@ -359,20 +425,26 @@ def test_a_run_without_its_movement_is_named(tmp_path):
 
 def settings(folder: Path) -> list[Path]:
     """Three, with three seeds each."""
-    return [made(folder / f"{at}-{seed}", seed, {"ratio": value + 0.01 * seed * seed}, node__hello_interval=float(at))
-            for at, value in ((1, 0.5), (2, 0.7), (3, 0.50001)) for seed in (1, 2, 3)]
+    return [
+        made(folder / f"{at}-{seed}", seed, {"ratio": value + 0.01 * seed * seed}, node__hello_interval=float(at))
+        for at, value in ((1, 0.5), (2, 0.7), (3, 0.50001))
+        for seed in (1, 2, 3)
+    ]
 
 
 def test_of_several_settings_each_is_compared_with_the_first_and_holm_is_for_all(tmp_path):
     paths = settings(tmp_path)
     paths[4] = made(tmp_path / "other", 2, {"ratio": 0.76}, node__hello_interval=2.0)
     found = comparing.compare(paths)
-    assert [(one.left.label, one.right.label) for one in found] == [("hello_interval 1.0", "hello_interval 2.0"),
-                                                                    ("hello_interval 1.0", "hello_interval 3.0")]
+    assert [(one.left.label, one.right.label) for one in found] == [
+        ("hello_interval 1.0", "hello_interval 2.0"),
+        ("hello_interval 1.0", "hello_interval 3.0"),
+    ]
     assert all(one.paired and one.left.seeds == one.right.seeds == [1, 2, 3] for one in found)
     tested = [r for one in found for r in one.rows if not math.isnan(r.difference.p)]
-    assert [r.p for r in tested] == holm([r.difference.p for r in tested]) and found[0].together == found[1].together \
-        == len(tested)
+    assert [r.p for r in tested] == holm([r.difference.p for r in tested]) and found[0].together == found[
+        1
+    ].together == len(tested)
     assert row(found[0], "ratio").p == min(1, len(tested) * row(found[0], "ratio").difference.p), "the least of all"
 
 
@@ -380,26 +452,44 @@ def test_of_several_settings_each_is_compared_with_the_first_and_holm_is_for_all
 def test_several_comparisons_are_written_with_their_sides(tmp_path, name, capsys):
     assert main(["compare", *map(str, settings(tmp_path)), "--out", str(tmp_path / name)]) == 0
     text = (tmp_path / name).read_text()
-    sides = [(one["left"]["label"], one["right"]["label"]) for one in json.loads(text)] if name.endswith("json") else \
-        sorted({(line["of"], line["and"]) for line in csv.DictReader(text.splitlines())})
+    sides = (
+        [(one["left"]["label"], one["right"]["label"]) for one in json.loads(text)]
+        if name.endswith("json")
+        else sorted({(line["of"], line["and"]) for line in csv.DictReader(text.splitlines())})
+    )
     assert sides == [("hello_interval 1.0", "hello_interval 2.0"), ("hello_interval 1.0", "hello_interval 3.0")]
     assert capsys.readouterr().out.count("Test: paired t, seed by seed over 3 seeds") == 2
 
 
 def test_runs_of_a_study_that_failed_are_said_and_means_are_of_the_same_seeds(tmp_path):
     safe = dict.fromkeys(SAFETY, 0.0)
-    rows = [study_table.Row(name, {"node.reconcile": name}, seed, {"ratio": value + seed / 100} | safe,
-                            notes="of it" if seed == 2 else "")
-            for name, value in (("path", 0.2), ("strawman", 0.3)) for seed in range(1, 11)]
+    rows = [
+        study_table.Row(
+            name,
+            {"node.reconcile": name},
+            seed,
+            {"ratio": value + seed / 100} | safe,
+            notes="of it" if seed == 2 else "",
+        )
+        for name, value in (("path", 0.2), ("strawman", 0.3))
+        for seed in range(1, 11)
+    ]
     rows[17:] = [row._replace(numbers={}, failed="died") for row in rows[17:]]
     rows[0].numbers["twice"] = 1.0
     study_table.write(tmp_path, study_table.Table([study_table.Column("node.reconcile", "", "", "")], rows))
     found = compare([tmp_path])
     ratio = row(found, "ratio")
-    assert found.paired and ratio.runs == 7 and ratio.difference.mean \
-        == pytest.approx(ratio.right.mean - ratio.left.mean) == pytest.approx(0.1)
+    assert (
+        found.paired
+        and ratio.runs == 7
+        and ratio.difference.mean == pytest.approx(ratio.right.mean - ratio.left.mean) == pytest.approx(0.1)
+    )
     text = table(found)
-    assert "seed by seed over 7 seeds" in text and "7 of 10 runs" in text \
+    assert (
+        "seed by seed over 7 seeds" in text
+        and "7 of 10 runs" in text
         and "strawman: 3 of 10 runs failed and are left out" in text
-    assert "path: 1 of 10 runs have notes" in text and "path, seed 1" in text \
-        and "VIOLATED, see the columns twice" in text
+    )
+    assert (
+        "path: 1 of 10 runs have notes" in text and "path, seed 1" in text and "VIOLATED, see the columns twice" in text
+    )

@@ -1,4 +1,5 @@
 """A run written by hand, whose every answer is known: what is expected, what came, and why not."""
+
 from __future__ import annotations
 
 import pandas as pd
@@ -122,7 +123,10 @@ def test_reasons(outcomes):
 def test_events_are_counted_by_their_kind(outcomes, told):
     assert set(outcomes["kind"]) == {"a"}
     assert told.parts.kinds[["kind", "expected", "delivered"]].to_dict("list") == {
-        "kind": ["a"], "expected": [18], "delivered": [2]}
+        "kind": ["a"],
+        "expected": [18],
+        "delivered": [2],
+    }
 
 
 def test_every_loss_has_a_reason(outcomes, told):

@@ -1,5 +1,6 @@
 """One-way delays of a field run whose clocks are known: what the clocks may be wrong by is withheld, and all else is
 right within it."""
+
 from __future__ import annotations
 
 import json
@@ -12,7 +13,7 @@ from analysis import analyse
 from analysis.run import Rules
 from emulation.collect import collect
 from node.config import NodeConfig
-from tests.system.test_field import HASH, WALK, WANTED, record, write
+from tests.system.test_collect import HASH, WALK, WANTED, record, write
 
 BORN = {0: 0.0, 1: -5.5, 2: 3.25}  # true time at which each node's clock began; node 1 lives longest
 SECONDS = 40
@@ -25,21 +26,46 @@ def delay(source: int, to: int, k: int) -> float:
 
 
 def cards(folder, wanted=(0, 1, 2)):
-    lives = {node: [record(0, node, "node_started", epoch=100, version="1"),
-                    record(0, node, "clock", wall=WALK + BORN[node] + node),
-                    record(0.1, node, "subscribed", client="a", filter='kind = "walk"', hash=HASH, constraints=WANTED)]
-             for node in wanted}
+    lives = {
+        node: [
+            record(0, node, "node_started", epoch=100, version="1"),
+            record(0, node, "clock", wall=WALK + BORN[node] + node),
+            record(0.1, node, "subscribed", client="a", filter='kind = "walk"', hash=HASH, constraints=WANTED),
+        ]
+        for node in wanted
+    }
     for k in range(10, 10 + SECONDS):
         for source in wanted:
             t, event = k + source / 4, f"{source}.100.{k - 9}"
-            lives[source].append(record(t - BORN[source], source, "published", client="a", event=event, bytes=0,
-                                        attributes=[{"name": "kind", "value": {"s": "walk"}}]))
+            lives[source].append(
+                record(
+                    t - BORN[source],
+                    source,
+                    "published",
+                    client="a",
+                    event=event,
+                    bytes=0,
+                    attributes=[{"name": "kind", "value": {"s": "walk"}}],
+                )
+            )
             for node in set(wanted) - {source}:
-                lives[node].append(record(t + delay(source, node, k) - BORN[node], node, "delivered", client="a",
-                                          event=event, hops=1, published=t - BORN[source], recovered=False))
+                lives[node].append(
+                    record(
+                        t + delay(source, node, k) - BORN[node],
+                        node,
+                        "delivered",
+                        client="a",
+                        event=event,
+                        hops=1,
+                        published=t - BORN[source],
+                        recovered=False,
+                    )
+                )
     for node in wanted:
-        lives[node] = [*sorted(lives[node], key=lambda one: one["t"]),
-                       record(70 - BORN[node] + (node == 1), node, "node_stopped", epoch=100)]
+        lives[node] = [
+            *sorted(lives[node], key=lambda one: one["t"]),
+            record(70 - BORN[node] + (node == 1), node, "node_stopped", epoch=100),
+        ]
     return write(folder, **{f"n{node}": life for node, life in lives.items()})
 
 
@@ -50,18 +76,22 @@ def outcomes(run):
 
 def test_what_clocks_may_be_wrong_by_is_withheld_and_the_rest_is_true_within_it(spark, tmp_path):
     collect([cards(tmp_path / "cards")], tmp_path / "run", NodeConfig())
-    wrong = {clock["node"]: clock["wrong"]
-             for clock in json.loads((tmp_path / "run" / "manifest.json").read_text())["clocks"]}
+    wrong = {
+        clock["node"]: clock["wrong"]
+        for clock in json.loads((tmp_path / "run" / "manifest.json").read_text())["clocks"]
+    }
     assert wrong[1] == 0.0 and 0.015 < wrong[0] < 0.025 and 0.015 < wrong[2] < 0.025
     summary = analyse(tmp_path / "run")
     pairs = outcomes(tmp_path / "run")
     assert len(pairs) > 100 and pairs.in_time.all()
     ways = zip(pairs.source, pairs.node, pairs.event, strict=True)
-    true = pd.Series([delay(source, node, int(event.split(".")[2]) + 9) for source, node, event in ways],
-                     index=pairs.index)
+    true = pd.Series(
+        [delay(source, node, int(event.split(".")[2]) + 9) for source, node, event in ways], index=pairs.index
+    )
     measured = pairs.delivered - pairs.published
-    assert pairs.clocks_apart.tolist() \
-        == pytest.approx([wrong[source] + wrong[node] for source, node in zip(pairs.source, pairs.node, strict=True)])
+    assert pairs.clocks_apart.tolist() == pytest.approx(
+        [wrong[source] + wrong[node] for source, node in zip(pairs.source, pairs.node, strict=True)]
+    )
     # as bounded, and not by luck
     assert ((measured - true).abs() <= pairs.clocks_apart + 1e-6).all() and (measured - true).abs().max() > 1e-4
     withheld = pairs.latency.isna()
@@ -94,5 +124,6 @@ def test_a_clock_without_a_bound_leaves_no_delay_of_its_node(spark, tmp_path, sp
 def test_the_clocks_of_one_machine_withhold_nothing():
     rules = Rules((0.0, 1.0), 0.0, 1.0, True, False, True)
     assert rules.apart(0, 1) is None and rules._replace(clocks={0: 0.1, 1: 0.2}).apart(0, 1) == pytest.approx(0.3)
-    assert math.isinf(rules._replace(clocks={0: 0.1}).apart(0, 1)) \
-        and rules._replace(clocks={0: 0.1}).apart(0, 0) is None
+    assert (
+        math.isinf(rules._replace(clocks={0: 0.1}).apart(0, 1)) and rules._replace(clocks={0: 0.1}).apart(0, 0) is None
+    )

@@ -1,4 +1,5 @@
 """Runs without a tree: events are broadcast, over one-way links too, and are lost by the radio, not by a repair."""
+
 from __future__ import annotations
 
 import math
@@ -55,9 +56,15 @@ def test_losses_are_the_radios(outcomes):
     lost = {key: reason for key, reason in outcomes["reason"].items() if reason}
     assert lost == {
         ("0.1.1", 3): "partitioned",
-        ("0.1.2", 2): "radio", ("0.1.2", 3): "apart", ("0.1.2", 4): "partitioned",
+        ("0.1.2", 2): "radio",
+        ("0.1.2", 3): "apart",
+        ("0.1.2", 4): "partitioned",
         ("0.1.3", 4): "partitioned",
-        ("0.1.4", 1): "overflow", ("0.1.4", 2): "overflow", ("0.1.4", 3): "overflow", ("0.1.4", 4): "partitioned"}
+        ("0.1.4", 1): "overflow",
+        ("0.1.4", 2): "overflow",
+        ("0.1.4", 3): "overflow",
+        ("0.1.4", 4): "partitioned",
+    }
     assert outcomes.loc[("0.1.2", 2), "detail"] == "no broadcast came through"
 
 

@@ -1,4 +1,5 @@
 """The tree at a moment: ways over links that one end still holds, and why no way led through it."""
+
 from __future__ import annotations
 
 import math
@@ -21,8 +22,9 @@ def forest(*ends: tuple[str, int, int, float, float]) -> Forest:
     return Forest(both[["link", "i", "j", "up", "down"]], held)
 
 
-def ends(link: str, i: int, j: int, up: float = 0.0, down: float = END,
-         later: float = 0.0) -> list[tuple[str, int, int, float, float]]:
+def ends(
+    link: str, i: int, j: int, up: float = 0.0, down: float = END, later: float = 0.0
+) -> list[tuple[str, int, int, float, float]]:
     """A link that `i` closes at `down`, and `j` so much later."""
     return [(link, i, j, up, down), (link, j, i, up, down + later)]
 
@@ -43,8 +45,9 @@ def test_links_that_both_ends_hold_come_first():
     assert tree.paths(0, 15.0)[1] == [Hop(0, 2, "a"), Hop(2, 1, "b")]
 
 
-@pytest.mark.parametrize("at, reason", [(9.0, "unmerged"), (10.5, "seeking"), (12.0, "unmerged"), (20.0, "seeking"),
-                                        (22.0, "unmerged")])
+@pytest.mark.parametrize(
+    "at, reason", [(9.0, "unmerged"), (10.5, "seeking"), (12.0, "unmerged"), (20.0, "seeking"), (22.0, "unmerged")]
+)
 def test_a_tree_in_pieces_is_told_from_two_whole_ones(at, reason):
     tree = forest(*ends("a", 0, 1), *ends("b", 1, 4, down=10.0, later=1.0), *ends("c", 2, 3))
     told = standings((0.0, 1, False), (20.0, 1, True), (21.0, 1, False), (0.0, 9, True))  # 9 is in neither fragment

@@ -1,4 +1,5 @@
 """What frames alone tell, frames against records, and that a run is ingested once."""
+
 from __future__ import annotations
 
 import json
@@ -58,14 +59,16 @@ def rows(spark, what: runs.Run | list[Path], out: Path) -> dict[str, list[dict]]
 
 def test_a_capture_that_was_cut_is_no_disagreement(spark, tmp_path):
     """Its frames are fewer than the records say, which the manifest's note explains."""
-    scenario = topologies.load(ROOT / "topologies" / "chain-5.toml",
-                               {"run.capture_most": 5000, "run.duration": 30, "run.window": [5, 15]})
+    scenario = topologies.load(
+        ROOT / "topologies" / "chain-5.toml", {"run.capture_most": 5000, "run.duration": 30, "run.window": [5, 15]}
+    )
     run = runs.read(runner.run(scenario, tmp_path / "run", lambda *_: None))
     store.bring(spark, run)
     asked = store.asked(run)
     told = job.told(spark, store.pieces(run, asked), asked, None)
-    assert not len(agree.disagreements(told, run, asked)) \
-        and any("reached run.capture_most" in note for note in run.notes)
+    assert not len(agree.disagreements(told, run, asked)) and any(
+        "reached run.capture_most" in note for note in run.notes
+    )
     run.manifest.pop("captures_cut")
     assert len(agree.disagreements(told, run, asked))
 
@@ -78,13 +81,17 @@ def test_chain_5_by_its_frames_and_by_its_records(ingested):
     heard = {(int(row["receiver"]), row["sender"]): row for row in found["hearing"]}
     assert heard.keys() == {(a, b) for a in range(5) for b in range(5) if abs(a - b) == 1}
     assert all(row["beacons_missed"] == 0 and row["beacons"] > 100 and row["said"] > 0 for row in heard.values())
-    assert [(row["a"], row["b"], row["receivers"]) for row in found["hidden"]] \
-        == [(0, 2, ["1"]), (1, 3, ["2"]), (2, 4, ["3"])]
+    assert [(row["a"], row["b"], row["receivers"]) for row in found["hidden"]] == [
+        (0, 2, ["1"]),
+        (1, 3, ["2"]),
+        (2, 4, ["3"]),
+    ]
     traffic = pd.read_parquet(run.tables / "traffic.parquet")
     sent = pd.DataFrame([one for cell in traffic["sent"] for one in cell]).groupby("type")[["messages", "bytes"]].sum()
     air = {row["type"]: row for row in found["airtime"]}
     assert {name: (row["messages"], row["bytes"]) for name, row in air.items()} == {
-        name: (row["messages"], row["bytes"]) for name, row in sent.iterrows()}
+        name: (row["messages"], row["bytes"]) for name, row in sent.iterrows()
+    }
     medium = pd.read_parquet(run.tables / "radio_traffic.parquet")
     # captures do not repeat retries
     tries = 1 + medium["retries"].sum() / (medium["broadcasts"].sum() + medium["unicasts"].sum())
@@ -122,8 +129,11 @@ def test_a_run_is_ingested_once_and_again_when_files_change(spark, copy):
     state = stored.state(runs.read(copy))
     del state["disagreements"]  # as after an interruption
     stored.write_state(copy / "tables", state)
-    assert not store.all_current(runs.read(copy)) and not store.ingest(spark, runs.read(copy)).frames.fresh \
+    assert (
+        not store.all_current(runs.read(copy))
+        and not store.ingest(spark, runs.read(copy)).frames.fresh
         and store.all_current(runs.read(copy))
+    )
     os.utime(copy / "nodes" / "0.jsonl", (1, 1))
     assert not stored.has_records(runs.read(copy))
     assert store.ingest(spark, runs.read(copy)).records
@@ -133,8 +143,11 @@ def test_an_analysis_takes_over_what_was_ingested_and_says_the_same(spark, study
     fresh = study(copy)
     store.ingest(spark, runs.read(copy))
     again = study(copy)
-    assert again.numbers.keys() == fresh.numbers.keys() and repr(again.numbers) == repr(fresh.numbers) \
+    assert (
+        again.numbers.keys() == fresh.numbers.keys()
+        and repr(again.numbers) == repr(fresh.numbers)
         and again.notes == fresh.notes
+    )
     assert stored.has_frames(runs.read(copy)) and (copy / "tables" / "outcomes.parquet").exists()
     (copy / "nodes" / "1.jsonl").write_text("")  # its tables are not taken over
     assert study(copy).ingest.counts != again.ingest.counts and not stored.has_frames(runs.read(copy))
@@ -148,14 +161,15 @@ def test_a_capture_without_some_frames_is_told_in_the_output_and_the_report(spar
     assert "note: frames and records disagree about datagrams sent at 1 host (4)" in done.stdout
     assert "events delivered from other hosts" in done.stdout
     assert [note for note in study(copy).notes if "disagree" in note] == [
-        line.removeprefix("note: ") for line in done.stdout.splitlines() if "disagree" in line]
+        line.removeprefix("note: ") for line in done.stdout.splitlines() if "disagree" in line
+    ]
 
 
 def _records(data: bytes) -> list[bytes]:
     at, found = 24, []
     while at < len(data):
         size = 16 + struct.unpack_from("<I", data, at + 8)[0]
-        found.append(data[at:at + size])
+        found.append(data[at : at + size])
         at += size
     return found
 
@@ -165,8 +179,9 @@ def walked(folder: Path, link: int = 127) -> Path:
     twice."""
     frames, whom = [], {0: (1,), 1: (0, 2), 2: (1,)}
     for count in range(1, 6):
-        frames += [made.FRAMES[link](node, made.hello(node, count, whom[node]))
-                   for node in whom if (node, count) != (0, 3)]
+        frames += [
+            made.FRAMES[link](node, made.hello(node, count, whom[node])) for node in whom if (node, count) != (0, 3)
+        ]
     event = made.message("EVENT", source=0, epoch=1, sequence=70007, published=1.0, hops=0, attributes={}, payload=b"")
     data = made.message("DATA", addressees=[[1, 9, 4]], message=event)
     frames += [made.FRAMES[link](0, made.datagram(0, count, data), 1) for count in (6, 7)]
@@ -188,16 +203,21 @@ def test_one_sniffer_tells_who_heard_whom_losses_retransmissions_and_hidden_term
     assert (heard["walk", 0]["datagrams"], heard["walk", 0]["datagrams_missed"]) == (6, 1)
     assert heard["walk", 2]["signal_median"] == -60 and heard["1", 2]["said"] == 5
     assert [(row["a"], row["b"], row["receivers"]) for row in found["hidden"]] == [(0, 2, ["1", "walk"])]
-    channel, = found["channels"]
-    assert (channel["sender"], channel["receiver"], channel["transmissions"], channel["again"],
-            channel["radio_retries"]) == (0, 1, 2, 1, 1)
-    event, = found["events"]
+    (channel,) = found["channels"]
+    assert (
+        channel["sender"],
+        channel["receiver"],
+        channel["transmissions"],
+        channel["again"],
+        channel["radio_retries"],
+    ) == (0, 1, 2, 1, 1)
+    (event,) = found["events"]
     assert (event["event"], event["transmissions"], event["reached"], event["acknowledged"]) == ("0.1.70007", 2, [1], 1)
     air = {row["type"]: row for row in found["airtime"]}
     assert air["HELLO"]["messages"] == 14 and air["EVENT"]["messages"] == 3
     hello = airtime.frame_time(24 + 4 + 8 + 20 + 8 + len(made.hello(1, 1, (0, 2))), 6e6)
     assert air["HELLO"]["airtime"] == pytest.approx(14 * hello, rel=0.05)
-    bad, = found["malformed"]
+    (bad,) = found["malformed"]
     assert (bad["capture"], bad["what"], bad["rows"]) == ("walk", "epoch", 1)
 
 
@@ -205,8 +225,11 @@ def test_the_command_on_captures_prints_and_writes(spark, tmp_path):
     path = walked(tmp_path, 1)
     done = here("frames", path, "--out", "out", cwd=tmp_path)
     assert done.returncode == 0
-    assert "18 frames, 17 of Roamcast, 1 malformed" in done.stdout and "have no rate" in done.stdout \
+    assert (
+        "18 frames, 17 of Roamcast, 1 malformed" in done.stdout
+        and "have no rate" in done.stdout
         and "Hidden terminals" in done.stdout
+    )
     assert pd.read_parquet(tmp_path / "out" / "hidden.parquet")[["a", "b"]].to_numpy().tolist() == [[0, 2]]
     assert here("frames", path, "--out", "out", cwd=tmp_path).returncode == 2
 
@@ -228,14 +251,20 @@ def test_several_runs_and_captures_have_a_folder_of_tables_each(spark, ingested,
 
 def test_a_merge_of_several_captures_is_told(spark, tmp_path):
     """mergecap, or cat, makes one capture of two sniffers': what both heard stands there twice."""
+
     def capture_of(name: str, times: int, retry: bool = False) -> Path:
-        sent = [(made.radiotap(0, made.hello(0, k)), made.radiotap(0, made.hello(0, k), retry=retry))
-                for k in range(1, 31)]
+        sent = [
+            (made.radiotap(0, made.hello(0, k)), made.radiotap(0, made.hello(0, k), retry=retry)) for k in range(1, 31)
+        ]
         (tmp_path / name).write_bytes(made.pcap([frame for both in sent for frame in both[:times]], 127))
         return tmp_path / name
 
-    found = show.of_captures(spark, [capture_of("merged.pcap", 2), capture_of("alone.pcap", 1),
-                                     capture_of("retries.pcap", 2, retry=True)], (6e6, 24e6), None)
+    found = show.of_captures(
+        spark,
+        [capture_of("merged.pcap", 2), capture_of("alone.pcap", 1), capture_of("retries.pcap", 2, retry=True)],
+        (6e6, 24e6),
+        None,
+    )
     assert [note.partition(",")[0] for note in found[2]] == ["merged has 30 of its 30 datagrams again"]
 
 
@@ -245,8 +274,10 @@ def test_a_number_that_begins_with_0_is_the_name_of_a_sniffer(spark, tmp_path):
     assert asked.hosts == (None, 3) and store._host("0") == 0
     for name in asked.captures:
         (tmp_path / f"{name}.pcap").write_bytes(made.pcap([made.radiotap(3, made.hello(3, 1))], 127))
-    pieces = [job.Piece("capture", part, asked.captures.index(part.capture), 1)
-              for part in capture.cut([tmp_path / f"{name}.pcap" for name in asked.captures])]
+    pieces = [
+        job.Piece("capture", part, asked.captures.index(part.capture), 1)
+        for part in capture.cut([tmp_path / f"{name}.pcap" for name in asked.captures])
+    ]
     found = walk(job.told(spark, pieces, asked, None), asked)
     assert [row["receiver"] for row in found.hearing.to_pylist()] == ["03"]
 
@@ -256,7 +287,7 @@ def test_a_sniffer_beside_the_captures_of_hosts(spark, copy, tmp_path):
     shutil.copy(walked(tmp_path), copy / "captures" / "walk.pcap")
     found = rows(spark, runs.read(copy), tmp_path / "out")
     assert {row["receiver"] for row in found["hearing"]} == {"walk", *map(str, range(5))}
-    event, = (row for row in found["events"] if row["event"] == "0.1.70007")
+    (event,) = (row for row in found["events"] if row["event"] == "0.1.70007")
     assert event["received"] == 0  # the sniffer is nobody to deliver to
 
 
@@ -277,18 +308,35 @@ def test_only_captures_of_the_whole_channel_tell_which_datagrams_were_missed(spa
         2: [(1, None), (2, 2), (5, None)],
         3: [(1, None), (2, 2), (3, 1), (5, None)],
     }
-    found = of_hosts(spark, {host: made.pcap([
-        made.radiotap(0, made.datagram(0, count, made.message("DATA", addressees=[[to, 9, count]], message=event)), to)
-        if to is not None else made.radiotap(0, made.hello(0, count)) for count, to in datagrams], 127)
-        for host, datagrams in sent.items()}, tmp_path)
+    found = of_hosts(
+        spark,
+        {
+            host: made.pcap(
+                [
+                    made.radiotap(
+                        0, made.datagram(0, count, made.message("DATA", addressees=[[to, 9, count]], message=event)), to
+                    )
+                    if to is not None
+                    else made.radiotap(0, made.hello(0, count))
+                    for count, to in datagrams
+                ],
+                127,
+            )
+            for host, datagrams in sent.items()
+        },
+        tmp_path,
+    )
     assert {row["receiver"]: row["datagrams_missed"] for row in found.hearing.to_pylist()} == {"2": None, "3": 1}
 
 
 def test_a_short_beacon_behind_a_long_one_numbers_on_modulo_16(spark, tmp_path):
-    beacons = [made.hello(0, 1, sequence=1000), made.datagram(0, 2, made.message("BEAT", sequence=1002 % 16)),
-               made.hello(0, 3, sequence=1005)]
+    beacons = [
+        made.hello(0, 1, sequence=1000),
+        made.datagram(0, 2, made.message("BEAT", sequence=1002 % 16)),
+        made.hello(0, 3, sequence=1005),
+    ]
     (tmp_path / "walk.pcap").write_bytes(made.pcap([made.radiotap(0, beacon) for beacon in beacons], 127))
-    row, = rows(spark, [tmp_path / "walk.pcap"], tmp_path / "out")["hearing"]
+    (row,) = rows(spark, [tmp_path / "walk.pcap"], tmp_path / "out")["hearing"]
     assert (row["beacons"], row["beacons_missed"], row["loss"]) == (3, 3, 0.5)
 
 
@@ -305,21 +353,34 @@ def test_a_folder_without_captures_is_an_error_and_no_empty_table(tmp_path):
         capture.files(tmp_path)
 
 
-@pytest.mark.parametrize(("scenario", "rates"), [
-    ({"radio": {"base_rate": 1e6, "data_rate": 11e6}}, ((1e6, 11e6), True)),
-    ({"node": {"base_rate": 2e6, "data_rate": 12e6}}, ((2e6, 12e6), True)),
-    ({"node": {"base_rate": 2e6}}, ((2e6, 24e6), False)),
-    ({"radio": {"base_rate": True, "data_rate": "x"}}, ((6e6, 24e6), False)), ({}, ((6e6, 24e6), False))])
+@pytest.mark.parametrize(
+    ("scenario", "rates"),
+    [
+        ({"radio": {"base_rate": 1e6, "data_rate": 11e6}}, ((1e6, 11e6), True)),
+        ({"node": {"base_rate": 2e6, "data_rate": 12e6}}, ((2e6, 12e6), True)),
+        ({"node": {"base_rate": 2e6}}, ((2e6, 24e6), False)),
+        ({"radio": {"base_rate": True, "data_rate": "x"}}, ((6e6, 24e6), False)),
+        ({}, ((6e6, 24e6), False)),
+    ],
+)
 def test_rates_that_a_scenario_does_not_state_are_a_guess_that_is_said(scenario, rates):
     assert show._rates(scenario) == rates
 
 
-@pytest.mark.parametrize(("command", "what", "why"), [
-    ("ingest", "nothing", "no such folder"), ("ingest", "empty", "not a run directory"),
-    ("ingest", "unfinished", "no manifest.json"), ("ingest", "run copy", "are one run"),
-    ("frames", "run", "has no captures"), ("frames", "empty", "not a run directory"),
-    ("frames", "gone.pcap", "gone.pcap: no such file; give a capture"),
-    ("frames", "text.pcap", "not a capture"), ("frames", "walk.pcap other/walk.pcap.gz", "have one name")])
+@pytest.mark.parametrize(
+    ("command", "what", "why"),
+    [
+        ("ingest", "nothing", "no such folder"),
+        ("ingest", "empty", "not a run directory"),
+        ("ingest", "unfinished", "no manifest.json"),
+        ("ingest", "run copy", "are one run"),
+        ("frames", "run", "has no captures"),
+        ("frames", "empty", "not a run directory"),
+        ("frames", "gone.pcap", "gone.pcap: no such file; give a capture"),
+        ("frames", "text.pcap", "not a capture"),
+        ("frames", "walk.pcap other/walk.pcap.gz", "have one name"),
+    ],
+)
 def test_what_cannot_be_read_is_one_sentence_and_nothing_is_begun(tmp_path, command, what, why):
     log = Log(2, 30.0)
     log.manifest["started"] = "2026-11-29T05:55:27+00:00"

@@ -1,4 +1,5 @@
 """What went wrong in a run stands in the report and below the table; how it ended is a banner."""
+
 from __future__ import annotations
 
 import re
@@ -64,16 +65,22 @@ def banner(report: str) -> tuple[str, str]:
 
 
 def test_a_full_disk_is_a_red_banner(troubled):
-    assert banner(troubled[1]) == ("bad", "The disk filled up and the run stopped; records of the last seconds may be "
-                                          "missing. (no space left for nodes/2.jsonl)")
+    assert banner(troubled[1]) == (
+        "bad",
+        "The disk filled up and the run stopped; records of the last seconds may be "
+        "missing. (no space left for nodes/2.jsonl)",
+    )
     assert "the run ended after 20 s of 30 s" in troubled[1]
     assert re.search(r"\.bad\s*\{[^}]*var\(--bad\)", troubled[1]), "the class has a color of its own"
 
 
-@pytest.mark.parametrize("outcome, kind, said", [
-    ("interrupted", "bad", "The run was interrupted; the analysis covers what it had recorded by then."),
-    ("complete", "good", "The run came to its end."),
-])
+@pytest.mark.parametrize(
+    "outcome, kind, said",
+    [
+        ("interrupted", "bad", "The run was interrupted; the analysis covers what it had recorded by then."),
+        ("complete", "good", "The run came to its end."),
+    ],
+)
 def test_an_interrupted_run_is_red_and_a_whole_one_is_not(spark, tmp_path, outcome, kind, said):
     log = Log(2, 30.0, deadline=5.0)
     log.up(0, 1)
@@ -83,5 +90,8 @@ def test_an_interrupted_run_is_red_and_a_whole_one_is_not(spark, tmp_path, outco
     report = (path / "report.html").read_text()
     assert banner(report) == (kind, said)
     expected = ("nothing was expected", "the run ended after", "2 hosts that left records did not report their traffic")
-    assert [line for line in summary.table().splitlines()
-            if line.startswith("note: ") and not line.removeprefix("note: ").startswith(expected)] == []
+    assert [
+        line
+        for line in summary.table().splitlines()
+        if line.startswith("note: ") and not line.removeprefix("note: ").startswith(expected)
+    ] == []

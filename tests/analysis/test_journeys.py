@@ -1,5 +1,6 @@
 """What the page has of losses and events: the rows of the tables, ways through the tree, hops by the records, and its
 limits."""
+
 from __future__ import annotations
 
 import numpy as np
@@ -31,15 +32,26 @@ def hops(event: list) -> list[tuple[int, ...]]:
 def test_losses_are_the_rows_of_the_table(whole, outcomes):
     data = journeys.journeys(whole)
     assert len(outcomes) > 20 and data["lost"] == len(outcomes) == len(data["losses"]) and journeys.left_out(data) == []
-    assert {name.replace(" ", "_"): count
-            for name, _, count in data["reasons"]} == outcomes["reason"].value_counts().to_dict()
+    assert {name.replace(" ", "_"): count for name, _, count in data["reasons"]} == outcomes[
+        "reason"
+    ].value_counts().to_dict()
     assert all(says for _, says, _ in data["reasons"])
-    told = {(data["events"][event][2], node, client, data["reasons"][reason][0].replace(" ", "_"),
-             data["details"][detail], near, far)
-            for _, event, node, client, reason, detail, near, far, *_ in data["losses"]}
+    told = {
+        (
+            data["events"][event][2],
+            node,
+            client,
+            data["reasons"][reason][0].replace(" ", "_"),
+            data["details"][detail],
+            near,
+            far,
+        )
+        for _, event, node, client, reason, detail, near, far, *_ in data["losses"]
+    }
     rows = outcomes.fillna({"near": -1, "far": -1})
-    assert told \
-        == set(rows[["event", "node", "client", "reason", "detail", "near", "far"]].itertuples(index=False, name=None))
+    assert told == set(
+        rows[["event", "node", "client", "reason", "detail", "near", "far"]].itertuples(index=False, name=None)
+    )
     assert [loss[0] for loss in data["losses"]] == sorted(round(t * 1e4) for t in outcomes["published"])
 
 
@@ -50,8 +62,9 @@ def test_the_way_leads_from_publisher_to_subscriber_over_the_hop_where_it_ended(
             assert near == -1
             continue
         assert path[0] == data["events"][event][1] and path[-1] == node
-        links = whole.tree_links[(whole.tree_links["up"] <= t * 1e-4 + 1e-6)
-                                 & (whole.tree_links["down"] > t * 1e-4 - 1e-6)]
+        links = whole.tree_links[
+            (whole.tree_links["up"] <= t * 1e-4 + 1e-6) & (whole.tree_links["down"] > t * 1e-4 - 1e-6)
+        ]
         standing = {frozenset(pair) for pair in zip(links["i"], links["j"], strict=True)}
         assert all(frozenset(pair) in standing for pair in zip(path, path[1:], strict=False))
         if near != -1:
@@ -59,8 +72,10 @@ def test_the_way_leads_from_publisher_to_subscriber_over_the_hop_where_it_ended(
             assert (near, far) in zip(path, path[1:], strict=False)
             # as far as the hop, the records show that it travelled
             taken = {(hop[1], hop[2]) for hop in hops(data["events"][event]) if hop[3] >= 0}
-            assert all(pair in taken
-                       for pair in zip(path[:path.index(near) + 1], path[1:path.index(near) + 1], strict=False))
+            assert all(
+                pair in taken
+                for pair in zip(path[: path.index(near) + 1], path[1 : path.index(near) + 1], strict=False)
+            )
             assert (near, far) not in taken
     assert ended > 5
 
@@ -71,8 +86,11 @@ def test_hops_and_deliveries_are_those_of_the_records(whole):
     came = pd.read_parquet(whole.run.tables / "delivered.parquet")
     assert len(data["events"]) == data["published"] == len(pd.read_parquet(whole.run.tables / "published.parquet"))
     assert sum(len(hops(event)) for event in data["events"]) == sent["to"].map(len).sum()
-    found = sorted((event[2], event[4][k + 1], event[0] + event[4][k]) for event in data["events"]
-                   for k in range(0, len(event[4]), 2))
+    found = sorted(
+        (event[2], event[4][k + 1], event[0] + event[4][k])
+        for event in data["events"]
+        for k in range(0, len(event[4]), 2)
+    )
     assert [one[:2] for one in found] == sorted(zip(came["event"], came["node"], strict=True))
     assert np.allclose(sorted(t for *_, t in found), np.sort(came["t"]) * 1e4, atol=1.01)
     for event in data["events"]:
@@ -99,14 +117,16 @@ def test_the_page_holds_so_many_and_says_how_many_there_are(whole, outcomes, mon
     monkeypatch.setattr(journeys, "MAX_LOSSES", 12)
     data = journeys.journeys(whole)
     shown = [loss[0] * 1e-4 for loss in data["losses"]]
-    assert len(shown) == 12 and journeys.left_out(data)[0].startswith(f"the time line marks 12 of "
-                                                                      f"{len(outcomes)} losses")
+    assert len(shown) == 12 and journeys.left_out(data)[0].startswith(
+        f"the time line marks 12 of {len(outcomes)} losses"
+    )
     quarters = np.quantile(outcomes["published"], [0, 0.25, 0.5, 0.75, 1])
     assert all(np.histogram(shown, quarters)[0] >= 1)  # spread over the run
     monkeypatch.setattr(journeys, "MAX_EVENTS", 30)
     monkeypatch.setattr(journeys, "MAX_HOPS", 60)
     data = journeys.journeys(whole)
-    assert sum(len(event[3]) // 4 + len(event[4]) // 2
-               for event in data["events"]) <= 60 and 0 < len(data["events"]) <= 30
+    assert (
+        sum(len(event[3]) // 4 + len(event[4]) // 2 for event in data["events"]) <= 60 and 0 < len(data["events"]) <= 30
+    )
     assert journeys.left_out(data)[-1].startswith(f"the map plays {len(data['events'])} of {data['published']} events")
     assert data["lost"] == len(outcomes)

@@ -1,4 +1,5 @@
 """Lives that end without a word, and hosts by whatever number: who is owed what, and who counts as a host."""
+
 from __future__ import annotations
 
 import json
@@ -17,9 +18,11 @@ WANTED = ([("kind", "=", ["walk"])], "aee9c7558fd0b442")
 def field(hosts: int, duration: float, ids: list[int] | None = None) -> Log:
     """A walk as `roamcast collect` leaves it: no world, clocks that were brought together."""
     log = Log(hosts, duration, grace=5.0, world="field")
-    log.manifest |= {"clocks": [{"node": node, "epoch": 100, "by": "datagrams", "wrong": 0.001}
-                                for node in ids or range(hosts)],
-                     "left_out": [], "notes": []}
+    log.manifest |= {
+        "clocks": [{"node": node, "epoch": 100, "by": "datagrams", "wrong": 0.001} for node in ids or range(hosts)],
+        "left_out": [],
+        "notes": [],
+    }
     return log
 
 
@@ -39,10 +42,12 @@ def test_what_the_file_of_a_host_that_lived_on_does_not_hold_is_said(spark, tmp_
     log = network(3, 40.0, 5, deadline=5.0)
     path = log.write(tmp_path / "run")
     whole = (path / "nodes" / "1.jsonl").read_bytes()
-    (path / "nodes" / "1.jsonl").write_bytes(whole[:len(whole) // 2])
+    (path / "nodes" / "1.jsonl").write_bytes(whole[: len(whole) // 2])
     [told] = [note for note in analyse(path).notes if "break off" in note]
-    assert told.startswith("records of hosts that lived on break off (1): host 1's records "
-                           "end at ") and "s of 40.0 s;" in told
+    assert (
+        told.startswith("records of hosts that lived on break off (1): host 1's records end at ")
+        and "s of 40.0 s;" in told
+    )
 
 
 @pytest.mark.parametrize(("tree", "cut"), [("maodv", 20.0), ("none", 20.0), ("maodv", 0.5)])
@@ -57,8 +62,9 @@ def test_what_the_file_of_the_world_does_not_hold_is_said(spark, tmp_path, tree,
     (path / "world.jsonl").write_text("".join(line for line in lines if json.loads(line)["t"] <= cut))
     [told] = [note for note in analyse(path).notes if "world's records" in note]
     last = max(json.loads(line)["t"] for line in (path / "world.jsonl").read_text().splitlines())
-    assert told.startswith(f"the world's records end at {last:.1f} s of 40.0 s: what the radio and the hosts did later "
-                           "is unknown")
+    assert told.startswith(
+        f"the world's records end at {last:.1f} s of 40.0 s: what the radio and the hosts did later is unknown"
+    )
 
 
 def power_cut(back: float | None, client: str) -> Log:
@@ -80,18 +86,26 @@ def power_cut(back: float | None, client: str) -> Log:
     return log
 
 
-@pytest.mark.parametrize(("back", "client", "expected", "down"), [(30.0, "local-2", 29, 25), (30.0, "local-1", 29, 25),
-                                                                  (None, "", 4, 51)])
+@pytest.mark.parametrize(
+    ("back", "client", "expected", "down"), [(30.0, "local-2", 29, 25), (30.0, "local-1", 29, 25), (None, "", 4, 51)]
+)
 def test_a_life_that_a_power_cut_ended_is_owed_nothing_more(spark, tmp_path, back, client, expected, down):
     path = write(power_cut(back, client), tmp_path / "run")
     summary = analyse(path)
-    assert (summary["expected"], summary["delivered"], summary["ratio"],
-            summary["node_down"]) == (expected, expected, 1.0, down)
+    assert (summary["expected"], summary["delivered"], summary["ratio"], summary["node_down"]) == (
+        expected,
+        expected,
+        1.0,
+        down,
+    )
     lives = pd.read_parquet(path / "tables" / "lives.parquet")
     assert lives[lives["node"] == 1]["down"].tolist() == [19.005] + ([75.0] if back else [])
     told = [note for note in summary.notes if "without a recorded end" in note]
-    assert len(told) == 1 and "host 1's records end at 19.0 s of 75.0 s" in told[0] and ("back at 30.0 s" in told[0]) \
-        == bool(back)
+    assert (
+        len(told) == 1
+        and "host 1's records end at 19.0 s of 75.0 s" in told[0]
+        and ("back at 30.0 s" in told[0]) == bool(back)
+    )
 
 
 def served(log: Log, until: int) -> Log:
@@ -121,8 +135,10 @@ def test_in_a_run_that_ended_in_order_a_silent_host_is_owed_its_events(spark, tm
 
 def test_a_tree_link_does_not_outlive_the_lives_of_its_ends():
     """Both ends had a power cut and are back: nobody told of the link's end, and no life of today holds it."""
-    life, tree = (("life", node, -1, "", "") for node in (0, 1)), (("tree", a, b, "0-1.1", "")
-                                                                   for a, b in ((0, 1), (1, 0)))
+    life, tree = (
+        (("life", node, -1, "", "") for node in (0, 1)),
+        (("tree", a, b, "0-1.1", "") for a, b in ((0, 1), (1, 0))),
+    )
     rows = [(*who, up, down) for who in life for up, down in ((0.0, 10.0), (12.0, 30.0))]
     rows += [(*who, 5.0, 30.0) for who in tree]
     found = put_together(pd.DataFrame(rows, columns=["family", "a", "b", "name", "hash", "up", "down"])).tree_links
@@ -137,8 +153,9 @@ def test_hosts_of_a_field_are_those_with_records_whatever_their_numbers(spark, t
         log.add(node, 0.0, "node_started", epoch=100, version="0.1.0")
         log.subscribe(node, 0.1, "local-1", *WANTED)
         for t in range(1, 41):
-            log.add(node, float(t), "traffic", sent=traffic, received=[], dropped=[], datagrams_sent=1,
-                    datagrams_received=2)
+            log.add(
+                node, float(t), "traffic", sent=traffic, received=[], dropped=[], datagrams_sent=1, datagrams_received=2
+            )
     publish(log, 101, range(10, 20))
     for k in range(10, 20):
         log.deliver(102, k + 0.005, f"101.100.{k - 9}", 1, float(k), "local-1")
@@ -165,6 +182,7 @@ def test_a_host_that_its_wall_clock_puts_beside_all_others_is_named(spark, tmp_p
 
 def test_clocks_that_nothing_bounds_are_in_no_bound_of_the_others(tmp_path):
     from analysis.run import read
+
     log = field(4, 50.0)
     log.manifest["clocks"][2] |= {"by": "one way", "wrong": 1.0}
     log.manifest["clocks"][3] |= {"by": "wall clock", "wrong": None}
@@ -172,11 +190,13 @@ def test_clocks_that_nothing_bounds_are_in_no_bound_of_the_others(tmp_path):
     assert [note.partition(":")[0] for note in notes if "clocks" in note] == [
         "the nodes' clocks agree to 1.0 ms or better; latencies are no more exact",
         "the clocks of nodes 2 were aligned by one-way traffic only",
-        "the clocks of nodes 3 could not be aligned"]
+        "the clocks of nodes 3 could not be aligned",
+    ]
 
 
 def test_a_host_by_digits_of_another_script_is_none(tmp_path):
     from analysis.run import read
+
     run = write(field(2, 50.0), tmp_path / "run")
     (run / "nodes" / "1\u0662.jsonl").write_text("")
     found = read(run)
@@ -185,8 +205,12 @@ def test_a_host_by_digits_of_another_script_is_none(tmp_path):
 
 def test_what_the_collection_says_is_said(tmp_path):
     from analysis.run import read
+
     log = field(2, 50.0)
-    log.manifest |= {"left_out": [{"node": 2, "epoch": 100, "why": "x"}], "notes": ["node 2, life 100 is left out: x"],
-                     "nodes": [0, 1, 5]}
+    log.manifest |= {
+        "left_out": [{"node": 2, "epoch": 100, "why": "x"}],
+        "notes": ["node 2, life 100 is left out: x"],
+        "nodes": [0, 1, 5],
+    }
     run = read(write(log, tmp_path / "run"))
     assert "node 2, life 100 is left out: x" in run.notes and list(run.hosts) == [0, 1, 5] and run.silent == (5,)

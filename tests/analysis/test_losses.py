@@ -1,4 +1,5 @@
 """Where an event ended in the tree, and which reason that is."""
+
 from __future__ import annotations
 
 import ast
@@ -52,15 +53,18 @@ def outcomes(tmp_path_factory, study):
     return pd.read_parquet(found.run.tables / "outcomes.parquet").set_index(["event", "node"]).sort_index()
 
 
-@pytest.mark.parametrize("number, node, reason, detail, hop", [
-    (1, 3, "stale_route", "did not know that it was wanted", (1, 2)),
-    (2, 3, "stale_route", "did not know that it was wanted", (1, 2)),
-    (2, 4, "stale_route", "did not know that it was wanted", (1, 4)),
-    (3, 3, "link_broke", "a link broke while it carried the event", (1, 2)),
-    (4, 3, "stale_route", "had no route onward", (1, 2)),
-    (5, 3, "stale_route", "limit of hops", (1, 2)),
-    (5, 4, "stale_route", "limit of hops", (1, 4)),
-])
+@pytest.mark.parametrize(
+    "number, node, reason, detail, hop",
+    [
+        (1, 3, "stale_route", "did not know that it was wanted", (1, 2)),
+        (2, 3, "stale_route", "did not know that it was wanted", (1, 2)),
+        (2, 4, "stale_route", "did not know that it was wanted", (1, 4)),
+        (3, 3, "link_broke", "a link broke while it carried the event", (1, 2)),
+        (4, 3, "stale_route", "had no route onward", (1, 2)),
+        (5, 3, "stale_route", "limit of hops", (1, 2)),
+        (5, 4, "stale_route", "limit of hops", (1, 4)),
+    ],
+)
 def test_where_an_event_ended(outcomes, number, node, reason, detail, hop):
     row = outcomes.loc[(f"0.1.{number}", node)]
     assert row["reason"] == reason and detail in row["detail"] and (row["near"], row["far"]) == hop
@@ -76,7 +80,11 @@ def test_what_was_delivered_has_no_reason(outcomes):
 
 
 def test_every_word_of_the_node_for_a_drop_has_its_reason():
-    calls = [call for path in (ROOT / "node").rglob("*.py") for call in ast.walk(ast.parse(path.read_text()))
-             if isinstance(call, ast.Call) and call.args and ast.unparse(call.args[0]) == "'event_dropped'"]
+    calls = [
+        call
+        for path in (ROOT / "node").rglob("*.py")
+        for call in ast.walk(ast.parse(path.read_text()))
+        if isinstance(call, ast.Call) and call.args and ast.unparse(call.args[0]) == "'event_dropped'"
+    ]
     said = {ast.literal_eval(word.value) for call in calls for word in call.keywords if word.arg == "reason"}
     assert said == set(DROPS)

@@ -1,4 +1,5 @@
 """The one table of metrics: each is whole, computed by hand from facts, and the docs say what it says."""
+
 from __future__ import annotations
 
 import math
@@ -36,8 +37,19 @@ def test_numbers_by_hand():
 
 def test_without_a_whole_there_is_no_share():
     found = numbers(facts.Delivered(0, 0, 0, 0, None, math.nan, 0), facts.Sent(0, math.nan, math.nan, 0, 0.0))
-    assert all(math.isnan(found[key]) for key in ("ratio", "bound", "ratio_to_bound", "latency_median", "hops_mean",
-                                                  "messages_per_delivery", "bytes", "bytes_per_host_second"))
+    assert all(
+        math.isnan(found[key])
+        for key in (
+            "ratio",
+            "bound",
+            "ratio_to_bound",
+            "latency_median",
+            "hops_mean",
+            "messages_per_delivery",
+            "bytes",
+            "bytes_per_host_second",
+        )
+    )
     assert found["expected"] == 0
     unknown = numbers(facts.Delivered(4, 2, math.nan, 0, None, math.nan, 0), unknown=(facts.Roaming,))
     assert unknown["ratio"] == 0.5 and math.isnan(unknown["bound"]) and math.isnan(unknown["roam_moves"])
@@ -60,7 +72,8 @@ def test_every_form_is_written_for_one_run_and_for_several(form):
     assert show(Estimate(math.nan, 0.0, 0), form) == "-"
     whole = dict.fromkeys(BY_KEY, 0.0)
     assert {row[1] for row in Summary("", [whole]).rows()} == {
-        metric.label for metric in METRICS if metric.shown in ("always", "known")}
+        metric.label for metric in METRICS if metric.shown in ("always", "known")
+    }
 
 
 def test_the_docs_have_the_table():

@@ -1,4 +1,5 @@
 """A random network's run, counted again in plain Python from its log files alone."""
+
 from __future__ import annotations
 
 import json
@@ -13,8 +14,20 @@ from tests.analysis.test_bound import earliest
 
 @pytest.fixture(scope="module", params=[3])
 def seen(request, tmp_path_factory, spark):
-    log = network(8, 80.0, request.param, radius=170.0, interval=4.0, kinds=4, loss=0.05, side=420.0, crash=True,
-                  grace=3.0, deadline=8.0, window=[5.0, 72.0])
+    log = network(
+        8,
+        80.0,
+        request.param,
+        radius=170.0,
+        interval=4.0,
+        kinds=4,
+        loss=0.05,
+        side=420.0,
+        crash=True,
+        grace=3.0,
+        deadline=8.0,
+        window=[5.0, 72.0],
+    )
     path = log.write(tmp_path_factory.mktemp("network") / "run")
     records = defaultdict(list)
     for file in [path / "world.jsonl", *sorted((path / "nodes").glob("*.jsonl"))]:
@@ -55,9 +68,14 @@ def test_delivery_and_bound_are_what_plain_python_counts(seen):
     for kind, rises in (("radio_up", True), ("radio_down", False)):
         for r in records[kind]:
             directed[r["from"], r["to"]].append((r["t"], rises))
-    contacts = [(i, j, max(up, a, c), min(down, b, d)) for (i, j), changed in directed.items()
-                for up, down in spans(changed, end) for a, b in alive[i] for c, d in alive[j]
-                if max(up, a, c) <= min(down, b, d)]
+    contacts = [
+        (i, j, max(up, a, c), min(down, b, d))
+        for (i, j), changed in directed.items()
+        for up, down in spans(changed, end)
+        for a, b in alive[i]
+        for c, d in alive[j]
+        if max(up, a, c) <= min(down, b, d)
+    ]
     got = {(r["event"], r["node"]): r["t"] for r in records["delivered"]}
     counts = dict.fromkeys(("expected", "delivered", "reachable", "node_down", "local"), 0)
     for event in records["published"]:

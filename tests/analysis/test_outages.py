@@ -1,4 +1,5 @@
 """From the loss of a link's radio to one tree again: cases by hand, random cases by brute force, and the estimator."""
+
 from __future__ import annotations
 
 import math
@@ -22,8 +23,12 @@ def frame(rows: list[tuple], *columns: str) -> pd.DataFrame:
 
 def study(tree: list[tuple], radio: list[tuple], lives: list[tuple] = ()) -> pd.DataFrame:
     """tree: (link, i, j, up, down); radio: (i, j, up, down); lives: (node, up, down), else up throughout."""
-    return outages(frame(tree, "link", "i", "j", "up", "down"), frame(radio, "i", "j", "up", "down"),
-                   frame(list(lives) or [(host, 0.0, END) for host in range(9)], "node", "up", "down"), END)
+    return outages(
+        frame(tree, "link", "i", "j", "up", "down"),
+        frame(radio, "i", "j", "up", "down"),
+        frame(list(lives) or [(host, 0.0, END) for host in range(9)], "node", "up", "down"),
+        END,
+    )
 
 
 def only(found: pd.DataFrame) -> tuple:
@@ -85,8 +90,10 @@ def test_random_cases_against_looking_at_every_instant(seed):
         return [(i, j, up, down) for (i, j), held in found.items() for up, down in held]
 
     radio = spans(200, 25.0)
-    tree = [(f"l{k}", i, j, up, min(END, down + rng.uniform(0.0, 9.0)))
-            for k, (i, j, up, down) in enumerate(rng.sample(radio, len(radio) // 2))]
+    tree = [
+        (f"l{k}", i, j, up, min(END, down + rng.uniform(0.0, 9.0)))
+        for k, (i, j, up, down) in enumerate(rng.sample(radio, len(radio) // 2))
+    ]
 
     def together(edges: list[tuple], t: float, i: int, j: int) -> bool:
         """From `t` until the next change."""
@@ -95,8 +102,9 @@ def test_random_cases_against_looking_at_every_instant(seed):
         labels = connected_components(graph, directed=False)[1]
         return labels[i] == labels[j]
 
-    carried = [(i, j, max(up, a), min(down, b)) for _, i, j, up, down in tree
-               for x, y, a, b in radio if (x, y) == (i, j)]
+    carried = [
+        (i, j, max(up, a), min(down, b)) for _, i, j, up, down in tree for x, y, a, b in radio if (x, y) == (i, j)
+    ]
     changes = sorted({t for _, _, up, down in [*radio, *carried] for t in (up, down)})
     found = study(tree, radio)
     assert len(found) > 8
@@ -131,15 +139,29 @@ def test_the_estimate_is_that_of_scipy(seed):
 
 
 def test_numbers():
-    made = frame([("a", 0, 1, 10.0, 10.5, 1.0, "joined"), ("b", 0, 1, 20.0, 21.5, 2.0, "joined"),
-                  ("c", 0, 1, 30.0, 30.5, 3.0, "parted"), ("d", 0, 1, 40.0, 41.0, 4.0, "joined"),
-                  ("e", 0, 1, 50.0, math.nan, 5.0, "ended"), ("f", 0, 1, 60.0, 61.0, 0.0, "apart"),
-                  ("g", 0, 1, 70.0, math.nan, 0.5, "returned")],
-                 "link", "i", "j", "lost", "noticed", "seconds", "outcome")
+    made = frame(
+        [
+            ("a", 0, 1, 10.0, 10.5, 1.0, "joined"),
+            ("b", 0, 1, 20.0, 21.5, 2.0, "joined"),
+            ("c", 0, 1, 30.0, 30.5, 3.0, "parted"),
+            ("d", 0, 1, 40.0, 41.0, 4.0, "joined"),
+            ("e", 0, 1, 50.0, math.nan, 5.0, "ended"),
+            ("f", 0, 1, 60.0, 61.0, 0.0, "apart"),
+            ("g", 0, 1, 70.0, math.nan, 0.5, "returned"),
+        ],
+        "link",
+        "i",
+        "j",
+        "lost",
+        "noticed",
+        "seconds",
+        "outcome",
+    )
     found = waits(made)
     assert (found.counted, found.cut_short, found.apart, found.returned) == (5, 2, 1, 1)
     assert found.median == 4.0 and math.isnan(found.p95) and found.worst == 5.0
     assert found.prompt == pytest.approx(2 / 5) and found.noticed == 0.75
     nothing = waits(made[:0])
-    assert nothing.counted == 0 and math.isnan(nothing.median) and math.isnan(nothing.prompt) \
-        and math.isnan(nothing.worst)
+    assert (
+        nothing.counted == 0 and math.isnan(nothing.median) and math.isnan(nothing.prompt) and math.isnan(nothing.worst)
+    )

@@ -1,5 +1,6 @@
 """What is written for people: whole or not at all, never through a link, in folders of any name, by no code found
 there."""
+
 from __future__ import annotations
 
 import json
@@ -66,6 +67,7 @@ def test_what_no_longer_fits_leaves_the_old_file(tmp_path):
     if child == 0:
         resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))
         import signal
+
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
         try:
             write_whole(path, b"x" * 5000)
@@ -84,12 +86,14 @@ def test_the_analysis_writes_through_no_link_in_a_run_directory(tmp_path, name):
     (path / name).symlink_to(victim)
     with pytest.raises(AnalysisError, match=name):
         analyse(path)
-    assert (path / name).is_symlink() and (os.listdir(victim) == []
-                                           if victim.is_dir() else victim.read_text() == "mine")
+    assert (path / name).is_symlink() and (
+        os.listdir(victim) == [] if victim.is_dir() else victim.read_text() == "mine"
+    )
 
 
-@pytest.mark.parametrize("words",
-                         [("dissect", "--out"), ("analyse", "run", "--out"), ("compare", "run", "run", "--out")])
+@pytest.mark.parametrize(
+    "words", [("dissect", "--out"), ("analyse", "run", "--out"), ("compare", "run", "run", "--out")]
+)
 def test_commands_write_through_no_link(tmp_path, words):
     (tmp_path / "victim").write_text("mine")
     (tmp_path / "out.json").symlink_to("victim")
@@ -111,8 +115,12 @@ def test_the_manifest_is_written_through_no_link(tmp_path):
 
 def test_half_a_surrogate_pair_in_a_manifest_leaves_a_whole_report(spark, tmp_path):
     log = network(3, 15.0, 4, deadline=5.0)
-    log.manifest |= {"outcome": "failed", "reason": "half \ud800", "machine": {"\udc00": "x"},
-                     "fidelity": {"invalid_because": ["\udfff"]}}
+    log.manifest |= {
+        "outcome": "failed",
+        "reason": "half \ud800",
+        "machine": {"\udc00": "x"},
+        "fidelity": {"invalid_because": ["\udfff"]},
+    }
     path = log.write(tmp_path / "run")
     analyse(path).table().encode()
     assert (path / "report.html").read_text().rstrip().endswith("</html>")
@@ -160,10 +168,30 @@ def test_a_folder_whose_name_is_no_text_is_a_sentence(tmp_path):
 
 # ---- Python files of the folder it is started in -----------------------------------------------------------------
 
-OTHERS = ("numpy", "pandas", "pyspark", "pyarrow", "scipy", "scapy", "cloudpickle", "py4j", "cbor2", "trio",
-          "pydantic", "tomli_w",
-          "jinja2", "matplotlib", "sitecustomize", "usercustomize", "analysis", "cli", "node", "mobility", "emulation",
-          "topologies")
+OTHERS = (
+    "numpy",
+    "pandas",
+    "pyspark",
+    "pyarrow",
+    "scipy",
+    "scapy",
+    "cloudpickle",
+    "py4j",
+    "cbor2",
+    "trio",
+    "pydantic",
+    "tomli_w",
+    "jinja2",
+    "matplotlib",
+    "sitecustomize",
+    "usercustomize",
+    "analysis",
+    "cli",
+    "node",
+    "mobility",
+    "emulation",
+    "topologies",
+)
 
 
 def poisoned(folder: Path, marker: Path) -> Path:
@@ -191,8 +219,14 @@ def test_no_file_of_a_run_directory_runs(tmp_path, way):
     if way == "pip":
         network(3, 15.0, 5, deadline=5.0).write(tmp_path / "other")
         words = ["compare", ".", "--with", "../other"]
-    done = subprocess.run([*command, *words], cwd=run, env=ENVIRONMENT | {"PYTHONPATH": str(ROOT)},
-                          capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [*command, *words],
+        cwd=run,
+        env=ENVIRONMENT | {"PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert not marker.exists(), marker.read_text()
 
@@ -202,12 +236,19 @@ def test_no_file_of_the_folder_of_a_sweep_runs(tmp_path):
     folder = tmp_path / "results"
     folder.mkdir()
     poisoned(folder, marker := tmp_path / "ran")
-    code = ("from pathlib import Path; from emulation.studies import engine, results, simulators\n"
-            "engine.work(simulators.done, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
-            "lambda given, result: results.keep(Path('a.json'), result))")
-    done = subprocess.run([sys.executable, "-P", "-c", code], cwd=folder, env=ENVIRONMENT | {"PYTHONPATH": str(ROOT)},
-                          capture_output=True, text=True, check=False)
+    code = (
+        "from pathlib import Path; from emulation.studies import engine, results, simulators\n"
+        "engine.work(simulators.done, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
+        "lambda given, result: results.keep(Path('a.json'), result))"
+    )
+    done = subprocess.run(
+        [sys.executable, "-P", "-c", code],
+        cwd=folder,
+        env=ENVIRONMENT | {"PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     assert json.loads(next(folder.glob("*.json")).read_text().splitlines()[1])["link_messages"]
     assert not marker.exists(), marker.read_text()
-

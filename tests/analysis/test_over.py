@@ -1,5 +1,6 @@
 """What runs delivered over time, speed, hops and the time since the tree changed: classes as known, intervals over
 seeds."""
+
 from __future__ import annotations
 
 import csv
@@ -26,9 +27,10 @@ def chain(seed: int, path):
     log = Log(5, 60.0, seed=seed, deadline=5.0)
     log.scenario["node"]["hello_interval"] = 1.0
     log.up(*range(5))
-    ways = [mobility.Trajectory(np.array([0.0, 60.0]),
-                                np.array([[100.0 * host, 0.0], [100.0 * host + 60.0 * speed, 0.0]]))
-            for host, speed in enumerate((0.0, 0.0, 0.0, 1.0, 4.0))]
+    ways = [
+        mobility.Trajectory(np.array([0.0, 60.0]), np.array([[100.0 * host, 0.0], [100.0 * host + 60.0 * speed, 0.0]]))
+        for host, speed in enumerate((0.0, 0.0, 0.0, 1.0, 4.0))
+    ]
     log.movement = mobility.Movement([str(host) for host in range(5)], ways, 60.0)
     for i in range(3):
         log.contact(i, i + 1, 0.0)
@@ -57,20 +59,40 @@ def runs(spark, tmp_path_factory):
 def test_classes_are_those_of_the_movement_the_radio_and_the_tree(runs):
     run = read(runs[0])
     distance = over.numbers(run, "distance")
-    assert {name: of["expected"] for name, of in distance.items() if of["expected"]} \
-        == {"1": 30, "2": 30, "3": 30, "4": 5, "apart": 25}
-    assert [distance[name]["ratio"] for name in ("1", "2", "3", "4", "apart")] == [1, 1, 1, 0, 0] \
-        and distance["2"]["hops_mean"] == 2
+    assert {name: of["expected"] for name, of in distance.items() if of["expected"]} == {
+        "1": 30,
+        "2": 30,
+        "3": 30,
+        "4": 5,
+        "apart": 25,
+    }
+    assert [distance[name]["ratio"] for name in ("1", "2", "3", "4", "apart")] == [1, 1, 1, 0, 0] and distance["2"][
+        "hops_mean"
+    ] == 2
     assert distance["3"]["latency_median"] == pytest.approx(0.03) and math.isnan(distance["5"]["ratio"])
     speed = over.numbers(run, "speed")
     assert {name: (of["expected"], of["ratio"]) for name, of in speed.items() if of["expected"]} == {
-        "0 to 0.5": (60, 1), "0.5 to 1.5": (30, 1), "3 to 7": (30, 0)}
+        "0 to 0.5": (60, 1),
+        "0.5 to 1.5": (30, 1),
+        "3 to 7": (30, 0),
+    }
     change = over.numbers(run, "change")  # 20.5, 21.5, ... after what went at 20 s, and likewise ten seconds later
     assert {name: of["expected"] for name, of in change.items() if of["expected"]} == {
-        "none before": 40, "0.5 to 1": 8, "1 to 2": 8, "2 to 5": 24, "5 to 10": 40}
+        "none before": 40,
+        "0.5 to 1": 8,
+        "1 to 2": 8,
+        "2 to 5": 24,
+        "5 to 10": 40,
+    }
     time = over.numbers(run, "time")
-    assert list(time)[:3] == ["0 to 5", "5 to 10", "10 to 15"] \
-        and [of["expected"] for of in time.values()] == [0, 0, *[20] * 6, 0, 0, 0]
+    assert list(time)[:3] == ["0 to 5", "5 to 10", "10 to 15"] and [of["expected"] for of in time.values()] == [
+        0,
+        0,
+        *[20] * 6,
+        0,
+        0,
+        0,
+    ]
 
 
 @pytest.mark.parametrize("name", list(over.DIMENSIONS))
@@ -88,8 +110,11 @@ def test_the_figure_has_means_and_intervals_over_seeds(runs, tmp_path):
     walks = [1.0, 0.0, 0.0]  # of host 3 by seed
     half = stats.t.ppf(0.975, 2) * stats.sem(walks)
     row = rows["0.5 to 1.5"]
-    assert float(row["mean"]) == pytest.approx(1 / 3) \
-        and float(row["high"]) - float(row["mean"]) == pytest.approx(half) and row["runs"] == "3"
+    assert (
+        float(row["mean"]) == pytest.approx(1 / 3)
+        and float(row["high"]) - float(row["mean"]) == pytest.approx(half)
+        and row["runs"] == "3"
+    )
     assert float(rows["0 to 0.5"]["low"]) == float(rows["0 to 0.5"]["high"]) == 1.0
     assert {file.suffix for file in tmp_path.glob("figure-*")} == {".svg", ".pdf", ".png", ".csv"}
 
@@ -98,20 +123,28 @@ def test_settings_make_a_line_each(runs, spark, tmp_path):
     other = [chain(seed, tmp_path / f"t{seed}") for seed in (1, 2)]
     for path in other:
         (path / "scenario.toml").write_text(
-            (path / "scenario.toml").read_text().replace("hello_interval = 1.0", "hello_interval = 2.0"))
+            (path / "scenario.toml").read_text().replace("hello_interval = 1.0", "hello_interval = 2.0")
+        )
         analyse(path)
     [chart] = over.charts([*runs[:2], *other], "distance", ["ratio"])
     assert len(chart.lines) == 2 and all([point.runs for point in of] == [2] * 5 for of in chart.lines.values())
     assert chart.ticks[:3] == ("1", "2", "3") and chart.missing == ["5", "6", "7", "8 and more"]
 
 
-@pytest.mark.parametrize(("words", "told"), [
-    (["--over", "speed"], "--over: found no --out"),
-    (["--over", "speed", "--out", "none"], "--out none, which is no folder"),
-    (["--over", "height", "--out", "."], "--over: found 'height'"),
-    (["--over", "time", "--x", "a", "--out", "."], "--x: found together with --over"),
-    (["--over", "time", "--metric", "bytes", "--out", "."],
-     "bytes: no metric of a group of pairs; give one of expected"), ([], "found a second folder without --over")])
+@pytest.mark.parametrize(
+    ("words", "told"),
+    [
+        (["--over", "speed"], "--over: found no --out"),
+        (["--over", "speed", "--out", "none"], "--out none, which is no folder"),
+        (["--over", "height", "--out", "."], "--over: found 'height'"),
+        (["--over", "time", "--x", "a", "--out", "."], "--x: found together with --over"),
+        (
+            ["--over", "time", "--metric", "bytes", "--out", "."],
+            "bytes: no metric of a group of pairs; give one of expected",
+        ),
+        ([], "found a second folder without --over"),
+    ],
+)
 def test_what_cannot_be_drawn_is_refused(runs, tmp_path, words, told):
     done = here("plot", *runs[:2], *words, cwd=tmp_path)
     assert done.returncode == 2 and told in done.stderr and done.stderr.count("\n") == 1, done.stderr

@@ -1,4 +1,5 @@
 """Misrouted events and the papers' normalized cost, by hand."""
+
 from __future__ import annotations
 
 import math
@@ -12,14 +13,17 @@ from tests.analysis.rundirs import Log
 A, B, C, D = "0-1.00000001", "1-2.00000002", "1-3.00000003", "3-4.00000004"
 
 
-@pytest.mark.parametrize("ways, found", [
-    ([(0, A, "sent"), (1, None, "wanted")], (1, 0)),
-    ([(0, A, "sent"), (1, B, "sent"), (1, C, "sent"), (2, None, "wanted")], (3, 1)),  # nobody at 3
-    ([(0, A, "sent"), (1, B, "sent"), (1, C, "sent"), (3, D, "sent")], (4, 4)),
-    ([(0, A, "sent"), (1, C, "sent"), (3, D, "sent"), (3, D, "lost")], (3, 0)),  # who knows who was behind it
-    ([(0, A, "sent"), (1, A, "sent"), (1, None, "wanted")], (2, 1)),  # and back again, which is of no use
-    ([(0, None, "wanted")], (0, 0)),
-])
+@pytest.mark.parametrize(
+    "ways, found",
+    [
+        ([(0, A, "sent"), (1, None, "wanted")], (1, 0)),
+        ([(0, A, "sent"), (1, B, "sent"), (1, C, "sent"), (2, None, "wanted")], (3, 1)),  # nobody at 3
+        ([(0, A, "sent"), (1, B, "sent"), (1, C, "sent"), (3, D, "sent")], (4, 4)),
+        ([(0, A, "sent"), (1, C, "sent"), (3, D, "sent"), (3, D, "lost")], (3, 0)),  # who knows who was behind it
+        ([(0, A, "sent"), (1, A, "sent"), (1, None, "wanted")], (2, 1)),  # and back again, which is of no use
+        ([(0, None, "wanted")], (0, 0)),
+    ],
+)
 def test_misrouted_messages(ways, found):
     assert count(0, ways) == found
 
@@ -35,8 +39,12 @@ def test_the_cost_of_a_run(spark, tmp_path):
         log.add(1, t, "forwarded", event=event, to=[links[1]], **{"from": links[0]})
         if wanted:
             log.deliver(2, t, event, 2, t)
-    sent = [{"type": "SUB", "messages": 3, "bytes": 200, "filters": 7}, {"type": "FLUSH", "messages": 20, "bytes": 400},
-            {"type": "HELLO", "messages": 90, "bytes": 9000}, {"type": "EVENT", "messages": 8, "bytes": 800}]
+    sent = [
+        {"type": "SUB", "messages": 3, "bytes": 200, "filters": 7},
+        {"type": "FLUSH", "messages": 20, "bytes": 400},
+        {"type": "HELLO", "messages": 90, "bytes": 9000},
+        {"type": "EVENT", "messages": 8, "bytes": 800},
+    ]
     for host in (0, 1):
         log.add(host, 29.0, "traffic", sent=sent, received=[], dropped=[], datagrams_sent=1, datagrams_received=0)
     path = log.write(tmp_path / "run")

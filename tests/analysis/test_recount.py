@@ -1,5 +1,6 @@
 """Every pair of a run with churn judged again in plain Python and pandas, from the records and docs/analysis.md
 alone."""
+
 from __future__ import annotations
 
 import json
@@ -14,14 +15,27 @@ from emulation import runner
 GRACE, DEADLINE = 2.0, 3.0
 CHURN = {
     "run": {"duration": 60, "warm_up": 8, "grace": GRACE, "deadline": DEADLINE, "capture": False, "seed": 6},
-    "hosts": {"count": 14}, "mobility": {"area": [560, 560], "speed": [4, 16], "pause": [0, 2]}, "radio": {"loss": 0.3},
+    "hosts": {"count": 14},
+    "mobility": {"area": [560, 560], "speed": [4, 16], "pause": [0, 2]},
+    "radio": {"loss": 0.3},
     "node": {"retransmission": False},
-    "workload": {"kinds": 3, "subscriptions": 1, "publish_interval": 2, "subscribe": [
-        {"hosts": [0, 5], "filter": 'kind = "k01"', "at": 2, "until": 30},
-        {"hosts": [1], "filter": 'kind prefix "k"'}]},
-    "faults": [{"at": 12, "host": 3, "action": "crash"}, {"at": 24, "host": 3, "action": "start"},
-               {"at": 18, "host": 5, "action": "stop"},
-               {"at": 18, "host": 5, "action": "start"}, {"at": 22, "host": 7, "action": "stop"}]}
+    "workload": {
+        "kinds": 3,
+        "subscriptions": 1,
+        "publish_interval": 2,
+        "subscribe": [
+            {"hosts": [0, 5], "filter": 'kind = "k01"', "at": 2, "until": 30},
+            {"hosts": [1], "filter": 'kind prefix "k"'},
+        ],
+    },
+    "faults": [
+        {"at": 12, "host": 3, "action": "crash"},
+        {"at": 24, "host": 3, "action": "start"},
+        {"at": 18, "host": 5, "action": "stop"},
+        {"at": 18, "host": 5, "action": "start"},
+        {"at": 22, "host": 7, "action": "stop"},
+    ],
+}
 
 
 @pytest.fixture(scope="module")
@@ -68,11 +82,16 @@ class Recount:
     def __init__(self, records) -> None:
         self.records, end = records, CHURN["run"]["duration"]
         self.alive = spans(records, "host_up", "host_down", lambda r: r["host"], end)
-        self.radio = {pair: cut(cut(own, self.alive[pair[0]]), self.alive[pair[1]]) for pair, own in
-                      spans(records, "radio_up", "radio_down", lambda r: (r["from"], r["to"]), end).items()}
+        self.radio = {
+            pair: cut(cut(own, self.alive[pair[0]]), self.alive[pair[1]])
+            for pair, own in spans(records, "radio_up", "radio_down", lambda r: (r["from"], r["to"]), end).items()
+        }
         ends = spans(records, "link_gained", "link_lost", lambda r: (r["link"], r["node"], r["neighbor"]), end)
-        self.tree = {link: (i, j, cut(self.lived(i, own), self.lived(j, ends.get((link, j, i), []))))
-                     for (link, i, j), own in ends.items() if i < j}
+        self.tree = {
+            link: (i, j, cut(self.lived(i, own), self.lived(j, ends.get((link, j, i), []))))
+            for (link, i, j), own in ends.items()
+            if i < j
+        }
         self.ends = {(link, i, j): self.lived(i, own) for (link, i, j), own in ends.items()}
         self.gone = {(link, i): own[0][1] for (link, i, _), own in self.ends.items()}  # when an end held it no more
         self.closed = {(record["node"], record["link"]): record["t"] for record in reversed(records["link_lost"])}
@@ -142,17 +161,27 @@ class Recount:
 
     def pieces(self, source, target, t) -> str:
         """The tree that the event met, by its fragments at that moment."""
-        hosts, half = set(), [(near, far) for (link, near, far), own in self.ends.items()
-                              if any(up <= t < down for up, down in own)
-                              and self.gone.get((link, far), t + 1) <= t]
+        hosts, half = (
+            set(),
+            [
+                (near, far)
+                for (link, near, far), own in self.ends.items()
+                if any(up <= t < down for up, down in own) and self.gone.get((link, far), t + 1) <= t
+            ],
+        )
         for host in (source, target):
             hosts |= {other for other in self.alive if self.path(host, other, t) is not None}
-        seek = {host for host in hosts if [one["seeking"] for one in self.records["tree_state"]
-                                           if one["node"] == host and one["t"] <= t][-1:] == [True]}
+        seek = {
+            host
+            for host in hosts
+            if [one["seeking"] for one in self.records["tree_state"] if one["node"] == host and one["t"] <= t][-1:]
+            == [True]
+        }
         return "seeking" if seek or any({near, far} & hosts for near, far in half) else "unmerged"
 
-    def reason(self, event: str, source: int, published: float, node: int, reached: float | None,
-               delivered: float | None) -> str:
+    def reason(
+        self, event: str, source: int, published: float, node: int, reached: float | None, delivered: float | None
+    ) -> str:
         of, deadline = self.of[event], published + DEADLINE
         if reached is None:
             return "partitioned"
@@ -196,8 +225,9 @@ def asked(records, end: float) -> dict:
     """(node, client, hash) -> when the client meant to get that: until it took it back while its host lived."""
     stops = {(r["host"], r["t"]) for r in records["host_down"]} | {(r["node"], r["t"]) for r in records["node_stopped"]}
     willed = [r for r in records["unsubscribed"] if (r["node"], r["t"]) not in stops]
-    return spans({"up": records["subscribed"], "down": willed}, "up", "down",
-                 lambda r: (r["node"], r["client"], r["hash"]), end)
+    return spans(
+        {"up": records["subscribed"], "down": willed}, "up", "down", lambda r: (r["node"], r["client"], r["hash"]), end
+    )
 
 
 def matching(records, kind: str) -> set:
@@ -239,13 +269,21 @@ def test_every_pair_is_what_the_page_says(told):
             bound = t if node == source else arrivals.get(node)
             in_time = bool(got) and got[0] <= until
             assert (row["source"], row["published"], row["kind"]) == (source, t, kind)
-            assert (row["local"], row["node_down"], row["in_time"], row["times"]) == (node == source, not alive,
-                                                                                      in_time, len(got))
+            assert (row["local"], row["node_down"], row["in_time"], row["times"]) == (
+                node == source,
+                not alive,
+                in_time,
+                len(got),
+            )
             assert row["source_down"] == (not count.up(source, t, until)) and row["connected"] == (bound == t)
-            for column, wanted in (("delivered", got[0] if got else None), ("bound", bound),
-                                   ("latency", got[0] - t if in_time else None)):
-                assert pd.isna(row[column]) if wanted is None else row[column] == pytest.approx(wanted, abs=1e-9), \
+            for column, wanted in (
+                ("delivered", got[0] if got else None),
+                ("bound", bound),
+                ("latency", got[0] - t if in_time else None),
+            ):
+                assert pd.isna(row[column]) if wanted is None else row[column] == pytest.approx(wanted, abs=1e-9), (
                     column
+                )
             if in_time or not alive:
                 assert pd.isna(row["reason"])
             else:

@@ -1,4 +1,5 @@
 """Lost events that came back, by hand: counted in time or late, from whom, after how many rounds."""
+
 from __future__ import annotations
 
 import math
@@ -14,17 +15,29 @@ def frame(rows):
     return pd.DataFrame(rows, columns=["node", "source", "giver", "rounds", "seconds"])
 
 
-SENT = pd.DataFrame({"type": ["TAGGED_EVENT", "GOSSIP_ANSWER", "COUNTERS"],
-                     "family": ["events", "recovery", "recovery"],
-                     "messages": [5, 2, 3], "bytes": [600, 150, 250]})
+SENT = pd.DataFrame(
+    {
+        "type": ["TAGGED_EVENT", "GOSSIP_ANSWER", "COUNTERS"],
+        "family": ["events", "recovery", "recovery"],
+        "messages": [5, 2, 3],
+        "bytes": [600, 150, 250],
+    }
+)
 
 
 def test_numbers():
     found = frame([(1, 0, 0, 1, 0.5), (2, 0, 1, 3, 1.5), (3, 0, 1, 2, 2.5)])
     told = metrics.numbers(recovery.facts(found, SENT))
-    assert told == pytest.approx({"recovered_events": 3, "recovered_from_source": 1 / 3,
-                                  "recovered_rounds": 2.0, "recovered_median": 1.5, "recovered_p95": 2.4,
-                                  "recovery_share": 0.4})
+    assert told == pytest.approx(
+        {
+            "recovered_events": 3,
+            "recovered_from_source": 1 / 3,
+            "recovered_rounds": 2.0,
+            "recovered_median": 1.5,
+            "recovered_p95": 2.4,
+            "recovery_share": 0.4,
+        }
+    )
 
 
 def test_a_run_without_recovery_has_no_word_of_it():
@@ -35,12 +48,15 @@ def test_a_run_without_recovery_has_no_word_of_it():
 
 def test_givers():
     rows = recovery.by_giver(frame([(1, 0, 0, 1, 0.5), (2, 0, 4, 3, 1.0), (3, 0, 4, 2, 2.0), (3, 0, 4, 1, 9.0)]))
-    assert rows == [{"giver": 4, "events": 3, "takers": 2, "rounds": 2.0, "seconds": 2.0},
-                    {"giver": 0, "events": 1, "takers": 1, "rounds": 1.0, "seconds": 0.5}]
+    assert rows == [
+        {"giver": 4, "events": 3, "takers": 2, "rounds": 2.0, "seconds": 2.0},
+        {"giver": 0, "events": 1, "takers": 1, "rounds": 1.0, "seconds": 0.5},
+    ]
 
 
 def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_have_lost_it(spark, tmp_path):
     from analysis import analyse
+
     log = Log(4, 40.0, deadline=5.0)
     log.scenario.setdefault("node", {})["retransmission"] = False
     log.up(0, 1, 2, 3)
@@ -57,9 +73,19 @@ def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_
             log.add(3, t + came, "delivered", client="app", event=event, hops=3, published=t, recovered=recovered)
         if recovered:
             log.add(3, t + came, "event_recovered", event=event, giver=1, rounds=2, seconds=1.5)
-    log.add(1, 39.0, "traffic", sent=[{"type": "GOSSIP_ANSWER", "messages": 2, "bytes": 100},
-                                      {"type": "TAGGED_EVENT", "messages": 8, "bytes": 900}],
-            received=[], dropped=[], datagrams_sent=1, datagrams_received=0)
+    log.add(
+        1,
+        39.0,
+        "traffic",
+        sent=[
+            {"type": "GOSSIP_ANSWER", "messages": 2, "bytes": 100},
+            {"type": "TAGGED_EVENT", "messages": 8, "bytes": 900},
+        ],
+        received=[],
+        dropped=[],
+        datagrams_sent=1,
+        datagrams_received=0,
+    )
     path = log.write(tmp_path / "run")
     summary = analyse(path)
     assert (summary["expected"], summary["delivered"], summary["lost_late"]) == (4, 2, 1)

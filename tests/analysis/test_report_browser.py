@@ -1,5 +1,6 @@
 """The report in a real browser: from a file, offline, without an error; its map plays, its losses can be chosen, its
 charts saved."""
+
 from __future__ import annotations
 
 import io
@@ -20,8 +21,17 @@ from selenium.webdriver.common.keys import Keys
 from analysis import analyse
 from tests.analysis.rundirs import network
 
-FLAGS = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run",
-         "--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage"]
+FLAGS = [
+    "--headless=new",
+    "--no-sandbox",
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--disable-dev-shm-usage",
+]
 
 
 @pytest.fixture(scope="module")
@@ -60,8 +70,9 @@ def outcomes(report):
 @pytest.fixture(scope="module")
 def lost(outcomes):
     """The lost pairs that count, in the order of publication."""
-    return outcomes[~outcomes["local"] & outcomes["reason"].notna()].sort_values(["published", "event", "node"],
-                                                                                 ignore_index=True)
+    return outcomes[~outcomes["local"] & outcomes["reason"].notna()].sort_values(
+        ["published", "event", "node"], ignore_index=True
+    )
 
 
 @pytest.fixture(autouse=True)
@@ -80,8 +91,9 @@ def clock(browser) -> float:
 
 
 def move_slider(browser, value: int) -> None:
-    browser.execute_script("const s = document.getElementById('time'); s.value = arguments[0];"
-                           "s.dispatchEvent(new Event('input'))", value)
+    browser.execute_script(
+        "const s = document.getElementById('time'); s.value = arguments[0];s.dispatchEvent(new Event('input'))", value
+    )
 
 
 def test_the_page_is_whole_and_without_errors(browser):
@@ -93,7 +105,8 @@ def test_the_page_is_whole_and_without_errors(browser):
 
 def test_the_page_says_what_was_run(browser):
     assert browser.find_element(By.ID, "setting").text == (
-        "8 hosts · 60 s, simulated (sim) · seed 4 · random_waypoint in 400 × 400 m · radio unit_disk, range 150 m")
+        "8 hosts · 60 s, simulated (sim) · seed 4 · random_waypoint in 400 × 400 m · radio unit_disk, range 150 m"
+    )
     scenario = browser.find_element(By.ID, "scenario")
     assert scenario.text == "The scenario"  # closed
     scenario.find_element(By.TAG_NAME, "summary").click()
@@ -155,46 +168,66 @@ def lanes(browser) -> list:
 def card(browser) -> dict[str, str]:
     """What the card says of the chosen loss."""
     box = browser.find_element(By.ID, "loss")
-    facts = dict(zip([one.text for one in box.find_elements(By.TAG_NAME, "dt")],
-                     [one.text for one in box.find_elements(By.TAG_NAME, "dd")],
-                     strict=True))
-    return facts | {"reason": box.find_element(By.TAG_NAME, "h3").text,
-                    "way": box.find_element(By.CLASS_NAME, "way").text}
+    facts = dict(
+        zip(
+            [one.text for one in box.find_elements(By.TAG_NAME, "dt")],
+            [one.text for one in box.find_elements(By.TAG_NAME, "dd")],
+            strict=True,
+        )
+    )
+    return facts | {
+        "reason": box.find_element(By.TAG_NAME, "h3").text,
+        "way": box.find_element(By.CLASS_NAME, "way").text,
+    }
 
 
 def test_numbers_of_the_page_are_those_of_the_tables(browser, outcomes, lost):
     counted = outcomes[~outcomes["local"] & ~outcomes["node_down"]]
     assert f"{counted['in_time'].sum()} of {len(counted)} expected" in browser.find_element(By.CLASS_NAME, "cards").text
     names = [lane.find_element(By.CLASS_NAME, "lane-name").text.split("\n") for lane in lanes(browser)]
-    assert len(lost) > 10 and {name.replace(" ", "_"): int(n)
-                               for name, n in names} == lost["reason"].value_counts().to_dict()
-    charts = {figure.get_dom_attribute("data-name"): pd.read_csv(io.StringIO(json.loads(
-        figure.find_element(By.TAG_NAME, "script").get_attribute("textContent"))))
-              for figure in browser.find_elements(By.CSS_SELECTOR, "figure[data-name]")}
+    assert (
+        len(lost) > 10
+        and {name.replace(" ", "_"): int(n) for name, n in names} == lost["reason"].value_counts().to_dict()
+    )
+    charts = {
+        figure.get_dom_attribute("data-name"): pd.read_csv(
+            io.StringIO(json.loads(figure.find_element(By.TAG_NAME, "script").get_attribute("textContent")))
+        )
+        for figure in browser.find_elements(By.CSS_SELECTOR, "figure[data-name]")
+    }
     assert charts["made-losses"].set_index("reason")["pairs"].to_dict() == lost["reason"].value_counts().to_dict()
     hops = counted[counted["in_time"]]["hops"].astype(int).value_counts()
     assert charts["made-hops"].set_index("hops")["deliveries"].to_dict() == hops.to_dict()
     over_time = charts["made-delivery"]
     assert [over_time[name].sum() for name in ("expected", "delivered", "reachable")] == [
-        len(counted), counted["in_time"].sum(), counted["bound"].notna().sum()]
-    assert charts["made-latency"]["latency_s"].to_numpy() \
-        == pytest.approx(counted["latency"].quantile([k / 100 for k in range(101)]).to_numpy())
+        len(counted),
+        counted["in_time"].sum(),
+        counted["bound"].notna().sum(),
+    ]
+    assert charts["made-latency"]["latency_s"].to_numpy() == pytest.approx(
+        counted["latency"].quantile([k / 100 for k in range(101)]).to_numpy()
+    )
 
 
 def test_a_mark_on_the_time_line_shows_where_an_event_ended(browser, lost):
     with_hop = lost[lost["near"].notna()]
     loss = with_hop.iloc[len(with_hop) // 2]
-    canvas = next(lane for lane in lanes(browser)
-                  if lane.text.startswith(loss["reason"].replace("_", " "))).find_element(By.TAG_NAME, "canvas")
+    canvas = next(
+        lane for lane in lanes(browser) if lane.text.startswith(loss["reason"].replace("_", " "))
+    ).find_element(By.TAG_NAME, "canvas")
     before = picture(browser)
     at = loss["published"] / 60.0 - 0.5  # of its width, from its middle
     ActionChains(browser).scroll_to_element(canvas).move_to_element_with_offset(
-        canvas, round(at * canvas.size["width"]), 0).click().perform()
+        canvas, round(at * canvas.size["width"]), 0
+    ).click().perform()
     said = card(browser)
     published = float(said["published"].split()[0])
     near = lost[(lost["published"] - published).abs() < 0.001]
-    assert len(near) and set(near["reason"].str.replace("_", " ")) >= {said["reason"]} \
+    assert (
+        len(near)
+        and set(near["reason"].str.replace("_", " ")) >= {said["reason"]}
         and abs(published - loss["published"]) < 1.0
+    )
     assert said["event"] in set(near["event"]) and said["evidence"] in set(near["detail"])
     assert clock(browser) == pytest.approx(published, abs=0.05) and picture(browser) != before
 
@@ -202,8 +235,9 @@ def test_a_mark_on_the_time_line_shows_where_an_event_ended(browser, lost):
 def test_losses_can_be_walked_through_by_keys(browser, lost):
     reason = lost["reason"].value_counts().index[0]
     mine = lost[lost["reason"] == reason]
-    canvas = next(lane for lane in lanes(browser)
-                  if lane.text.startswith(reason.replace("_", " "))).find_element(By.TAG_NAME, "canvas")
+    canvas = next(lane for lane in lanes(browser) if lane.text.startswith(reason.replace("_", " "))).find_element(
+        By.TAG_NAME, "canvas"
+    )
     canvas.send_keys(Keys.HOME)
     events = [card(browser)["event"]]
     for _ in range(3):
@@ -213,8 +247,10 @@ def test_losses_can_be_walked_through_by_keys(browser, lost):
     canvas.send_keys(Keys.END, Keys.ARROW_LEFT)
     assert card(browser)["event"] == mine["event"].iloc[-2]
     with_hop = lost[lost["near"].notna()].iloc[0]
-    browser.execute_script("document.querySelectorAll('#lanes canvas')[arguments[0]].focus()",
-                           lost["reason"].value_counts(sort=True).index.get_loc(with_hop["reason"]))
+    browser.execute_script(
+        "document.querySelectorAll('#lanes canvas')[arguments[0]].focus()",
+        lost["reason"].value_counts(sort=True).index.get_loc(with_hop["reason"]),
+    )
     steps = lost[lost["reason"] == with_hop["reason"]].index.get_loc(with_hop.name)
     browser.switch_to.active_element.send_keys(Keys.HOME, *[Keys.ARROW_RIGHT] * steps)
     assert card(browser)["way"].endswith(f"; it ended between h{with_hop['near']:.0f} and h{with_hop['far']:.0f}")
@@ -234,8 +270,9 @@ def test_an_event_is_played_slowly(browser, lost):
     # it was rounded
     assert browser.find_element(By.ID, "play").text == "Play" and start - 0.1 < clock(browser) < start + 10
     browser.find_element(By.XPATH, "//div[@id='loss']//button[text()='Close']").click()
-    assert "Choose a mark" in browser.find_element(By.ID, "loss").text \
-        and browser.execute_script("return run.speed") == 10
+    assert (
+        "Choose a mark" in browser.find_element(By.ID, "loss").text and browser.execute_script("return run.speed") == 10
+    )
 
 
 def test_a_chart_saves_as_svg_that_stands_alone(browser, saved):

@@ -1,5 +1,6 @@
 """The report where a run lacks something or has too much of it: no movement, no bound, no tree, spikes, texts from the
 air."""
+
 from __future__ import annotations
 
 import io
@@ -27,16 +28,27 @@ def test_a_field_run_has_no_map_no_bound_and_no_partitions(study, tmp_path):
     log = network(6, 60.0, 4, radius=200.0, side=400.0, kinds=3, loss=0.1, deadline=5.0, world="field")
     log.movement, log.lines[-1] = None, []
     log.scenario.pop("mobility")
-    log.manifest |= {"nodes": list(range(6)), "left_out": [],
-                     "clocks": [{"node": i, "by": "neighbors", "wrong": 0.0004} for i in range(6)]}
+    log.manifest |= {
+        "nodes": list(range(6)),
+        "left_out": [],
+        "clocks": [{"node": i, "by": "neighbors", "wrong": 0.0004} for i in range(6)],
+    }
     text = page(study(log.write(tmp_path / "run")))
     found = data(text)
-    assert '<p id="no-map">No record says where the hosts were, so there is no map.</p>' in text \
-        and 'id="map"' not in text
-    assert "there is no physical bound" in text and "Ratio to the bound" not in text \
+    assert (
+        '<p id="no-map">No record says where the hosts were, so there is no map.</p>' in text and 'id="map"' not in text
+    )
+    assert (
+        "there is no physical bound" in text
+        and "Ratio to the bound" not in text
         and '<th scope="col">bound</th>' not in text
-    assert "one tree again" not in text.lower() and "– of" not in text and "partitions" not in found["shape"] \
+    )
+    assert (
+        "one tree again" not in text.lower()
+        and "– of" not in text
+        and "partitions" not in found["shape"]
         and found["shape"]["fragments"]
+    )
     assert found["losses"] and all(loss[8] is None or loss[8][-1] == loss[2] for loss in found["losses"])
 
 
@@ -65,8 +77,16 @@ def test_texts_from_the_air_end_no_script(study, tmp_path):
     log.subscribe(1, 0.0, "</script><b>", [], "00000000000000aa")
     log.publish(0, 10.0, "0.1.1", {"kind": "</script><i>"})
     for node in (0, 1):
-        log.add(node, 1.0, "traffic", sent=[{"type": "</script><u>", "messages": 1, "bytes": 5}], received=[],
-                dropped=[], datagrams_sent=1, datagrams_received=0)
+        log.add(
+            node,
+            1.0,
+            "traffic",
+            sent=[{"type": "</script><u>", "messages": 1, "bytes": 5}],
+            received=[],
+            dropped=[],
+            datagrams_sent=1,
+            datagrams_received=0,
+        )
     whole = study(log.write(tmp_path / "run"))
     text = page(whole)
     assert not re.search(r"</script>\s*<[biu]>", text)
@@ -82,7 +102,8 @@ def test_a_spike_at_the_start_is_cut_off_and_named():
     assert "cut off" not in flat.svg and figures.ceiling(np.array([])) is None
 
 
-@pytest.mark.parametrize(("values", "top"),
-                         [([3] * 50, None), ([1] * 199 + [40], 2.2), ([10] * 50 + [20] * 50, None), ([0] * 5, None)])
+@pytest.mark.parametrize(
+    ("values", "top"), [([3] * 50, None), ([1] * 199 + [40], 2.2), ([10] * 50 + [20] * 50, None), ([0] * 5, None)]
+)
 def test_an_axis_ends_where_a_few_values_would_flatten_it(values, top):
     assert figures.ceiling(np.array(values, dtype=float)) == top

@@ -38,12 +38,34 @@ def found(tmp_path_factory, study):
     moved(log, 5.0, 0, 1, [], None)
     log.add(DEVICE, 20.0, "moved_out", broker=0, turn=1, reason="silent", announced=False)
     moved(log, 22.0, 2, 2, [0], 2.0, waited=True)
-    log.add(2, 22.5, "handoff", device=DEVICE, holder=0, outcome="fetched", events=3, bytes=60, duplicates=1, late=True,
-            asked=2, seconds=0.5)
+    log.add(
+        2,
+        22.5,
+        "handoff",
+        device=DEVICE,
+        holder=0,
+        outcome="fetched",
+        events=3,
+        bytes=60,
+        duplicates=1,
+        late=True,
+        asked=2,
+        seconds=0.5,
+    )
     log.add(DEVICE, 23.0, "duplicate", event="1.1.1", link="2-3.00000001")
     log.add(DEVICE, 40.0, "moved_out", broker=2, turn=2, reason="channel", announced=False)
-    for number, (t, came, sent) in enumerate(((8.0, 8.1, 0), (9.0, None, 0), (12.0, None, 0), (15.0, None, None),
-                                              (23.5, 23.6, 2), (24.0, None, 2), (41.0, None, None)), 1):
+    for number, (t, came, sent) in enumerate(
+        (
+            (8.0, 8.1, 0),
+            (9.0, None, 0),
+            (12.0, None, 0),
+            (15.0, None, None),
+            (23.5, 23.6, 2),
+            (24.0, None, 2),
+            (41.0, None, None),
+        ),
+        1,
+    ):
         event = f"1.1.{number}"
         log.publish(1, t, event, {"n": number})
         if sent is not None:
@@ -66,28 +88,42 @@ def found(tmp_path_factory, study):
     log.publish(DEVICE, 21.0, "3.1.2", {"kind": "mine"})
     log.publish(DEVICE, 12.0, "3.1.3", {"kind": "mine"})
     log.add(DEVICE, 19.0, "publication_dropped", event="3.1.3", reason="bytes")
-    log.add(0, 50.0, "traffic",
-            sent=[{"type": "STOP", "messages": 4, "bytes": 200}, {"type": "HELLO", "messages": 9, "bytes": 9},
-                  {"type": "WANT", "messages": 2, "bytes": 60, "filters": 2}],
-            received=[], dropped=[], datagrams_sent=15, datagrams_received=0)
+    log.add(
+        0,
+        50.0,
+        "traffic",
+        sent=[
+            {"type": "STOP", "messages": 4, "bytes": 200},
+            {"type": "HELLO", "messages": 9, "bytes": 9},
+            {"type": "WANT", "messages": 2, "bytes": 60, "filters": 2},
+        ],
+        received=[],
+        dropped=[],
+        datagrams_sent=15,
+        datagrams_received=0,
+    )
     return study(log.write(tmp_path_factory.mktemp("roaming") / "run"))
 
 
-def moved(log: Log, t: float, broker: int, turn: int, holders: list[int], away: float | None,
-          waited: bool = False) -> None:
+def moved(
+    log: Log, t: float, broker: int, turn: int, holders: list[int], away: float | None, waited: bool = False
+) -> None:
     log.add(DEVICE, t, "moved_in", broker=broker, turn=turn, holders=holders, away=away)
     log.add(DEVICE, t + 0.25, "let_in", broker=broker, turn=turn, seconds=0.25, waited=waited)
 
 
-@pytest.mark.parametrize("event, node, reason, detail", [
-    ("1.1.2", DEVICE, "handoff", "buffer for the client was full"),
-    ("1.1.3", DEVICE, "handoff", "the client moved before the deadline"),
-    ("1.1.4", DEVICE, "handoff", "the client moved before the deadline"),
-    ("1.1.6", DEVICE, "stale_route", "had no route onward"),  # at its broker for all of the time
-    ("1.1.7", DEVICE, "handoff", "the client was attached to no broker"),
-    ("3.1.2", 2, "handoff", "the publisher was attached to no broker"),
-    ("3.1.3", 2, "handoff", "the publisher gave it up"),
-])
+@pytest.mark.parametrize(
+    "event, node, reason, detail",
+    [
+        ("1.1.2", DEVICE, "handoff", "buffer for the client was full"),
+        ("1.1.3", DEVICE, "handoff", "the client moved before the deadline"),
+        ("1.1.4", DEVICE, "handoff", "the client moved before the deadline"),
+        ("1.1.6", DEVICE, "stale_route", "had no route onward"),  # at its broker for all of the time
+        ("1.1.7", DEVICE, "handoff", "the client was attached to no broker"),
+        ("3.1.2", 2, "handoff", "the publisher was attached to no broker"),
+        ("3.1.3", 2, "handoff", "the publisher gave it up"),
+    ],
+)
 def test_why_it_was_lost(found, event, node, reason, detail):
     pairs = pd.read_parquet(found.run.tables / "outcomes.parquet").set_index(["event", "node"])
     assert pairs.loc[event, node]["reason"] == reason and detail in pairs.loc[event, node]["detail"]
@@ -103,8 +139,13 @@ def test_each_move_has_a_row(found):
     assert [(row["broker"], row["at"], row["moved"]) for row in rows] == [(0, 5.0, False), (2, 22.0, True)]
     last = rows[1]
     assert last["speed"] == pytest.approx(2.0, abs=0.01) and last["first"] == pytest.approx(0.6)
-    assert (last["away"], last["let_in"], last["waited"], last["fetched"],
-            last["duplicates"]) == (2.0, 0.25, True, 3, 2)
+    assert (last["away"], last["let_in"], last["waited"], last["fetched"], last["duplicates"]) == (
+        2.0,
+        0.25,
+        True,
+        3,
+        2,
+    )
     assert pd.read_parquet(found.run.tables / "moves.parquet").shape == found.moves.shape
 
 
@@ -136,7 +177,8 @@ def test_nothing_is_said_where_no_client_roams(tmp_path, study):
     log = Log(2, 60.0)
     log.up(0, 1)
     quiet = study(log.write(tmp_path / "run"))
-    assert quiet.moves is None and all(math.isnan(value) for key, value in quiet.numbers.items()
-                                       if key.startswith("roam_"))
+    assert quiet.moves is None and all(
+        math.isnan(value) for key, value in quiet.numbers.items() if key.startswith("roam_")
+    )
     assert "Roaming" not in Summary("title", [quiet.numbers]).table()
     assert "Clients that roam" not in write(quiet, Summary("title", [quiet.numbers])).read_text()

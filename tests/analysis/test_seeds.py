@@ -1,4 +1,5 @@
 """Which runs a mean may be over, and the file of means."""
+
 from __future__ import annotations
 
 import csv
@@ -41,6 +42,7 @@ def test_what_changes_no_number_may_differ(tmp_path):
 
 def test_a_mean_is_over_one_movement_and_one_log_that_are_replayed(tmp_path):
     """Both have one name in all run directories, whatever they were copied from."""
+
     def replayed(name: str, seed: int, way: bytes, log: str) -> run.Run:
         found = made(tmp_path / name, seed=seed)
         found.scenario["mobility"] = {"trace": "trace.movements.gz", "format": "bonnmotion"}
@@ -53,8 +55,9 @@ def test_a_mean_is_over_one_movement_and_one_log_that_are_replayed(tmp_path):
     (first.path / "publications.csv").unlink()
     assert samples([first, same])[0] == [first, same], "what is not there any more tells nothing"
     for name, way, log, said in (
-            ("c", b"0 1 0", "time", "trace.movements.gz: the hosts move differently from those in"),
-            ("d", b"0 0 0", "other", "publications.csv: the log of publications is another than that in")):
+        ("c", b"0 1 0", "time", "trace.movements.gz: the hosts move differently from those in"),
+        ("d", b"0 0 0", "other", "publications.csv: the log of publications is another than that in"),
+    ):
         with pytest.raises(AnalysisError, match=f"{name}: {said} .*; a mean needs runs that differ only in their seed"):
             samples([first, same, replayed(name, 3, way, log)])
 
@@ -75,8 +78,11 @@ def test_other_versions_are_said(tmp_path):
 @pytest.fixture
 def summary():
     blank = {metric.key: 0 for metric in METRICS}
-    return Summary("park", [{**blank, "ratio": 0.8, "latency_median": 0.00125},
-                            {**blank, "ratio": 1.0, "latency_median": math.nan}], seeds=[3, 8])
+    return Summary(
+        "park",
+        [{**blank, "ratio": 0.8, "latency_median": 0.00125}, {**blank, "ratio": 1.0, "latency_median": math.nan}],
+        seeds=[3, 8],
+    )
 
 
 def test_the_json_file_has_every_metric_by_seed(tmp_path, summary):
@@ -88,8 +94,11 @@ def test_the_json_file_has_every_metric_by_seed(tmp_path, summary):
     assert (ratio["mean"], ratio["n"], ratio["values"]) == (pytest.approx(0.9), 2, {"3": 0.8, "8": 1.0})
     # t quantile of 1 degree of freedom, 12.706, times the standard error 0.1; the interval ends where shares end
     assert ratio["half_width"] == pytest.approx(1.2706, rel=1e-4) and (ratio["low"], ratio["high"]) == (0, 1)
-    assert (ratio["better"], rows["bytes_per_delivery"]["better"],
-            rows["expected"]["better"]) == ("higher", "lower", None)
+    assert (ratio["better"], rows["bytes_per_delivery"]["better"], rows["expected"]["better"]) == (
+        "higher",
+        "lower",
+        None,
+    )
     latency = rows["latency_median"]
     assert (latency["n"], latency["half_width"], latency["values"]) == (1, None, {"3": 0.00125, "8": None})
 

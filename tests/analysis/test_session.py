@@ -1,4 +1,5 @@
 """How Spark is started: what is a master, and machines on which it is not easy."""
+
 from __future__ import annotations
 
 import os
@@ -16,14 +17,40 @@ from analysis.session import check_master, reaching, session
 ROOT = Path(__file__).resolve().parents[2]
 
 
-@pytest.mark.parametrize("master", [None, "local", "local[2]", "local[*]", "local[4,2]", "yarn", "spark://one:7077",
-                                    "spark://one:7077,two:7077", "k8s://https://one:6443", "local-cluster[2,1,1024]"])
+@pytest.mark.parametrize(
+    "master",
+    [
+        None,
+        "local",
+        "local[2]",
+        "local[*]",
+        "local[4,2]",
+        "yarn",
+        "spark://one:7077",
+        "spark://one:7077,two:7077",
+        "k8s://https://one:6443",
+        "local-cluster[2,1,1024]",
+    ],
+)
 def test_masters(master):
     check_master(master)
 
 
-@pytest.mark.parametrize("master", ["", "here", "local[x]", "local[2", "spark://one", "spark://", "http://one:7077",
-                                    "spark://one:7077\n", "mesos://one:5050", "--help"])
+@pytest.mark.parametrize(
+    "master",
+    [
+        "",
+        "here",
+        "local[x]",
+        "local[2",
+        "spark://one",
+        "spark://",
+        "http://one:7077",
+        "spark://one:7077\n",
+        "mesos://one:5050",
+        "--help",
+    ],
+)
 def test_what_is_no_master_is_a_sentence(master):
     with pytest.raises(AnalysisError, match="is not a Spark master; give spark://HOST:PORT") as caught:
         check_master(master)
@@ -44,22 +71,35 @@ def test_a_master_that_is_not_there_is_a_sentence_at_once():
 def test_a_machine_whose_name_has_no_address(tmp_path):
     """As after a change of its name alone: Java finds no address for it."""
     apart = ["unshare", "--uts"] if os.geteuid() == 0 else ["unshare", "--uts", "--user", "--map-root-user"]
-    program = ("import socket; socket.sethostname('roamcast-test.invalid'); from analysis.session import session; "
-               "print(session().range(3).count())")
+    program = (
+        "import socket; socket.sethostname('roamcast-test.invalid'); from analysis.session import session; "
+        "print(session().range(3).count())"
+    )
     if subprocess.run([*apart, "true"], capture_output=True, check=False).returncode:
         pytest.skip("a machine name of one's own needs root or user namespaces")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("SPARK_LOCAL")}
-    done = subprocess.run([*apart, sys.executable, "-c", program], env={**environment, "PYTHONPATH": str(ROOT)},
-                          cwd=tmp_path, capture_output=True, text=True, timeout=600, check=False)
+    done = subprocess.run(
+        [*apart, sys.executable, "-c", program],
+        env={**environment, "PYTHONPATH": str(ROOT)},
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        timeout=600,
+        check=False,
+    )
     assert (done.returncode, done.stdout) == (0, "3\n"), done.stderr
 
 
 def test_a_worker_that_does_not_reach_the_files_is_a_sentence(spark):
     """Of a master that was asked for; where workers are on this machine, it is a fault of ours."""
     job = spark.parallelize(["/nowhere/run/nodes/0.jsonl"], 1)
-    with pytest.raises(AnalysisError, match="a worker of spark://far:7077 does not find "
-                                            "/nowhere/run/nodes/0.jsonl: its workers must reach"), \
-            reaching("spark://far:7077"):
+    with (
+        pytest.raises(
+            AnalysisError,
+            match="a worker of spark://far:7077 does not find /nowhere/run/nodes/0.jsonl: its workers must reach",
+        ),
+        reaching("spark://far:7077"),
+    ):
         job.foreach(open)
     for master, of in (("spark://far:7077", int), (None, open), ("local[2]", open)):
         with pytest.raises(Py4JJavaError), reaching(master):

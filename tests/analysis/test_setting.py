@@ -1,4 +1,5 @@
 """What the report says of what was run, and the legend of its codes."""
+
 from __future__ import annotations
 
 import re
@@ -22,7 +23,8 @@ def made(path, **scenario):
 
 def test_one_line_says_what_was_run(tmp_path):
     assert setting.headline(made(tmp_path / "a")) == (
-        "2 hosts · 60 s, simulated (sim) · seed 1 · random_waypoint in 600 × 600 m · radio unit_disk, range 150 m")
+        "2 hosts · 60 s, simulated (sim) · seed 1 · random_waypoint in 600 × 600 m · radio unit_disk, range 150 m"
+    )
     other = made(tmp_path / "b", mobility={"trace": "walk.movements"}, radio={"model": "log_distance"})
     assert setting.headline(other).endswith("seed 1 · trace walk.movements · radio log_distance")
 
@@ -48,12 +50,21 @@ def test_a_long_scenario_is_cut_and_says_so(tmp_path):
     assert sum(len(rows) for _, rows in sections) == setting.MOST_LINES and more > setting.MOST_LINES
 
 
-@pytest.mark.parametrize("pattern, known", [
-    (r'(?:lose|_down|_fail)\([^"\n]*"([a-z_]+)"', codes.LINK_LOST),
-    (r'dropped\("([a-z_]+)"|Malformed\("([a-z_]+)"', codes.DROPPED)])
+@pytest.mark.parametrize(
+    "pattern, known",
+    [
+        (r'(?:lose|_down|_fail)\([^"\n]*"([a-z_]+)"', codes.LINK_LOST),
+        (r'dropped\("([a-z_]+)"|Malformed\("([a-z_]+)"', codes.DROPPED),
+    ],
+)
 def test_every_code_of_the_nodes_has_its_words_here_and_in_the_docs(pattern, known):
-    found = {code for path in (ROOT / "node").rglob("*.py") for match in re.findall(pattern, path.read_text())
-             for code in ([match] if isinstance(match, str) else match) if code}
+    found = {
+        code
+        for path in (ROOT / "node").rglob("*.py")
+        for match in re.findall(pattern, path.read_text())
+        for code in ([match] if isinstance(match, str) else match)
+        if code
+    }
     assert len(found) > 10 and found <= known.keys()
     page = (ROOT / "docs" / "analysis.md").read_text()
     assert [code for code, words in known.items() if f"| `{code}` | {words} |" not in page] == []

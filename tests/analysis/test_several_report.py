@@ -1,5 +1,6 @@
 """One report of several runs: seeds with their means, settings side by side; its numbers are those of the runs' own
 tables."""
+
 from __future__ import annotations
 
 import html
@@ -20,9 +21,11 @@ from tests.analysis.rundirs import network
 
 def cells(page: str, table: str) -> list[list[str]]:
     """The body of a table, as text."""
-    body = re.search(rf'<table[^>]*{table}[^>]*>.*?<tbody>(.*?)</tbody>', page, re.S)[1]
-    return [[html.unescape(re.sub(r"<[^>]+>", "", cell)) for cell in re.findall(r"<td[^>]*>(.*?)</td>", row, re.S)]
-            for row in re.findall(r"<tr>(.*?)</tr>", body, re.S)]
+    body = re.search(rf"<table[^>]*{table}[^>]*>.*?<tbody>(.*?)</tbody>", page, re.S)[1]
+    return [
+        [html.unescape(re.sub(r"<[^>]+>", "", cell)) for cell in re.findall(r"<td[^>]*>(.*?)</td>", row, re.S)]
+        for row in re.findall(r"<tr>(.*?)</tr>", body, re.S)
+    ]
 
 
 def drawn(page: str, name: str) -> pd.DataFrame:
@@ -34,8 +37,10 @@ def drawn(page: str, name: str) -> pd.DataFrame:
 @pytest.fixture(scope="module")
 def seeds(tmp_path_factory, spark):
     folder = tmp_path_factory.mktemp("several")
-    paths = [network(6, 40.0, seed, radius=200.0, side=350.0, kinds=3, loss=0.1,
-                     deadline=5.0).write(folder / f"seed-{seed}") for seed in (1, 2)]
+    paths = [
+        network(6, 40.0, seed, radius=200.0, side=350.0, kinds=3, loss=0.1, deadline=5.0).write(folder / f"seed-{seed}")
+        for seed in (1, 2)
+    ]
     summary = analyse(paths)
     several.write_runs(summary, folder / "all.html")
     return folder, summary, (folder / "all.html").read_text()
@@ -51,8 +56,9 @@ def test_the_runs_of_a_scenario_are_one_report(seeds):
     assert re.findall(r'<a href="([^"]+)">', page) == ["seed-1/report.html", "seed-2/report.html"]
     runs = cells(page, 'id="runs"')
     assert [row[:2] for row in runs] == [["seed-1", "1"], ["seed-2", "2"]]
-    assert [row[2] for row in runs] == [f"{100 * counted(folder / name)['in_time'].mean():.1f} %"
-                                        for name in ("seed-1", "seed-2")]
+    assert [row[2] for row in runs] == [
+        f"{100 * counted(folder / name)['in_time'].mean():.1f} %" for name in ("seed-1", "seed-2")
+    ]
     numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
     assert numbers["Delivery: delivery ratio"] == [show(summary.estimate("ratio"), "share"), runs[0][2], runs[1][2]]
     assert numbers["Delivery: expected"][1:] == [str(len(counted(folder / name))) for name in ("seed-1", "seed-2")]
@@ -71,8 +77,9 @@ def test_its_charts_draw_the_numbers_of_the_tables(seeds):
         ratios = pd.to_numeric(over_time.set_index("published_from_s")[name]).dropna()
         width = over_time["published_from_s"].diff().min()
         start = ratios.index[0]
-        assert ratios.iloc[0] \
-            == pytest.approx(of[of["published"].between(start, start + width, inclusive="left")]["in_time"].mean())
+        assert ratios.iloc[0] == pytest.approx(
+            of[of["published"].between(start, start + width, inclusive="left")]["in_time"].mean()
+        )
 
 
 def test_settings_side_by_side_are_one_report(seeds):
@@ -90,24 +97,37 @@ def test_settings_side_by_side_are_one_report(seeds):
     assert [row[0] for row in runs] == ["seed-1", "seed-2", "<other>-1", "<other>-2"] and "<other>" not in page
     assert [row[1] for row in runs] == [found[0].left.label] * 2 + [found[0].right.label] * 2
     numbers = {row[0]: row[1:] for row in cells(page, 'class="numbers"')}
-    assert numbers["Delivery: delivery "
-                   "ratio"] == compare.cells(found[0])[1 + [row.metric.key for row in found[0].rows].index("ratio")][2:]
+    assert (
+        numbers["Delivery: delivery ratio"]
+        == compare.cells(found[0])[1 + [row.metric.key for row in found[0].rows].index("ratio")][2:]
+    )
     assert compare.reading(found[0])[0] in html.unescape(page) and "%3Cother%3E-1/report.html" in page
     assert drawn(page, "sides-ratio")["side"].nunique() == 2
 
 
 def test_settings_of_a_study_are_one_report_without_links(tmp_path):
-    rows = [table.Row(f"window {window:g}", {"node.replay_window": window}, seed, {
-        metric.key: 0.0 if metric.section == "Correctness" else 0.5 + 0.01 * seed for metric in METRICS})
-            for window in (0.0, 10.0) for seed in (1, 2)]
+    rows = [
+        table.Row(
+            f"window {window:g}",
+            {"node.replay_window": window},
+            seed,
+            {metric.key: 0.0 if metric.section == "Correctness" else 0.5 + 0.01 * seed for metric in METRICS},
+        )
+        for window in (0.0, 10.0)
+        for seed in (1, 2)
+    ]
     rows[2] = rows[2]._replace(numbers={**rows[2].numbers, "twice": 1.0})
     table.write(tmp_path, table.Table([table.Column("node.replay_window", "s", "", "")], rows))
     several.write_sides(compare.compare([tmp_path]), tmp_path / "sides.html")
     page = (tmp_path / "sides.html").read_text()
-    assert [row[1:4] for row in cells(page, 'id="runs"')] == [[f"window {w}", str(s), f"{50 + s:.1f} %"]
-                                                              for w in (0, 10) for s in (1, 2)]
-    assert "<a href" not in page and "run a setting by itself" in page \
+    assert [row[1:4] for row in cells(page, 'id="runs"')] == [
+        [f"window {w}", str(s), f"{50 + s:.1f} %"] for w in (0, 10) for s in (1, 2)
+    ]
+    assert (
+        "<a href" not in page
+        and "run a setting by itself" in page
         and "Safety is violated in the runs that are marked" in page
+    )
     assert [row[0] for row in cells(page, 'id="runs"')] == ["–", "–", "– safety violated", "–"]
 
 

@@ -1,4 +1,5 @@
 """Two runs of one scenario with different seeds, from their log files to means with intervals."""
+
 from __future__ import annotations
 
 import pytest
@@ -11,9 +12,10 @@ from tests.analysis.rundirs import network
 @pytest.fixture(scope="module")
 def both(tmp_path_factory, spark):
     folder = tmp_path_factory.mktemp("seeds")
-    paths = [network(6, 40.0, seed, radius=200.0, side=350.0, kinds=3, loss=0.1,
-                     deadline=5.0).write(folder / f"seed-{seed}")
-             for seed in (1, 2)]
+    paths = [
+        network(6, 40.0, seed, radius=200.0, side=350.0, kinds=3, loss=0.1, deadline=5.0).write(folder / f"seed-{seed}")
+        for seed in (1, 2)
+    ]
     with open(paths[1] / "nodes" / "0.jsonl", "a") as file:
         file.write("nonsense\n")
     return paths, analyse(paths)

@@ -1,5 +1,6 @@
 """Record files that a folder may hold beside, or in place of, those that a run wrote: left out and named, never
 counted."""
+
 from __future__ import annotations
 
 import gzip
@@ -27,8 +28,17 @@ def test_copies_and_strangers_beside_the_record_files_change_nothing(sound, tmp_
     log, wanted = sound
     path = log.write(tmp_path / "run")
     data = (path / "nodes" / "0.jsonl").read_bytes()
-    strangers = ["0 copy.jsonl", "00.jsonl", "7.jsonl", "0.jsonl.1", "0.jsonl~", ".0.jsonl", "notes.txt",
-                 "-1.jsonl", "٣.jsonl"]
+    strangers = [
+        "0 copy.jsonl",
+        "00.jsonl",
+        "7.jsonl",
+        "0.jsonl.1",
+        "0.jsonl~",
+        ".0.jsonl",
+        "notes.txt",
+        "-1.jsonl",
+        "٣.jsonl",
+    ]
     for name in strangers:
         (path / "nodes" / name).write_bytes(data)
     (path / "nodes" / "0.jsonl.gz").write_bytes(gzip.compress(data))
@@ -65,8 +75,13 @@ def test_what_a_log_contradicts_is_said(spark, tmp_path):
     log.subscribe(1, 3.0, "c", [("a", "=", [2])], "02")
     log.subscribe(1, 3.0, "d", [("a", "=", [1])], "03")
     log.deliver(1, 9.5, "0.1.1", 1, 10.0, "d")
-    log.subscribe(1, 3.0, "e", [("a", "prefix", [1]), ("a", "=", []), ("a", "<", [1, 2]), ("a", "exists", [1]),
-                                ("a", "in", [])], "04")
+    log.subscribe(
+        1,
+        3.0,
+        "e",
+        [("a", "prefix", [1]), ("a", "=", []), ("a", "<", [1, 2]), ("a", "exists", [1]), ("a", "in", [])],
+        "04",
+    )
     log.add(1, 3.5, "link_gained", link="2-3.00000001", neighbor=0)
     log.publish(0, 12.0, "0.1.2", {"a": 1})
     log.lines[0][-1][1]["attributes"] *= 2
@@ -78,15 +93,21 @@ def test_what_a_log_contradicts_is_said(spark, tmp_path):
     first = (path / "nodes" / "0.jsonl").read_bytes()
     (path / "nodes" / "0.jsonl").write_bytes(first + first)
     told = " | ".join(analyse(path).notes)
-    for part in ("times step back by more than 1 s within 0.jsonl (1 times)",
-                 "records go on until 70 s, past the run's end at 40 s",
-                 "unknown operators (near)", "1 filters were recorded in different ways",
-                 "2 events were published more than once", "1 events were published at another host",
-                 "the nodes ran different versions: other, test", "1 hosts left records but none of a start (2)",
-                 "1 deliveries are recorded before their publication", "1 events have an attribute more than once",
-                 "1 changes of tree links name a link between other hosts",
-                 "5 filter constraints have values of the wrong type",
-                 "3 hosts that left records did not report their traffic (0, 1, 2)"):
+    for part in (
+        "times step back by more than 1 s within 0.jsonl (1 times)",
+        "records go on until 70 s, past the run's end at 40 s",
+        "unknown operators (near)",
+        "1 filters were recorded in different ways",
+        "2 events were published more than once",
+        "1 events were published at another host",
+        "the nodes ran different versions: other, test",
+        "1 hosts left records but none of a start (2)",
+        "1 deliveries are recorded before their publication",
+        "1 events have an attribute more than once",
+        "1 changes of tree links name a link between other hosts",
+        "5 filter constraints have values of the wrong type",
+        "3 hosts that left records did not report their traffic (0, 1, 2)",
+    ):
         assert part in told, told
 
 
@@ -107,8 +128,10 @@ def test_publications_in_no_record_are_counted_and_said(spark, tmp_path, silent)
     missing, came = (12, 8) if silent else (5, 1)
     assert summary["unrecorded"] == missing
     [told] = [note for note in summary.notes if "publications are not on record" in note]
-    assert told.startswith(f"{missing} publications are not on record ({missing} of "
-                           "host h0;") and f"though {came} of them reached" in told
+    assert (
+        told.startswith(f"{missing} publications are not on record ({missing} of host h0;")
+        and f"though {came} of them reached" in told
+    )
     assert "not counted: no record" in summary.table()
     assert summary.numbers[0]["unpublished"] == (0 if silent else 1)  # where a file is gone, nobody can say that
 
@@ -140,20 +163,26 @@ def test_what_scenario_and_manifest_leave_open_or_contradict_is_said(tmp_path):
     def notes(**changes) -> str:
         run = {key: value for key, value in (log.scenario["run"] | changes.get("run", {})).items() if value is not None}
         other = Log(2, 50.0)
-        other.scenario |= log.scenario | {"run": run} | {key: value for key, value in changes.items()
-                                                         if key in ("node",)}
+        other.scenario |= (
+            log.scenario | {"run": run} | {key: value for key, value in changes.items() if key in ("node",)}
+        )
         other.manifest = log.manifest | changes.get("manifest", {})
         return " | ".join(read(other.write(tmp_path / str(len(list(tmp_path.iterdir()))))).notes)
 
     assert [part.partition(": ")[0] for part in notes().split(" | ")] == [
-        "the record files of 2 of 2 hosts are empty (h0, h1)", "world.jsonl is empty"]
+        "the record files of 2 of 2 hosts are empty (h0, h1)",
+        "world.jsonl is empty",
+    ]
     for seed in (None, 1.5, "1", True, [1]):
         assert "run.seed" in notes(run={"seed": seed})
     assert "no run.world: using sim" in notes(run={"world": None})
     assert "the worlds of scenario.toml (sim) and manifest.json (netns) differ" in notes(manifest={"world": "netns"})
     assert "no node.strategy, node.retransmission:" in notes(node={"tree": "none"})
-    for outcome, told in ((None, "is still going on, or was killed"), ("running", "or was killed"),
-                          ("disk_full", "in order (disk_full: no room")):
+    for outcome, told in (
+        (None, "is still going on, or was killed"),
+        ("running", "or was killed"),
+        ("disk_full", "in order (disk_full: no room"),
+    ):
         assert told in notes(manifest={"outcome": outcome, "reason": "no room"})
 
 
@@ -199,6 +228,9 @@ def test_records_that_begin_behind_the_start_of_a_life_are_said(sound, tmp_path)
     path = log.write(tmp_path / "run")
     file = path / "nodes" / "2.jsonl"
     lines = file.read_bytes().splitlines(keepends=True)
-    file.write_bytes(b"".join(lines[len(lines) // 2:]))
-    assert [note for note in analyse(path).notes
-            if note.startswith("records of 1 hosts begin behind the start of their life (2)")]
+    file.write_bytes(b"".join(lines[len(lines) // 2 :]))
+    assert [
+        note
+        for note in analyse(path).notes
+        if note.startswith("records of 1 hosts begin behind the start of their life (2)")
+    ]

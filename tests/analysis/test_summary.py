@@ -1,4 +1,5 @@
 """Means over seeds, their confidence intervals, and the printed table."""
+
 from __future__ import annotations
 
 import math
@@ -14,8 +15,9 @@ def numbers(**some: float) -> dict[str, float]:
 
 
 def test_one_run_shows_its_numbers():
-    table = Summary("park", [numbers(expected=1200, ratio=0.5, latency_median=0.0123, lost_radio=3,
-                                     bound=math.nan)]).table()
+    table = Summary(
+        "park", [numbers(expected=1200, ratio=0.5, latency_median=0.0123, lost_radio=3, bound=math.nan)]
+    ).table()
     lines = table.splitlines()
     assert lines[0] == "park"
     assert any("1,200" in line for line in lines) and any("50.0 %" in line for line in lines)
@@ -34,10 +36,20 @@ def test_several_runs_show_mean_and_interval():
     assert [line for line in lines if " 7: delivery ratio 90.0 %" in line]
 
 
-@pytest.mark.parametrize("time, text",
-                         [(0.00125, "1.25 ms"), (0.0123, "12.3 ms"), (0.1234, "123 ms"), (0.9996, "1.00 s"),
-                          (1.234, "1.23 s"), (61.25, "61.2 s"), (1234.4, "1,234 s"), (0.0, "0 ms"),
-                          (0.00000125, "0.001 ms")])
+@pytest.mark.parametrize(
+    "time, text",
+    [
+        (0.00125, "1.25 ms"),
+        (0.0123, "12.3 ms"),
+        (0.1234, "123 ms"),
+        (0.9996, "1.00 s"),
+        (1.234, "1.23 s"),
+        (61.25, "61.2 s"),
+        (1234.4, "1,234 s"),
+        (0.0, "0 ms"),
+        (0.00000125, "0.001 ms"),
+    ],
+)
 def test_a_time_has_three_significant_digits(time, text):
     assert seconds(time) == text
 

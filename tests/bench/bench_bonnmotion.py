@@ -54,9 +54,7 @@ def read(path: Path) -> float:
 def million(hosts: int) -> mobility.Movement:
     draw = np.random.default_rng(1)
     each = WAYPOINTS // hosts
-    parts = [
-        mobility.Trajectory(np.cumsum(draw.random(each)), draw.random((each, 2)) * 1000) for _ in range(hosts)
-    ]
+    parts = [mobility.Trajectory(np.cumsum(draw.random(each)), draw.random((each, 2)) * 1000) for _ in range(hosts)]
     return mobility.Movement([str(k) for k in range(hosts)], parts, max(part.times[-1] for part in parts))
 
 

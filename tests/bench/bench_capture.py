@@ -6,6 +6,7 @@ process sends; beside each line, what the capture's process cost. Needs root.
 
 Run by name: python tests/bench/bench_capture.py [frames of each run] [frames a second, 0 for no pace ...]
 """
+
 from __future__ import annotations
 
 import os
@@ -56,8 +57,12 @@ def measure(program: str, frames: int, pace: float, folder: Path) -> tuple[float
     """(share of the frames that were lost, us of processor time for each)."""
     path = folder / f"{time.monotonic_ns()}.pcap"
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    process = subprocess.Popen([sys.executable, "-c", program, "vb", str(path)], stdout=subprocess.PIPE, text=True,
-                               env={**os.environ, "PYTHONPATH": str(ROOT)})
+    process = subprocess.Popen(
+        [sys.executable, "-c", program, "vb", str(path)],
+        stdout=subprocess.PIPE,
+        text=True,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+    )
     process.stdout.readline()
     idle = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
     started = sum(map(int, idle[11:13])) / os.sysconf("SC_CLK_TCK")
@@ -87,8 +92,10 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         for pace in map(float, sys.argv[2:] or PACES):
             ring, scapy = (measure(program, frames, pace, Path(folder)) for program in (RING, SCAPY))
-            print(f"{f'{pace:g}' if pace else 'all':>9} {ring[0]:10.2%} {ring[1]:9.1f} {scapy[0]:11.2%} "
-                  f"{scapy[1]:9.1f}", flush=True)
+            print(
+                f"{f'{pace:g}' if pace else 'all':>9} {ring[0]:10.2%} {ring[1]:9.1f} {scapy[0]:11.2%} {scapy[1]:9.1f}",
+                flush=True,
+            )
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ Run by name: python tests/bench/bench_causes.py [--write] [--world netns] [--see
 all, in sim) The injections and what counts as right are those of tests/analysis/test_causes.py. With --write the table
 takes its place in docs/lab/losses.md; netns is real time, a minute and a half each.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -37,8 +38,11 @@ def line(name: str, world: str, seeds: int) -> str:
         with tempfile.TemporaryDirectory() as folder, pytest.MonkeyPatch.context() as patch:
             found = lost(INJECTIONS[name], Path(folder) / "run", studied, patch, TIMES, seed, world)
         right, losses = right + int(named(INJECTIONS[name], found).sum()), losses + len(found)
-    return f"| {name} | `{INJECTIONS[name].reason}` | {losses} | {100 * right / losses:.1f} % |" \
-        if losses else f"| {name} | `{INJECTIONS[name].reason}` | 0 | |"
+    return (
+        f"| {name} | `{INJECTIONS[name].reason}` | {losses} | {100 * right / losses:.1f} % |"
+        if losses
+        else f"| {name} | `{INJECTIONS[name].reason}` | 0 | |"
+    )
 
 
 def main() -> None:

@@ -5,6 +5,7 @@ Random waypoint at park-30's density, range 150 m, 2 subscriptions of 20 kinds a
 seeds from 1 on. With --write the table takes its place in docs/protocols.md. In virtual time, so the machine's load
 changes nothing; two runs side by side take about 20 minutes for all rows.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -24,10 +25,15 @@ from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_delivery.py --write"
 SIDE, HOSTS = 600.0, 30  # m: park-30's density
-SETTINGS = {"tree": {}, "without replay": {"node.replay_window": 0},
-            "flooding": {"node.tree": "none", "node.strategy": "flood"}}
-HEAD = ("| hosts, speed | setting | seeds | of the bound, mean (least) | bytes per delivery | 95 % latency "
-        "| delivered twice, unpublished, unsubscribed |\n|---|---|---|---|---|---|---|")
+SETTINGS = {
+    "tree": {},
+    "without replay": {"node.replay_window": 0},
+    "flooding": {"node.tree": "none", "node.strategy": "flood"},
+}
+HEAD = (
+    "| hosts, speed | setting | seeds | of the bound, mean (least) | bytes per delivery | 95 % latency "
+    "| delivered twice, unpublished, unsubscribed |\n|---|---|---|---|---|---|---|"
+)
 
 
 class Row(NamedTuple):
@@ -39,35 +45,67 @@ class Row(NamedTuple):
 
     def parameters(self, setting: str, seed: int) -> dict[str, object]:
         side = round(SIDE * (self.hosts / HOSTS) ** 0.5, 1)
-        return {"run.duration": self.seconds, "run.warm_up": 30, "run.capture": False, "run.seed": seed,
-                "hosts.count": self.hosts, "mobility.area": [side, side], "mobility.speed": list(self.speed),
-                "mobility.pause": [0, 30], "radio.range": 150, "workload.kinds": 20, "workload.subscriptions": 2,
-                "workload.publish_interval": 5, **SETTINGS[setting]}
+        return {
+            "run.duration": self.seconds,
+            "run.warm_up": 30,
+            "run.capture": False,
+            "run.seed": seed,
+            "hosts.count": self.hosts,
+            "mobility.area": [side, side],
+            "mobility.speed": list(self.speed),
+            "mobility.pause": [0, 30],
+            "radio.range": 150,
+            "workload.kinds": 20,
+            "workload.subscriptions": 2,
+            "workload.publish_interval": 5,
+            **SETTINGS[setting],
+        }
 
 
-ROWS = {"park-30": Row(30, (0.5, 2), 300, 10, ("tree", "without replay", "flooding")),
-        "100": Row(100, (0.5, 2), 120, 3),
-        "300": Row(300, (0.5, 2), 75, 1), "5 m/s": Row(50, (2.5, 7.5), 120, 5), "10 m/s": Row(50, (5, 15), 120, 5)}
+ROWS = {
+    "park-30": Row(30, (0.5, 2), 300, 10, ("tree", "without replay", "flooding")),
+    "100": Row(100, (0.5, 2), 120, 3),
+    "300": Row(300, (0.5, 2), 75, 1),
+    "5 m/s": Row(50, (2.5, 7.5), 120, 5),
+    "10 m/s": Row(50, (5, 15), 120, 5),
+}
 
 
 def measure(names: Iterable[str]) -> str:
     """The lines of the table."""
-    jobs = [(f"{at}-{setting.replace(' ', '-')}-{seed}", name, setting, seed) for at, name in enumerate(names)
-            for seed in range(1, ROWS[name].seeds + 1) for setting in ROWS[name].settings]
+    jobs = [
+        (f"{at}-{setting.replace(' ', '-')}-{seed}", name, setting, seed)
+        for at, name in enumerate(names)
+        for seed in range(1, ROWS[name].seeds + 1)
+        for setting in ROWS[name].settings
+    ]
     with tempfile.TemporaryDirectory() as folder:
         out = Path(folder) / "out"
         started = []
         for half in (jobs[::2], jobs[1::2]):
             batch = Path(folder) / f"{len(started)}.jsonl"
-            batch.write_text("".join(json.dumps({"key": key, "parameters": ROWS[name].parameters(setting, seed)}) + "\n"
-                                     for key, name, setting, seed in half))
-            started.append(subprocess.Popen([ROOT / "roamcast", "run", "--batch", batch, "--out",
-                                             out.with_name(f"out{len(started)}")]))
+            batch.write_text(
+                "".join(
+                    json.dumps({"key": key, "parameters": ROWS[name].parameters(setting, seed)}) + "\n"
+                    for key, name, setting, seed in half
+                )
+            )
+            started.append(
+                subprocess.Popen(
+                    [ROOT / "roamcast", "run", "--batch", batch, "--out", out.with_name(f"out{len(started)}")]
+                )
+            )
         assert all(process.wait() == 0 for process in started), "a run failed"
-        numbers = {key: json.loads(file.read_text().splitlines()[1])["numbers"] for key, *_ in jobs
-                   for file in Path(folder).glob(f"out?/{key}.json")}
-    return "\n".join(line(name, setting, [numbers[key] for key, *job, _ in jobs if job == [name, setting]])
-                     for name in names for setting in ROWS[name].settings)
+        numbers = {
+            key: json.loads(file.read_text().splitlines()[1])["numbers"]
+            for key, *_ in jobs
+            for file in Path(folder).glob(f"out?/{key}.json")
+        }
+    return "\n".join(
+        line(name, setting, [numbers[key] for key, *job, _ in jobs if job == [name, setting]])
+        for name in names
+        for setting in ROWS[name].settings
+    )
 
 
 def line(name: str, setting: str, found: list[dict[str, float]]) -> str:
@@ -76,10 +114,15 @@ def line(name: str, setting: str, found: list[dict[str, float]]) -> str:
 
     row, shares = ROWS[name], [one["ratio_to_bound"] for one in found]
     wrong = int(sum(one[key] for one in found for key in ("twice", "unpublished", "unsubscribed")))
-    cells = (f"{row.hosts}, {row.speed[0]:g} to {row.speed[1]:g} m/s", setting, len(found),
-             f"{statistics.mean(shares):.1%} ({min(shares):.1%})".replace("%", " %"),
-             f"{mean('bytes_per_delivery'):.0f}",
-             f"{1000 * mean('latency_p95'):.0f} ms", wrong)
+    cells = (
+        f"{row.hosts}, {row.speed[0]:g} to {row.speed[1]:g} m/s",
+        setting,
+        len(found),
+        f"{statistics.mean(shares):.1%} ({min(shares):.1%})".replace("%", " %"),
+        f"{mean('bytes_per_delivery'):.0f}",
+        f"{1000 * mean('latency_p95'):.0f} ms",
+        wrong,
+    )
     return f"| {' | '.join(map(str, cells))} |"
 
 

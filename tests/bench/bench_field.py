@@ -9,6 +9,7 @@ is printed, too: the five-body problem, 5 million steps in this Python, by the p
 
 Run by name, as root: python tests/bench/bench_field.py [seconds] [nodes]
 """
+
 from __future__ import annotations
 
 import os
@@ -36,21 +37,50 @@ class Node:
     """A daemon in a namespace of its own."""
 
     def __init__(self, tag: str, number: int, folder: Path) -> None:
-        self.space, self.control, self.records = f"{tag}-{number}", folder / f"{number}.sock", \
-            folder / f"{number}.jsonl"
+        self.space, self.control, self.records = (
+            f"{tag}-{number}",
+            folder / f"{number}.sock",
+            folder / f"{number}.jsonl",
+        )
         ip("netns", "add", self.space)
-        ip("-n", f"{tag}-air", "link", "add", f"port{number}", "type", "veth", "peer", "name", "radio",
-           "netns", self.space)
+        ip(
+            "-n",
+            f"{tag}-air",
+            "link",
+            "add",
+            f"port{number}",
+            "type",
+            "veth",
+            "peer",
+            "name",
+            "radio",
+            "netns",
+            self.space,
+        )
         ip("-n", f"{tag}-air", "link", "set", f"port{number}", "master", "air", "up")
         ip("-n", self.space, "address", "add", f"10.77.0.{number + 1}/24", "brd", "+", "dev", "radio")
         ip("-n", self.space, "link", "set", "radio", "up")
         (folder / f"{number}.toml").write_text(
             f'id = {number}\ninterface = "radio"\ncontrol = "{self.control}"\nrecords = "{self.records}"\n'
-            f'journal = "{folder}/{number}.journal"\nstate = "{folder}/{number}.state"\ndisk = 100\n')
+            f'journal = "{folder}/{number}.journal"\nstate = "{folder}/{number}.state"\ndisk = 100\n'
+        )
         self.process = subprocess.Popen(
-            ["ip", "netns", "exec", self.space, sys.executable, "-P", "-m", "cli", "node", "--config",
-             folder / f"{number}.toml"],
-            env={**os.environ, "PYTHONPATH": str(ROOT)}, stderr=subprocess.DEVNULL)
+            [
+                "ip",
+                "netns",
+                "exec",
+                self.space,
+                sys.executable,
+                "-P",
+                "-m",
+                "cli",
+                "node",
+                "--config",
+                folder / f"{number}.toml",
+            ],
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            stderr=subprocess.DEVNULL,
+        )
 
     def processor(self) -> float:
         """s that it has used: `ip netns exec` became the daemon."""
@@ -100,11 +130,15 @@ def report(nodes: list[Node], clients: list[Client], seconds: float, folder: Pat
     for client in clients:
         while client.receive(0.2) is not None:
             got += 1
-    written = [(size(folder, name) - before) / took / len(nodes)
-               for name, before in (("jsonl", records), ("journal", journals))]
+    written = [
+        (size(folder, name) - before) / took / len(nodes)
+        for name, before in (("jsonl", records), ("journal", journals))
+    ]
     resident = [node.resident() for node in nodes]
-    print(f"{len(nodes)} nodes, {len(nodes) - 1} neighbors each, {took:.0f} s, one event a second, {got} of "
-          f"{int(seconds) * len(nodes)} deliveries; load by all {os.getloadavg()[0]:.1f}")
+    print(
+        f"{len(nodes)} nodes, {len(nodes) - 1} neighbors each, {took:.0f} s, one event a second, {got} of "
+        f"{int(seconds) * len(nodes)} deliveries; load by all {os.getloadavg()[0]:.1f}"
+    )
     print(f"resident: {min(resident):.1f} to {max(resident):.1f} MB")
     print(f"processor: {statistics.mean(shares):.2f} % of one core a node ({min(shares):.2f} to {max(shares):.2f})")
     for name, rate in zip(("records", "journal"), written, strict=True):
@@ -118,9 +152,10 @@ def size(folder: Path, name: str) -> int:
 
 def five_bodies() -> float:
     """s of the processor for 5 million steps of the sun and four planets in pure Python."""
-    bodies = [([float(k), 0.1 * k, 0.01 * k], [0.01 * k, 1.0 / (k + 1), 0.0], 39.5 if k == 0 else 0.01 / k)
-              for k in range(5)]
-    pairs = [(a, b) for i, a in enumerate(bodies) for b in bodies[i + 1:]]
+    bodies = [
+        ([float(k), 0.1 * k, 0.01 * k], [0.01 * k, 1.0 / (k + 1), 0.0], 39.5 if k == 0 else 0.01 / k) for k in range(5)
+    ]
+    pairs = [(a, b) for i, a in enumerate(bodies) for b in bodies[i + 1 :]]
     began, dt = time.process_time(), 0.0001
     for _ in range(STEPS):
         for ([x1, y1, z1], v1, m1), ([x2, y2, z2], v2, m2) in pairs:

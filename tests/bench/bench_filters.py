@@ -132,21 +132,32 @@ def measure(make: Callable[[random.Random], Filter], count: int, hops: int = HOP
     for number, one in enumerate(filters):
         again.remove(one, number % hops)
     removing = (time.process_time() - start) / FILTERS * 1e6
-    return {"rate": rate, "hops": hits / count, "adding": adding, "removing": removing, "changing": changing,
-            "bytes": memory / FILTERS}
+    return {
+        "rate": rate,
+        "hops": hits / count,
+        "adding": adding,
+        "removing": removing,
+        "changing": changing,
+        "bytes": memory / FILTERS,
+    }
 
 
 def main() -> None:
-    print(f"{FILTERS} filters, events of 10 attributes, one core, CPU time. us: to add a filter, to remove\n"
-          "it, and to do both with an event matched after each; bytes: of a filter in the index\n")
+    print(
+        f"{FILTERS} filters, events of 10 attributes, one core, CPU time. us: to add a filter, to remove\n"
+        "it, and to do both with an event matched after each; bytes: of a filter in the index\n"
+    )
     print("filters         hops  events/s hops/event    add remove   both  bytes")
-    few = [(make, HOPS) for make in (selective, popular, ranges, windows, kind_windows, patterns, unequal,
-                                     wide_windows)]
+    few = [
+        (make, HOPS) for make in (selective, popular, ranges, windows, kind_windows, patterns, unequal, wide_windows)
+    ]
     for make, hops in (*few, (ranges, FILTERS), (windows, FILTERS), (wide_windows, FILTERS)):
         found = measure(make, EVENTS if make is selective else EVENTS // 10, hops)
-        print(f"{make.__name__:13} {hops:6} {found['rate']:9,.0f} {found['hops']:10.2f} "
-              f"{found['adding']:6.1f} {found['removing']:6.1f} {found['changing']:6.0f} "
-              f"{found['bytes']:6.0f}")
+        print(
+            f"{make.__name__:13} {hops:6} {found['rate']:9,.0f} {found['hops']:10.2f} "
+            f"{found['adding']:6.1f} {found['removing']:6.1f} {found['changing']:6.0f} "
+            f"{found['bytes']:6.0f}"
+        )
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ memory the most that they had together, looked at every 0.2 s.
 
 Run by name: python tests/bench/bench_frames.py [frames] [--write]
 """
+
 from __future__ import annotations
 
 import os
@@ -27,8 +28,17 @@ COMMAND = "tests/bench/bench_frames.py --write"
 SCENARIO = ROOT / "topologies" / "park-12.toml"
 HEAD, RECORD = 24, 16
 # where in a record the sender's epoch is: behind Ethernet, IPv4, UDP and the fields of our header before it
-EPOCH = RECORD + 42 + struct.calcsize("!" + "".join(form for _, form, _ in schema.header().fields[:[
-    name for name, *_ in schema.header().fields].index("epoch")]))
+EPOCH = (
+    RECORD
+    + 42
+    + struct.calcsize(
+        "!"
+        + "".join(
+            form
+            for _, form, _ in schema.header().fields[: [name for name, *_ in schema.header().fields].index("epoch")]
+        )
+    )
+)
 TICKS = os.sysconf("SC_CLK_TCK")
 
 
@@ -36,8 +46,10 @@ def scaled(run: Path, frames: int) -> int:
     """Repeat the run's captures, each time later and as another life, until they have that many frames; how many."""
     files = sorted((run / "captures").glob("*.pcap"))
     pieces = {file: _records(file.read_bytes()) for file in files}
-    length = 1 + max(struct.unpack_from("<I", records[-1])[0] - struct.unpack_from("<I", records[0])[0]
-                     for records in pieces.values())
+    length = 1 + max(
+        struct.unpack_from("<I", records[-1])[0] - struct.unpack_from("<I", records[0])[0]
+        for records in pieces.values()
+    )
     times = -(-frames // sum(map(len, pieces.values())))
     for file, records in pieces.items():
         head = file.read_bytes()[:HEAD]
@@ -52,7 +64,7 @@ def _records(data: bytes) -> list[bytes]:
     at, found = HEAD, []
     while at < len(data):
         size = RECORD + struct.unpack_from("<I", data, at + 8)[0]
-        found.append(data[at:at + size])
+        found.append(data[at : at + size])
         at += size
     return found
 
@@ -103,15 +115,22 @@ def main() -> None:
     text = f"{measured.stamp()}\n"
     with tempfile.TemporaryDirectory() as folder:
         run = Path(folder, "run")
-        subprocess.run([str(ROOT / "roamcast"), "run", str(SCENARIO), "--no-analysis", "--out", str(run)], check=True,
-                       stdout=subprocess.DEVNULL)
+        subprocess.run(
+            [str(ROOT / "roamcast"), "run", str(SCENARIO), "--no-analysis", "--out", str(run)],
+            check=True,
+            stdout=subprocess.DEVNULL,
+        )
         count = scaled(run, frames)
         size = sum(file.stat().st_size for file in (run / "captures").iterdir())
-        text += (f"{count:,} frames, {size / 1e6:,.0f} MB of captures of `park-12` in `sim`, repeated.\n\n"
-                 "| command | wall s | processor s | MB at most |\n|---|---|---|---|\n")
-        for name, arguments in (("`ingest RUN`, frames and comparison", ("ingest", str(run))),
-                                ("`ingest RUN` again", ("ingest", str(run))),
-                                ("`frames RUN`, after it", ("frames", str(run)))):
+        text += (
+            f"{count:,} frames, {size / 1e6:,.0f} MB of captures of `park-12` in `sim`, repeated.\n\n"
+            "| command | wall s | processor s | MB at most |\n|---|---|---|---|\n"
+        )
+        for name, arguments in (
+            ("`ingest RUN`, frames and comparison", ("ingest", str(run))),
+            ("`ingest RUN` again", ("ingest", str(run))),
+            ("`frames RUN`, after it", ("frames", str(run))),
+        ):
             wall, spent, most = measure(*arguments)
             text += f"| {name} | {wall:.0f} | {spent:.0f} | {most:,.0f} |\n"
             print(text.splitlines()[-1], flush=True)

@@ -3,6 +3,7 @@ of 100 bytes a host a second, 20 broadcasts of 200 bytes a second in all.
 
 Run by name: python tests/bench/bench_medium.py [seconds of virtual time]
 """
+
 from __future__ import annotations
 
 import math
@@ -28,8 +29,9 @@ def run(hosts: int, seconds: float) -> dict[str, float]:
     begun = time.process_time()
     movement = mobility.random_waypoint(hosts, (side, side), (0.5, 2.0), (0.0, 0.0), seconds, seed=1)
     clock = Clock()
-    medium = Medium(clock, movement, UnitDiskRadio(range=150.0), 1, lambda receiver, frame: None,
-                    lambda kind, **fields: None)
+    medium = Medium(
+        clock, movement, UnitDiskRadio(range=150.0), 1, lambda receiver, frame: None, lambda kind, **fields: None
+    )
     beacon, message = b"b" * 100, b"m" * 200
     random = chance.stream(1, "bench")
 
@@ -37,6 +39,7 @@ def run(hosts: int, seconds: float) -> dict[str, float]:
         def send() -> None:
             medium.transmit(random.randrange(hosts) if sender is None else sender, None, payload)
             clock.call_at(clock.now() + interval, send)
+
         clock.call_at(random.uniform(0.0, interval), send)
 
     for host in range(hosts):
@@ -50,15 +53,19 @@ def run(hosts: int, seconds: float) -> dict[str, float]:
 
 def main() -> None:
     seconds = float(sys.argv[1]) if len(sys.argv) > 1 else 100.0
-    print(f"{'hosts':>6} {'x real time':>12} {'ns-3':>6} {'receptions/s':>13} {'us/reception':>13} {'set-up s':>9} "
-          f"{'collided':>9}")
+    print(
+        f"{'hosts':>6} {'x real time':>12} {'ns-3':>6} {'receptions/s':>13} {'us/reception':>13} {'set-up s':>9} "
+        f"{'collided':>9}"
+    )
     for hosts in (30, 100, 300, 1000, 3000):
         length = seconds if hosts <= 300 else seconds / 10
         result = run(hosts, length)
         factor = length / result["seconds"]
-        print(f"{hosts:6} {factor:12.1f} {NS3.get(hosts, float('nan')):6.1f} "
-              f"{result['receptions'] / result['seconds']:13.0f} "
-              f"{1e6 * result['seconds'] / result['receptions']:13.2f} {result['setup']:9.2f} {result['collided']:9}")
+        print(
+            f"{hosts:6} {factor:12.1f} {NS3.get(hosts, float('nan')):6.1f} "
+            f"{result['receptions'] / result['seconds']:13.0f} "
+            f"{1e6 * result['seconds'] / result['receptions']:13.2f} {result['setup']:9.2f} {result['collided']:9}"
+        )
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ Run by name: python tests/bench/bench_netns_delivery.py [--write | --seeds N]
 The namespaces run in real time: 5 seeds take 26 minutes, on a machine that does nothing else. A run that calls itself
 invalid counts as such in the table. With --write the table takes its place in docs/protocols.md.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -22,18 +23,33 @@ sys.path.insert(0, str(ROOT))
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_netns_delivery.py --write"
-HEAD = ("| park-30, seed | of the bound: netns | sim | bytes per delivery: netns | sim | 95 % latency: netns | sim "
-        "| delivered twice, unpublished, unsubscribed | the netns run is valid "
-        "|\n|---|---|---|---|---|---|---|---|---|")
+HEAD = (
+    "| park-30, seed | of the bound: netns | sim | bytes per delivery: netns | sim | 95 % latency: netns | sim "
+    "| delivered twice, unpublished, unsubscribed | the netns run is valid "
+    "|\n|---|---|---|---|---|---|---|---|---|"
+)
 
 
 def summaries(world: str, seeds: int, folder: Path) -> list[dict[str, Any]]:
     """The summary of park-30 in one world, seed by seed."""
     out = folder / world
     for seed in range(1, seeds + 1):  # one after the other: a world in real time has the machine to itself
-        subprocess.run([ROOT / "roamcast", "run", ROOT / "topologies" / "park-30.toml", "--world", world,
-                        "--no-capture",
-                        "--seed", str(seed), "--out", out / f"s{seed}"], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(
+            [
+                ROOT / "roamcast",
+                "run",
+                ROOT / "topologies" / "park-30.toml",
+                "--world",
+                world,
+                "--no-capture",
+                "--seed",
+                str(seed),
+                "--out",
+                out / f"s{seed}",
+            ],
+            check=True,
+            stdout=subprocess.DEVNULL,
+        )
     return [json.loads((out / f"s{seed}" / "summary.json").read_text()) for seed in range(1, seeds + 1)]
 
 
@@ -42,8 +58,14 @@ def line(name: object, numbers: dict[str, dict[str, float]], valid: str) -> str:
         return [form.format(scale * numbers[world][key]) for world in ("netns", "sim")]
 
     wrong = sum(one[key] for one in numbers.values() for key in ("twice", "unpublished", "unsubscribed"))
-    cells = (name, *both("ratio_to_bound", "{:.2f} %", 100), *both("bytes_per_delivery", "{:.0f}"),
-             *both("latency_p95", "{:.0f} ms", 1000), f"{wrong:.0f}", valid)
+    cells = (
+        name,
+        *both("ratio_to_bound", "{:.2f} %", 100),
+        *both("bytes_per_delivery", "{:.0f}"),
+        *both("latency_p95", "{:.0f} ms", 1000),
+        f"{wrong:.0f}",
+        valid,
+    )
     return f"| {' | '.join(map(str, cells))} |"
 
 
@@ -52,8 +74,14 @@ def table(seeds: int) -> str:
         found = {world: summaries(world, seeds, Path(folder)) for world in ("netns", "sim")}
     numbers = [{world: found[world][at]["numbers"] for world in found} for at in range(seeds)]
     valid = [not found["netns"][at]["invalid_because"] for at in range(seeds)]
-    mean = {world: {key: statistics.mean(one[world][key] for one in numbers) for key in numbers[0][world]
-                    if all(isinstance(one[world][key], int | float) for one in numbers)} for world in found}
+    mean = {
+        world: {
+            key: statistics.mean(one[world][key] for one in numbers)
+            for key in numbers[0][world]
+            if all(isinstance(one[world][key], int | float) for one in numbers)
+        }
+        for world in found
+    }
     rows = [line(seed, one, "yes" if good else "no") for seed, (one, good) in enumerate(zip(numbers, valid), start=1)]
     return "\n".join([*rows, line("mean", mean, f"{sum(valid)} of {seeds}")])
 

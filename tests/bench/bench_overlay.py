@@ -3,6 +3,7 @@
 Run by name: python tests/bench/bench_overlay.py [--profile]. Target: 150,000 link messages a second on one core.
 Times are of the processor.
 """
+
 from __future__ import annotations
 
 import cProfile
@@ -35,15 +36,20 @@ def main() -> None:
     for name, values in RUNS:
         for protocol in ("strawman",) if {"strategy", "recovery"} & set(values) else ("strawman", "informed"):
             result = overlay.run(overlay.Parameters.of(values | {"protocol": protocol}))
-            print(f"{name:<32}{protocol:<10}{result['link_messages']:>12,}{result['cpu']:>9.2f}"
-                  f"{result['link_messages'] / result['cpu']:>12,.0f}", flush=True)
+            print(
+                f"{name:<32}{protocol:<10}{result['link_messages']:>12,}{result['cpu']:>9.2f}"
+                f"{result['link_messages'] / result['cpu']:>12,.0f}",
+                flush=True,
+            )
 
 
 if __name__ == "__main__":
     if "--profile" in sys.argv:
         with cProfile.Profile() as profile:
-            for values in ({"protocol": "informed", "publish": 50.0},
-                           *(BASE | {"recovery": name} for name in ("push", "combined"))):
+            for values in (
+                {"protocol": "informed", "publish": 50.0},
+                *(BASE | {"recovery": name} for name in ("push", "combined")),
+            ):
                 overlay.run(overlay.Parameters.of(values))
         pstats.Stats(profile).sort_stats("tottime").print_stats(20)
     else:

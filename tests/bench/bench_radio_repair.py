@@ -4,6 +4,7 @@ Run by name: python tests/bench/bench_radio_repair.py [--seeds N] [--scenario FI
 Target: repaired within 2 s of the loss at walking speed. With --write the table takes its place in
 docs/protocols.md. In virtual time, so the machine's load changes nothing.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -21,9 +22,11 @@ from tests.bench import measured  # noqa: E402
 from tests.system import repairs  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_radio_repair.py --write"
-HEAD = ("| `hello_interval`, s | repairs | median, s | 95th perc., s | worst, s | within 2 s | delivered "
-        "| bytes per delivery | closed in error | cut off / radio back / open at the end |\n"
-        "|---|---|---|---|---|---|---|---|---|---|")
+HEAD = (
+    "| `hello_interval`, s | repairs | median, s | 95th perc., s | worst, s | within 2 s | delivered "
+    "| bytes per delivery | closed in error | cut off / radio back / open at the end |\n"
+    "|---|---|---|---|---|---|---|---|---|---|"
+)
 
 
 def _sent(directory: Path) -> dict[str, int]:
@@ -69,10 +72,18 @@ def measure(path: Path, interval: float, seeds: range) -> str:
         other = [a + b for a, b in zip(other, found[1:])]
         got, due = got + had, due + should
     seconds.sort()
-    row = (f"{interval:g}", len(seconds), f"{statistics.median(seconds):.2f}",
-           f"{seconds[int(0.95 * len(seconds))]:.2f}", f"{seconds[-1]:.2f}",
-           f"{100 * sum(s <= 2 for s in seconds) / len(seconds):.1f} %", f"{100 * got / due:.1f} %",
-           f"{sent / got:.0f}", flaps, f"{other[0]} / {other[1]} / {other[2]}")
+    row = (
+        f"{interval:g}",
+        len(seconds),
+        f"{statistics.median(seconds):.2f}",
+        f"{seconds[int(0.95 * len(seconds))]:.2f}",
+        f"{seconds[-1]:.2f}",
+        f"{100 * sum(s <= 2 for s in seconds) / len(seconds):.1f} %",
+        f"{100 * got / due:.1f} %",
+        f"{sent / got:.0f}",
+        flaps,
+        f"{other[0]} / {other[1]} / {other[2]}",
+    )
     return f"| {' | '.join(map(str, row))} |"
 
 

@@ -7,6 +7,7 @@ graph in two cannot be repaired and are counted apart.
 
     python -m tests.bench.bench_repair [seeds]
 """
+
 from __future__ import annotations
 
 import statistics
@@ -68,9 +69,11 @@ def _quantile(values, share):
 
 
 def _report(what, values):
-    print(f"{what}: {len(values)} times; median {statistics.median(values):.3f} s, "
-          f"95% {_quantile(values, 0.95):.3f} s, 99% {_quantile(values, 0.99):.3f} s, "
-          f"most {max(values):.3f} s, over 2 s {sum(v > 2 for v in values)}")
+    print(
+        f"{what}: {len(values)} times; median {statistics.median(values):.3f} s, "
+        f"95% {_quantile(values, 0.95):.3f} s, 99% {_quantile(values, 0.99):.3f} s, "
+        f"most {max(values):.3f} s, over 2 s {sum(v > 2 for v in values)}"
+    )
 
 
 def main() -> None:

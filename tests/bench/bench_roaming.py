@@ -3,6 +3,7 @@
 Run by name: python tests/bench/bench_roaming.py [--seeds N] [--radio unit_disk|log_distance] [SPEED ...]
 The tables of docs/roaming.md are its output. In virtual time, so the machine's load changes nothing.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -23,8 +24,10 @@ from emulation.worlds.sim.observe import observe  # noqa: E402
 COLUMNS, SPACING, DEVICES, SETTLED = 8, 80, 4, 15.0  # brokers a row, m, clients, s
 BROKERS = 2 * COLUMNS
 RADIOS = {"unit_disk": "range = 120", "log_distance": 'model = "log_distance"'}
-HEAD = ("| m/s | moves | radio lost to attached, median, 95th perc. | first event, median, 95th perc. | let "
-        "in, median | fetched | duplicates | control messages | subscriptions | lost | late |")
+HEAD = (
+    "| m/s | moves | radio lost to attached, median, 95th perc. | first event, median, 95th perc. | let "
+    "in, median | fetched | duplicates | control messages | subscriptions | lost | late |"
+)
 
 
 def lasts(speed: float) -> float:
@@ -138,10 +141,12 @@ def measure(speed: float, seeds: range, radio: str) -> str:
     def each(name: str, by: str = "moves") -> str:
         return f"{sum(getattr(run, name) for run in runs) / max(sum(getattr(run, by) for run in runs), 1):.1f}"
 
-    return (f"| {speed:g} | {moves} | {both(out)} | {both(first)} | "
-            f"{1e3 * statistics.median(let_in) if let_in else math.nan:.1f} ms | {each('fetched')} | "
-            f"{each('duplicates')} | {each('control', 'attached')} | {each('told')} | {lost} of {owed} | "
-            f"{late / owed:.1%} |")
+    return (
+        f"| {speed:g} | {moves} | {both(out)} | {both(first)} | "
+        f"{1e3 * statistics.median(let_in) if let_in else math.nan:.1f} ms | {each('fetched')} | "
+        f"{each('duplicates')} | {each('control', 'attached')} | {each('told')} | {lost} of {owed} | "
+        f"{late / owed:.1%} |"
+    )
 
 
 def main() -> None:

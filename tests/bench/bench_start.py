@@ -3,6 +3,7 @@
 Needs a checkout that is set up. The fastest of many, on a machine that does nothing else: docs/lab/set-up.md has the
 number.
 """
+
 from __future__ import annotations
 
 import os
@@ -18,13 +19,20 @@ def fastest(*command: str | Path, times: int = 40) -> float:
     took = []
     for _ in range(times):
         began = time.perf_counter()
-        subprocess.run([*command, "--version"], check=True, capture_output=True, cwd=ROOT,
-                       env={**os.environ, "PYTHONPATH": str(ROOT)})
+        subprocess.run(
+            [*command, "--version"],
+            check=True,
+            capture_output=True,
+            cwd=ROOT,
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
+        )
         took.append(time.perf_counter() - began)
     return min(took)
 
 
 if __name__ == "__main__":
     launcher, program = fastest(ROOT / "roamcast"), fastest(ROOT / ".venv/bin/python", "-P", "-m", "cli")
-    print(f"the launcher adds {1000 * (launcher - program):.0f} ms to the {1000 * program:.0f} ms of the program's "
-          "own start")
+    print(
+        f"the launcher adds {1000 * (launcher - program):.0f} ms to the {1000 * program:.0f} ms of the program's "
+        "own start"
+    )

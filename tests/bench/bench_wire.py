@@ -59,16 +59,12 @@ def microseconds(action: Callable, *arguments: object, number: int = 4000) -> fl
 
 
 def main() -> None:
-    print(
-        f"{'us of CPU, best of 7':32} {'bytes':>6} {'encode':>8} {'decode':>8} {'both':>8} {'with a tag':>12}"
-    )
+    print(f"{'us of CPU, best of 7':32} {'bytes':>6} {'encode':>8} {'decode':>8} {'both':>8} {'with a tag':>12}")
     for name, message in samples().items():
         datagram, tagged = wire.encode(ME, 1, [message]), wire.encode(ME, 1, [message], b"secret")
         assert wire.decode(tagged, b"secret").messages == (message,)
         encode, decode = microseconds(wire.encode, ME, 1, [message]), microseconds(wire.decode, datagram)
-        both = microseconds(wire.encode, ME, 1, [message], b"secret") + microseconds(
-            wire.decode, tagged, b"secret"
-        )
+        both = microseconds(wire.encode, ME, 1, [message], b"secret") + microseconds(wire.decode, tagged, b"secret")
         print(f"{name:32} {len(datagram):6} {encode:8.1f} {decode:8.1f} {encode + decode:8.1f} {both:12.1f}")
 
 

@@ -3,6 +3,7 @@
 A page has its measured parts between `<!-- measured: COMMAND -->` and `<!-- end -->`. The command named there
 writes the part again; its first line says when, at which commit and on which machine that was.
 """
+
 from __future__ import annotations
 
 import os
@@ -18,8 +19,10 @@ END = "<!-- end -->\n"
 def stamp(load: bool = True) -> str:
     """One line: date, commit, Python and machine; with `load` also how busy the machine is now."""
     busy = f", load {os.getloadavg()[0]:.1f} when it began" if load else ""
-    return (f"Measured {date.today().isoformat()} at commit {_commit()}: Python {platform.python_version()}, "
-            f"{platform.machine()}, {_processor()}, {os.cpu_count()} cores{busy}.\n")
+    return (
+        f"Measured {date.today().isoformat()} at commit {_commit()}: Python {platform.python_version()}, "
+        f"{platform.machine()}, {_processor()}, {os.cpu_count()} cores{busy}.\n"
+    )
 
 
 def begin(command: str) -> str:
@@ -43,8 +46,9 @@ def _commit() -> str:
 
 
 def _git(*arguments: str) -> str:
-    return subprocess.run(["git", "-c", f"safe.directory={ROOT}", "-C", str(ROOT), *arguments],
-                          capture_output=True, text=True).stdout.strip()
+    return subprocess.run(
+        ["git", "-c", f"safe.directory={ROOT}", "-C", str(ROOT), *arguments], capture_output=True, text=True
+    ).stdout.strip()
 
 
 def _processor() -> str:

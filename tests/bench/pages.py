@@ -4,6 +4,7 @@ Run by name: python tests/bench/pages.py [park-30 | rwp50-ped | study ...]      
 Simulation is deterministic, so the numbers change only with the code. park-30 also gives docs/report.webp, for
 which Chromium must be installed. All need Spark, some 20 s for each run on an idle machine; the study has ten.
 """
+
 from __future__ import annotations
 
 import subprocess
@@ -41,9 +42,21 @@ def picture(report: Path, folder: Path) -> None:
     from PIL import Image
 
     shot = folder / "report.png"
-    subprocess.run(["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars",
-                    f"--window-size={WINDOW[0]},{WINDOW[1] + 10}", "--virtual-time-budget=4000",
-                    f"--screenshot={shot}", report.as_uri()], check=True, capture_output=True)
+    subprocess.run(
+        [
+            "chromium",
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--hide-scrollbars",
+            f"--window-size={WINDOW[0]},{WINDOW[1] + 10}",
+            "--virtual-time-budget=4000",
+            f"--screenshot={shot}",
+            report.as_uri(),
+        ],
+        check=True,
+        capture_output=True,
+    )
     image = Image.open(shot).convert("RGB").crop((0, 0, *WINDOW))
     image.resize((WIDTH, WINDOW[1] * WIDTH // WINDOW[0]), Image.Resampling.LANCZOS).save(PICTURE, quality=90, method=6)
 
@@ -57,17 +70,30 @@ def study(folder: Path) -> str:
         (folder / f"{side}.toml").write_text(text)
         for seed in range(1, 6):
             runs.append(f"runs/{side}-{seed}")
-            subprocess.run([str(ROOT / "roamcast"), "run", f"{side}.toml", "--seed", str(seed), "--no-analysis",
-                            "--out", runs[-1]], check=True, cwd=folder)
-    return subprocess.run([str(ROOT / "roamcast"), "compare", *runs], check=True, cwd=folder,
-                          stdout=subprocess.PIPE, text=True).stdout
+            subprocess.run(
+                [
+                    str(ROOT / "roamcast"),
+                    "run",
+                    f"{side}.toml",
+                    "--seed",
+                    str(seed),
+                    "--no-analysis",
+                    "--out",
+                    runs[-1],
+                ],
+                check=True,
+                cwd=folder,
+            )
+    return subprocess.run(
+        [str(ROOT / "roamcast"), "compare", *runs], check=True, cwd=folder, stdout=subprocess.PIPE, text=True
+    ).stdout
 
 
 def excerpt(printed: str) -> str:
     """The heads of the table and some of its rows; three dots for what is left out."""
     lines = printed.splitlines()
     first = next(at for at, line in enumerate(lines) if line.startswith("Delivery "))
-    shown = lines[:first + 1] + [line for line in lines[first + 1:] if line[10:].lstrip().startswith(SHOWN)]
+    shown = lines[: first + 1] + [line for line in lines[first + 1 :] if line[10:].lstrip().startswith(SHOWN)]
     return "\n".join([*(line.rstrip() for line in shown), "..."])
 
 
@@ -80,8 +106,12 @@ def main() -> None:
             continue
         with tempfile.TemporaryDirectory() as folder:
             run = Path(folder) / "run"
-            done = subprocess.run([str(ROOT / "roamcast"), "run", str(ROOT / "topologies" / f"{name}.toml"),
-                                   "--out", str(run)], check=True, stdout=subprocess.PIPE, text=True)
+            done = subprocess.run(
+                [str(ROOT / "roamcast"), "run", str(ROOT / "topologies" / f"{name}.toml"), "--out", str(run)],
+                check=True,
+                stdout=subprocess.PIPE,
+                text=True,
+            )
             text = f"{measured.stamp(load=False)}\n```text\n{table(done.stdout, name)}\n```\n"
             measured.write(PAGE, command(name), text)
             if name == SCENARIOS[0]:

@@ -1,5 +1,6 @@
 """The command as a person starts it, in a process of its own; and the same in this process, where nothing needs
 another."""
+
 from __future__ import annotations
 
 import contextlib
@@ -15,8 +16,15 @@ ENVIRONMENT = {**os.environ, "PYTHONPATH": str(ROOT)}
 
 
 def start(*arguments: object, cwd: Path, **options) -> subprocess.Popen:
-    return subprocess.Popen([sys.executable, "-m", "cli", *map(str, arguments)], cwd=cwd, env=ENVIRONMENT, text=True,
-                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options)
+    return subprocess.Popen(
+        [sys.executable, "-m", "cli", *map(str, arguments)],
+        cwd=cwd,
+        env=ENVIRONMENT,
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        **options,
+    )
 
 
 def roamcast(*arguments: object, cwd: Path, **options) -> subprocess.CompletedProcess:
@@ -31,8 +39,13 @@ def here(*arguments: object, cwd: Path) -> subprocess.CompletedProcess:
 
     out, err = (io.TextIOWrapper(io.BytesIO(), encoding="utf-8", write_through=True) for _ in range(2))
     words = [str(argument) for argument in arguments]
-    with open(os.devnull) as nothing, contextlib.chdir(cwd), contextlib.redirect_stdout(out), \
-            contextlib.redirect_stderr(err), patch.object(sys, "stdin", nothing):
+    with (
+        open(os.devnull) as nothing,
+        contextlib.chdir(cwd),
+        contextlib.redirect_stdout(out),
+        contextlib.redirect_stderr(err),
+        patch.object(sys, "stdin", nothing),
+    ):
         try:
             code = main(words)
         except SystemExit as exit:  # as argparse ends after --help

@@ -1,4 +1,5 @@
 """A program as a stranger writes it against what is installed; test_install.py runs it and has mypy read it."""
+
 from __future__ import annotations
 
 import sys

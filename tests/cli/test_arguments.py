@@ -1,4 +1,5 @@
 """What nobody can do with is refused by one sentence, whatever argparse would say."""
+
 from __future__ import annotations
 
 import argparse

@@ -1,5 +1,6 @@
 """Programs that a scenario names run with the rights of whoever starts it: they are shown, and start only if that is
 said."""
+
 from __future__ import annotations
 
 import getpass
@@ -41,8 +42,9 @@ def test_check_says_which_commands_a_run_would_start_and_as_whom(scenario):
     told = here("check", "programs.toml", cwd=scenario)
     first, second = [line for line in told.stdout.splitlines() if "hosts.command" in line]
     assert told.returncode == 0
-    assert first.startswith(f'programs.toml: hosts.command: hosts 0 ("ann"), 1 ("ben") would run, as {WHO} on this '
-                            'machine: sh -c ')
+    assert first.startswith(
+        f'programs.toml: hosts.command: hosts 0 ("ann"), 1 ("ben") would run, as {WHO} on this machine: sh -c '
+    )
     assert f"{scenario}/touched" in first and first.endswith("; `roamcast run` starts it only with --allow-commands")
     assert f"host 2 (\"cho\") would run, as {WHO} on this machine: ls 'a b'; " in second
     assert not (scenario / "touched").exists()
@@ -51,14 +53,16 @@ def test_check_says_which_commands_a_run_would_start_and_as_whom(scenario):
 def test_run_refuses_them_without_the_word(scenario):
     told = here("run", "programs.toml", cwd=scenario)
     assert told.returncode == 2 and told.stdout == ""
-    assert told.stderr.splitlines()[-1] == ("roamcast: programs.toml: hosts.command: read them, and add "
-                                            "--allow-commands if you trust them; nothing was started")
+    assert told.stderr.splitlines()[-1] == (
+        "roamcast: programs.toml: hosts.command: read them, and add "
+        "--allow-commands if you trust them; nothing was started"
+    )
     assert sorted(file.name for file in scenario.iterdir()) == ["programs.toml"]
 
 
 def test_run_refuses_those_of_single_hosts_too(scenario):
     text = (scenario / "programs.toml").read_text()
-    (scenario / "programs.toml").write_text(text.replace("\ncommand = [\"sh\"", "\n#", 1))
+    (scenario / "programs.toml").write_text(text.replace('\ncommand = ["sh"', "\n#", 1))
     told = here("run", "programs.toml", cwd=scenario)
     assert told.returncode == 2 and "host 2" in told.stderr and "hosts 0" not in told.stderr
 

@@ -1,4 +1,5 @@
 """The command line: what it says to people, and how it ends."""
+
 from __future__ import annotations
 
 import json
@@ -39,8 +40,9 @@ def test_a_time_that_never_comes_is_refused(tmp_path, until):
     assert (done.returncode, done.stderr.count("\n")) == (2, 1) and re.search(r"--until.*a number\b", done.stderr)
 
 
-@pytest.mark.parametrize(("words", "now"), [(["measure", "x.toml"], "run SCENARIO --measure"),
-                                            (["overlay", "rate=30"], "reproduce overlay")])
+@pytest.mark.parametrize(
+    ("words", "now"), [(["measure", "x.toml"], "run SCENARIO --measure"), (["overlay", "rate=30"], "reproduce overlay")]
+)
 def test_a_former_command_names_the_present_one(tmp_path, words, now):
     done = here(*words, cwd=tmp_path)
     assert (done.returncode, done.stdout, done.stderr) == (2, "", f"roamcast: {words[0]}: is now `roamcast {now}`\n")
@@ -61,11 +63,14 @@ def test_the_version_is_the_nodes(tmp_path):
 
 
 def test_help_imports_nothing_heavy():
-    program = ("import sys; from cli.main import main; main(['--help']); "
-               "print(sorted(m for m in sys.modules if m.split('.')[0] in "
-               "('numpy', 'scipy', 'pydantic', 'pyspark', 'trio', 'pandas', 'scapy', 'matplotlib', 'analysis')))")
-    shown = subprocess.run([sys.executable, "-c", program], env=ENVIRONMENT, cwd=ROOT, capture_output=True, text=True,
-                           check=True)
+    program = (
+        "import sys; from cli.main import main; main(['--help']); "
+        "print(sorted(m for m in sys.modules if m.split('.')[0] in "
+        "('numpy', 'scipy', 'pydantic', 'pyspark', 'trio', 'pandas', 'scapy', 'matplotlib', 'analysis')))"
+    )
+    shown = subprocess.run(
+        [sys.executable, "-c", program], env=ENVIRONMENT, cwd=ROOT, capture_output=True, text=True, check=True
+    )
     assert shown.stdout.splitlines()[-1] == "[]"
 
 
@@ -74,12 +79,23 @@ BAD = {
     "unknown key": (PARK.replace("range = 150", "rang = 150"), "radio.rang", 'did you mean "range"'),
     "impossible pair": (PARK.replace("warm_up = 20", "warm_up = 120"), "run.warm_up", "less than run.duration"),
     "minimum speed of zero": (PARK.replace("speed = [0.5, 2]", "speed = [0.0, 2.0]"), "mobility.speed", "above 0"),
-    "missing trace": (re.sub(r"(?s)model = .*?pause[^\n]*", 'trace = "gone.movements"', PARK), "mobility.trace",
-                      "gone.movements"),
-    "trace too short": (re.sub(r"(?s)model = .*?pause[^\n]*", 'trace = "two.movements"', PARK).replace(
-        "count = 12", "count = 2"), "run.duration", "at most 50"),
-    "too few hosts in the trace": (re.sub(r"(?s)model = .*?pause[^\n]*", 'trace = "two.movements"', PARK).replace(
-        "duration = 120", "duration = 40"), "hosts.count", "at most 2"),
+    "missing trace": (
+        re.sub(r"(?s)model = .*?pause[^\n]*", 'trace = "gone.movements"', PARK),
+        "mobility.trace",
+        "gone.movements",
+    ),
+    "trace too short": (
+        re.sub(r"(?s)model = .*?pause[^\n]*", 'trace = "two.movements"', PARK).replace("count = 12", "count = 2"),
+        "run.duration",
+        "at most 50",
+    ),
+    "too few hosts in the trace": (
+        re.sub(r"(?s)model = .*?pause[^\n]*", 'trace = "two.movements"', PARK).replace(
+            "duration = 120", "duration = 40"
+        ),
+        "hosts.count",
+        "at most 2",
+    ),
     "no filter": (PARK + '\n[[workload.subscribe]]\nfilter = "value >"\n', "workload.subscribe[0].filter", "column"),
     "not TOML": ("[run\n", "not TOML", "correct that line"),
 }
@@ -125,7 +141,8 @@ def test_a_run_goes_where_it_says_and_tells_how_far_it_is(tmp_path):
 
 def test_a_journaled_run_replays_and_its_captures_are_shown(tmp_path):
     (tmp_path / "walk.toml").write_text(
-        PARK.replace("duration = 120", "duration = 40") + '\n[[faults]]\nat = 20\naction = "start"\nhost = 4\n')
+        PARK.replace("duration = 120", "duration = 40") + '\n[[faults]]\nat = 20\naction = "start"\nhost = 4\n'
+    )
     assert here("run", "walk.toml", "--journal", "--no-analysis", "--out", "run", cwd=tmp_path).returncode == 0
     again = here("replay", "run/journals/3.journal", "--check", "run/nodes/3.jsonl", cwd=tmp_path)
     assert again.returncode == 0 and re.fullmatch(r"\d{2,} records, all the same\n", again.stdout)
@@ -204,8 +221,15 @@ def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
     import resource
 
     (tmp_path / "walk.toml").write_text(PARK)
-    shown = roamcast("run", "walk.toml", "--no-analysis", "--out", "run", cwd=tmp_path,
-                     preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (60_000, 60_000)))
+    shown = roamcast(
+        "run",
+        "walk.toml",
+        "--no-analysis",
+        "--out",
+        "run",
+        cwd=tmp_path,
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (60_000, 60_000)),
+    )
     assert shown.returncode == 1 and "The disk is full" in shown.stdout, shown.stderr
     assert json.loads((tmp_path / "run" / "manifest.json").read_text())["outcome"] == "disk_full"
 
@@ -215,8 +239,13 @@ def test_no_room_for_the_run_directory_leaves_nothing(tmp_path, limit):
     import resource
 
     (tmp_path / "walk.toml").write_text(PARK)
-    shown = roamcast("run", "walk.toml", "--no-analysis", cwd=tmp_path,
-                     preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)))
+    shown = roamcast(
+        "run",
+        "walk.toml",
+        "--no-analysis",
+        cwd=tmp_path,
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)),
+    )
     if limit == 1_000:
         assert shown.returncode == 2 and "cannot be created: manifest.json: File too large" in shown.stderr
         assert list((tmp_path / "runs").iterdir()) == []
@@ -225,8 +254,16 @@ def test_no_room_for_the_run_directory_leaves_nothing(tmp_path, limit):
     assert "Traceback" not in shown.stderr
 
 
-@pytest.mark.parametrize(("name", "folder"), [("../../out", "out"), (".", "run"), ("</script> & co", "script-co"),
-                                              ("\U0001f600" * 64, "run"), ("\u6f22" * 64, "\u6f22" * 42)])
+@pytest.mark.parametrize(
+    ("name", "folder"),
+    [
+        ("../../out", "out"),
+        (".", "run"),
+        ("</script> & co", "script-co"),
+        ("\U0001f600" * 64, "run"),
+        ("\u6f22" * 64, "\u6f22" * 42),
+    ],
+)
 def test_a_runs_name_is_never_a_path(name, folder):
     from emulation import rundir
 
@@ -234,22 +271,54 @@ def test_a_runs_name_is_never_a_path(name, folder):
     assert path.parts[0] == "runs" and len(path.parts) == 2 and path.name.rsplit("-s1-", 1)[0] == folder
 
 
-WORDS = [["run"], ["run", "a.toml", "b.toml"], ["run", "a.toml", "--seed", "x"], ["run", "a.toml", "--out"],
-         ["run", "walk.toml", "--seed", "-1"], ["run", "walk.toml", "--world", "mars"],
-         ["run", "walk.toml", "--out", ""], ["run", "walk.toml", "--master", "spark://here"],
-         ["run", "walk.toml", "--out", "walk.toml/x"], ["run", "walk.toml", "--bogus"], ["check"], ["check", "."],
-         ["analyse"], ["analyse", "gone"], ["analyse", "walk.toml"], ["analyse", ""],
-         ["analyse", "gone", "--out", "means.txt"], ["analyse", "\x1b[31mred", "--out", "gone/means.csv"], ["replay"],
-         ["replay", "."], ["replay", "walk.toml"], ["pub"], ["pub", "x:=" + "[" * 5000], ["sub"], ["node"],
-         ["node", "--id", "x"], ["exec"], ["exec", "gone", "0", "ls"],
-         ["reproduce", "overlay", "x"], ["reproduce", "overlay", "rate=1", "--batch", "walk.toml", "--out", "out"],
-         ["reproduce", "overlay", "--batch", "walk.toml"], ["reproduce", "x"], ["reproduce"], ["measure", "walk.toml"],
-         ["overlay"],
-         *(["run", "walk.toml", "--measure", *more]
-           for more in (["--out", "run"], ["--journal"], ["--no-analysis"], ["--world", "netns"],
-                        ["--batch", "walk.toml"])),
-         ["run", "--batch", "walk.toml"], ["run", "--batch", "walk.toml", "--out", "out", "--seed", "3"],
-         ["\x1b[31mred"], ["\u00e9\n"], ["--bogus"], ["../run"], ["main"]]
+WORDS = [
+    ["run"],
+    ["run", "a.toml", "b.toml"],
+    ["run", "a.toml", "--seed", "x"],
+    ["run", "a.toml", "--out"],
+    ["run", "walk.toml", "--seed", "-1"],
+    ["run", "walk.toml", "--world", "mars"],
+    ["run", "walk.toml", "--out", ""],
+    ["run", "walk.toml", "--master", "spark://here"],
+    ["run", "walk.toml", "--out", "walk.toml/x"],
+    ["run", "walk.toml", "--bogus"],
+    ["check"],
+    ["check", "."],
+    ["analyse"],
+    ["analyse", "gone"],
+    ["analyse", "walk.toml"],
+    ["analyse", ""],
+    ["analyse", "gone", "--out", "means.txt"],
+    ["analyse", "\x1b[31mred", "--out", "gone/means.csv"],
+    ["replay"],
+    ["replay", "."],
+    ["replay", "walk.toml"],
+    ["pub"],
+    ["pub", "x:=" + "[" * 5000],
+    ["sub"],
+    ["node"],
+    ["node", "--id", "x"],
+    ["exec"],
+    ["exec", "gone", "0", "ls"],
+    ["reproduce", "overlay", "x"],
+    ["reproduce", "overlay", "rate=1", "--batch", "walk.toml", "--out", "out"],
+    ["reproduce", "overlay", "--batch", "walk.toml"],
+    ["reproduce", "x"],
+    ["reproduce"],
+    ["measure", "walk.toml"],
+    ["overlay"],
+    *(
+        ["run", "walk.toml", "--measure", *more]
+        for more in (["--out", "run"], ["--journal"], ["--no-analysis"], ["--world", "netns"], ["--batch", "walk.toml"])
+    ),
+    ["run", "--batch", "walk.toml"],
+    ["run", "--batch", "walk.toml", "--out", "out", "--seed", "3"],
+    ["\x1b[31mred"],
+    ["\u00e9\n"],
+    ["--bogus"],
+    ["../run"],
+    ["main"],
+]
 
 
 @pytest.mark.parametrize("words", WORDS, ids=repr)
@@ -281,13 +350,20 @@ def test_a_machine_without_localhost_is_told_before_a_run_begins(tmp_path):
     (tmp_path / "nothing").touch()
     (tmp_path / "walk.toml").write_text(PARK.replace("duration = 120", "duration = 40"))
     without = own_mounts(NOBODY_KNOWS, tmp_path / "nothing", sys.executable, "-P", "-m", "cli")
-    recorded = subprocess.run([*without, "run", "walk.toml", "--no-analysis", "--out", "recorded"], cwd=tmp_path,
-                              env=ENVIRONMENT, capture_output=True, text=True)
+    recorded = subprocess.run(
+        [*without, "run", "walk.toml", "--no-analysis", "--out", "recorded"],
+        cwd=tmp_path,
+        env=ENVIRONMENT,
+        capture_output=True,
+        text=True,
+    )
     assert recorded.returncode == 0, recorded.stderr
     for words in (["run", "walk.toml", "--out", "run"], ["analyse", "recorded"]):
         done = subprocess.run([*without, *words], cwd=tmp_path, env=ENVIRONMENT, capture_output=True, text=True)
         assert done.returncode == 2 and not (tmp_path / "run").exists()
         said = done.stderr.splitlines()[-1]
-        assert said.startswith("roamcast: this machine cannot resolve localhost (") \
+        assert (
+            said.startswith("roamcast: this machine cannot resolve localhost (")
             and "echo '127.0.0.1 localhost' >> /etc/hosts" in said
+        )
         assert "Ran" not in done.stdout and "Traceback" not in done.stderr

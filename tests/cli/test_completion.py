@@ -1,4 +1,5 @@
 """The completion script: what bash offers at each place, for every command."""
+
 from __future__ import annotations
 
 import argparse
@@ -33,8 +34,13 @@ def offered(tmp_path_factory):
     script.write_text(printed("bash"))
 
     def ask(*words: str) -> set[str]:
-        done = subprocess.run(["bash", "--norc", "-c", ASK, "bash", script, "roamcast", *words], cwd=folder,
-                              capture_output=True, text=True, check=True)
+        done = subprocess.run(
+            ["bash", "--norc", "-c", ASK, "bash", script, "roamcast", *words],
+            cwd=folder,
+            capture_output=True,
+            text=True,
+            check=True,
+        )
         assert done.stderr == ""
         return set(done.stdout.split())
 

@@ -1,4 +1,5 @@
 """Filters that somebody may have meant otherwise: `sub` says so, and never of one that some event satisfies."""
+
 from __future__ import annotations
 
 import pytest
@@ -9,9 +10,20 @@ from cli.sub import doubts
 from node.filters import parse
 
 
-@pytest.mark.parametrize("text", ["a > 5 and a < 3", "a = 1 and a = 2", "a = 1 and a != 1", "a in [1, 2] and a > 2",
-                                  "a > 3 and a <= 3", 'a = "x" and a > 1', 'a != "x" and a != 1',
-                                  'b = 1 and a prefix "x" and a < 3', 'a > "b" and a < "a"'])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "a > 5 and a < 3",
+        "a = 1 and a = 2",
+        "a = 1 and a != 1",
+        "a in [1, 2] and a > 2",
+        "a > 3 and a <= 3",
+        'a = "x" and a > 1',
+        'a != "x" and a != 1',
+        'b = 1 and a prefix "x" and a < 3',
+        'a > "b" and a < "a"',
+    ],
+)
 def test_what_no_event_satisfies_is_said(text):
     [told] = doubts(text)
     assert told.startswith("no event can ever match it: ")

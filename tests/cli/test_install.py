@@ -4,6 +4,7 @@ A wheel of this checkout is built, by way of its sdist, and installed into a fre
 the libraries that are installed here: nothing is asked of an index, unless this environment is too old to build a wheel
 by itself. What needs more libraries is given those of this environment.
 """
+
 from __future__ import annotations
 
 import ast
@@ -52,8 +53,11 @@ def repack(name: str, folder: Path) -> None:
     tag = "-".join(".".join(dict.fromkeys(part)) for part in zip(*tags, strict=True))
     with zipfile.ZipFile(folder / f"{name.replace('-', '_')}-{here.version}-{tag}.whl", "w") as archive:
         for file in here.files:
-            if not file.parts[0].startswith(("..", "__pycache__")) and file.locate().is_file() \
-                    and "__pycache__" not in file.parts:
+            if (
+                not file.parts[0].startswith(("..", "__pycache__"))
+                and file.locate().is_file()
+                and "__pycache__" not in file.parts
+            ):
                 archive.write(file.locate(), str(file))
 
 
@@ -105,22 +109,32 @@ def installed(tmp_path_factory, checkout) -> Path:
         repack(name, wheel.parent)
     venv = folder / "venv"
     subprocess.run([sys.executable, "-I", "-m", "venv", "--without-pip", venv], check=True)
-    done = subprocess.run([*bootstrap._pip(venv, folder), "install", "-q", "--no-index", "--find-links", wheel.parent,
-                           "roamcast"],
-                          capture_output=True, text=True, env=isolated(folder) | {"PIP_CONFIG_FILE": os.devnull})
+    done = subprocess.run(
+        [*bootstrap._pip(venv, folder), "install", "-q", "--no-index", "--find-links", wheel.parent, "roamcast"],
+        capture_output=True,
+        text=True,
+        env=isolated(folder) | {"PIP_CONFIG_FILE": os.devnull},
+    )
     assert done.returncode == 0, done.stderr
     return venv / "bin"
 
 
 def isolated(folder: Path) -> dict[str, str]:
-    return {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PIP_"))} \
-        | {"HOME": str(folder)}
+    return {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PIP_"))} | {
+        "HOME": str(folder)
+    }
 
 
 def roamcast(installed: Path, *arguments: str, **more: str) -> subprocess.CompletedProcess:
     """`more`: of the environment."""
-    return subprocess.run([installed / "roamcast", *arguments], cwd=installed.parent.parent,
-                          env=isolated(installed.parent) | more, capture_output=True, text=True, timeout=MINUTE)
+    return subprocess.run(
+        [installed / "roamcast", *arguments],
+        cwd=installed.parent.parent,
+        env=isolated(installed.parent) | more,
+        capture_output=True,
+        text=True,
+        timeout=MINUTE,
+    )
 
 
 @pytest.fixture
@@ -130,8 +144,11 @@ def site(installed) -> Path:
 
 def test_everything_lies_in_one_package(installed, site):
     record = next(site.glob("roamcast-*.dist-info/RECORD")).read_text()
-    tops = {line.split(",")[0].partition("/")[0]
-            for line in record.splitlines() if not line.startswith("../../../bin/roamcast,")}
+    tops = {
+        line.split(",")[0].partition("/")[0]
+        for line in record.splitlines()
+        if not line.startswith("../../../bin/roamcast,")
+    }
     assert tops == {"roamcast", next(site.glob("roamcast-*.dist-info")).name}
     program = f"import importlib.util as u, roamcast; print([n for n in {sorted(MAY_IMPORT)} if u.find_spec(n)])"
     done = subprocess.run([installed / "python", "-I", "-c", program], capture_output=True, text=True, check=True)
@@ -141,18 +158,25 @@ def test_everything_lies_in_one_package(installed, site):
 def test_its_modules_know_each_other_by_their_full_names(site):
     modules = list((site / "roamcast").rglob("*.py*"))
     texts = {path: path.read_text(encoding="utf-8") for path in modules if path.suffix in (".py", ".pyi")}
-    wrong = [f"{path}:{line} imports {name}" for path, text in texts.items() for line, name in imports(ast.parse(text))
-             if name.partition(".")[0] in MAY_IMPORT]
+    wrong = [
+        f"{path}:{line} imports {name}"
+        for path, text in texts.items()
+        for line, name in imports(ast.parse(text))
+        if name.partition(".")[0] in MAY_IMPORT
+    ]
     assert not wrong and len(texts) > 300
     for room in MAY_IMPORT:  # line for line what the checkout has
         for path in (ROOT / room).rglob("*.py"):
-            assert texts[site / "roamcast" / path.relative_to(ROOT)].count("\n") \
-                == path.read_text(encoding="utf-8").count("\n")
+            assert texts[site / "roamcast" / path.relative_to(ROOT)].count("\n") == path.read_text(
+                encoding="utf-8"
+            ).count("\n")
 
 
 def test_a_checkout_and_its_sdist_make_the_same_wheel(installed, checkout, tmp_path):
-    names = [zipfile.ZipFile(wheel).namelist() for wheel in (
-        wheel_of(checkout, tmp_path), next((installed.parent.parent / "wheels").glob("roamcast-*.whl")))]
+    names = [
+        zipfile.ZipFile(wheel).namelist()
+        for wheel in (wheel_of(checkout, tmp_path), next((installed.parent.parent / "wheels").glob("roamcast-*.whl")))
+    ]
     assert sorted(names[0]) == sorted(names[1]) and "roamcast/py.typed" in names[0]
 
 
@@ -166,7 +190,8 @@ def test_a_scenario_is_run_and_analysed_with_the_labs_libraries(installed, tmp_p
     """Spark's workers and all find the package where it is installed."""
     lab = {"PYTHONPATH": sysconfig.get_path("purelib")}
     (tmp_path / "walk.toml").write_text(
-        (ROOT / "topologies/park-12.toml").read_text().replace("duration = 120", "duration = 40"))
+        (ROOT / "topologies/park-12.toml").read_text().replace("duration = 120", "duration = 40")
+    )
     done = roamcast(installed, "check", str(tmp_path / "walk.toml"), **lab)
     assert done.returncode == 0 and ": OK: 12 hosts, 40 s in sim" in done.stdout, done.stderr
     done = roamcast(installed, "run", str(tmp_path / "walk.toml"), "--out", str(tmp_path / "run"), **lab)
@@ -179,10 +204,14 @@ def test_the_types_of_the_public_names_are_seen(installed, tmp_path):
     pytest.importorskip("mypy")
     right = Path(__file__).with_name("stranger.py").read_text()
     (tmp_path / "right.py").write_text(right)
-    (tmp_path / "wrong.py").write_text(right.replace('client.receive(30.0)', 'client.receive("soon")'))
-    done = subprocess.run([sys.executable, "-m", "mypy", "--strict", "--python-executable", installed / "python",
-                           "right.py", "wrong.py"],
-                          cwd=tmp_path, env=isolated(tmp_path), capture_output=True, text=True)
+    (tmp_path / "wrong.py").write_text(right.replace("client.receive(30.0)", 'client.receive("soon")'))
+    done = subprocess.run(
+        [sys.executable, "-m", "mypy", "--strict", "--python-executable", installed / "python", "right.py", "wrong.py"],
+        cwd=tmp_path,
+        env=isolated(tmp_path),
+        capture_output=True,
+        text=True,
+    )
     assert done.stdout.count(": error: ") == 1 and 'Argument 1 to "receive" of "Client"' in done.stdout, done.stdout
 
 
@@ -196,9 +225,15 @@ def test_it_brings_two_libraries_and_what_they_need(site):
 
 def test_what_needs_more_names_the_extra_in_one_sentence(installed):
     (installed.parent.parent / "walk").mkdir(exist_ok=True)
-    arguments = {"run": ["chain-5"], "check": ["chain-5"], "analyse": ["walk"], "compare": ["walk", "walk"],
-                 "dissect": ["walk/1.pcap"], "collect": ["walk", "--out", "run"],
-                 "reproduce": ["dynamic-topology", "--out", "run"]}
+    arguments = {
+        "run": ["chain-5"],
+        "check": ["chain-5"],
+        "analyse": ["walk"],
+        "compare": ["walk", "walk"],
+        "dissect": ["walk/1.pcap"],
+        "collect": ["walk", "--out", "run"],
+        "reproduce": ["dynamic-topology", "--out", "run"],
+    }
     for command, words in arguments.items():
         assert command in commands()
         done = roamcast(installed, command, *words)
@@ -213,10 +248,13 @@ def a_node(installed: Path, tmp_path: Path) -> Iterator[tuple[Path, Path]]:
     """A living one: its control socket and its configuration. It has to end well."""
     control = tmp_path / "c"
     config = tmp_path / "node.toml"
-    config.write_text(f'id = 1\ninterface = "lo"\nbroadcast = "127.255.255.255"\nport = {40000 + os.getpid() % 20000}\n'
-                      f'control = "{control}"\nrecords = "{tmp_path}/1.jsonl"\nstate = "{tmp_path}/state"\ndisk = 10\n')
-    node = subprocess.Popen([installed / "roamcast", "node", "--config", config], env=isolated(tmp_path),
-                            stderr=subprocess.PIPE, text=True)
+    config.write_text(
+        f'id = 1\ninterface = "lo"\nbroadcast = "127.255.255.255"\nport = {40000 + os.getpid() % 20000}\n'
+        f'control = "{control}"\nrecords = "{tmp_path}/1.jsonl"\nstate = "{tmp_path}/state"\ndisk = 10\n'
+    )
+    node = subprocess.Popen(
+        [installed / "roamcast", "node", "--config", config], env=isolated(tmp_path), stderr=subprocess.PIPE, text=True
+    )
     try:
         assert select.select([node.stderr], [], [], MINUTE)[0] and "node 1, epoch" in node.stderr.readline()
         yield control, config
@@ -230,15 +268,21 @@ def test_a_node_lives_there_and_serves_its_programs(installed, tmp_path):
     with a_node(installed, tmp_path) as (control, config):
         unit = roamcast(installed, "node", "--config", str(config), "--unit").stdout
         assert f"ExecStart={installed}/roamcast node --config {config}" in unit
-        sub = subprocess.Popen([installed / "roamcast", "sub", "--control", control, "value > 3"],
-                               env=isolated(tmp_path), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        sub = subprocess.Popen(
+            [installed / "roamcast", "sub", "--control", control, "value > 3"],
+            env=isolated(tmp_path),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
         assert "subscribed" in sub.stderr.readline()
         assert roamcast(installed, "pub", "--control", str(control), "value:=4").returncode == 0
         assert '"value": 4' in sub.stdout.readline()
         sub.kill()
         sub.communicate()
         program = [installed / "python", "-I", Path(__file__).with_name("stranger.py"), control]
-        done = subprocess.run(program, cwd=tmp_path, env=isolated(tmp_path), capture_output=True, text=True,
-                              timeout=MINUTE)
+        done = subprocess.run(
+            program, cwd=tmp_path, env=isolated(tmp_path), capture_output=True, text=True, timeout=MINUTE
+        )
     version = roamcast(installed, "--version").stdout.split()[1]
     assert done.stdout == f"{version} 31 payload False\n", done.stderr

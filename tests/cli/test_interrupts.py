@@ -1,4 +1,5 @@
 """Ctrl-C and SIGTERM at inconvenient moments: one line, the right exit code, nothing left running."""
+
 from __future__ import annotations
 
 import os
@@ -37,14 +38,25 @@ except BaseException as error:
 def start(tmp_path: Path, *words: str, first: Path | None = None) -> subprocess.Popen:
     (tmp_path / "two.toml").write_text(SCENARIO)
     paths = os.pathsep.join(map(str, [*([first] if first else []), ROOT]))
-    return subprocess.Popen([sys.executable, "-P", "-m", "cli", *words], cwd=tmp_path,
-                            env={**ENVIRONMENT, "PYTHONPATH": paths}, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                            text=True)
+    return subprocess.Popen(
+        [sys.executable, "-P", "-m", "cli", *words],
+        cwd=tmp_path,
+        env={**ENVIRONMENT, "PYTHONPATH": paths},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
 
 
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
-@pytest.mark.parametrize("outcome", ["raise", "raise ImportError('no capsule') from None",
-                                     "raise type('PanicException', (BaseException,), {})() from None"])
+@pytest.mark.parametrize(
+    "outcome",
+    [
+        "raise",
+        "raise ImportError('no capsule') from None",
+        "raise type('PanicException', (BaseException,), {})() from None",
+    ],
+)
 def test_while_libraries_are_loaded(tmp_path, name, outcome):
     """Compiled modules make of an interrupt what they like."""
     (tmp_path / "first").mkdir()
@@ -61,8 +73,9 @@ def test_during_the_analysis_after_a_run(tmp_path, number):
     process = start(tmp_path, "run", "two.toml", "--out", "run")
     deadline = time.monotonic() + 600
     manifest = tmp_path / "run" / "manifest.json"
-    while not ((java := children(process.pid)) and manifest.exists()
-               and '"outcome": "complete"' in manifest.read_text()):
+    while not (
+        (java := children(process.pid)) and manifest.exists() and '"outcome": "complete"' in manifest.read_text()
+    ):
         assert process.poll() is None and time.monotonic() < deadline
         time.sleep(0.05)
     time.sleep(0.5)
@@ -107,8 +120,11 @@ def children(pid: int) -> list[int]:
     found = []
     for thread in Path(f"/proc/{pid}/task").iterdir():
         with suppress(FileNotFoundError, ProcessLookupError):  # it has ended meanwhile
-            found += [int(line) for line in (thread / "children").read_text().split()
-                      if b"java" in Path("/proc", line, "cmdline").read_bytes()]
+            found += [
+                int(line)
+                for line in (thread / "children").read_text().split()
+                if b"java" in Path("/proc", line, "cmdline").read_bytes()
+            ]
     return found
 
 

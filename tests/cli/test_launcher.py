@@ -1,4 +1,5 @@
 """The launcher and its set-up, on copies of it, without the network: small wheels made here stand for packages."""
+
 from __future__ import annotations
 
 import base64
@@ -40,14 +41,17 @@ QUIET = {"PIP_NO_INDEX": "1", "PIP_CONFIG_FILE": os.devnull, "PIP_RETRIES": "0"}
 def wheel(folder: Path, name: str, version: str, payload: int = 0) -> str:
     """Make a wheel with one module that says its version; its line for a lock file."""
     path = folder / f"{name}-{version}-py3-none-any.whl"
-    files = {f"{name}.py": f'VERSION = "{version}"\n'.encode() + b"# filling\n" * payload,
-             f"{name}-{version}.dist-info/METADATA":
-                 f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n".encode(),
-             f"{name}-{version}.dist-info/WHEEL":
-                 b"Wheel-Version: 1.0\nGenerator: test\nRoot-Is-Purelib: true\nTag: py3-none-any\n"}
+    files = {
+        f"{name}.py": f'VERSION = "{version}"\n'.encode() + b"# filling\n" * payload,
+        f"{name}-{version}.dist-info/METADATA": f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n".encode(),
+        f"{name}-{version}.dist-info/WHEEL": b"Wheel-Version: 1.0\nGenerator: test\nRoot-Is-Purelib: "
+        b"true\nTag: py3-none-any\n",
+    }
     record = f"{name}-{version}.dist-info/RECORD"
-    lines = [f"{file},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b'=').decode()},"
-             f"{len(data)}" for file, data in files.items()]
+    lines = [
+        f"{file},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b'=').decode()},{len(data)}"
+        for file, data in files.items()
+    ]
     files[record] = "\n".join([*lines, f"{record},,", ""]).encode()
     with zipfile.ZipFile(path, "w") as archive:
         for file, data in files.items():
@@ -69,8 +73,7 @@ def make_checkout(folder: Path) -> Path:
         shutil.copytree(ROOT / room, root / room, ignore=shutil.ignore_patterns("__pycache__"))
     wheels = folder / "wheels"
     wheels.mkdir()
-    (root / "requirements.lock").write_text(
-        wheel(wheels, "setuptools", "1.0") + wheel(wheels, "traffic", "1.0"))
+    (root / "requirements.lock").write_text(wheel(wheels, "setuptools", "1.0") + wheel(wheels, "traffic", "1.0"))
     (root / "cli/echo.py").write_text(ECHO)
     fake_java(folder / "jvm", "17.0.9")
     return root
@@ -101,19 +104,29 @@ def fake_java(home: Path, version: str, lacks_module: bool = False) -> Path:
 
 
 def start(root: Path, *arguments: str, **settings: str) -> subprocess.CompletedProcess:
-    return subprocess.run([root / "roamcast", *arguments], capture_output=True, text=True, timeout=600,
-                          env=surroundings(root, **settings))
+    return subprocess.run(
+        [root / "roamcast", *arguments], capture_output=True, text=True, timeout=600, env=surroundings(root, **settings)
+    )
 
 
 def surroundings(root: Path, **settings: str) -> dict[str, str]:
     clean = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "PYTHON"))}
-    return {**clean, **QUIET, "PIP_FIND_LINKS": (root.parent / "wheels").as_uri(),
-            "JAVA_HOME": str(root.parent / "jvm"), **settings}
+    return {
+        **clean,
+        **QUIET,
+        "PIP_FIND_LINKS": (root.parent / "wheels").as_uri(),
+        "JAVA_HOME": str(root.parent / "jvm"),
+        **settings,
+    }
 
 
 def installed(root: Path, module: str) -> str:
-    return subprocess.run([root / ".venv/bin/python", "-c", f"import {module}; print({module}.VERSION)"],
-                          capture_output=True, text=True, check=True).stdout.strip()
+    return subprocess.run(
+        [root / ".venv/bin/python", "-c", f"import {module}; print({module}.VERSION)"],
+        capture_output=True,
+        text=True,
+        check=True,
+    ).stdout.strip()
 
 
 def one_sentence(done: subprocess.CompletedProcess) -> str:
@@ -152,11 +165,19 @@ def test_a_second_start_costs_one_comparison(ready, tmp_path):
     assert (tmp_path / "started").read_text() == "cmp\n"
 
 
-@pytest.mark.parametrize(("words", "says"), [
-    ((), "usage: roamcast COMMAND"), (("-h",), "usage: roamcast COMMAND"), (("--help",), "usage: roamcast COMMAND"),
-    (("help",), "usage: roamcast COMMAND"), (("--version",), f"roamcast {__version__}\n"),
-    (("-V",), f"roamcast {__version__}\n"), *(((name, "--help"), f"usage: roamcast {name}") for name in commands()),
-    (("run", "park.toml", "-h"), "usage: roamcast run")])
+@pytest.mark.parametrize(
+    ("words", "says"),
+    [
+        ((), "usage: roamcast COMMAND"),
+        (("-h",), "usage: roamcast COMMAND"),
+        (("--help",), "usage: roamcast COMMAND"),
+        (("help",), "usage: roamcast COMMAND"),
+        (("--version",), f"roamcast {__version__}\n"),
+        (("-V",), f"roamcast {__version__}\n"),
+        *(((name, "--help"), f"usage: roamcast {name}") for name in commands()),
+        (("run", "park.toml", "-h"), "usage: roamcast run"),
+    ],
+)
 def test_who_only_asks_waits_for_no_set_up(checkout, words, says):
     """With what a bare Debian has: Python's own library."""
     done = start(checkout, *words)
@@ -228,8 +249,13 @@ def children(parent: int) -> list[int]:
 def test_a_stopped_set_up_is_never_taken_for_whole(checkout, stop):
     lock = checkout / "requirements.lock"
     lock.write_text(lock.read_text() + wheel(checkout.parent / "wheels", "bulky", "1.0", payload=100_000))
-    process = subprocess.Popen([checkout / "roamcast", "echo"], env=surroundings(checkout),
-                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    process = subprocess.Popen(
+        [checkout / "roamcast", "echo"],
+        env=surroundings(checkout),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     while not (checkout / ".venv.part/bin").exists():
         assert process.poll() is None
         time.sleep(0.01)
@@ -243,8 +269,16 @@ def test_a_stopped_set_up_is_never_taken_for_whole(checkout, stop):
 
 
 def test_two_first_starts_at_once_share_one_set_up(checkout):
-    both = [subprocess.Popen([checkout / "roamcast", "echo"], env=surroundings(checkout),
-                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) for _ in range(2)]
+    both = [
+        subprocess.Popen(
+            [checkout / "roamcast", "echo"],
+            env=surroundings(checkout),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
+        for _ in range(2)
+    ]
     outputs = [process.communicate(timeout=600) for process in both]
     assert [process.returncode for process in both] == [0, 0]
     assert sum("set up in" in errors for _, errors in outputs) == 1
@@ -262,8 +296,13 @@ def test_started_through_a_link_from_elsewhere_with_its_arguments(ready, tmp_pat
     elsewhere = tmp_path / "elsewhere"
     (elsewhere / "node").mkdir(parents=True)  # a folder of a room's name must not be taken for the room
     (elsewhere / "roamcast").symlink_to(ready / "roamcast")
-    done = subprocess.run(["roamcast", "echo", "two words", "*"], cwd=elsewhere, capture_output=True, text=True,
-                          env={**surroundings(ready), "PATH": f"{elsewhere}:{os.environ['PATH']}"})
+    done = subprocess.run(
+        ["roamcast", "echo", "two words", "*"],
+        cwd=elsewhere,
+        capture_output=True,
+        text=True,
+        env={**surroundings(ready), "PATH": f"{elsewhere}:{os.environ['PATH']}"},
+    )
     assert done.stdout == "['two words', '*']\n", done.stderr
 
 
@@ -279,8 +318,9 @@ def test_an_old_python_is_named(checkout, tmp_path):
 
 def test_a_checkout_that_cannot_be_written(checkout, tmp_path):
     if os.geteuid() == 0:  # root writes everywhere but on a read-only mount
-        command = own_mounts('mount --bind "$1" "$1" && mount -o remount,ro,bind "$1" && exec "$1/roamcast" echo',
-                             checkout)
+        command = own_mounts(
+            'mount --bind "$1" "$1" && mount -o remount,ro,bind "$1" && exec "$1/roamcast" echo', checkout
+        )
     else:
         checkout.chmod(0o555)
         command = [checkout / "roamcast", "echo"]
@@ -301,9 +341,28 @@ if [ -e $bundle ]; then mount -t tmpfs none /etc/ssl/certs; fi
 def authority(folder: Path) -> tuple[Path, ssl.SSLContext]:
     """A certificate authority that nobody knows, for 127.0.0.1; its certificate, and what serves in its name."""
     key, certificate = folder / "key.pem", folder / "ca.pem"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", certificate,
-                    "-days", "2", "-subj", "/CN=127.0.0.1", "-addext", "subjectAltName=IP:127.0.0.1"], check=True,
-                   capture_output=True)
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "rsa:2048",
+            "-nodes",
+            "-keyout",
+            key,
+            "-out",
+            certificate,
+            "-days",
+            "2",
+            "-subj",
+            "/CN=127.0.0.1",
+            "-addext",
+            "subjectAltName=IP:127.0.0.1",
+        ],
+        check=True,
+        capture_output=True,
+    )
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
     return certificate, context
@@ -333,10 +392,18 @@ def test_an_authority_of_pips_own_configuration_holds_where_the_system_has_none(
     certificate, context = authority(tmp_path)
     (tmp_path / "pip.conf").write_text(f"[{section}]\ncert = {certificate}\n")
     with index(tmp_path / "wheels", context) as address:
-        settings = {"PIP_CONFIG_FILE": str(tmp_path / "pip.conf"), "PIP_NO_INDEX": "0", "PIP_INDEX_URL": address,
-                    "PIP_FIND_LINKS": "", "PYTHONPATH": str(ROOT)}
-        environment = {name: value for name, value in surroundings(checkout, **settings).items()
-                       if name not in bootstrap.CERTIFICATE_SETTINGS}
+        settings = {
+            "PIP_CONFIG_FILE": str(tmp_path / "pip.conf"),
+            "PIP_NO_INDEX": "0",
+            "PIP_INDEX_URL": address,
+            "PIP_FIND_LINKS": "",
+            "PYTHONPATH": str(ROOT),
+        }
+        environment = {
+            name: value
+            for name, value in surroundings(checkout, **settings).items()
+            if name not in bootstrap.CERTIFICATE_SETTINGS
+        }
         done = subprocess.run(own_mounts(NO_CERTIFICATES, checkout), env=environment, capture_output=True, text=True)
     assert (done.returncode, done.stdout) == (0, "[]\n"), done.stderr
     assert "certificates" not in done.stderr and installed(checkout, "traffic") == "1.0"
@@ -408,10 +475,15 @@ def test_without_java_the_cure_is_said(no_java, tmp_path):
 
 
 def test_a_missing_java_stops_only_analyses(ready):
-    (ready / "cli/java.py").write_text((ready / "cli/java.py").read_text().replace(
-        "OLDEST = 17", "OLDEST = 1700").replace('"/usr/lib/jvm"', '"/nowhere"'))
-    (ready / "cli/debian.py").write_text((ready / "cli/debian.py").read_text().replace(
-        '("apt-get", "dpkg-deb")', '("no-apt-get",)'))
+    (ready / "cli/java.py").write_text(
+        (ready / "cli/java.py")
+        .read_text()
+        .replace("OLDEST = 17", "OLDEST = 1700")
+        .replace('"/usr/lib/jvm"', '"/nowhere"')
+    )
+    (ready / "cli/debian.py").write_text(
+        (ready / "cli/debian.py").read_text().replace('("apt-get", "dpkg-deb")', '("no-apt-get",)')
+    )
     (ready / ".venv/java").unlink()
     done = start(ready, "echo")
     assert done.returncode == 0 and "set JAVA_HOME" in done.stderr
@@ -429,12 +501,15 @@ def fake_apt(monkeypatch, tmp_path, says: str) -> None:
     monkeypatch.setenv("PATH", f"{program.parent}:{os.environ['PATH']}")
 
 
-@pytest.mark.parametrize(("says", "means"), [
-    ("W: Failed to fetch x  Temporary failure resolving x", "apt cannot reach its server"),
-    ("E: Unable to locate package thing", "apt has no package thing"),
-    ("E: You do not have enough free space in x", "the disk is full"),
-    ("E: dpkg was interrupted", "E: dpkg was interrupted"),
-])
+@pytest.mark.parametrize(
+    ("says", "means"),
+    [
+        ("W: Failed to fetch x  Temporary failure resolving x", "apt cannot reach its server"),
+        ("E: Unable to locate package thing", "apt has no package thing"),
+        ("E: You do not have enough free space in x", "the disk is full"),
+        ("E: dpkg was interrupted", "E: dpkg was interrupted"),
+    ],
+)
 def test_what_apt_says_is_told_in_a_sentence(monkeypatch, tmp_path, says, means):
     fake_apt(monkeypatch, tmp_path, says)
     with pytest.raises(debian.Unavailable, match=means):
@@ -468,9 +543,14 @@ def test_the_lock_file_is_complete():
 
 def test_a_node_alone_names_what_other_commands_need(tmp_path):
     """A Pi has trio and cbor2 only: a module that is not there stands for that environment."""
-    (tmp_path / "pydantic.py").write_text("raise ModuleNotFoundError(\"No module named 'pydantic'\", "
-                                          "name='pydantic')\n")
-    done = subprocess.run([sys.executable, "-P", "-m", "cli", "check", ROOT / "topologies/park-30.toml"],
-                          env={**os.environ, "PYTHONPATH": f"{tmp_path}:{ROOT}"}, capture_output=True, text=True)
+    (tmp_path / "pydantic.py").write_text(
+        "raise ModuleNotFoundError(\"No module named 'pydantic'\", name='pydantic')\n"
+    )
+    done = subprocess.run(
+        [sys.executable, "-P", "-m", "cli", "check", ROOT / "topologies/park-30.toml"],
+        env={**os.environ, "PYTHONPATH": f"{tmp_path}:{ROOT}"},
+        capture_output=True,
+        text=True,
+    )
     assert done.returncode == 2 and "needs the Python package pydantic" in done.stderr
     assert done.stderr.count("\n") == 1

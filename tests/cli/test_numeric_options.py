@@ -1,5 +1,6 @@
 """Every option of every command: a number that cannot be is refused in one sentence, and an option stands there
 once."""
+
 from __future__ import annotations
 
 import argparse
@@ -12,14 +13,36 @@ from cli.arguments import Parser
 from cli.errors import UserError
 
 NEVER = ("nan", "inf", "-inf", "1e400", "-1e400", "1_000", "0x10", "٣", "", " 5", "5s")
-WORDS = {"run": ["x.toml"], "test": ["tests"], "capture": ["lo", "--out", "x.pcap"], "radio": ["up", "wlan0"],
-         "replay": ["x.journal"], "reproduce dynamic-topology": [], "reproduce epidemic": [], "reproduce mobile": [],
-         "collect": ["x.jsonl", "--out", "x"], "node": [], "sweep": ["x.toml"], "serve": [], "sub": ["*"], "runs": []}
+WORDS = {
+    "run": ["x.toml"],
+    "test": ["tests"],
+    "capture": ["lo", "--out", "x.pcap"],
+    "radio": ["up", "wlan0"],
+    "replay": ["x.journal"],
+    "reproduce dynamic-topology": [],
+    "reproduce epidemic": [],
+    "reproduce mobile": [],
+    "collect": ["x.jsonl", "--out", "x"],
+    "node": [],
+    "sweep": ["x.toml"],
+    "serve": [],
+    "sub": ["*"],
+    "runs": [],
+}
 # What a command itself refuses later on, because it has more to say of it: seeds and ids are checked with all else of
 # their file.
-BELOW = {("run", "--seed"), ("collect", "--walk"), ("node", "--id"), ("node", "--port"), ("node", "--disk"),
-         ("node", "--began"), ("replay", "--until"), ("reproduce dynamic-topology", "--seeds"),
-         ("reproduce epidemic", "--seeds"), ("reproduce mobile", "--seeds")}
+BELOW = {
+    ("run", "--seed"),
+    ("collect", "--walk"),
+    ("node", "--id"),
+    ("node", "--port"),
+    ("node", "--disk"),
+    ("node", "--began"),
+    ("replay", "--until"),
+    ("reproduce dynamic-topology", "--seeds"),
+    ("reproduce epidemic", "--seeds"),
+    ("reproduce mobile", "--seeds"),
+}
 
 
 def parser(command: str) -> Parser:
@@ -31,18 +54,28 @@ def parser(command: str) -> Parser:
 
 
 def studies(found: Parser) -> dict[str, Parser]:
-    return {name: one for action in found._actions if isinstance(action, argparse._SubParsersAction)
-            for name, one in action.choices.items()}
+    return {
+        name: one
+        for action in found._actions
+        if isinstance(action, argparse._SubParsersAction)
+        for name, one in action.choices.items()
+    }
 
 
 def options() -> list[tuple[str, argparse.Action]]:
-    every = [word for command in main.commands()
-             for word in (command, *(f"{command} {name}" for name in studies(parser(command))))]
+    every = [
+        word
+        for command in main.commands()
+        for word in (command, *(f"{command} {name}" for name in studies(parser(command))))
+    ]
     return [(word, action) for word in every for action in parser(word)._actions if action.option_strings]
 
 
-NUMERIC = [(command, action.option_strings[0]) for command, action in options()
-           if callable(action.type) and action.type.__name__ in ("int", "float", "convert")]
+NUMERIC = [
+    (command, action.option_strings[0])
+    for command, action in options()
+    if callable(action.type) and action.type.__name__ in ("int", "float", "convert")
+]
 
 
 def test_all_numeric_options_are_here():
@@ -54,7 +87,7 @@ def test_all_numeric_options_are_here():
 def test_what_is_no_number_is_refused(command, option, text, capsys):
     assert main.main([*command.split(), *WORDS[command], f"{option}={text}"]) == 2
     err = capsys.readouterr().err
-    assert err.count("\n") == 1 and err.startswith(f'roamcast: {option}: found ')
+    assert err.count("\n") == 1 and err.startswith(f"roamcast: {option}: found ")
 
 
 @pytest.mark.parametrize(("command", "option"), [pair for pair in NUMERIC if pair not in BELOW])
@@ -77,7 +110,7 @@ def test_what_the_command_itself_refuses(command, option, tmp_path, capsys, monk
     (tmp_path / "x.toml").write_text("[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\narea = [100, 100]\n")
     for name in ("x.journal", "x.jsonl"):
         (tmp_path / name).write_text("{}\n")
-    more = ["--interface", "lo", "--id", "1"][:2 if option == "--id" else 4] if command == "node" else []
+    more = ["--interface", "lo", "--id", "1"][: 2 if option == "--id" else 4] if command == "node" else []
     assert main.main([*command.split(), *WORDS[command], *more, f"{option}=-5"]) == 2
     captured = capsys.readouterr()
     assert "-5" in captured.err or command == "collect", captured.err

@@ -1,4 +1,5 @@
 """What a command prints may find no room, or no reader: a sentence and an exit code, and never a traceback."""
+
 from __future__ import annotations
 
 import json
@@ -18,15 +19,26 @@ pytestmark = pytest.mark.skipif(not Path("/dev/full").exists(), reason="this sys
 
 
 def run(*words: str, **streams: object) -> subprocess.CompletedProcess:
-    return subprocess.run([sys.executable, "-P", "-m", "cli", *words], env={**os.environ, "PYTHONPATH": str(ROOT)},
-                          timeout=120, text=True, **streams)
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "cli", *words],
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        timeout=120,
+        text=True,
+        **streams,
+    )
 
 
-@pytest.mark.parametrize("words", [
-    ["--help"], ["--version"], *([name, "--help"] for name in commands()),
-    ["check", str(ROOT / "topologies" / "park-30.toml")],
-    ["node", "--unit", "--config", "NODE"],
-], ids=" ".join)
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["--help"],
+        ["--version"],
+        *([name, "--help"] for name in commands()),
+        ["check", str(ROOT / "topologies" / "park-30.toml")],
+        ["node", "--unit", "--config", "NODE"],
+    ],
+    ids=" ".join,
+)
 def test_a_full_disk_is_one_sentence_whatever_is_printed(words, tmp_path):
     (tmp_path / "node.toml").write_text('id = 1\ninterface = "lo"\n')
     words = [str(tmp_path / "node.toml") if word == "NODE" else word for word in words]
@@ -50,11 +62,18 @@ def test_complaints_that_find_no_room_leave_the_exit_code():
 
 
 def test_no_file_of_ours_becomes_a_standard_stream_of_programs_that_we_start():
-    program = ("import os, sys\nfrom cli import terminal\nterminal.guard()\nfile = open(os.devnull)\n"
-               "os.write(1, b'fine') if file.fileno() > 2 else None")
+    program = (
+        "import os, sys\nfrom cli import terminal\nterminal.guard()\nfile = open(os.devnull)\n"
+        "os.write(1, b'fine') if file.fileno() > 2 else None"
+    )
     for closed in (0, 2):
-        done = subprocess.run([sys.executable, "-P", "-c", program], env={**os.environ, "PYTHONPATH": str(ROOT)},
-                              timeout=120, stdout=subprocess.PIPE, preexec_fn=lambda closed=closed: os.close(closed))
+        done = subprocess.run(
+            [sys.executable, "-P", "-c", program],
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            timeout=120,
+            stdout=subprocess.PIPE,
+            preexec_fn=lambda closed=closed: os.close(closed),
+        )
         assert done.stdout == b"fine", closed
 
 
@@ -71,8 +90,16 @@ def closed(*numbers: int):
 @pytest.mark.parametrize("numbers", [(1,), (2,), (0, 1, 2)], ids=str)
 def test_a_stream_that_was_closed_gets_nothing_and_another_stream_none_of_it(numbers, tmp_path):
     scenario = str(ROOT / "topologies" / "chain-5.toml")
-    done = run("run", scenario, "--no-analysis", "--out", str(tmp_path / "run"), stdout=subprocess.PIPE,
-               stderr=subprocess.PIPE, preexec_fn=closed(*numbers))
+    done = run(
+        "run",
+        scenario,
+        "--no-analysis",
+        "--out",
+        str(tmp_path / "run"),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        preexec_fn=closed(*numbers),
+    )
     assert done.returncode == 0
     assert ("recorded in" in done.stdout, "delivered" in done.stderr) == (1 not in numbers, 2 not in numbers)
     wrong = run("nonsense", stdout=subprocess.PIPE, stderr=subprocess.PIPE, preexec_fn=closed(*numbers))
@@ -81,7 +108,14 @@ def test_a_stream_that_was_closed_gets_nothing_and_another_stream_none_of_it(num
 
 def test_a_log_that_finds_no_room_ends_no_run(tmp_path):
     with open("/dev/full", "w") as full:
-        done = run("run", str(ROOT / "topologies" / "chain-5.toml"), "--no-analysis", "--out", str(tmp_path / "run"),
-                   stdout=subprocess.PIPE, stderr=full)
+        done = run(
+            "run",
+            str(ROOT / "topologies" / "chain-5.toml"),
+            "--no-analysis",
+            "--out",
+            str(tmp_path / "run"),
+            stdout=subprocess.PIPE,
+            stderr=full,
+        )
     assert done.returncode == 0 and "recorded in" in done.stdout
     assert json.loads((tmp_path / "run" / "manifest.json").read_text())["outcome"] == "complete"

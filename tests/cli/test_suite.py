@@ -1,4 +1,5 @@
 """`roamcast test`, on a copy of the checkout with a small suite: what it runs, in which order, and what it says."""
+
 from __future__ import annotations
 
 import os
@@ -28,14 +29,20 @@ def small_suite(tmp_path):
         "def test_good(): pass\n"
         "def test_bad(): assert False\n"
         "@pytest.mark.slow\ndef test_long(): pass\n"
-        "@pytest.mark.needs('no-such-program')\ndef test_without(): assert False\n")
+        "@pytest.mark.needs('no-such-program')\ndef test_without(): assert False\n"
+    )
     return tmp_path
 
 
 def run_suite(root: Path, *arguments: str) -> subprocess.CompletedProcess:
     """As a user without apt would: nothing is on the PATH."""
-    return subprocess.run([sys.executable, "-P", "-m", "cli", "test", *arguments], capture_output=True, text=True,
-                          env={**os.environ, "PYTHONPATH": str(root), "PATH": "/nowhere"}, timeout=600)
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "cli", "test", *arguments],
+        capture_output=True,
+        text=True,
+        env={**os.environ, "PYTHONPATH": str(root), "PATH": "/nowhere"},
+        timeout=600,
+    )
 
 
 def test_the_suite_prints_its_seed_and_closes_with_the_count(small_suite):
@@ -44,8 +51,10 @@ def test_the_suite_prints_its_seed_and_closes_with_the_count(small_suite):
     assert done.returncode == 1 and "seed 7" in lines[0]
     assert re.search(r"^1 failed, 1 passed, 1 skipped\b.* in ", lines[-1])
     assert "FAILED tests/test_small.py::test_bad" in done.stdout
-    assert lines[-2] \
+    assert (
+        lines[-2]
         == "not run here: 2 tests: 1 (no-such-program is not installed); 1 (slow: roamcast test --slow runs them too)"
+    )
     assert re.search(r"as root: apt-get install .*chromium chromium-driver .*tshark\n", done.stderr)
 
 
@@ -56,14 +65,19 @@ def test_what_does_not_run_is_told_with_its_reason_in_one_line(small_suite, proc
         "@pytest.mark.parametrize('number', range(4))\n"
         "@pytest.mark.skipif(True, reason='needs root')\ndef test_skipped(number): pass\n"
         "def test_gives_up(): pytest.skip('needs\\n namespaces')\n"
-        "@pytest.mark.hwsim\ndef test_radio(): pass\n")
-    (small_suite / "tests/test_whole.py").write_text("import pytest\n"
-                                                     "pytest.skip('no board', allow_module_level=True)\n")
+        "@pytest.mark.hwsim\ndef test_radio(): pass\n"
+    )
+    (small_suite / "tests/test_whole.py").write_text(
+        "import pytest\npytest.skip('no board', allow_module_level=True)\n"
+    )
     done = run_suite(small_suite, "-n", processes)
     told = [line for line in done.stdout.splitlines() if line.startswith("not run here: ")]
     assert len(told) == 1 and sorted(told[0].split("; ")) == [
-        "1 (hwsim: roamcast test --hwsim runs them)", "1 (needs namespaces)", "1 (no board)",
-        "not run here: 7 tests: 4 (needs root)"]
+        "1 (hwsim: roamcast test --hwsim runs them)",
+        "1 (needs namespaces)",
+        "1 (no board)",
+        "not run here: 7 tests: 4 (needs root)",
+    ]
 
 
 def test_a_failure_in_real_time_counts_unless_the_machine_was_busy(small_suite):
@@ -81,18 +95,26 @@ def test_a_failure_in_real_time_counts_unless_the_machine_was_busy(small_suite):
         "@pytest.mark.real_time\ndef test_late():\n    busy()\n    assert False\n"
         "@pytest.mark.real_time\ndef test_late_and_good(): busy()\n"
         "@pytest.mark.real_time\ndef test_wrong(): assert False\n"
-        "@pytest.mark.real_time\ndef test_broken():\n    busy()\n    raise KeyError\n")
+        "@pytest.mark.real_time\ndef test_broken():\n    busy()\n    raise KeyError\n"
+    )
     done = run_suite(small_suite, "-n", "0")
-    assert sorted(re.findall(r"^FAILED tests/test_small.py::(\w+)", done.stdout, re.MULTILINE)) \
-        == ["test_broken", "test_wrong"]
+    assert sorted(re.findall(r"^FAILED tests/test_small.py::(\w+)", done.stdout, re.MULTILINE)) == [
+        "test_broken",
+        "test_wrong",
+    ]
     assert re.search(r"^2 failed, 1 passed, 1 skipped\b", done.stdout.strip().splitlines()[-1])
-    assert re.search(r"^not run here: 1 tests: 1 \(failed in real time on a busy machine, which let a process wait "
-                     r"\d\.\d s: test_late\)$", done.stdout, re.MULTILINE)
+    assert re.search(
+        r"^not run here: 1 tests: 1 \(failed in real time on a busy machine, which let a process wait "
+        r"\d\.\d s: test_late\)$",
+        done.stdout,
+        re.MULTILINE,
+    )
 
 
 def test_a_list_of_cases_that_comes_out_empty_is_a_fault(small_suite):
     (small_suite / "tests/test_small.py").write_text(
-        "import pytest\n@pytest.mark.parametrize('case', [])\ndef test_each(case): pass\n")
+        "import pytest\n@pytest.mark.parametrize('case', [])\ndef test_each(case): pass\n"
+    )
     done = run_suite(small_suite, "-n", "0")
     assert done.returncode != 0 and "Empty parameter set in 'test_each'" in done.stdout
 
@@ -105,7 +127,8 @@ def test_a_seed_repeats_the_order_and_the_examples(small_suite):
         "def told(text):\n"
         "    with open('told.txt', 'a') as file: print(text, file=file)\n"
         "@given(st.integers())\ndef test_number(number): told(number)\n"
-        "def test_one(): told('one')\ndef test_two(): told('two')\ndef test_three(): told('three')\n")
+        "def test_one(): told('one')\ndef test_two(): told('two')\ndef test_three(): told('three')\n"
+    )
     ran = []
     for seed, processes in (("7", "0"), ("7", "0"), ("8", "0"), ("7", "2")):
         done = run_suite(small_suite, "--seed", seed, "-n", processes)
@@ -126,10 +149,13 @@ def test_the_fast_tests_are_some_of_the_suite():
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["pytest"]["ini_options"]
     default = re.search(r"-m '(.*?)'", settings["addopts"])
     assert test_command.FAST_MARKERS.startswith(default[1] + " and not ")
-    assert all(path.startswith("tests/") and (ROOT / path).exists()
-               for path in (*test_command.FAST, *test_command.FAST_WITHOUT))
+    assert all(
+        path.startswith("tests/") and (ROOT / path).exists()
+        for path in (*test_command.FAST, *test_command.FAST_WITHOUT)
+    )
     assert all(any(path.startswith(room) for room in test_command.FAST) for path in test_command.FAST_WITHOUT)
-    assert test_command.fast(["-x"])[-len(test_command.FAST):] == list(test_command.FAST)
+    assert test_command.fast(["-x"])[-len(test_command.FAST) :] == list(test_command.FAST)
+
 
 def test_a_path_narrows_the_fast_tests(small_suite):
     (small_suite / "tests/test_small.py").write_text(
@@ -138,8 +164,10 @@ def test_a_path_narrows_the_fast_tests(small_suite):
         "@pytest.mark.real_time\ndef test_real_time(): assert False\n"
         "@pytest.mark.needs('python3')\ndef test_program(): assert False\n"
         "@pytest.mark.slow\ndef test_slow(): assert False\n"
-        "@given(st.integers())\ndef test_random(number): assert False\n")
+        "@given(st.integers())\ndef test_random(number): assert False\n"
+    )
     done = run_suite(small_suite, "--fast", "tests/test_small.py", "-n", "0")
-    assert done.returncode == 0 \
-        and re.search(r"^1 passed, 4 deselected\b", done.stdout.strip().splitlines()[-1]), done.stdout
+    assert done.returncode == 0 and re.search(r"^1 passed, 4 deselected\b", done.stdout.strip().splitlines()[-1]), (
+        done.stdout
+    )
     assert "apt-get" not in done.stderr

@@ -1,4 +1,5 @@
 """How much commands say while they work: -q leaves out what is only under way, -v adds the stages and their seconds."""
+
 from __future__ import annotations
 
 import argparse
@@ -32,11 +33,19 @@ def test_the_commands_that_talk_while_they_work_have_both_options_and_no_other_h
     for name in main.commands():
         parser = Parser(name, "")
         importlib.import_module(f"cli.{name}").add_arguments(parser)
-        found = [parser, *(one for action in parser._actions if isinstance(action, argparse._SubParsersAction)
-                           for one in action.choices.values())]
+        found = [
+            parser,
+            *(
+                one
+                for action in parser._actions
+                if isinstance(action, argparse._SubParsersAction)
+                for one in action.choices.values()
+            ),
+        ]
         have = {one.prog.split()[-1] for one in found if {"-q", "-v"} <= one._option_string_actions.keys()}
-        assert have == ({"dynamic-topology", "epidemic", "mobile"} if name == "reproduce" else {name} if name in TALKING
-                        else set())
+        assert have == (
+            {"dynamic-topology", "epidemic", "mobile"} if name == "reproduce" else {name} if name in TALKING else set()
+        )
 
 
 @pytest.fixture(scope="module")
@@ -48,16 +57,28 @@ def folder(tmp_path_factory):
 
 
 COMMANDS = {
-    "run": (["run", "small.toml"], "of 20 s, ",
-            {"compute the movement", "run", "read the records", "write the report"}),
-    "analyse": (["analyse", "kept"], "Analysing (Spark) ...",
-                {"start Spark", "read the records", "judge events, follow the tree", "write the report"}),
+    "run": (
+        ["run", "small.toml"],
+        "of 20 s, ",
+        {"compute the movement", "run", "read the records", "write the report"},
+    ),
+    "analyse": (
+        ["analyse", "kept"],
+        "Analysing (Spark) ...",
+        {"start Spark", "read the records", "judge events, follow the tree", "write the report"},
+    ),
     "ingest": (["ingest", "kept"], "Ingesting (Spark) ...", {"start Spark", "ingest kept"}),
-    "frames": (["frames", "kept/captures/1.pcap"], "Reading frames (Spark) ...",
-               {"start Spark", "read and count frames"}),
+    "frames": (
+        ["frames", "kept/captures/1.pcap"],
+        "Reading frames (Spark) ...",
+        {"start Spark", "read and count frames"},
+    ),
     "sweep": (["sweep", "study.toml"], "2 of 2 runs", {"runs up to 2 seeds", "write the table"}),
-    "collect": (["collect", "kept/nodes"], "",
-                {"survey the records", "align the clocks", "write the records in the run's time"}),
+    "collect": (
+        ["collect", "kept/nodes"],
+        "",
+        {"survey the records", "align the clocks", "write the records in the run's time"},
+    ),
 }
 
 
@@ -68,8 +89,9 @@ def test_q_leaves_the_work_out_and_v_tells_its_stages(name, folder):
     said = {}
     for how in ("", "-q", "-v"):
         if name == "ingest":
-            (folder / "kept" / "tables").exists() \
-                and [one.unlink() for one in (folder / "kept" / "tables").rglob("*") if one.is_file()]
+            (folder / "kept" / "tables").exists() and [
+                one.unlink() for one in (folder / "kept" / "tables").rglob("*") if one.is_file()
+            ]
         out = ["--out", f"{name}{how}"] if name in ("run", "sweep", "collect") else []
         done = here(*words, *out, *([how] if how else []), cwd=folder)
         assert done.returncode == 0, done.stderr
@@ -82,17 +104,22 @@ def test_q_leaves_the_work_out_and_v_tells_its_stages(name, folder):
     assert said["-q"].stderr.splitlines() == notes and (notes or name not in ("run", "sweep"))
     hints = ("Draw it: ", "roamcast analyse ")  # what to type next
     timed = re.compile(r" in \d+\.\d s|-[qv]\b")
-    assert [timed.sub("", line) for line in said["-q"].stdout.splitlines()] == \
-        [timed.sub("", line) for line in said[""].stdout.splitlines() if not line.startswith(hints)]
+    assert [timed.sub("", line) for line in said["-q"].stdout.splitlines()] == [
+        timed.sub("", line) for line in said[""].stdout.splitlines() if not line.startswith(hints)
+    ]
 
 
-@pytest.mark.parametrize(("words", "told"), [
-    (["run", "small.toml", "-q", "-v"], "-v/--verbose: found together with -q/--quiet"),
-    (["run", "small.toml", "--measure", "-q"], "-q: found together with --measure"),
-    (["run", "--batch", "-", "--out", "x", "-v"], "-v: found together with --batch"),
-    (["run", "small.toml", "--watch", "-q"], "--watch: found together with -q"),
-    (["check", "small.toml", "-q"], 'found "-q", an unknown option'),
-    (["compare", "kept", "kept", "-v"], 'found "-v", an unknown option')])
+@pytest.mark.parametrize(
+    ("words", "told"),
+    [
+        (["run", "small.toml", "-q", "-v"], "-v/--verbose: found together with -q/--quiet"),
+        (["run", "small.toml", "--measure", "-q"], "-q: found together with --measure"),
+        (["run", "--batch", "-", "--out", "x", "-v"], "-v: found together with --batch"),
+        (["run", "small.toml", "--watch", "-q"], "--watch: found together with -q"),
+        (["check", "small.toml", "-q"], 'found "-q", an unknown option'),
+        (["compare", "kept", "kept", "-v"], 'found "-v", an unknown option'),
+    ],
+)
 def test_an_option_without_effect_is_refused(words, told, folder):
     done = here(*words, cwd=folder)
     assert done.returncode == 2 and told in done.stderr and done.stderr.count("\n") == 1, done.stderr

@@ -1,4 +1,5 @@
 """No text from the air, records, scenarios or file names reaches a terminal as anything that it would obey or hide."""
+
 from __future__ import annotations
 
 import io
@@ -47,9 +48,12 @@ def test_a_safe_stream_is_the_stream_otherwise():
 
 
 def test_problems_and_notes_of_a_scenario(tmp_path):
-    for text in (PARK.replace("range = 150", f"{TOML} = 150"), PARK.replace("range = 150", f"range = {TOML}"),
-                 PARK + f"[[faults]]\nat = 1\nhost = {TOML}\naction = \"stop\"\n",
-                 PARK + f"\n[[workload.subscribe]]\nfilter = {TOML}\n"):
+    for text in (
+        PARK.replace("range = 150", f"{TOML} = 150"),
+        PARK.replace("range = 150", f"range = {TOML}"),
+        PARK + f'[[faults]]\nat = 1\nhost = {TOML}\naction = "stop"\n',
+        PARK + f"\n[[workload.subscribe]]\nfilter = {TOML}\n",
+    ):
         (tmp_path / "evil.toml").write_text(text, encoding="utf-8")
         told = here("check", "evil.toml", cwd=tmp_path)
         assert told.returncode == 2 and harmless(told.stdout + told.stderr) and told.stderr.count("\n") == 1
@@ -74,16 +78,31 @@ def test_commands_that_a_scenario_names(tmp_path):
 
 def test_a_capture(tmp_path):
     event = wire.Event(1, 1, 1, 0.0, 0, {EVIL: EVIL}, b"")
-    wrpcap(str(tmp_path / "air.pcap"),
-           [frame(wire.encode(Peer(1, 1), 1, [wire.Data((), event)])), frame(EVIL.encode())])
+    wrpcap(
+        str(tmp_path / "air.pcap"), [frame(wire.encode(Peer(1, 1), 1, [wire.Data((), event)])), frame(EVIL.encode())]
+    )
     told = here("dissect", "air.pcap", cwd=tmp_path)
     assert told.returncode == 0 and harmless(told.stdout) and told.stdout.count("\n") == 2
 
 
 def test_events_that_programs_send(tmp_path):
     """`pub` and `sub` at a node of this host, which has nobody to talk to but its programs."""
-    node = start("node", "--id", 1, "--bind", "127.0.0.1", "--broadcast", "127.255.255.255", "--port", 47_811,
-                 "--control", "n.sock", "--state", "state.json", cwd=tmp_path)
+    node = start(
+        "node",
+        "--id",
+        1,
+        "--bind",
+        "127.0.0.1",
+        "--broadcast",
+        "127.255.255.255",
+        "--port",
+        47_811,
+        "--control",
+        "n.sock",
+        "--state",
+        "state.json",
+        cwd=tmp_path,
+    )
     try:
         until((tmp_path / "n.sock").exists)
         sub = start("sub", "--control", "n.sock", "*", cwd=tmp_path)
@@ -104,8 +123,9 @@ def test_events_that_programs_send(tmp_path):
 def test_the_table_of_a_run_whose_names_were_changed_afterwards():
     """Names are checked when a run begins, not when it is read: no line end in one makes a line of its own."""
     correct = dict.fromkeys(("twice", "unpublished", "unsubscribed"), 0.0)
-    table = Summary(f"{EVIL}\n", [dict.fromkeys([metric.key for metric in METRICS], 0.0) | correct],
-                    [f"{EVIL}\nVerdict      fine"]).table()
+    table = Summary(
+        f"{EVIL}\n", [dict.fromkeys([metric.key for metric in METRICS], 0.0) | correct], [f"{EVIL}\nVerdict      fine"]
+    ).table()
     assert harmless(table) and sum(line.startswith("Verdict ") for line in table.split("\n")) == 1
 
 

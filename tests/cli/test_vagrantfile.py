@@ -1,4 +1,5 @@
 """The Vagrantfile, as far as it can be checked without Vagrant: its syntax, its pins, the commands it runs."""
+
 from __future__ import annotations
 
 import re
@@ -15,10 +16,15 @@ TEXT = FILE.read_text()
 def scripts() -> dict[str, str]:
     """The shell scripts of its provisioning, with its constants in place, by name."""
     constants = dict(re.findall(r'^([A-Z_]+) = "(.*)"\.freeze$', TEXT, re.MULTILINE))
-    found = re.findall(r'config\.vm\.provision "([\w-]+)", type: "shell", inline: <<~SHELL\n(.*?)^  SHELL$', TEXT,
-                       re.MULTILINE | re.DOTALL)
-    return {name: re.sub(r"#\{(\w+)\}", lambda match: constants[match[1]], text).replace("\\\\", "\\")
-            for name, text in found}
+    found = re.findall(
+        r'config\.vm\.provision "([\w-]+)", type: "shell", inline: <<~SHELL\n(.*?)^  SHELL$',
+        TEXT,
+        re.MULTILINE | re.DOTALL,
+    )
+    return {
+        name: re.sub(r"#\{(\w+)\}", lambda match: constants[match[1]], text).replace("\\\\", "\\")
+        for name, text in found
+    }
 
 
 @pytest.mark.needs("ruby")

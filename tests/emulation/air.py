@@ -1,4 +1,5 @@
 """A medium over a few hosts, and what came out of it, for the tests of this room."""
+
 from __future__ import annotations
 
 from emulation.clock import Clock
@@ -9,8 +10,7 @@ from topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
 
 def standing(*points: tuple[float, float], duration: float = 1000.0) -> Movement:
     """Hosts that stand still."""
-    return Movement([f"h{i}" for i in range(len(points))],
-                    [Trajectory([0.0], [point]) for point in points], duration)
+    return Movement([f"h{i}" for i in range(len(points))], [Trajectory([0.0], [point]) for point in points], duration)
 
 
 def line(count: int, step: float = 100.0) -> Movement:
@@ -21,15 +21,34 @@ def line(count: int, step: float = 100.0) -> Movement:
 class Air:
     """`got`: (time, receiver, sender, payload) in order; `records`: (time, kind, fields)."""
 
-    def __init__(self, movement: Movement, seed: int = 1, model: str = "unit_disk", capture=None,
-                 end: float | None = None, tried=None, done=None, **radio) -> None:
+    def __init__(
+        self,
+        movement: Movement,
+        seed: int = 1,
+        model: str = "unit_disk",
+        capture=None,
+        end: float | None = None,
+        tried=None,
+        done=None,
+        **radio,
+    ) -> None:
         self.clock = Clock()
         self.got: list[tuple[float, int, int, bytes]] = []
         self.records: list[tuple[float, str, dict]] = []
         radio["links"] = tuple(RadioLink(**{"from": a, "to": b, "loss": loss}) for a, b, loss in radio.get("links", ()))
         table = UnitDiskRadio(**radio) if model == "unit_disk" else LogDistanceRadio(**radio)
-        self.medium = Medium(self.clock, movement, table, seed, self._deliver, self._record, end=end,
-                             capture=capture, tried=tried, done=done)
+        self.medium = Medium(
+            self.clock,
+            movement,
+            table,
+            seed,
+            self._deliver,
+            self._record,
+            end=end,
+            capture=capture,
+            tried=tried,
+            done=done,
+        )
 
     def at(self, time: float, sender: int, to: int | None, payload: bytes = b"x" * 100) -> None:
         self.clock.call_at(time, lambda: self.medium.transmit(sender, to, payload))

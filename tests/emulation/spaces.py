@@ -1,4 +1,5 @@
 """A job in a network namespace of its own, for tests that need interfaces; it is gone with the process that does it."""
+
 from __future__ import annotations
 
 import os

@@ -1,4 +1,5 @@
 """Clocks that begin anywhere and run too fast or too slow are brought together as far as their datagrams tell."""
+
 from __future__ import annotations
 
 import math
@@ -41,8 +42,11 @@ class Field:
         found = {}
         for name, clock in clocks.items():
             times = [self.clocks[name][0] + (self.until - self.clocks[name][0]) * k / 50 for k in range(51)]
-            found[name] = max(abs(clock.run_time(self.shown(name, t)) - clocks[chief].run_time(self.shown(chief, t)))
-                              for t in times if t >= self.clocks[chief][0])
+            found[name] = max(
+                abs(clock.run_time(self.shown(name, t)) - clocks[chief].run_time(self.shown(chief, t)))
+                for t in times
+                if t >= self.clocks[chief][0]
+            )
         return found
 
 
@@ -56,10 +60,15 @@ def test_two_clocks_that_drift_apart_are_brought_together():
 
 
 def test_over_several_hops_and_lives_the_surest_way_is_taken():
-    field = Field({(0, 1): (0.0, 1.0), (1, 1): (20.0, 1 - 20e-6), (2, 1): (50.0, 1 + 20e-6), (1, 2): (900.0, 1.0)},
-                  until=1800)
-    for a, b, jitter in (((0, 1), (1, 1), 0.002), ((1, 1), (2, 1), 0.002), ((0, 1), (2, 1), 0.5),
-                         ((2, 1), (1, 2), 0.002)):
+    field = Field(
+        {(0, 1): (0.0, 1.0), (1, 1): (20.0, 1 - 20e-6), (2, 1): (50.0, 1 + 20e-6), (1, 2): (900.0, 1.0)}, until=1800
+    )
+    for a, b, jitter in (
+        ((0, 1), (1, 1), 0.002),
+        ((1, 1), (2, 1), 0.002),
+        ((0, 1), (2, 1), 0.5),
+        ((2, 1), (1, 2), 0.002),
+    ):
         field.talk(a, b, jitter=jitter)
         field.talk(b, a, jitter=jitter)
     clocks = align(field.lives).clocks
@@ -88,9 +97,15 @@ def test_events_align_where_no_datagram_was_recorded():
     assert clocks[1, 1].by == DATAGRAMS and max(field.errors(clocks).values()) < 0.005
 
 
-@given(st.dictionaries(st.integers(0, 9).map(lambda node: (node, 1 + node % 3)),  # no node lives twice at once
-                       st.tuples(st.floats(0, 500), st.floats(-5e-5, 5e-5)), min_size=1, max_size=6),
-       st.integers(0, 10**6))
+@given(
+    st.dictionaries(
+        st.integers(0, 9).map(lambda node: (node, 1 + node % 3)),  # no node lives twice at once
+        st.tuples(st.floats(0, 500), st.floats(-5e-5, 5e-5)),
+        min_size=1,
+        max_size=6,
+    ),
+    st.integers(0, 10**6),
+)
 def test_time_zero_is_the_first_start_and_no_clock_is_further_off_than_it_says(found, seed):
     field = Field({name: (start, 1 + drift) for name, (start, drift) in found.items()}, until=1000, seed=seed)
     for name, (start, _) in field.clocks.items():
@@ -138,12 +153,12 @@ def wronged(field: Field, hearer, sender, wrong: float, share: float = 0.5) -> F
 @pytest.mark.parametrize("who", [0, 1])
 def test_one_record_that_is_wrong_moves_no_clock(wrong, who):
     sound = align(a_walk().lives).clocks
-    hearer, sender = ((0, 1), (1, 1))[::1 if who else -1]
+    hearer, sender = ((0, 1), (1, 1))[:: 1 if who else -1]
     found = align(wronged(a_walk(), hearer, sender, wrong).lives)
     for name, clock in sound.items():
         assert all(abs(clock.run_time(t) - found.clocks[name].run_time(t)) < 0.02 for t in range(0, 600, 10))
     if -1000 < wrong < 0:  # what comes too late contradicts nothing, nor what was heard at a time without others
-        (pair, (count, worst)), = found.disagreeing.items()
+        ((pair, (count, worst)),) = found.disagreeing.items()
         assert pair == ((0, 1), (1, 1)) and count == 1 and worst == pytest.approx(-wrong, abs=0.3)
 
 
@@ -182,15 +197,18 @@ def with_a_loner(wall: float | None, until: float = 600.0, first: float = 0.0) -
     return lives
 
 
-@pytest.mark.parametrize(("wall", "says"), [
-    (12.0, "its wall clock said 1970-01-01 00:00"),
-    (1_600_000_000.0, "its wall clock said 2020-09-13 12:26"),
-    (WALL_CLOCK - 86400.0, r"by its wall clock \(2023-11-13 22:13\) it ended 24 h before they began"),
-    (WALL_CLOCK - 601.0, "it ended 1 s before they began"),
-    (WALL_CLOCK + 700.0, "it began 1.. s after they ended"),
-    (1.9e9, "it began 2,315 days after they ended"),
-    (None, "it recorded no wall clock"),
-])
+@pytest.mark.parametrize(
+    ("wall", "says"),
+    [
+        (12.0, "its wall clock said 1970-01-01 00:00"),
+        (1_600_000_000.0, "its wall clock said 2020-09-13 12:26"),
+        (WALL_CLOCK - 86400.0, r"by its wall clock \(2023-11-13 22:13\) it ended 24 h before they began"),
+        (WALL_CLOCK - 601.0, "it ended 1 s before they began"),
+        (WALL_CLOCK + 700.0, "it began 1.. s after they ended"),
+        (1.9e9, "it began 2,315 days after they ended"),
+        (None, "it recorded no wall clock"),
+    ],
+)
 @pytest.mark.parametrize("until", [75.0, 600.0])
 def test_a_life_that_heard_nobody_and_whose_clock_cannot_be_believed_is_left_out(wall, says, until):
     lives = with_a_loner(wall, until)
@@ -198,8 +216,10 @@ def test_a_life_that_heard_nobody_and_whose_clock_cannot_be_believed_is_left_out
     assert found.clocks.keys() == {(0, 1), (1, 1)} and found.clocks == align({n: lives[n] for n in found.clocks}).clocks
     if until == 600.0:
         assert found.left_out.keys() == {(2, 7)}
-        assert re.match(rf"it exchanged no datagram with the others, and {says}|it exchanged no datagram .*{says}",
-                        found.left_out[2, 7])
+        assert re.match(
+            rf"it exchanged no datagram with the others, and {says}|it exchanged no datagram .*{says}",
+            found.left_out[2, 7],
+        )
 
 
 def test_it_is_no_matter_which_life_is_the_longest():
@@ -215,8 +235,13 @@ def test_a_life_that_heard_nobody_is_placed_by_a_clock_that_puts_it_into_the_wal
 
 
 def test_of_many_who_all_heard_nobody_those_are_taken_whose_clocks_agree():
-    walls = {(0, 1): 12.0, (1, 1): WALL_CLOCK, (2, 1): WALL_CLOCK + 50.0, (3, 1): WALL_CLOCK - 1e7,
-             (4, 1): WALL_CLOCK + 9.0}
+    walls = {
+        (0, 1): 12.0,
+        (1, 1): WALL_CLOCK,
+        (2, 1): WALL_CLOCK + 50.0,
+        (3, 1): WALL_CLOCK - 1e7,
+        (4, 1): WALL_CLOCK + 9.0,
+    }
     found = align({name: Life(first=0.0, last=300.0, walls=[wall]) for name, wall in walls.items()})
     assert found.left_out.keys() == {(0, 1), (3, 1)} and found.clocks[2, 1].run_time(0.0) == 50.0
 
@@ -248,5 +273,7 @@ def test_no_wall_clock_puts_a_life_where_another_of_its_node_is():
     lives[0, 2] = Life(first=0.0, last=50.0, walls=[WALL_CLOCK + 10.0] * 2)
     found = align(lives)
     assert found.clocks.keys() == {(0, 1), (1, 1)}
-    assert found.left_out == {(0, 2): "it exchanged no datagram with the others, and its wall clock puts it at the "
-                                      "time of another life of its node"}
+    assert found.left_out == {
+        (0, 2): "it exchanged no datagram with the others, and its wall clock puts it at the "
+        "time of another life of its node"
+    }

@@ -1,4 +1,5 @@
 """The captures: valid for other people's programs, complete, and readable when they were cut."""
+
 from __future__ import annotations
 
 import json
@@ -34,7 +35,10 @@ def captured(tmp_path):
 def test_scapy_reads_what_each_radio_saw(captured):
     seen = {host: rdpcap(str(captured / f"{host}.pcap")) for host in range(3)}
     assert [[bytes(packet[UDP].payload) for packet in seen[host]] for host in range(3)] == [
-        [b"to all"], [b"to all", b"odd"], [b"to all", b"odd"]]
+        [b"to all"],
+        [b"to all", b"odd"],
+        [b"to all", b"odd"],
+    ]
     broadcast, unicast = seen[2]
     assert broadcast[Ether].dst == "ff:ff:ff:ff:ff:ff" and broadcast[IP].dst == "10.255.255.255"
     assert (unicast[IP].src, unicast[IP].dst) == (str(addresses.ipv4(1)), "10.0.0.3")
@@ -62,9 +66,31 @@ def test_checksums_are_those_that_scapy_computes(datagram, sender, destination):
 @pytest.mark.needs("tshark")
 def test_tshark_finds_nothing_wrong(captured):
     shown = subprocess.run(
-        [shutil.which("tshark") or "tshark", "-r", captured / "2.pcap", "-o", "udp.check_checksum:TRUE", "-o",
-         "ip.check_checksum:TRUE", "-T", "fields", "-e", "ip.src", "-e", "udp.length", "-e", "ip.checksum.status",
-         "-e", "udp.checksum.status", "-e", "_ws.malformed"], capture_output=True, text=True, check=True)
+        [
+            shutil.which("tshark") or "tshark",
+            "-r",
+            captured / "2.pcap",
+            "-o",
+            "udp.check_checksum:TRUE",
+            "-o",
+            "ip.check_checksum:TRUE",
+            "-T",
+            "fields",
+            "-e",
+            "ip.src",
+            "-e",
+            "udp.length",
+            "-e",
+            "ip.checksum.status",
+            "-e",
+            "udp.checksum.status",
+            "-e",
+            "_ws.malformed",
+        ],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
     assert shown.stdout.split("\n")[:2] == ["10.0.0.2\t14\t1\t1\t", "10.0.0.2\t11\t1\t1\t"]  # 1 = good
 
 
@@ -85,9 +111,11 @@ def test_whole_packets_of_a_cut_file_are_read(captured):
 
 
 def test_a_capture_that_reaches_its_cap_ends_with_a_whole_frame_and_the_run_says_so(tmp_path):
-    text = ('[run]\nduration = 20\ndeadline = 5\n[hosts]\ncount = 3\n[mobility]\npositions = [[0, 0], [50, 0], '
-            '[100, 0]]\n'
-            "[workload]\nkinds = 3\npublish_interval = 1\n")
+    text = (
+        "[run]\nduration = 20\ndeadline = 5\n[hosts]\ncount = 3\n[mobility]\npositions = [[0, 0], [50, 0], "
+        "[100, 0]]\n"
+        "[workload]\nkinds = 3\npublish_interval = 1\n"
+    )
     (tmp_path / "x.toml").write_text(text)
     runs = {}
     for most in (None, 3000):
@@ -95,12 +123,16 @@ def test_a_capture_that_reaches_its_cap_ends_with_a_whole_frame_and_the_run_says
         runs[most] = runner.run(scenario, tmp_path / f"run-{most}")
     whole, cut = (list(read(runs[most] / "captures" / "1.pcap")) for most in (None, 3000))
     size = (runs[3000] / "captures" / "1.pcap").stat().st_size
-    assert len(cut) < len(whole) and cut == whole[:len(cut)] and 3000 - len(whole[len(cut)][1]) - 16 < size <= 3000
+    assert len(cut) < len(whole) and cut == whole[: len(cut)] and 3000 - len(whole[len(cut)][1]) - 16 < size <= 3000
     manifest = json.loads((runs[3000] / "manifest.json").read_text())
-    assert manifest["captures_cut"] == 3 and any("0.pcap, 1.pcap, 2.pcap; frames and records are not compared" in note
-                                                 for note in manifest["notes"])
-    assert "captures_cut" not in json.loads((runs[None] / "manifest.json").read_text()) \
+    assert manifest["captures_cut"] == 3 and any(
+        "0.pcap, 1.pcap, 2.pcap; frames and records are not compared" in note for note in manifest["notes"]
+    )
+    assert (
+        "captures_cut" not in json.loads((runs[None] / "manifest.json").read_text())
         and not (runs[3000] / "captures.cut").exists()
+    )
     for host in range(3):
-        assert (runs[3000] / "nodes" / f"{host}.jsonl").read_bytes() == (runs[None] / "nodes"
-                                                                         / f"{host}.jsonl").read_bytes()
+        assert (runs[3000] / "nodes" / f"{host}.jsonl").read_bytes() == (
+            runs[None] / "nodes" / f"{host}.jsonl"
+        ).read_bytes()

@@ -1,4 +1,5 @@
 """The commit that a run names: read from the checkout, without git."""
+
 from __future__ import annotations
 
 import pytest
@@ -8,11 +9,17 @@ from emulation.rundir import _commit
 HASH = "0123456789abcdef0123456789abcdef01234567"
 
 
-@pytest.mark.parametrize("files", [
-    {"HEAD": f"{HASH}\n"},
-    {"HEAD": "ref: refs/heads/main\n", "refs/heads/main": f"{HASH}\n"},
-    {"HEAD": "ref: refs/heads/main\n",
-     "packed-refs": f"# pack-refs with: peeled\n{'f' * 40} refs/heads/maintenance\n{HASH} refs/heads/main\n"}])
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"HEAD": f"{HASH}\n"},
+        {"HEAD": "ref: refs/heads/main\n", "refs/heads/main": f"{HASH}\n"},
+        {
+            "HEAD": "ref: refs/heads/main\n",
+            "packed-refs": f"# pack-refs with: peeled\n{'f' * 40} refs/heads/maintenance\n{HASH} refs/heads/main\n",
+        },
+    ],
+)
 def test_the_commit_of_a_checkout(tmp_path, files):
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)

@@ -21,12 +21,25 @@ from node.schema import config
 from topologies.scenario import Node
 
 HELD = {  # how a number with a fraction may be written, and whether that is what the nearest double holds
-    "0.1": True, "2.500": True, "1e23": True, "0.10000000000000001": True, "123.45600000000000307": True,
+    "0.1": True,
+    "2.500": True,
+    "1e23": True,
+    "0.10000000000000001": True,
+    "123.45600000000000307": True,
     "3.14159265358979311600": True,
-    "1.7976931348623157e308": True, "5e-324": True, "0.0": True, "-0.0": True, "9007199254740994.0": True, "1e16": True,
-    "9007199254740993.0": False, "-9007199254740993.0": False, "3.14159265358979323846": False,
+    "1.7976931348623157e308": True,
+    "5e-324": True,
+    "0.0": True,
+    "-0.0": True,
+    "9007199254740994.0": True,
+    "1e16": True,
+    "9007199254740993.0": False,
+    "-9007199254740993.0": False,
+    "3.14159265358979323846": False,
     "18446744073709551617.0": False,
-    "1e-400": False, "1e-99999999999999999999": False, "0.30000000000000001665334536937734810635": False,
+    "1e-400": False,
+    "1e-99999999999999999999": False,
+    "0.30000000000000001665334536937734810635": False,
 }
 
 
@@ -34,16 +47,23 @@ HELD = {  # how a number with a fraction may be written, and whether that is wha
 def test_scenarios_filters_and_the_command_line_take_the_same_numbers(text, tmp_path):
     """A number that would become another one is refused, wherever a person types it."""
     path = tmp_path / "x.toml"
-    path.write_text("[run]\nduration = 60\n[hosts]\ncount = 2\n[mobility]\narea = [9, 9]\n"
-                    f"[[workload.publish]]\nevent = {{ a = {text} }}\n")
-    doors = [lambda: parse(f"a = {text}").constraints[0].values[0], lambda: parse_attributes([f"a:={text}"])["a"],
-             lambda: topologies.load(path).workload.publish[0].event["a"]]
+    path.write_text(
+        "[run]\nduration = 60\n[hosts]\ncount = 2\n[mobility]\narea = [9, 9]\n"
+        f"[[workload.publish]]\nevent = {{ a = {text} }}\n"
+    )
+    doors = [
+        lambda: parse(f"a = {text}").constraints[0].values[0],
+        lambda: parse_attributes([f"a:={text}"])["a"],
+        lambda: topologies.load(path).workload.publish[0].event["a"],
+    ]
     for door in doors:
         if HELD[text]:
             assert door() == float(text)
             continue
-        with pytest.raises((FilterError, UserError, topologies.ScenarioError),
-                           match="more digits|cannot hold all these digits|too close to 0"):
+        with pytest.raises(
+            (FilterError, UserError, topologies.ScenarioError),
+            match="more digits|cannot hold all these digits|too close to 0",
+        ):
             door()
 
 
@@ -70,11 +90,23 @@ def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
         return problems, str(error).removeprefix(f"{folder}/node.toml: ")
 
 
-@pytest.mark.parametrize("table", [
-    {"hello_up": 4, "hello_window": 3}, {"rto_initial": 0.6}, {"rto_min": 0.4}, {"rto_max": 0.25},
-    {"hello_up": 3, "hello_window": 3}, {"rto_min": 0.3, "rto_max": 0.3}, {"ack_delay": 0.0},
-    {"ack_delay": -0.1}, {"hello_interval": 0.0005}, {"channel_window": 65}, {"secret": "x" * 1025},
-    {"hello_interval": 2.0}])
+@pytest.mark.parametrize(
+    "table",
+    [
+        {"hello_up": 4, "hello_window": 3},
+        {"rto_initial": 0.6},
+        {"rto_min": 0.4},
+        {"rto_max": 0.25},
+        {"hello_up": 3, "hello_window": 3},
+        {"rto_min": 0.3, "rto_max": 0.3},
+        {"ack_delay": 0.0},
+        {"ack_delay": -0.1},
+        {"hello_interval": 0.0005},
+        {"channel_window": 65},
+        {"secret": "x" * 1025},
+        {"hello_interval": 2.0},
+    ],
+)
 def test_both_judge_a_table_alike(table, tmp_path):
     faults = [key for key, _, _ in NodeConfig(**table).faults()]
     problems, problem = verdicts(table, tmp_path)
@@ -85,11 +117,13 @@ def test_both_judge_a_table_alike(table, tmp_path):
 def sound(tree: str, reconcile: str, strategy: str, forwarding: str, recovery: str, **_: str) -> bool:
     """Whether these go together, as the design has it."""
     tables = strategy == "subscription"
-    return ((tree == "none") == (strategy == "flood")
-            and (tables or reconcile not in ("notified", "informed", "path"))
-            and (forwarding == "identity" or strategy in ("subscription", "hierarchical"))
-            and (tables or recovery == "none")
-            and not (forwarding == "covering" and recovery in ("subscriber_pull", "publisher_pull", "combined")))
+    return (
+        (tree == "none") == (strategy == "flood")
+        and (tables or reconcile not in ("notified", "informed", "path"))
+        and (forwarding == "identity" or strategy in ("subscription", "hierarchical"))
+        and (tables or recovery == "none")
+        and not (forwarding == "covering" and recovery in ("subscriber_pull", "publisher_pull", "combined"))
+    )
 
 
 def test_every_combination_is_judged_as_the_design_has_it():
@@ -123,25 +157,35 @@ def test_what_a_mismatch_names_would_do():
     assert offered > 1000
 
 
-GOOD = {"supplies": {"links": {"has": "has links", "lacks": "has none"}},
-        "pause": {"type": "float", "default": 1.0, "range": [0, 2], "doc": "a pause"},
-        "tree": {"type": "choice", "default": "oak", "doc": "a tree", "choices": {"oak": {"doc": "an oak"}}}}
+GOOD = {
+    "supplies": {"links": {"has": "has links", "lacks": "has none"}},
+    "pause": {"type": "float", "default": 1.0, "range": [0, 2], "doc": "a pause"},
+    "tree": {"type": "choice", "default": "oak", "doc": "a tree", "choices": {"oak": {"doc": "an oak"}}},
+}
 
 
-@pytest.mark.parametrize(("key", "change", "error"), [
-    ("pause", {"colour": 1}, r"\[pause\] colour: no such key"), ("pause", {"doc": None}, r"\[pause\] doc: is missing"),
-    ("pause", {"type": "real"}, r"\[pause\] type: 'real' is none of int, float"),
-    ("pause", {"range": None}, r"\[pause\]: a number has a range"),
-    ("tree", {"range": [0, 1]}, r"\[tree\]: a number has a range"),
-    ("pause", {"default": 3.0}, r"\[pause\] default: 3.0 is not what the key takes"),
-    ("pause", {"default": 1}, r"\[pause\] default: 1 is not what the key takes"),
-    ("tree", {"default": "elm"}, r"\[tree\] default: 'elm' is not what the key takes"),
-    ("pause", {"at_most": "rest"}, r"\[pause\] names the key rest, which is none"),
-    ("tree", {"choices": {"oak": {"doc": "an oak", "keys": ["rest"]}}}, r"\[tree\] names the key rest"),
-    ("tree", {"choices": {"oak": {"doc": "an oak", "needs": ["roots"]}}},
-     r"\[tree\] names roots, which is not in \[supplies\]"),
-    ("tree", {"choices": {"oak": {}}}, r"\[tree.choices.oak\] doc: is missing"),
-    ("tree", {"choices": {"oak": {"doc": "an oak", "leaf": 1}}}, r"\[tree.choices.oak\] leaf: no such key")])
+@pytest.mark.parametrize(
+    ("key", "change", "error"),
+    [
+        ("pause", {"colour": 1}, r"\[pause\] colour: no such key"),
+        ("pause", {"doc": None}, r"\[pause\] doc: is missing"),
+        ("pause", {"type": "real"}, r"\[pause\] type: 'real' is none of int, float"),
+        ("pause", {"range": None}, r"\[pause\]: a number has a range"),
+        ("tree", {"range": [0, 1]}, r"\[tree\]: a number has a range"),
+        ("pause", {"default": 3.0}, r"\[pause\] default: 3.0 is not what the key takes"),
+        ("pause", {"default": 1}, r"\[pause\] default: 1 is not what the key takes"),
+        ("tree", {"default": "elm"}, r"\[tree\] default: 'elm' is not what the key takes"),
+        ("pause", {"at_most": "rest"}, r"\[pause\] names the key rest, which is none"),
+        ("tree", {"choices": {"oak": {"doc": "an oak", "keys": ["rest"]}}}, r"\[tree\] names the key rest"),
+        (
+            "tree",
+            {"choices": {"oak": {"doc": "an oak", "needs": ["roots"]}}},
+            r"\[tree\] names roots, which is not in \[supplies\]",
+        ),
+        ("tree", {"choices": {"oak": {}}}, r"\[tree.choices.oak\] doc: is missing"),
+        ("tree", {"choices": {"oak": {"doc": "an oak", "leaf": 1}}}, r"\[tree.choices.oak\] leaf: no such key"),
+    ],
+)
 def test_mistakes_in_the_table_are_named(key, change, error):
     assert list(config.keys_from(GOOD)) == ["pause", "tree"]
     tables = copy.deepcopy(GOOD)

@@ -1,5 +1,6 @@
 """What the medium tells of frames: of each try who got it and why others did not, and once of each that it is done
 with."""
+
 from __future__ import annotations
 
 import json
@@ -28,8 +29,9 @@ def test_every_try_is_accounted_for_and_every_frame_done_once(tmp_path, radio):
         fates = [host for fate in ("delivered", "lost", "collided", "out_of_range") for host in row.get(fate, ())]
         assert len(fates) == len(set(fates)) and row["from"] not in fates
         if row["to"] is not None:
-            assert fates == [row["to"]] and row.get("out_of_range",
-                                                    []) == [row["to"]] * (abs(row["to"] - row["from"]) > 1)
+            assert fates == [row["to"]] and row.get("out_of_range", []) == [row["to"]] * (
+                abs(row["to"] - row["from"]) > 1
+            )
         else:
             assert "out_of_range" not in row and set(fates) <= {row["from"] - 1, row["from"] + 1}
         arrived.update((row["from"], to) for to in row["delivered"])

@@ -14,8 +14,10 @@ from tests.system import runs
 @pytest.fixture(scope="module")
 def run(tmp_path_factory):
     """The first 40 s of the scenario, with journals."""
-    scenario = topologies.load(runs.LIBRARY / "roaming-clients.toml", {
-        "run.duration": 40, "run.warm_up": 10, "run.window": [10.0, 30.0], "run.journal": True, "run.capture": False})
+    scenario = topologies.load(
+        runs.LIBRARY / "roaming-clients.toml",
+        {"run.duration": 40, "run.warm_up": 10, "run.window": [10.0, 30.0], "run.journal": True, "run.capture": False},
+    )
     return scenario, runner.run(scenario, tmp_path_factory.mktemp("fair") / "run")
 
 
@@ -38,9 +40,11 @@ def test_records_are_as_the_schema_says(run):
 def test_a_broker_with_devices_is_replayed_exactly(run):
     """Sessions and handoffs come in by the doors that the journal writes down; devices have no journal."""
     scenario, directory = run
-    assert {int(file.stem)
-            for file in (directory / "journals").iterdir()} == set(range(18)) - set(scenario.workload.roam)
+    assert {int(file.stem) for file in (directory / "journals").iterdir()} == set(range(18)) - set(
+        scenario.workload.roam
+    )
     brokers = {r["node"] for r in runs.of_kind(directory, "handoff")}
     for broker in sorted(brokers)[:2]:
         assert list(replay(directory / "journals" / f"{broker}.journal")) == list(
-            records.read(directory / "nodes" / f"{broker}.jsonl"))
+            records.read(directory / "nodes" / f"{broker}.jsonl")
+        )

@@ -137,8 +137,9 @@ def test_a_capture_is_told_a_line_a_frame(capture):
     wrpcap(str(ours), frames)
     told = list(dissect.lines(ours))
     assert told[0] == "01:00:00.000000 10.0.0.1 > 10.255.255.255 Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
-    assert told[1].startswith("01:00:00.125000 Ether / IP / UDP ") and told[2].startswith("01:00:00.250000 "
-                                                                                          "Ether / ARP ")
+    assert told[1].startswith("01:00:00.125000 Ether / IP / UDP ") and told[2].startswith(
+        "01:00:00.250000 Ether / ARP "
+    )
     ours.write_text("a text")
     with pytest.raises(ValueError, match=r"air\.pcap: not a capture; give a pcap file"):
         list(dissect.lines(ours))
@@ -268,9 +269,7 @@ def test_tshark_shows_messages_and_fields(capture, secret):
 
 @pytest.mark.needs("tshark")
 def test_tshark_filters_by_fields(capture):
-    files = capture(
-        wire.encode(ME, 1, [HELLO]), wire.encode(ME, 2, [wire.Data((), EVENT)]), wire.encode(ME, 3, [ACK])
-    )
+    files = capture(wire.encode(ME, 1, [HELLO]), wire.encode(ME, 2, [wire.Data((), EVENT)]), wire.encode(ME, 3, [ACK]))
     for expression, counters in (
         (
             'roamcast.type == "EVENT" && roamcast.event.published > 12 '
@@ -282,9 +281,7 @@ def test_tshark_filters_by_fields(capture):
         ("roamcast.ack.beyond == 0xffffffffffffffff || roamcast.counter == 1", "1\n3"),
         ("roamcast.sender == 18", ""),
     ):
-        assert (
-            tshark(files, "-Y", expression, "-T", "fields", "-e", "roamcast.counter").strip() == counters
-        ), expression
+        assert tshark(files, "-Y", expression, "-T", "fields", "-e", "roamcast.counter").strip() == counters, expression
 
 
 @pytest.mark.needs("tshark")
@@ -351,8 +348,9 @@ def test_scapy_shows_no_text_that_a_terminal_would_obey(capture):
 
 
 @pytest.mark.needs("tshark")
-@pytest.mark.parametrize("how", [(), ("-V",),
-                                 ("-T", "fields", "-e", "roamcast.event.attributes", "-e", "roamcast.sub.filters")])
+@pytest.mark.parametrize(
+    "how", [(), ("-V",), ("-T", "fields", "-e", "roamcast.event.attributes", "-e", "roamcast.sub.filters")]
+)
 def test_tshark_shows_no_text_that_a_terminal_would_obey(capture, how):
     shown = tshark(capture(evil_datagram()), *how)
     assert all(c.isprintable() or c in "\n\t" for c in shown) and (SHOWN in shown or not how)

@@ -1,4 +1,5 @@
 """The hwsim world without hwsim: its messages by the kernel's headers, its medium in virtual time, its absence told."""
+
 from __future__ import annotations
 
 import os
@@ -35,9 +36,16 @@ def attribute(kind: int, value: bytes) -> bytes:
 
 def from_kernel(data: bytes, flags: int = 3, cookie: int = 7, command: int = 2, extra: bytes = b"") -> bytes:
     """What mac80211_hwsim_tx_frame_nl sends, in its order."""
-    body = (attribute(2, bytes.fromhex("42000000 0100")) + attribute(3, data) + attribute(4, struct.pack("=I", flags))
-            + attribute(19, struct.pack("=I", 5180)) + attribute(7, bytes([0, 1, 255, 0, 255, 0, 255, 0]))
-            + attribute(21, bytes(12)) + attribute(8, struct.pack("=Q", cookie)) + extra)
+    body = (
+        attribute(2, bytes.fromhex("42000000 0100"))
+        + attribute(3, data)
+        + attribute(4, struct.pack("=I", flags))
+        + attribute(19, struct.pack("=I", 5180))
+        + attribute(7, bytes([0, 1, 255, 0, 255, 0, 255, 0]))
+        + attribute(21, bytes(12))
+        + attribute(8, struct.pack("=Q", cookie))
+        + extra
+    )
     return struct.pack("=IHHIIBBH", 20 + len(body), FAMILY, 0, 0, 0, command, 1, 0) + body
 
 
@@ -48,7 +56,7 @@ def fields(message: bytes) -> tuple[int, int, dict[int, bytes]]:
     found, at = {}, 20
     while at < length:
         size, name = struct.unpack_from("=HH", message, at)
-        found[name] = message[at + 4:at + size]
+        found[name] = message[at + 4 : at + size]
         at += size + -size % 4
     assert at == length
     return command, sequence, found
@@ -69,7 +77,7 @@ def test_a_frame_that_the_kernel_sends_is_read(data, flags, cookie):
 
 @given(st.binary(max_size=300))
 def test_what_is_broken_is_a_value_error_and_no_other(data):
-    for candidate in (data, from_kernel(bytes(30))[:len(data)] + data, from_kernel(bytes(30), extra=data)):
+    for candidate in (data, from_kernel(bytes(30))[: len(data)] + data, from_kernel(bytes(30), extra=data)):
         try:
             frames.read(candidate)
         except ValueError:
@@ -80,8 +88,9 @@ def test_notices_are_passed_over_and_refusals_tell_what_was_refused():
     assert frames.read(from_kernel(bytes(30), command=5)) is None
 
     def answer(code: int, sequence: int) -> bytes:
-        return struct.pack("=IHHIIi", 36, 2, 0x100, sequence, 0, code) + struct.pack("=IHHII", 80, FAMILY, 1,
-                                                                                     sequence, 0)
+        return struct.pack("=IHHIIi", 36, 2, 0x100, sequence, 0, code) + struct.pack(
+            "=IHHII", 80, FAMILY, 1, sequence, 0
+        )
 
     assert frames.read(answer(0, 0)) is None
     assert frames.read(answer(-22, frames.ARRIVAL)) == frames.Refused(frames.ARRIVAL)
@@ -130,15 +139,22 @@ def test_what_is_no_such_frame_does_not_cross(data):
 
 
 def test_rates_are_the_nearest_that_are_not_faster():
-    assert [frames.RATES[frames.rate_index(rate)] for rate in (1e3, 6e6, 11e6, 24e6, 53e6, 54e6, 1e9)] == \
-        [6e6, 6e6, 9e6, 24e6, 48e6, 54e6, 54e6]
+    assert [frames.RATES[frames.rate_index(rate)] for rate in (1e3, 6e6, 11e6, 24e6, 53e6, 54e6, 1e9)] == [
+        6e6,
+        6e6,
+        9e6,
+        24e6,
+        48e6,
+        54e6,
+        54e6,
+    ]
 
 
 def test_joining_names_network_cell_channel_and_rates():
     found, at, whole = {}, 0, radio.joining(5, UnitDiskRadio(base_rate=12e6, data_rate=36e6))
     while at < len(whole):
         size, name = struct.unpack_from("=HH", whole, at)
-        found[name] = whole[at + 4:at + size]
+        found[name] = whole[at + 4 : at + size]
         at += size + -size % 4
     assert found[52] == b"roamcast" and len(found[6]) == 6 and found[6][0] & 3 == 2 and found[60] == b""
     assert struct.unpack("=I", found[3]) == (5,) and struct.unpack("=I", found[38]) == (5180,)
@@ -159,8 +175,16 @@ class Radios:
     def __init__(self, movement, kind=UnitDiskRadio, **table) -> None:
         self.clock, self.told, self.got = Clock(), [], []
         table["links"] = tuple(RadioLink(**{"from": a, "to": b, "loss": loss}) for a, b, loss in table.get("links", ()))
-        self.medium = Medium(self.clock, movement, kind(**table), 1, self._deliver, lambda *_, **__: None,
-                             overhead=frames.CHECK_BYTES, done=self.report)
+        self.medium = Medium(
+            self.clock,
+            movement,
+            kind(**table),
+            1,
+            self._deliver,
+            lambda *_, **__: None,
+            overhead=frames.CHECK_BYTES,
+            done=self.report,
+        )
 
     def report(self, frame: RadioFrame) -> None:
         cookie = int.from_bytes(frame.sent.cookie, sys.byteorder)
@@ -182,8 +206,12 @@ def test_every_frame_is_reported_once_with_its_tries():
     air.send(3.0, 1, None, 13)
     air.send(4.0, 0, 2, 14)  # out of reach
     air.clock.run(5.0)
-    assert [told[1:] for told in air.told] == [(1, 11, 1, True), (0, 12, 4, False), (1, 13, 1, False),
-                                               (0, 14, 4, False)]
+    assert [told[1:] for told in air.told] == [
+        (1, 11, 1, True),
+        (0, 12, 4, False),
+        (1, 13, 1, False),
+        (0, 14, 4, False),
+    ]
     assert sorted(receiver for receiver, _, _ in air.got) == [0, 2, 2]
     airtime = air.told[2][0] - 3.0
     assert airtime == pytest.approx(20e-6 + 4e-6 * -(-(22 + 8 * (len(data_frame(1, None)) + 4)) // 24))
@@ -196,8 +224,14 @@ def test_what_is_in_hand_or_queued_when_a_radio_goes_off_is_reported_as_lost():
     air.clock.call_at(1.0 + 1e-6, lambda: air.medium.host_down(0))
     air.send(2.0, 0, None, 9)  # its radio is off
     air.clock.run(3.0)
-    assert [(told[2], told[4]) for told in air.told] == [(3, False), (4, False), (0, False), (1, False), (2, False),
-                                                        (9, False)]
+    assert [(told[2], told[4]) for told in air.told] == [
+        (3, False),
+        (4, False),
+        (0, False),
+        (1, False),
+        (2, False),
+        (9, False),
+    ]
     assert not air.got
 
 
@@ -205,8 +239,10 @@ def test_signals_are_those_of_the_model():
     loud = Radios(standing((0, 0), (10, 0), (40, 0)), LogDistanceRadio, shadowing=0.0)
     loud.send(1.0, 0, None)
     loud.clock.run(2.0)
-    assert {receiver: signal for receiver, _, signal in loud.got} == {1: round(16 - 46.7 - 25),
-                                                                      2: round(16 - 46.7 - 40.05)}
+    assert {receiver: signal for receiver, _, signal in loud.got} == {
+        1: round(16 - 46.7 - 25),
+        2: round(16 - 46.7 - 40.05),
+    }
     plain = Radios(line(2))
     plain.send(1.0, 0, None)
     plain.clock.run(2.0)
@@ -257,32 +293,57 @@ absent = pytest.mark.skipif(radio._there(), reason="mac80211_hwsim is loaded her
 def started(tmp_path: Path, modprobe: str | None) -> subprocess.CompletedProcess:
     """`roamcast run --world hwsim` where modprobe is this script, or is not there."""
     scenario = tmp_path / "two.toml"
-    scenario.write_text('[run]\nduration = 1\ndeadline = 0.1\n[mobility]\nmodel = "static"\npositions = [[0, 0], '
-                        '[9, 0]]\n')
+    scenario.write_text(
+        '[run]\nduration = 1\ndeadline = 0.1\n[mobility]\nmodel = "static"\npositions = [[0, 0], [9, 0]]\n'
+    )
     folder = tmp_path / "bin"
     folder.mkdir()
     if modprobe is not None:
         (folder / "modprobe").write_text(modprobe)
         (folder / "modprobe").chmod(0o755)
-    code = ("import sys; from emulation.worlds.hwsim import radio; import shutil; which = shutil.which\n"
-            f"shutil.which = lambda name, path=None: which(name, path={str(folder)!r})\n"
-            "from cli.main import main; sys.exit(main(sys.argv[1:]))")
-    return subprocess.run([sys.executable, "-P", "-c", code, "run", str(scenario), "--world", "hwsim", "--no-analysis",
-                           "--out", str(tmp_path / "run")], capture_output=True, text=True, timeout=PATIENCE,
-                          env={**os.environ, "PYTHONPATH": str(Path(__file__).resolve().parents[2])})
+    code = (
+        "import sys; from emulation.worlds.hwsim import radio; import shutil; which = shutil.which\n"
+        f"shutil.which = lambda name, path=None: which(name, path={str(folder)!r})\n"
+        "from cli.main import main; sys.exit(main(sys.argv[1:]))"
+    )
+    return subprocess.run(
+        [
+            sys.executable,
+            "-P",
+            "-c",
+            code,
+            "run",
+            str(scenario),
+            "--world",
+            "hwsim",
+            "--no-analysis",
+            "--out",
+            str(tmp_path / "run"),
+        ],
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+        env={**os.environ, "PYTHONPATH": str(Path(__file__).resolve().parents[2])},
+    )
 
 
 @absent
 @pytest.mark.skipif(os.geteuid() != 0, reason="an ordinary user is told to load the module")
-@pytest.mark.parametrize(("modprobe", "sign"), [
-    (None, "there is no modprobe; install kmod"),
-    ("#!/bin/sh\necho 'modprobe: FATAL: Module mac80211_hwsim not found.' >&2\nexit 1\n",
-     f"this kernel ({os.uname().release}) has no mac80211_hwsim (FATAL: Module mac80211_hwsim not found."),
-    ("#!/bin/sh\nexit 0\n", "is loaded but does not answer"),
-])
+@pytest.mark.parametrize(
+    ("modprobe", "sign"),
+    [
+        (None, "there is no modprobe; install kmod"),
+        (
+            "#!/bin/sh\necho 'modprobe: FATAL: Module mac80211_hwsim not found.' >&2\nexit 1\n",
+            f"this kernel ({os.uname().release}) has no mac80211_hwsim (FATAL: Module mac80211_hwsim not found.",
+        ),
+        ("#!/bin/sh\nexit 0\n", "is loaded but does not answer"),
+    ],
+)
 def test_a_kernel_without_the_module_is_one_sentence_that_names_netns(tmp_path, modprobe, sign):
     done = started(tmp_path, modprobe)
     assert done.returncode == 2 and not (tmp_path / "run").exists()
-    said = [text for text in done.stderr.splitlines()
-            if not text.startswith(("roamcast: note:", "roamcast: expected load"))]
+    said = [
+        text for text in done.stderr.splitlines() if not text.startswith(("roamcast: note:", "roamcast: expected load"))
+    ]
     assert len(said) == 1 and sign in said[0] and said[0].endswith("use --world netns")

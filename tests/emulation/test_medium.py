@@ -1,4 +1,5 @@
 """What the air does to frames: who hears them, when, how often, and what the records say."""
+
 from __future__ import annotations
 
 import itertools
@@ -20,7 +21,9 @@ def test_a_broadcast_reaches_all_in_range_and_nobody_else():
     air = Air(line(4))
     air.at(1.0, 1, None, b"hello")
     assert [(receiver, sender, payload) for _, receiver, sender, payload in air.run().got] == [
-        (0, 1, b"hello"), (2, 1, b"hello")]
+        (0, 1, b"hello"),
+        (2, 1, b"hello"),
+    ]
     assert air.medium.counts["broadcasts"] == 1 and air.medium.counts["receptions"] == 2
 
 
@@ -179,10 +182,12 @@ def test_the_truth_of_the_unit_disk_is_the_contacts(seed, hosts, reach):
     for time in (0.0, 13.7, 31.1, 59.3):
         air.run(time + 1e-9)
         points = movement.positions(time)
-        near = {(a, b) for a in range(hosts) for b in range(hosts)
-                if a != b and math.dist(points[a], points[b]) <= reach}
-        edge = {(a, b) for a in range(hosts) for b in range(hosts)
-                if abs(math.dist(points[a], points[b]) - reach) < 1e-6}
+        near = {
+            (a, b) for a in range(hosts) for b in range(hosts) if a != b and math.dist(points[a], points[b]) <= reach
+        }
+        edge = {
+            (a, b) for a in range(hosts) for b in range(hosts) if abs(math.dist(points[a], points[b]) - reach) < 1e-6
+        }
         assert air.links() - edge == near - edge
         assert {(a, b) for a in range(hosts) for b in air.medium.neighborhood.of[a]} - edge == near - edge
 
@@ -224,8 +229,15 @@ def test_shadowing_is_log_normal_symmetric_and_drifts():
 
 def test_a_better_data_rate_than_base_rate_reaches_as_far_as_it_does():
     """-103 dBm at 800 m: too little for base-rate frames, plenty for data-rate ones."""
-    air = Air(line(2, step=800.0), model="log_distance", shadowing=0.0, fading=1.0, sensitivity=-80.0,
-              data_sensitivity=-110.0, retries=0)
+    air = Air(
+        line(2, step=800.0),
+        model="log_distance",
+        shadowing=0.0,
+        fading=1.0,
+        sensitivity=-80.0,
+        data_sensitivity=-110.0,
+        retries=0,
+    )
     for k in range(20):
         air.at(0.1 * k, 0, 1)
         air.at(0.1 * k + 0.05, 0, None)

@@ -1,5 +1,6 @@
 """The world mininet without Mininet-WiFi: the movement, the range, what is said of bad input, and the adapter on a
 wire."""
+
 from __future__ import annotations
 
 import fcntl
@@ -79,7 +80,7 @@ def test_places_are_those_of_the_trace_at_any_time_however_late(name, times):
         for host, *place in told_by.moved(t):
             told[host] = place
         at = probe.places(movement, t)
-        assert np.abs(told[:, :at.shape[1]] - at).max() <= wmediumd.MOVED
+        assert np.abs(told[:, : at.shape[1]] - at).max() <= wmediumd.MOVED
     assert told_by.moved(times[-1]) == []
 
 
@@ -119,25 +120,42 @@ def test_who_hears_whom_may_go_either_way_about_the_edge():
 # ---- what is said --------------------------------------------------------------------------------
 @pytest.mark.skipif(not _missing(), reason="Mininet-WiFi is installed here")
 def test_without_mininet_wifi_one_sentence_says_how_to_get_it_and_names_two_worlds(tmp_path):
-    done = subprocess.run([sys.executable, "-P", "-m", "cli", "run", str(runs.LIBRARY / "park-12.toml"),
-                           "--world", "mininet",
-                           "--out", str(tmp_path / "run")], capture_output=True, text=True, timeout=PATIENCE,
-                          env={**os.environ, "PYTHONPATH": str(ROOT)})
+    done = subprocess.run(
+        [
+            sys.executable,
+            "-P",
+            "-m",
+            "cli",
+            "run",
+            str(runs.LIBRARY / "park-12.toml"),
+            "--world",
+            "mininet",
+            "--out",
+            str(tmp_path / "run"),
+        ],
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+    )
     assert done.returncode == 2 and not (tmp_path / "run").exists()
     assert len(done.stderr.splitlines()) == 1, done.stderr
     for sign in ("Mininet-WiFi is installed neither", "install.sh", "vagrant up", "--world hwsim", "--world netns"):
         assert sign in done.stderr
 
 
-@pytest.mark.parametrize(("program", "sign"),
-                         [("wmediumd", "util/install.sh -l"), ("hwsim_mgmt", "util/install.sh -W")])
+@pytest.mark.parametrize(
+    ("program", "sign"), [("wmediumd", "util/install.sh -l"), ("hwsim_mgmt", "util/install.sh -W")]
+)
 def test_a_program_of_mininet_wifi_that_is_missing_is_named(monkeypatch, program, sign):
     monkeypatch.setattr(network, "python", lambda: sys.executable)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
-    monkeypatch.setattr(network.shutil, "which",
-                        lambda name, path=None: None if name == program else f"/usr/bin/{name}")
-    with pytest.raises(kernel.Unsupported,
-                       match=f"its program {program} is not; .*{sign}.*--world hwsim and --world netns"):
+    monkeypatch.setattr(
+        network.shutil, "which", lambda name, path=None: None if name == program else f"/usr/bin/{name}"
+    )
+    with pytest.raises(
+        kernel.Unsupported, match=f"its program {program} is not; .*{sign}.*--world hwsim and --world netns"
+    ):
         network.check()
 
 
@@ -153,8 +171,9 @@ def test_a_mininet_wifi_that_cannot_be_loaded_is_told():
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with here, there:
         here.send(b"{}")
-        subprocess.run([sys.executable, str(network.DRIVER), str(there.fileno())], pass_fds=[there.fileno()],
-                       timeout=PATIENCE)
+        subprocess.run(
+            [sys.executable, str(network.DRIVER), str(there.fileno())], pass_fds=[there.fileno()], timeout=PATIENCE
+        )
         said = json.loads(here.recv(4096))["failed"]
     assert "installed but cannot be loaded (No module named 'mininet')" in said and "docs/worlds.md" in said
 
@@ -206,15 +225,20 @@ def command(*words: str) -> list[str]:
 
 def start(folder: Path, duration: float, more: str = "") -> subprocess.Popen:
     scenario = runs.scenario_file(folder, SCENARIO.format(duration=duration) + more)
-    return subprocess.Popen(command("run", str(scenario), "--no-analysis", "--out", str(folder / "run")), text=True,
-                            stderr=subprocess.PIPE, stdout=subprocess.PIPE, env={**os.environ, "PYTHONPATH": str(ROOT)})
+    return subprocess.Popen(
+        command("run", str(scenario), "--no-analysis", "--out", str(folder / "run")),
+        text=True,
+        stderr=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+    )
 
 
 @root
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 def test_a_run_moves_captures_and_strikes_its_faults(tmp_path):
-    more = "[[faults]]\nat = 2\naction = \"crash\"\nhost = 2\n[[faults]]\nat = 2.6\naction = \"start\"\nhost = 2\n"
+    more = '[[faults]]\nat = 2\naction = "crash"\nhost = 2\n[[faults]]\nat = 2.6\naction = "start"\nhost = 2\n'
     process = start(tmp_path, 4.5, more)
     _, said = process.communicate(timeout=PATIENCE)
     out = tmp_path / "run"

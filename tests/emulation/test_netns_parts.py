@@ -1,4 +1,5 @@
 """The parts of the namespace world that need no namespace: time, lateness, addresses, expectations."""
+
 from __future__ import annotations
 
 import ipaddress
@@ -78,12 +79,17 @@ def test_tallies_are_shared_by_forked_processes():
     os.waitpid(child, 0)
     found = fidelity.lateness(tallies)
     assert found["worst"] == pytest.approx(0.5) and found["worst_from"] == pytest.approx(7.25)
-    assert fidelity.lateness(fidelity.tallies(1)) == {"samples": 0, "median": None, "p99": None, "worst": None,
-                                                      "worst_from": None}
+    assert fidelity.lateness(fidelity.tallies(1)) == {
+        "samples": 0,
+        "median": None,
+        "p99": None,
+        "worst": None,
+        "worst_from": None,
+    }
 
 
 def test_that_the_scenario_froze_a_host_does_not_make_it_late():
-    tally, = fidelity.tallies(1)
+    (tally,) = fidelity.tallies(1)
     tally.words[fidelity.THAWED] = 30 * 10**9
     tally.late_at(30.5, 10.0)  # due at 20.5 s, while it was frozen
     assert tally.worst == pytest.approx(0.5) and tally.worst_from == pytest.approx(30.0)
@@ -93,14 +99,21 @@ def test_that_the_scenario_froze_a_host_does_not_make_it_late():
 
 def test_one_process_that_stands_still_or_is_always_late_is_named_whatever_the_others_did():
     calm = {"median": 0.001, "p99": 0.002, "worst": 0.1, "samples": 9}
-    measured = {"medium": calm, "positions": calm, "nodes": calm, "socket_drops": 0, "tap_drops": 0, "receptions": 1000,
-                "records_lost": 0}
+    measured = {
+        "medium": calm,
+        "positions": calm,
+        "nodes": calm,
+        "socket_drops": 0,
+        "tap_drops": 0,
+        "receptions": 1000,
+        "records_lost": 0,
+    }
     tallies = fidelity.tallies(12)
     for tally in tallies:
         for _ in range(1000):
             tally.late(0.001)
     tallies[0].late(0.9)  # once
-    few, = fidelity.tallies(1)
+    (few,) = fidelity.tallies(1)
     few.late(0.9)
     parts = [fidelity.Part(f"host {k}'s node", tally, host=True) for k, tally in enumerate([*tallies, few])]
     assert fidelity.judge(measured, Fidelity(), [], parts) == []
@@ -109,7 +122,8 @@ def test_one_process_that_stands_still_or_is_always_late_is_named_whatever_the_o
     tallies[7].late(9.97, 12.0)
     assert fidelity.judge(measured, Fidelity(), [], parts) == [
         "the 99th percentile of how late host 4's node ran is 300 ms, more than run.fidelity.host = 250 ms",
-        "host 7's node stood still for 9.97 s from 12.0 s on, more than run.fidelity.stall = 1 s"]
+        "host 7's node stood still for 9.97 s from 12.0 s on, more than run.fidelity.stall = 1 s",
+    ]
     assert fidelity.judge(measured, Fidelity(host=0.5, stall=10), [], parts) == []
     for tally in tallies:
         tally.late(20.0)
@@ -130,19 +144,29 @@ def test_datagrams_that_a_host_takes_are_counted():
 def test_a_clock_that_was_set_and_a_machine_that_slept_are_told():
     assert clocks_said((100.0, 3.0), (100.01, 3.0), devices=True) == []
     assert clocks_said((100.0, 3.0), (130.0, 33.0), devices=False) == [
-        "the machine slept for 30.0 s during the run, which paused"]
+        "the machine slept for 30.0 s during the run, which paused"
+    ]
     slept, stepped = clocks_said((100.0, 3.0), (127.5, 33.0), devices=True)
     assert slept.endswith("; the real devices did not") and "was set by -2.5 s" in stepped
 
 
 def test_judgement_names_what_is_past_its_limit():
     calm = {"median": 0.001, "p99": 0.002, "worst": 0.1, "samples": 9}
-    measured = {"medium": calm, "positions": {**calm, "p99": None}, "nodes": calm, "socket_drops": 0, "tap_drops": 0,
-                "receptions": 1000, "records_lost": 0}
+    measured = {
+        "medium": calm,
+        "positions": {**calm, "p99": None},
+        "nodes": calm,
+        "socket_drops": 0,
+        "tap_drops": 0,
+        "receptions": 1000,
+        "records_lost": 0,
+    }
     assert fidelity.judge(measured, Fidelity(), []) == []
-    for change, words in (({"medium": {**calm, "p99": 0.02}}, "how late the medium ran is 20 ms, more than run.fidelity"
-                           ".medium = 10 ms"), ({"socket_drops": 5}, "5 frames were dropped"),
-                          ({"records_lost": 1}, "1 records were lost")):
+    for change, words in (
+        ({"medium": {**calm, "p99": 0.02}}, "how late the medium ran is 20 ms, more than run.fidelity.medium = 10 ms"),
+        ({"socket_drops": 5}, "5 frames were dropped"),
+        ({"records_lost": 1}, "1 records were lost"),
+    ):
         because = fidelity.judge({**measured, **change}, Fidelity(), [])
         assert len(because) == 1 and words in because[0]
     assert fidelity.judge(measured, Fidelity(), ["host 3 was killed"]) == ["host 3 was killed"]
@@ -207,7 +231,8 @@ def test_disagreements_name_a_pair():
     assert probe.disagreement([{1}, {0, 2}, {1}], expected) is None
     assert "host 2 hears host 0, which is out of its range" in probe.disagreement([{1}, {0}, {0}], expected)
     assert "host 1 does not hear host 0, which is in its range (and 1 more pairs)" in probe.disagreement(
-        [set(), set(), set()], expected)
+        [set(), set(), set()], expected
+    )
     assert not probe.complete([set(), {0}, set()], expected)
 
 

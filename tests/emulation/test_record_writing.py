@@ -1,4 +1,5 @@
 """Record files: exact lines, torn last lines, and a disk that is full."""
+
 from __future__ import annotations
 
 import os
@@ -13,13 +14,18 @@ from hypothesis import strategies as st
 
 from emulation import records
 
-VALUES = st.recursive(st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False)
-                      | st.text(), lambda inner: st.lists(inner, max_size=3)
-                      | st.dictionaries(st.text(max_size=5), inner, max_size=3), max_leaves=8)
+VALUES = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | st.text(),
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=5), inner, max_size=3),
+    max_leaves=8,
+)
 
 
-@given(st.dictionaries(st.text(min_size=1, max_size=8).filter(lambda name: name not in ("t", "node", "kind")), VALUES,
-                       max_size=4))
+@given(
+    st.dictionaries(
+        st.text(min_size=1, max_size=8).filter(lambda name: name not in ("t", "node", "kind")), VALUES, max_size=4
+    )
+)
 def test_a_line_is_the_json_of_its_record(tmp_path_factory, fields):
     path = tmp_path_factory.mktemp("records") / "7.jsonl"
     writer = records.RecordWriter(path, 7, lambda: 1.23456789)

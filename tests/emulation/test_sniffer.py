@@ -1,4 +1,5 @@
 """Captures of the kernel's interfaces: nothing lost, nothing added, what is lost counted, devices that come and go."""
+
 from __future__ import annotations
 
 import fcntl
@@ -104,6 +105,7 @@ def test_an_interface_may_go_down_and_away_and_return(tmp_path):
 @pytest.mark.needs("ip")
 def test_frames_of_another_kind_end_the_capture(tmp_path):
     """As when a radio goes to monitor mode: the file's head says what frames are in it."""
+
     def job() -> None:
         tap = device()
         sniffer = Sniffer(addresses.INTERFACE, tmp_path / "two.pcap")
@@ -141,15 +143,22 @@ def test_what_cannot_be_listened_to_is_one_sentence(tmp_path):
 
 def test_the_command(tmp_path):
     def command(*words: str) -> subprocess.CompletedProcess:
-        return subprocess.run([sys.executable, "-P", "-m", "cli", "capture", *words], capture_output=True, text=True,
-                              timeout=PATIENCE, env={**os.environ, "PYTHONPATH": str(ROOT)})
+        return subprocess.run(
+            [sys.executable, "-P", "-m", "cli", "capture", *words],
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE,
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
+        )
 
     out = str(tmp_path / "lo.pcap")
     done = command("lo", "--out", out, "--seconds", "0.2")
     assert done.returncode == 0 and "frames of lo; 0 dropped by the kernel" in done.stdout
     list(capture.read(tmp_path / "lo.pcap"))
-    for words, sign in ((("lo", "--out", out, "--seconds", "0.2"), "exists already"),
-                        (("nothing0", "--out", out + "2"), "there is no interface nothing0"),
-                        (("lo", "--out", str(tmp_path / "no/such/folder")), "choose another with --out")):
+    for words, sign in (
+        (("lo", "--out", out, "--seconds", "0.2"), "exists already"),
+        (("nothing0", "--out", out + "2"), "there is no interface nothing0"),
+        (("lo", "--out", str(tmp_path / "no/such/folder")), "choose another with --out"),
+    ):
         done = command(*words)
         assert done.returncode == 2 and done.stderr.startswith("roamcast: ") and sign in done.stderr

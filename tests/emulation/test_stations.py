@@ -1,4 +1,5 @@
 """Whose Ethernet address is whose: the plan's, those that hosts give themselves, and real devices behind ports."""
+
 from __future__ import annotations
 
 from emulation.addresses import NOBODY, mac

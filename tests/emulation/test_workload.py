@@ -1,4 +1,5 @@
 """The workload: what the filter language refuses is told before anything starts; who does what and when."""
+
 from __future__ import annotations
 
 import pytest
@@ -16,10 +17,16 @@ def table(**keys) -> Table:
     return Table(**{"kinds": 0, "subscriptions": 0, **keys})
 
 
-@pytest.mark.parametrize("keys, place", [
-    ({"subscribe": (Subscribe(filter="n exists"), Subscribe(filter="value >"))}, r"workload\.subscribe\[1\]\.filter: "),
-    ({"publish": (Publish(event={"a" * 300: 1}),)}, r"workload\.publish\[0\]\.event: "),
-])
+@pytest.mark.parametrize(
+    "keys, place",
+    [
+        (
+            {"subscribe": (Subscribe(filter="n exists"), Subscribe(filter="value >"))},
+            r"workload\.subscribe\[1\]\.filter: ",
+        ),
+        ({"publish": (Publish(event={"a" * 300: 1}),)}, r"workload\.publish\[0\]\.event: "),
+    ],
+)
 def test_what_no_node_would_take_is_named_with_its_key(keys, place):
     with pytest.raises(WorkloadError, match=place):
         check_workload(table(**keys))
@@ -32,12 +39,14 @@ def test_the_tables_bounds_are_the_nodes():
 
 
 def test_all_of_it_is_told_at_once_a_line_each():
-    plan = table(subscribe=(Subscribe(filter="value\n>"), Subscribe(filter="(")),
-                 publish=(Publish(event={"": 1}),))
+    plan = table(subscribe=(Subscribe(filter="value\n>"), Subscribe(filter="(")), publish=(Publish(event={"": 1}),))
     with pytest.raises(WorkloadError) as error:
         check_workload(plan)
     assert [told.split(": ")[0] for told in str(error.value).split("\n")] == [
-        "workload.subscribe[0].filter", "workload.subscribe[1].filter", "workload.publish[0].event"]
+        "workload.subscribe[0].filter",
+        "workload.subscribe[1].filter",
+        "workload.publish[0].event",
+    ]
 
 
 class Diary:
@@ -72,12 +81,15 @@ def diary(plan: Table, hosts: int = 2, seed: int = 1, end: float = 100.0, down: 
 
 
 def test_explicit_entries_happen_when_they_say():
-    plan = table(subscribe=(Subscribe(hosts=(1,), filter="n exists", at=3.0, until=7.0),),
-                 publish=(Publish(hosts=(0,), at=1.0, every=0.5, until=2.5, event={"n": 1}),
-                          Publish(at=50.0, event={"n": 2})))
+    plan = table(
+        subscribe=(Subscribe(hosts=(1,), filter="n exists", at=3.0, until=7.0),),
+        publish=(Publish(hosts=(0,), at=1.0, every=0.5, until=2.5, event={"n": 1}), Publish(at=50.0, event={"n": 2})),
+    )
     lines = diary(plan)
-    assert [line for line in lines if line[2] in ("+n exists", "-n exists")] == [(3.0, 1, "+n exists"),
-                                                                                 (7.0, 1, "-n exists")]
+    assert [line for line in lines if line[2] in ("+n exists", "-n exists")] == [
+        (3.0, 1, "+n exists"),
+        (7.0, 1, "-n exists"),
+    ]
     assert [line[:2] for line in lines if line[2] == {"n": 1}] == [(1.0, 0), (1.5, 0), (2.0, 0)]
     assert [line[:2] for line in lines if line[2] == {"n": 2}] == [(50.0, 0), (50.0, 1)]
 

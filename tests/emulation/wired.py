@@ -1,5 +1,6 @@
 """`roamcast` with the stations of wired_stations.py in place of Mininet-WiFi's: python -m tests.emulation.wired run
 ..."""
+
 from __future__ import annotations
 
 import dataclasses

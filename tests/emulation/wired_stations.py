@@ -3,6 +3,7 @@
 What is around Mininet-WiFi, the adapter, is then the real one: namespaces, captures, replay, faults, and the end of it
 all.
 """
+
 from __future__ import annotations
 
 import ctypes
@@ -32,8 +33,21 @@ def make(number: int, address: str, channel: socket.socket) -> int:
         while True:
             signal.pause()
     os.read(reading, 1)
-    ip("link", "add", "name", f"v{number}", "type", "veth", "peer", "name", "wlan0", "address", address,
-       "netns", str(pid))
+    ip(
+        "link",
+        "add",
+        "name",
+        f"v{number}",
+        "type",
+        "veth",
+        "peer",
+        "name",
+        "wlan0",
+        "address",
+        address,
+        "netns",
+        str(pid),
+    )
     ip("link", "set", f"v{number}", "master", "wire", "up")
     inside(pid, "link", "set", "wlan0", "up")
     return pid

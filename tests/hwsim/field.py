@@ -6,6 +6,7 @@ radio`, in a fork of this process that has everything imported: starting program
 
     python field.py OUT    writes what was published and delivered in each phase to OUT, as JSON
 """
+
 from __future__ import annotations
 
 import json
@@ -57,17 +58,41 @@ def fork(number: int, log: str, *words: str) -> int:
 
 
 def radio_up(number: int) -> None:
-    pid = fork(number, f"{number}.radio", "radio", "up", f"wlan{number}", "--ibss", "manet", "--channel", "1",
-               "--bssid", CELL,
-               "--address", f"10.77.0.{number + 1}/24")
+    pid = fork(
+        number,
+        f"{number}.radio",
+        "radio",
+        "up",
+        f"wlan{number}",
+        "--ibss",
+        "manet",
+        "--channel",
+        "1",
+        "--bssid",
+        CELL,
+        "--address",
+        f"10.77.0.{number + 1}/24",
+    )
     if os.waitpid(pid, 0)[1]:
         raise SystemExit((FOLDER / f"{number}.radio").read_text())
 
 
 def start(number: int) -> int:
-    return fork(number, f"{number}.node", "node", "--id", str(number), "--interface", f"wlan{number}", "--control",
-                str(FOLDER / f"{number}.sock"), "--records", str(FOLDER / f"{number}.jsonl"), "--state",
-                str(FOLDER / f"{number}.json"))
+    return fork(
+        number,
+        f"{number}.node",
+        "node",
+        "--id",
+        str(number),
+        "--interface",
+        f"wlan{number}",
+        "--control",
+        str(FOLDER / f"{number}.sock"),
+        "--records",
+        str(FOLDER / f"{number}.jsonl"),
+        "--state",
+        str(FOLDER / f"{number}.json"),
+    )
 
 
 def client(number: int) -> Client:
@@ -115,8 +140,11 @@ def phase(name: str) -> dict[str, object]:
         end = time.monotonic() + 10.0
         while not all(due <= found for found in heard) and time.monotonic() < end:
             listen(0.2)
-        return {"settled": round(seconds, 1), "due": len(due) * NODES,
-                "delivered": sum(len(due & found) for found in heard)}
+        return {
+            "settled": round(seconds, 1),
+            "due": len(due) * NODES,
+            "delivered": sum(len(due & found) for found in heard),
+        }
 
 
 def main(out: str) -> None:

@@ -16,6 +16,7 @@ it measures.
 `run` boots it; SHARE is /host in there, and SHARE/job is run as root in that folder. What it prints goes to SHARE/log,
 and here; its exit code to SHARE/code.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -36,15 +37,45 @@ LOCK = ROOT / "requirements.lock"
 SUITE = "bookworm"
 PROGRAMS = {"mmdebstrap": "mmdebstrap", "qemu-system-x86_64": "qemu-system-x86"}
 PACKAGES = ("kmod", "iproute2", "iw", "iputils-ping", "python3", "python3-venv", "wireless-regdb")
-LIBRARIES = ("annotated-types", "attrs", "cbor2", "idna", "numpy", "outcome", "pydantic", "pydantic-core",
-             "scapy", "scipy",
-             "sniffio", "sortedcontainers", "tomli-w", "trio", "typing-extensions", "typing-inspection")
+LIBRARIES = (
+    "annotated-types",
+    "attrs",
+    "cbor2",
+    "idna",
+    "numpy",
+    "outcome",
+    "pydantic",
+    "pydantic-core",
+    "scapy",
+    "scipy",
+    "sniffio",
+    "sortedcontainers",
+    "tomli-w",
+    "trio",
+    "typing-extensions",
+    "typing-inspection",
+)
 MODULES = ("virtio_pci", "9p", "9pnet_virtio", "mac80211_hwsim", "tun", "veth")
 MEMORY = 3072  # MiB
-LEFT_OUT = ("boot", "dev", "host", "kernel", "proc", "run", "sys", "tmp", "usr/share/doc", "usr/share/man",
-            "usr/share/locale",
-            "usr/share/zoneinfo", "usr/share/perl", "usr/lib/x86_64-linux-gnu/perl", "var/cache", "var/lib/apt",
-            "var/lib/dpkg")
+LEFT_OUT = (
+    "boot",
+    "dev",
+    "host",
+    "kernel",
+    "proc",
+    "run",
+    "sys",
+    "tmp",
+    "usr/share/doc",
+    "usr/share/man",
+    "usr/share/locale",
+    "usr/share/zoneinfo",
+    "usr/share/perl",
+    "usr/lib/x86_64-linux-gnu/perl",
+    "var/cache",
+    "var/lib/apt",
+    "var/lib/dpkg",
+)
 EMPTY = ("dev", "host", "proc", "run", "sys", "tmp")  # to mount on
 SECONDS = 600
 
@@ -82,10 +113,18 @@ def build(folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="guest-", dir=folder) as scratch:
         root = Path(scratch, "root")
-        _do("mmdebstrap", "--quiet", "--variant=minbase", "--mode=root", '--aptopt=APT::Install-Recommends "false"',
+        _do(
+            "mmdebstrap",
+            "--quiet",
+            "--variant=minbase",
+            "--mode=root",
+            '--aptopt=APT::Install-Recommends "false"',
             *(f"--dpkgopt=path-exclude=/usr/share/{part}/*" for part in ("doc", "man", "locale")),
-            f"--include={','.join(PACKAGES)}", f'--customize-hook=chroot "$1" sh -c \'{_quoted(GET_KERNEL)}\'',
-            SUITE, str(root))
+            f"--include={','.join(PACKAGES)}",
+            f"--customize-hook=chroot \"$1\" sh -c '{_quoted(GET_KERNEL)}'",
+            SUITE,
+            str(root),
+        )
         _install_libraries(root, Path(scratch, "wheels"))
         version = next((root / "kernel/lib/modules").iterdir()).name
         _modules(root, version)
@@ -116,9 +155,22 @@ def wheels(folder: Path) -> None:
     wanted = [entry.group() for entry in entries if entry is not None]
     folder.mkdir()
     (folder / "libraries.txt").write_text("\n".join(wanted) + "\n")
-    _do(*pip(), "download", "-q", "--no-deps", "--require-hashes", "--only-binary=:all:", "--python-version=3.11",
-        "--platform=manylinux_2_28_x86_64", "--platform=manylinux2014_x86_64", "--platform=manylinux_2_27_x86_64",
-        "-d", str(folder), "-r", str(folder / "libraries.txt"))
+    _do(
+        *pip(),
+        "download",
+        "-q",
+        "--no-deps",
+        "--require-hashes",
+        "--only-binary=:all:",
+        "--python-version=3.11",
+        "--platform=manylinux_2_28_x86_64",
+        "--platform=manylinux2014_x86_64",
+        "--platform=manylinux_2_27_x86_64",
+        "-d",
+        str(folder),
+        "-r",
+        str(folder / "libraries.txt"),
+    )
 
 
 def pip() -> list[str]:
@@ -134,9 +186,19 @@ def _install_libraries(root: Path, house: Path) -> None:
     inside = root / "wheels"
     shutil.copytree(house, inside)
     _do("chroot", str(root), "python3", "-m", "venv", "/opt/roamcast")
-    _do("chroot", str(root), "/opt/roamcast/bin/pip", "install", "-q", "--no-index", "--no-deps",
+    _do(
+        "chroot",
+        str(root),
+        "/opt/roamcast/bin/pip",
+        "install",
+        "-q",
+        "--no-index",
+        "--no-deps",
         "--find-links=/wheels",
-        "--require-hashes", "-r", "/wheels/libraries.txt")
+        "--require-hashes",
+        "-r",
+        "/wheels/libraries.txt",
+    )
     shutil.rmtree(inside)
 
 
@@ -164,7 +226,7 @@ def _write_kernel(packed: Path, unpacked: Path) -> None:
     image = packed.read_bytes()
     offset, length = struct.unpack_from("<II", image, 0x248)
     start = (image[0x1F1] + 1) * 512 + offset
-    unpacked.write_bytes(lzma.LZMADecompressor().decompress(image[start:start + length]))
+    unpacked.write_bytes(lzma.LZMADecompressor().decompress(image[start : start + length]))
 
 
 def _newc(root: Path) -> Iterator[bytes]:
@@ -206,14 +268,41 @@ def run(folder: Path, share: Path, seconds: float = SECONDS) -> tuple[int, str]:
         (share / name).unlink(missing_ok=True)
     if not os.access(share / "job", os.X_OK):
         raise NoGuest(f"{share / 'job'} is missing or cannot be executed")
-    command = ["nice", "-n", "10", "qemu-system-x86_64", "-accel", "tcg,thread=single,tb-size=512", "-icount",
-               "shift=0,sleep=off", "-rtc", "clock=vm",
-               "-cpu", "max", "-M", "pc", "-m", str(MEMORY), "-nodefaults", "-no-reboot",
-               "-display", "none", "-serial", f"file:{share / 'console'}", "-kernel", str(folder / "kernel"),
-               "-initrd", str(folder / "system"), "-append", "console=ttyS0 quiet panic=-1 mitigations=off nokaslr",
-               "-virtfs", f"local,path={share},mount_tag=host,security_model=none,multidevs=remap"]
-    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True) as machine:
+    command = [
+        "nice",
+        "-n",
+        "10",
+        "qemu-system-x86_64",
+        "-accel",
+        "tcg,thread=single,tb-size=512",
+        "-icount",
+        "shift=0,sleep=off",
+        "-rtc",
+        "clock=vm",
+        "-cpu",
+        "max",
+        "-M",
+        "pc",
+        "-m",
+        str(MEMORY),
+        "-nodefaults",
+        "-no-reboot",
+        "-display",
+        "none",
+        "-serial",
+        f"file:{share / 'console'}",
+        "-kernel",
+        str(folder / "kernel"),
+        "-initrd",
+        str(folder / "system"),
+        "-append",
+        "console=ttyS0 quiet panic=-1 mitigations=off nokaslr",
+        "-virtfs",
+        f"local,path={share},mount_tag=host,security_model=none,multidevs=remap",
+    ]
+    with subprocess.Popen(
+        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    ) as machine:
         try:
             said, _ = machine.communicate(timeout=seconds)
         except subprocess.TimeoutExpired:
@@ -223,15 +312,22 @@ def run(folder: Path, share: Path, seconds: float = SECONDS) -> tuple[int, str]:
     log = (share / "log").read_text(errors="replace") if (share / "log").exists() else ""
     with contextlib.suppress(OSError, ValueError):
         return int((share / "code").read_text()), log
-    raise NoGuest(f"the guest did not finish its job ({said.strip() or 'it stopped by itself'}); see "
-                  f"{share / 'console'} and {share / 'log'}, which ends with: {log[-500:]}")
+    raise NoGuest(
+        f"the guest did not finish its job ({said.strip() or 'it stopped by itself'}); see "
+        f"{share / 'console'} and {share / 'log'}, which ends with: {log[-500:]}"
+    )
 
 
 def _do(*command: str) -> None:
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True,
-                          errors="replace",
-                          env={**os.environ, "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8"})
+    done = subprocess.run(
+        command,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
+        env={**os.environ, "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8"},
+    )
     if done.returncode:
         raise NoGuest(f"{' '.join(command)[:200]} failed: {done.stdout[-2000:]}")
 

@@ -6,6 +6,7 @@ What was sent is in the captures of the senders' radios, and what the medium dec
 In ad hoc mode mac80211 takes no data frame from a station that it does not know (ieee80211_802_1x_port_control), and
 knows one by its first frame of any kind, which is therefore lost unless it is a beacon. Such frames are counted apart.
 """
+
 from __future__ import annotations
 
 import base64
@@ -65,8 +66,9 @@ def compare(run: Path) -> Found:
                 invented += heard and receiver not in delivered
                 if receiver != sender and receiver not in collided and not new:
                     distance = locator.distance(sender, receiver, time)
-                    chance = propagation.probability(sender, receiver, time,
-                                                     True) if distance <= propagation.reach else 0.0
+                    chance = (
+                        propagation.probability(sender, receiver, time, True) if distance <= propagation.reach else 0.0
+                    )
                     entry = bins[int(distance / BIN)]
                     for k, more in enumerate((1, heard, chance, chance * (1.0 - chance))):
                         entry[k] += more
@@ -106,13 +108,17 @@ def _broadcasts(run: Path, sender: int, duration: float):
         if note["from"] == sender and note["to"] is None:
             notes[round(note["t"], 6)] = note
     for at, data in capture.read(run / "captures" / f"{sender}.pcap"):
-        frame = data[int.from_bytes(data[2:4], "little"):]
+        frame = data[int.from_bytes(data[2:4], "little") :]
         time = round(at / 1e9 - epoch, 6)
         ours = frame[:1] == b"\x08" and frame[10:16] == addresses.mac(sender) and frame[4] & 1
-        if not ours or frame[24 + 6:24 + 8] != b"\x08\x00" or frame[UDP - 8:UDP
-                                                                    - 4] != wire.PORT.to_bytes(2, "big") * 2:
+        if (
+            not ours
+            or frame[24 + 6 : 24 + 8] != b"\x08\x00"
+            or frame[UDP - 8 : UDP - 4] != wire.PORT.to_bytes(2, "big") * 2
+        ):
             continue
-        note = next((notes[near] for near in (time, round(time - 1e-6, 6), round(time + 1e-6, 6)) if near in notes),
-                    None)
+        note = next(
+            (notes[near] for near in (time, round(time - 1e-6, 6), round(time + 1e-6, 6)) if near in notes), None
+        )
         if note is not None and FIRST <= time <= duration - LAST:
             yield time, wire.decode(frame[UDP:], b"").counter, note

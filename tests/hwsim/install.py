@@ -4,6 +4,7 @@
 
 runs a scenario in the world hwsim in the guest; its run directory is copied to OUT.
 """
+
 from __future__ import annotations
 
 import hashlib
@@ -50,13 +51,27 @@ def roamcast(share: Path) -> None:
             if (guest.ROOT / name).exists():
                 shutil.copy(guest.ROOT / name, scratch)
         house.mkdir(exist_ok=True)
-        done = subprocess.run([*guest.pip(), "wheel", "-q", "--no-deps", "-w",
-                               str(house), scratch], capture_output=True, text=True)
+        done = subprocess.run(
+            [*guest.pip(), "wheel", "-q", "--no-deps", "-w", str(house), scratch], capture_output=True, text=True
+        )
         if done.returncode:
             raise guest.NoGuest(f"Roamcast's wheel cannot be made: {done.stderr[-1000:]}")
-    done = subprocess.run([*guest.pip(), "install", "-q", "--no-index", "--no-deps", "--target", str(share / "site"),
-                           "--find-links",
-                           str(house), "roamcast"], capture_output=True, text=True)
+    done = subprocess.run(
+        [
+            *guest.pip(),
+            "install",
+            "-q",
+            "--no-index",
+            "--no-deps",
+            "--target",
+            str(share / "site"),
+            "--find-links",
+            str(house),
+            "roamcast",
+        ],
+        capture_output=True,
+        text=True,
+    )
     if done.returncode:
         raise guest.NoGuest(f"Roamcast cannot be installed for the guest: {done.stderr[-1000:]}")
 
@@ -80,12 +95,16 @@ def run(scenario: Path, share: Path, seconds: float, options: str = "") -> tuple
     share.mkdir(exist_ok=True)
     shutil.copytree(guest.ROOT / "topologies", share / "topologies", dirs_exist_ok=True)
     shutil.copy(scenario, share / "topologies" / scenario.name)
-    code, said = do(share, f"""
+    code, said = do(
+        share,
+        f"""
 code=0
 {ROAMCAST} run /host/topologies/{scenario.name} --world hwsim --no-analysis --out run {options} || code=$?
 cp -r run /host/run || true
 exit $code
-""", seconds)
+""",
+        seconds,
+    )
     if not (share / "run" / "manifest.json").exists():
         raise guest.NoGuest(f"roamcast run ended with {code}: {said}")
     return share / "run", said

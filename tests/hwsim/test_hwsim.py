@@ -2,6 +2,7 @@
 
 Minutes; run by name: `roamcast test --hwsim`.
 """
+
 from __future__ import annotations
 
 import json
@@ -33,7 +34,9 @@ def test_ten_field_nodes_talk_over_ibss(tmp_path):
 
 def test_a_capture_in_monitor_mode_knows_signals_and_leaves_no_interface(tmp_path):
     share = tmp_path / "share"
-    code, said = install.do(share, f"""
+    code, said = install.do(
+        share,
+        f"""
 modprobe mac80211_hwsim radios=2
 sleep 2
 {install.ROAMCAST} radio up wlan0 --ibss manet --channel 1 --address 10.77.0.1/24
@@ -44,7 +47,9 @@ sleep 5
 {install.ROAMCAST} capture wlan0 --monitor --seconds 5 --out air.pcap
 {install.ROAMCAST} dissect air.pcap > /host/frames
 iw dev > /host/left
-""", SECONDS)
+""",
+        SECONDS,
+    )
     assert code == 0, said
     frames = (share / "frames").read_text().splitlines()
     print("\n".join(frames[:2]))
@@ -63,8 +68,10 @@ def test_who_heard_whom_is_what_the_radio_model_says(tmp_path):
     assert fidelity["tap_drops"] == fidelity["tap_refused"] == fidelity["socket_drops"] == 0
     assert fidelity["valid"], fidelity["invalid_because"]
     found = heard.compare(run)
-    print(f"{found.decided} receptions; {found.first} were a station's first frame, {found.lost} lost, "
-          f"{found.invented} invented")
+    print(
+        f"{found.decided} receptions; {found.first} were a station's first frame, {found.lost} lost, "
+        f"{found.invented} invented"
+    )
     print("    m  pairs  heard   model")
     for span in found.bins:
         print(f"{span.least:5.0f} {span.pairs:6} {span.heard / span.pairs:6.3f} {span.expected / span.pairs:7.3f}")

@@ -38,20 +38,30 @@ def _bomb(unit: bytes) -> bytes:
     return member * (MEGABYTE // len(member))
 
 
-@pytest.mark.parametrize(("name", "unit", "problem"), [
-    ("one line.movements", b"0 ", "a line of more than 16 MiB"),
-    ("many hosts.movements", b"0 0 0\n", "more than 100000 nodes"),
-    ("long lines.movements", b"00 " * 300_000 + b"\n", "unpacks to more than 20 times its size"),
-    ("many legs.tcl", b'$ns_ at 1 "$node_(0) setdest 1 2 3"\n' + b" " * 200 + b"\n",
-     "unpacks to more than 20 times its size"),
-    ("comments.tcl", b"#" * 1000 + b"\n", "unpacks to more than 20 times its size"),
-    ("goes on.tcl", b"#" * 5000 + b"\\\n", "more than 1 MiB in lines continued"),
-])
+@pytest.mark.parametrize(
+    ("name", "unit", "problem"),
+    [
+        ("one line.movements", b"0 ", "a line of more than 16 MiB"),
+        ("many hosts.movements", b"0 0 0\n", "more than 100000 nodes"),
+        ("long lines.movements", b"00 " * 300_000 + b"\n", "unpacks to more than 20 times its size"),
+        (
+            "many legs.tcl",
+            b'$ns_ at 1 "$node_(0) setdest 1 2 3"\n' + b" " * 200 + b"\n",
+            "unpacks to more than 20 times its size",
+        ),
+        ("comments.tcl", b"#" * 1000 + b"\n", "unpacks to more than 20 times its size"),
+        ("goes on.tcl", b"#" * 5000 + b"\\\n", "more than 1 MiB in lines continued"),
+    ],
+)
 def test_a_bomb_takes_little_memory(tmp_path, name, unit, problem):
     (tmp_path / name).write_bytes(_bomb(unit))
     (tmp_path / "x.toml").write_text(f'[run]\nduration = 60\n[mobility]\ntrace = "{name}"\n')
-    child = subprocess.run([sys.executable, "-P", "-c", _CHILD, str(ROOT), str(tmp_path / "x.toml")],
-                           capture_output=True, text=True, check=True)
+    child = subprocess.run(
+        [sys.executable, "-P", "-c", _CHILD, str(ROOT), str(tmp_path / "x.toml")],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
     assert problem in child.stderr and child.stderr.count("\n") == 1
     assert int(child.stdout) << 10 < MOST_MEMORY
 
@@ -73,14 +83,19 @@ def _zip(text: bytes) -> bytes:
     return file.getvalue()
 
 
-@pytest.mark.parametrize(("pack", "problem"), [
-    (bz2.compress, "bzip2"), (lzma.compress, "xz"), (_zip, "zip"),
-    (lambda text: text.decode().encode("utf-16"), "UTF-16"),
-    (lambda text: b"\xef\xbb\xbf" + text, None),
-    (lambda text: text.replace(b"\n", b"\r"), None),
-    (lambda text: gzip.compress(text[:6]) + gzip.compress(text[6:]), None),
-    (lambda text: "# gr\xfcn\n".encode("latin-1") + text, "UTF-8"),
-])
+@pytest.mark.parametrize(
+    ("pack", "problem"),
+    [
+        (bz2.compress, "bzip2"),
+        (lzma.compress, "xz"),
+        (_zip, "zip"),
+        (lambda text: text.decode().encode("utf-16"), "UTF-16"),
+        (lambda text: b"\xef\xbb\xbf" + text, None),
+        (lambda text: text.replace(b"\n", b"\r"), None),
+        (lambda text: gzip.compress(text[:6]) + gzip.compress(text[6:]), None),
+        (lambda text: "# gr\xfcn\n".encode("latin-1") + text, "UTF-8"),
+    ],
+)
 def test_packings_and_encodings_are_read_or_named(tmp_path, pack, problem):
     (tmp_path / "x.movements").write_bytes(pack(b"0 1 2\n0 3 4\n"))
     if problem is None:

@@ -13,24 +13,31 @@ def _read(tmp_path, text, name="x.movements", **options):
     return mobility.read(tmp_path / name, **options)
 
 
-@pytest.mark.parametrize(("waypoints", "lives"), [
-    ("50 9 9 1 60 8 8 0", [[50, np.inf]]),  # comes at 50 s
-    ("50 9 9 2 60 8 8 0", [[-np.inf, 50]]),  # was there until then
-    ("50 9 9 1 55 8 8 2 60 8 8 1", [[50, 55], [60, np.inf]]),
-    ("0 9 9 2 50 9 9 2 60 8 8 1", [[60, np.inf]]),
-    ("0 9 9 1 50 9 9 0", [[-np.inf, np.inf]]),
-    ("0 9 9 2 50 9 9 0", []),
-])
+@pytest.mark.parametrize(
+    ("waypoints", "lives"),
+    [
+        ("50 9 9 1 60 8 8 0", [[50, np.inf]]),  # comes at 50 s
+        ("50 9 9 2 60 8 8 0", [[-np.inf, 50]]),  # was there until then
+        ("50 9 9 1 55 8 8 2 60 8 8 1", [[50, 55], [60, np.inf]]),
+        ("0 9 9 2 50 9 9 2 60 8 8 1", [[60, np.inf]]),
+        ("0 9 9 1 50 9 9 0", [[-np.inf, np.inf]]),
+        ("0 9 9 2 50 9 9 0", []),
+    ],
+)
 def test_the_first_status_of_a_node_tells_what_was_before_it(tmp_path, waypoints, lives):
     movement = _read(tmp_path, "\n".join(f"0 1 1 0 90 2 2 0 {waypoints}".split()) + "\n", "x.movements")
     assert movement.trajectories[1].lives.tolist() == lives
     assert not any("had not left" in note for note in movement.notes)
 
 
-@pytest.mark.parametrize(("waypoints", "count", "when"), [
-    ("0 9 9 0 50 9 9 1 60 8 8 0", 1, "host 1 at 50 s"), ("50 9 9 1 60 8 8 1 70 8 8 1", 2, "host 1 at 60 s"),
-    ("0 9 9 2 50 9 9 1 60 8 8 1", 1, "host 1 at 60 s"),
-])
+@pytest.mark.parametrize(
+    ("waypoints", "count", "when"),
+    [
+        ("0 9 9 0 50 9 9 1 60 8 8 0", 1, "host 1 at 50 s"),
+        ("50 9 9 1 60 8 8 1 70 8 8 1", 2, "host 1 at 60 s"),
+        ("0 9 9 2 50 9 9 1 60 8 8 1", 1, "host 1 at 60 s"),
+    ],
+)
 def test_hosts_that_are_back_without_having_left_are_said(tmp_path, waypoints, count, when):
     movement = _read(tmp_path, "\n".join(f"0 1 1 0 90 2 2 0 {waypoints}".split()) + "\n", "x.movements")
     assert [note for note in movement.notes if f"had not left, {count} in all (the first: {when})" in note]
@@ -61,12 +68,18 @@ def test_comments_that_say_what_params_should_are_told_not_to_be_read(tmp_path, 
     assert "the comment in line 1 about " in note and movement.duration == 30
 
 
-@pytest.mark.parametrize(("comments", "told"), [
-    (("# node 1", "# node 2"), "the comment in line 1 names node 1, but the host after it is 0"),
-    (("# Node 0", "#node: 2"), "the comment in line 3 names node 2, but the host after it is 1"),
-    (("# id=7", "# id=3"), "line 1 names id 7"), (("## host #5", "# host #6"), "line 1 names host 5"),
-    (("# node 0", "# node 1"), None), (("# 17 nodes", "# nodes: 2"), None), (("# node 1.5 kg", "# made by node"), None),
-])
+@pytest.mark.parametrize(
+    ("comments", "told"),
+    [
+        (("# node 1", "# node 2"), "the comment in line 1 names node 1, but the host after it is 0"),
+        (("# Node 0", "#node: 2"), "the comment in line 3 names node 2, but the host after it is 1"),
+        (("# id=7", "# id=3"), "line 1 names id 7"),
+        (("## host #5", "# host #6"), "line 1 names host 5"),
+        (("# node 0", "# node 1"), None),
+        (("# 17 nodes", "# nodes: 2"), None),
+        (("# node 1.5 kg", "# made by node"), None),
+    ],
+)
 def test_comments_that_number_hosts_in_another_way_are_said(tmp_path, comments, told):
     movement = _read(tmp_path, f"{comments[0]}\n0 1 1 30 9 9\n{comments[1]}\n0 2 2 30 5 5\n", "x.movements")
     assert [told in note for note in movement.notes] == ([True] if told else [])
@@ -75,8 +88,10 @@ def test_comments_that_number_hosts_in_another_way_are_said(tmp_path, comments, 
 @pytest.mark.parametrize("first", [0, 1])
 def test_ids_where_x_stands_are_told(tmp_path, first):
     rows = [f"0 {first + host} {5 * host} {20 + host} 3 3" for host in range(3)]
-    assert any(f"count {first}, {first + 1}, {first + 2}, .., as ids do" in note
-               for note in _read(tmp_path, "\n".join(rows) + "\n", "x.movements").notes)
+    assert any(
+        f"count {first}, {first + 1}, {first + 2}, .., as ids do" in note
+        for note in _read(tmp_path, "\n".join(rows) + "\n", "x.movements").notes
+    )
     (tmp_path / "x.params").write_text("nn=3\n")
     assert not any("as ids do" in note for note in _read(tmp_path, "\n".join(rows) + "\n", "x.movements").notes)
     (tmp_path / "x.params").unlink()
@@ -84,25 +99,37 @@ def test_ids_where_x_stands_are_told(tmp_path, first):
         assert not any("as ids do" in note for note in _read(tmp_path, "\n".join(others) + "\n", "x.movements").notes)
 
 
-@pytest.mark.parametrize(("between", "second", "hosts", "told"), [
-    ("\n", 13, 1, True), ("# node 1\n", 13, 1, True), ("", 13, 1, False), ("# by hand\n", 13, 1, False),
-    ("\n", 0, 2, False), ("# node 1\n", 0, 2, False),
-])
+@pytest.mark.parametrize(
+    ("between", "second", "hosts", "told"),
+    [
+        ("\n", 13, 1, True),
+        ("# node 1\n", 13, 1, True),
+        ("", 13, 1, False),
+        ("# by hand\n", 13, 1, False),
+        ("\n", 0, 2, False),
+        ("# node 1\n", 0, 2, False),
+    ],
+)
 def test_what_may_part_nodes_of_disaster_area_and_does_not_is_said(tmp_path, between, second, hosts, told):
     text = "# node 0\n0\n1\n1\n0\n12\n6\n6\n0\n" + between + f"{second}\n2\n2\n0\n20\n3\n3\n0\n\n"
     movement = _read(tmp_path, text, "x.movements")
     assert len(movement) == hosts
     assert [note for note in movement.notes if "no new node begins there" in note or "speaks of" in note] == (
         ["found a blank line or a node's comment where no time decreases (line 10, 1 in all): no new node begins there"]
-        if told else [])
+        if told
+        else []
+    )
     (tmp_path / "x.params").write_text(f"nn={hosts}\n")
     assert not any("no new node" in note for note in _read(tmp_path, text, "x.movements").notes)
 
 
 def test_places_that_may_mean_absence_are_said(tmp_path):
-    for text, told in (("0 5 5 10 -1 -1 20 5 5\n0 6 6 20 8 8\n", ["1 of 5 places is -1, -1 and no others are below 0"]),
-                       ("0 -1 -1 10 -1 -1 20 5 5\n0 6 6 20 8 8\n", ["2 of 5 places"]),
-                       ("0 5 5 10 -1 -1 20 5 -5\n0 6 6 20 8 8\n", []), ("0 5 5 10 -1 1 20 5 5\n0 6 6 20 8 8\n", [])):
+    for text, told in (
+        ("0 5 5 10 -1 -1 20 5 5\n0 6 6 20 8 8\n", ["1 of 5 places is -1, -1 and no others are below 0"]),
+        ("0 -1 -1 10 -1 -1 20 5 5\n0 6 6 20 8 8\n", ["2 of 5 places"]),
+        ("0 5 5 10 -1 -1 20 5 -5\n0 6 6 20 8 8\n", []),
+        ("0 5 5 10 -1 1 20 5 5\n0 6 6 20 8 8\n", []),
+    ):
         notes = _read(tmp_path, text, "x.movements").notes
         assert len(notes) == len(told) and all(map(str.startswith, notes, told))
 

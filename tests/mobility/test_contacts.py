@@ -114,9 +114,9 @@ def test_turning_within_range_is_one_contact():
 
 def test_turning_back_on_the_border_is_two_contacts_or_a_touch():
     """Comes to exactly the radius and turns back: inside before, touching, inside after: one contact."""
-    assert _movement([(0, 0, 0)], [(0, 0, 0), (5, 5, 0), (10, 0, 0)], duration=10.0).contacts(
-        5.0
-    ).tolist() == [(0, 1, 0.0, 10.0)]
+    assert _movement([(0, 0, 0)], [(0, 0, 0), (5, 5, 0), (10, 0, 0)], duration=10.0).contacts(5.0).tolist() == [
+        (0, 1, 0.0, 10.0)
+    ]
     outside = _movement([(0, 0, 0)], [(0, 10, 0), (5, 5, 0), (10, 10, 0)], duration=10.0).contacts(5.0)
     assert outside.tolist() == [(0, 1, 5.0, 5.0)]
 
@@ -135,9 +135,7 @@ def test_no_contact_with_a_host_that_is_absent():
 
 
 def test_a_jump_takes_no_time():
-    movement = _movement(
-        [(0, 0, 0)], [(0, 1, 0), (7, 1, 0), (7, 100, 0), (9, 100, 0), (9, 2, 0)], duration=20.0
-    )
+    movement = _movement([(0, 0, 0)], [(0, 1, 0), (7, 1, 0), (7, 100, 0), (9, 100, 0), (9, 2, 0)], duration=20.0)
     assert movement.contacts(5.0).tolist() == [(0, 1, 0.0, 7.0), (0, 1, 9.0, 20.0)]
 
 
@@ -228,14 +226,20 @@ def test_a_crowd_past_counting_is_refused_before_it_takes_the_memory(monkeypatch
 def _comers(seed: int) -> Movement:
     """Hosts that wander far apart, some of them absent for a while."""
     movement = random_waypoint(40, (3000, 3000), (1, 20), (0, 10), 120, seed)
-    parts = [Trajectory(t.times, t.points, ((20.0, 50.0), (70.0, 71.0)) if k % 5 == 0 else None)
-             for k, t in enumerate(movement.trajectories)]
+    parts = [
+        Trajectory(t.times, t.points, ((20.0, 50.0), (70.0, 71.0)) if k % 5 == 0 else None)
+        for k, t in enumerate(movement.trajectories)
+    ]
     return Movement(movement.names, parts, 120)
 
 
-@pytest.mark.parametrize(("radius", "seed"), [
-    *(pytest.param(0.5, seed, marks=pytest.mark.slow) for seed in range(2)),
-    *((radius, seed) for radius in (40.0, 400.0) for seed in range(6))])
+@pytest.mark.parametrize(
+    ("radius", "seed"),
+    [
+        *(pytest.param(0.5, seed, marks=pytest.mark.slow) for seed in range(2)),
+        *((radius, seed) for radius in (40.0, 400.0) for seed in range(6)),
+    ],
+)
 def test_who_ever_meets_somebody_is_who_has_a_contact(seed, radius):
     movement = _comers(seed)
     contacts = movement.contacts(radius)

@@ -25,9 +25,7 @@ def movements(draw, dimensions=None, jumps=True, absence=True):
         steps = draw(st.lists(st.floats(0.0 if jumps else 0.5, 50.0).map(lambda v: round(v, 5)), max_size=6))
         times = np.cumsum([draw(st.sampled_from([0.0, 0.0, 3.25])), *steps])
         points = draw(st.lists(st.tuples(*[coordinates] * d), min_size=len(times), max_size=len(times)))
-        lives = (
-            draw(st.sampled_from([None, [(2.0, 9.5)], [(-np.inf, 5.0), (8.0, np.inf)]])) if absence else None
-        )
+        lives = draw(st.sampled_from([None, [(2.0, 9.5)], [(-np.inf, 5.0), (8.0, np.inf)]])) if absence else None
         parts.append(mobility.Trajectory(times, np.array(points), lives))
     return mobility.Movement([str(k) for k in range(len(parts))], parts, draw(st.integers(0, 400)) / 4)
 
@@ -206,8 +204,11 @@ def test_bonnmotion_params_declare_the_duration_even_of_a_gzipped_file(tmp_path)
         ("x.tcl", '$ns_ at 1 "$node_(0) setdest 1 2"\n', ":1: found setdest with 2 numbers; expected x y speed"),
         ("x.tcl", '$ns_ at 1 "$node_(0) setdest 1 2 3 4 5"\n', ":1: found setdest with 5 numbers"),
         ("x.tcl", '$ns_ at 1 "$node_(0) setdest 1 2 -3"\n', ":1: found speed -3; expected 0 m/s (stop) or more"),
-        ("x.tcl", '$ns_ at 1 "$node_($i) setdest 1 2 3"\n',
-         ':1: found "$node_($i)"; expected a node, such as $node_(0)'),
+        (
+            "x.tcl",
+            '$ns_ at 1 "$node_($i) setdest 1 2 3"\n',
+            ':1: found "$node_($i)"; expected a node, such as $node_(0)',
+        ),
         ("x.tcl", '$ns_ at $t "$node_(0) setdest 1 2 3"\n', ':1: found "$t"; expected a number'),
         ("x.tcl", "$node_(0) setdest 1 2 3\n", "`$ns_ at TIME"),
         ("x.tcl", '$ns_ at 5 "$node_(0) set X_ 3"\n', ":1: found X_ set at a time"),
@@ -252,8 +253,12 @@ def test_errors_of_files(tmp_path):
 
 def test_the_page_has_each_format_with_its_endings():
     page = (Path(__file__).resolve().parents[2] / "docs" / "mobility.md").read_text(encoding="utf-8")
-    formats, endings = (re.search(rf"^\| {row} \| (.*) \|$", page, re.MULTILINE).group(1).split(" | ")
-                        for row in ("`format`", "recognized by its name"))
-    told = {name.strip("`"): set(re.findall(r"`(\.\w+)`", cell)) - {".gz"}
-            for name, cell in zip(formats, endings, strict=True)}
+    formats, endings = (
+        re.search(rf"^\| {row} \| (.*) \|$", page, re.MULTILINE).group(1).split(" | ")
+        for row in ("`format`", "recognized by its name")
+    )
+    told = {
+        name.strip("`"): set(re.findall(r"`(\.\w+)`", cell)) - {".gz"}
+        for name, cell in zip(formats, endings, strict=True)
+    }
     assert told == {name: set(trace.FORMATS[name].ENDINGS) for name in told} and len(told) > 1

@@ -43,7 +43,7 @@ KNOWN = {
     "eel": ("EMANE", "0.0  nem:1 location gps 40.025495,-74.315441,3.0\n"),
     "ns-3": ("ns-3", "now=+0ns node=0 pos=1.000:1.000:0.000 vel=-0.293:-0.956:0.000\n"),
     "glomosim": ("GloMoSim", "0 502.9S (48.4, 235.5, 0.0)\n0 531.4S (48.4, 235.5, 0.0)\n"),
-    "wiseml": ("WiseML", "<timestamp>0.0</timestamp>\n<node id=\"0\">\n"),
+    "wiseml": ("WiseML", '<timestamp>0.0</timestamp>\n<node id="0">\n'),
     "ansim": ("ANSim", "<simulation>\n<mobility>\n"),
     "geojson": ("GeoJSON", '{"type":"FeatureCollection"}\n'),
     "json": ("JSON", '[{"node": 1}]\n'),
@@ -63,9 +63,14 @@ def test_a_known_format_is_named_and_refused(tmp_path, name, format):
     assert 'give "bonnmotion" or "ns2"' not in str(caught.value)
 
 
-@pytest.mark.parametrize(("row", "told"), [
-    ("{0} {1} {2}", "contacts"), ("{0} {1} {2}.5 {3} 1.5 90", "a table"), ("{0} 99 {2} {3} 1 0", "contact intervals"),
-])
+@pytest.mark.parametrize(
+    ("row", "told"),
+    [
+        ("{0} {1} {2}", "contacts"),
+        ("{0} {1} {2}.5 {3} 1.5 90", "a table"),
+        ("{0} 99 {2} {3} 1 0", "contact intervals"),
+    ],
+)
 def test_a_table_is_known_by_all_of_it(tmp_path, row, told):
     """Its first instant, or its first node, may have more lines than are looked at closely."""
     lines = [row.format(20 * (k // 60), k % 60, 100 + k, 200 + k) for k in range(120)]
@@ -74,27 +79,33 @@ def test_a_table_is_known_by_all_of_it(tmp_path, row, told):
         mobility.read(tmp_path / "x.movements")
 
 
-@pytest.mark.parametrize(("format", "text", "cure"), [
-    ("bonnmotion", "# x\n$node_(0) set X_ 4\n", 'format = "ns2"'),
-    (None, '$ns_ at 1 "$node_(0) setdest 1 2 3"\n', 'format = "ns2"'),
-    ("ns2", "0 1 2 10 11 2\n0 3 4 10 5 6\n", 'format = "bonnmotion"'),
-])
+@pytest.mark.parametrize(
+    ("format", "text", "cure"),
+    [
+        ("bonnmotion", "# x\n$node_(0) set X_ 4\n", 'format = "ns2"'),
+        (None, '$ns_ at 1 "$node_(0) setdest 1 2 3"\n', 'format = "ns2"'),
+        ("ns2", "0 1 2 10 11 2\n0 3 4 10 5 6\n", 'format = "bonnmotion"'),
+    ],
+)
 def test_the_other_format_that_is_read_is_named(tmp_path, format, text, cure):
     (tmp_path / "x.dat").write_text(text)
     with pytest.raises(TraceError, match=cure):
         mobility.read(tmp_path / "x.dat", format)
 
 
-@pytest.mark.parametrize("text", [
-    "0 1 2\n0 3 4\n0 5 6\n",  # hosts that stand
-    "0 1 2 900 1 2\n0 3 4 900 5 6\n0 3 4 900 8 6\n",
-    "10 150 150 20 250 150\n10 100 100 20 200 100\n",
-    "1 100 100 3 175 100 6 175 250\n1 300 100 3 225 100 6 225 250\n",
-    "0 1.5 2 10 1 0\n",
-    "0 1 2 100 1 0\n",
-    "0 1 2\n0 3 4 9 7 7\n5 5 6 7 3 3 8 1 1\n",
-    "#3D\n0 1 2 3\n0 4 5 6\n",
-])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "0 1 2\n0 3 4\n0 5 6\n",  # hosts that stand
+        "0 1 2 900 1 2\n0 3 4 900 5 6\n0 3 4 900 8 6\n",
+        "10 150 150 20 250 150\n10 100 100 20 200 100\n",
+        "1 100 100 3 175 100 6 175 250\n1 300 100 3 225 100 6 225 250\n",
+        "0 1.5 2 10 1 0\n",
+        "0 1 2 100 1 0\n",
+        "0 1 2\n0 3 4 9 7 7\n5 5 6 7 3 3 8 1 1\n",
+        "#3D\n0 1 2 3\n0 4 5 6\n",
+    ],
+)
 def test_bonnmotion_files_are_not_taken_for_another_format(tmp_path, text):
     (tmp_path / "x.movements").write_text(text)
     assert len(mobility.read(tmp_path / "x.movements")) == len([line for line in text.split("\n") if line[:1] > "#"])
@@ -116,16 +127,29 @@ def test_random_movements_without_params_are_read(tmp_path):
     for _ in range(200):
         hosts, waypoints = draw.integers(1, 6), draw.integers(2, 4)
         end = int(draw.integers(50, 900))
-        lines = [" ".join(f"{t} {draw.integers(0, 500)} {draw.integers(0, 500)}"
-                          for t in np.linspace(0, end, waypoints))
-                 for _ in range(hosts)]
+        lines = [
+            " ".join(f"{t} {draw.integers(0, 500)} {draw.integers(0, 500)}" for t in np.linspace(0, end, waypoints))
+            for _ in range(hosts)
+        ]
         (tmp_path / "x.movements").write_text("\n".join(lines))
         assert len(mobility.read(tmp_path / "x.movements")) == hosts
 
 
-SECRETS = ["root:$6$Xq9secretsecret:19700:0:99999:7:::", "token hunter2secret", "UUID=12secret-34 / ext4 defaults 0 1",
-           "-----BEGIN OPENSSH PRIVATE secret-----", "export KEY=$secret", '{"secret": 1}', "$secret = 5", "secret",
-           "set password secret", "setdest secret", "a,b,secret", "<secret/>", "at secret setdest $secret"]
+SECRETS = [
+    "root:$6$Xq9secretsecret:19700:0:99999:7:::",
+    "token hunter2secret",
+    "UUID=12secret-34 / ext4 defaults 0 1",
+    "-----BEGIN OPENSSH PRIVATE secret-----",
+    "export KEY=$secret",
+    '{"secret": 1}',
+    "$secret = 5",
+    "secret",
+    "set password secret",
+    "setdest secret",
+    "a,b,secret",
+    "<secret/>",
+    "at secret setdest $secret",
+]
 
 
 @pytest.mark.parametrize("format", [None, "bonnmotion", "ns2"])

@@ -32,31 +32,43 @@ def test_cars_that_come_late_are_told_with_whatever_speed_they_depart(tmp_path, 
     lines = [line for car in range(3) for line in _car(car, 5 * car, speed)]
     text = "\n".join(line for _, line in (sorted(lines, key=lambda line: line[0]) if by_time else lines)) + "\n"
     [note] = _notes(tmp_path, text, "mobility.tcl")
-    assert note.startswith("2 hosts (1, 2) with a first setdest to where they are, as SUMO writes for a car that "
-                           "appears then: they stay at their")
+    assert note.startswith(
+        "2 hosts (1, 2) with a first setdest to where they are, as SUMO writes for a car that "
+        "appears then: they stay at their"
+    )
     (tmp_path / "activity.tcl").write_text("".join(f'$ns_ at {5.0 * car} "$g({car}) start"\n' for car in range(3)))
     assert not any("as SUMO writes" in note for note in mobility.read(tmp_path / "mobility.tcl").notes)
     at_once = "\n".join(line for car in range(3) for _, line in _car(car, 0, speed)) + "\n"
     assert not _notes(tmp_path, at_once, "together.tcl"), "all come at 0"
 
 
-LEGS = '$node_(0) set X_ 1\n$node_(0) set Y_ 1\n$ns_ at 5 "$node_(0) setdest 9 9 ' \
+LEGS = (
+    '$node_(0) set X_ 1\n$node_(0) set Y_ 1\n$ns_ at 5 "$node_(0) setdest 9 9 '
     '1"\n$ns_ at {} "$node_(0) setdest 30 9 1"\n'
+)
 
 
 @pytest.mark.parametrize(("last", "told"), [(900, True), (100.5, True), (100, False), (99, False)])
 def test_legs_behind_the_end_that_the_parameters_declare_are_told(tmp_path, last, told):
     notes = _notes(tmp_path, LEGS.format(last), "x.ns_movements", ns_params="set val(duration) 100.0\n")
-    assert notes == [f"its last setdest is at {last} s, and x.ns_params beside it says that it lasts 100 s: is it of "
-                     "the same run?"] * told
+    assert (
+        notes
+        == [
+            f"its last setdest is at {last} s, and x.ns_params beside it says that it lasts 100 s: is it of "
+            "the same run?"
+        ]
+        * told
+    )
 
 
 def _steps(places: dict[int, list[tuple[float, float, float]]], speed: float = 50.0) -> str:
     """A setdest to each place (t, x, y) of a node, which begins at the first."""
-    text = "".join(f"$node_({node}) set X_ {of[0][1]}\n$node_({node}) set Y_ {of[0][2]}\n"
-                   for node, of in places.items())
-    return text + "".join(f'$ns_ at {t} "$node_({node}) setdest {x} {y} {speed}"\n'
-                          for node, of in places.items() for t, x, y in of)
+    text = "".join(
+        f"$node_({node}) set X_ {of[0][1]}\n$node_({node}) set Y_ {of[0][2]}\n" for node, of in places.items()
+    )
+    return text + "".join(
+        f'$ns_ at {t} "$node_({node}) setdest {x} {y} {speed}"\n' for node, of in places.items() for t, x, y in of
+    )
 
 
 def _walk(node: int) -> list[tuple[float, float, float]]:
@@ -67,30 +79,45 @@ def test_a_plain_walk_is_not_doubted(tmp_path):
     assert not _notes(tmp_path, _steps({node: _walk(node) for node in range(3)}), "x.tcl")
 
 
-@pytest.mark.parametrize(("places", "told"), [
-    ([(86350.0, 60, 10), (86390.0, 80, 10), (10.0, 100, 10)],  # past midnight
-     "from 86390 to 10 s in line 5): they are carried out in the order of their times"),
-    ([(0.0, 60, 10), (50.0, 80, 10), (5.0, 9, 10), (45.0, 7, 10)], "from 50 to 5 s in line 5)"),  # two files in one
-    ([(0.0, 60, 10), (5.0, 80, 10), (5.0, 9, 10)], None)])
+@pytest.mark.parametrize(
+    ("places", "told"),
+    [
+        (
+            [(86350.0, 60, 10), (86390.0, 80, 10), (10.0, 100, 10)],  # past midnight
+            "from 86390 to 10 s in line 5): they are carried out in the order of their times",
+        ),
+        ([(0.0, 60, 10), (50.0, 80, 10), (5.0, 9, 10), (45.0, 7, 10)], "from 50 to 5 s in line 5)"),  # two files in one
+        ([(0.0, 60, 10), (5.0, 80, 10), (5.0, 9, 10)], None),
+    ],
+)
 def test_legs_that_step_back_in_time_are_told(tmp_path, places, told):
     found = [note for note in _notes(tmp_path, _steps({0: places}), "x.tcl") if "step back in time" in note]
-    assert [note.startswith("1 host with setdest that step back in time (the first: host 0, ") and told in note
-            for note in found] == [True] * (told is not None)
+    assert [
+        note.startswith("1 host with setdest that step back in time (the first: host 0, ") and told in note
+        for note in found
+    ] == [True] * (told is not None)
 
 
 @pytest.mark.parametrize(("speed", "told"), [(0.2, True), (50.0, False)])
 def test_legs_that_no_node_ends_are_told(tmp_path, speed, told):
     walks = {node: [(t, 10 * x, 10 * y) for t, x, y in _walk(node)] for node in range(2)}
-    found = [note for note in _notes(tmp_path, _steps(walks, speed), "x.tcl")
-             if "are replaced before the node arrives" in note]
+    found = [
+        note
+        for note in _notes(tmp_path, _steps(walks, speed), "x.tcl")
+        if "are replaced before the node arrives" in note
+    ]
     assert bool(found) is told
     assert not told or found[0].startswith("36 of 40 setdest are replaced before the node arrives, ")
 
 
-@pytest.mark.parametrize(("place", "told"), [
-    ((-1, -1), "2 of 63 places are -1, -1 and no others are below 0"),
-    ((0, 0), "2 of 63 places are 0, 0, below all others"),
-    ((-9999, -9999), "2 of 63 places are -9999, -9999, far from all others")])
+@pytest.mark.parametrize(
+    ("place", "told"),
+    [
+        ((-1, -1), "2 of 63 places are -1, -1 and no others are below 0"),
+        ((0, 0), "2 of 63 places are 0, 0, below all others"),
+        ((-9999, -9999), "2 of 63 places are -9999, -9999, far from all others"),
+    ],
+)
 def test_places_that_stand_for_none_are_told_as_they_are_written(tmp_path, place, told):
     """A node may not come there before it is sent elsewhere."""
     walks = {node: _walk(node) for node in range(3)}
@@ -102,8 +129,9 @@ def test_times_of_a_clock_are_told(tmp_path):
     seconds = range(11 * 3600 + 59 * 60, 12 * 3600 + 120, 7)
     clock = [s // 3600 * 10000 + s // 60 % 60 * 100 + s % 60 for s in seconds]
     walks = {node: [(float(t), 100.0 + 3 * k, 100.0 + 20 * node) for k, t in enumerate(clock)] for node in range(2)}
-    assert any(note.startswith("its times could be those of a clock")
-               for note in _notes(tmp_path, _steps(walks), "x.tcl"))
+    assert any(
+        note.startswith("its times could be those of a clock") for note in _notes(tmp_path, _steps(walks), "x.tcl")
+    )
 
 
 @pytest.mark.parametrize("sign", [":", " ="])

@@ -43,9 +43,7 @@ def tracks(draw):
     steps = draw(st.lists(st.floats(0.01, 20), min_size=0, max_size=8))
     times = np.cumsum([draw(st.floats(-5, 5)), *steps])
     points = draw(
-        st.lists(
-            st.tuples(*[st.sampled_from([0.0, 1.0, 3.7, -8.1])] * 2), min_size=len(times), max_size=len(times)
-        )
+        st.lists(st.tuples(*[st.sampled_from([0.0, 1.0, 3.7, -8.1])] * 2), min_size=len(times), max_size=len(times))
     )
     lives = draw(st.sampled_from([None, None, [(1.5, 12.0)], [(-np.inf, 3.0), (3.5, 30.0)]]))
     return Trajectory(times, np.array(points), lives)

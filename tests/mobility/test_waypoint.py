@@ -95,9 +95,7 @@ def test_classic_start_slows_down_and_gathers_in_the_middle(classic):
 def test_mean_speed_over_time_is_the_analytic_one():
     """Way over time of 400 hosts during 2000 s, without pauses and with them."""
     for pause in ((0.0, 0.0), (5.0, 40.0)):
-        movement = mobility.random_waypoint(400, (500.0, 300.0), (1.0, 6.0), pause, 2000.0, seed=2).window(
-            0.0, 2000.0
-        )
+        movement = mobility.random_waypoint(400, (500.0, 300.0), (1.0, 6.0), pause, 2000.0, seed=2).window(0.0, 2000.0)
         way = sum(np.linalg.norm(np.diff(t.points, axis=0), axis=1).sum() for t in movement.trajectories)
         assert way / (400 * 2000.0) == pytest.approx(mean_speed((500.0, 300.0), (1.0, 6.0), pause), rel=0.02)
 

@@ -6,6 +6,7 @@ A mutant is a text that stands once in a file of the node, and what stands there
 copy of the checkout, and the tests of its room run until one fails. What survives is either a gap of the tests or
 *equivalent*: nothing that anybody may count on differs, for a reason that stands with it.
 """
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -26,8 +27,10 @@ class Mutant(NamedTuple):
         """The file's text with the change. ValueError, in a sentence, if it does not apply."""
         count = text.count(self.old)
         if count != 1:
-            raise ValueError(f"mutant {self.name!r}: {self.old!r} stands {count} times in {self.file}, not once; "
-                             f"give it the text that stands there now")
+            raise ValueError(
+                f"mutant {self.name!r}: {self.old!r} stands {count} times in {self.file}, not once; "
+                f"give it the text that stands there now"
+            )
         return text.replace(self.old, self.new)
 
 
@@ -35,5 +38,11 @@ def rooms() -> dict[str, list[Mutant]]:
     """The mutants of each room, by its name."""
     from tests.mutants import channel, reconcile, recovery, roaming, routing, trees
 
-    return {"reconcile": reconcile.MUTANTS, "routing": routing.MUTANTS, "trees": trees.MUTANTS,
-            "roaming": roaming.MUTANTS, "recovery": recovery.MUTANTS, "channel": channel.MUTANTS}
+    return {
+        "reconcile": reconcile.MUTANTS,
+        "routing": routing.MUTANTS,
+        "trees": trees.MUTANTS,
+        "roaming": roaming.MUTANTS,
+        "recovery": recovery.MUTANTS,
+        "channel": channel.MUTANTS,
+    }

@@ -3,6 +3,7 @@
 Each of PROCESSES has a copy of the checkout of its own; the working tree is never touched. Exit code 1 where more than
 MOST of the mutants of all rooms asked for survive that are not equivalent.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -29,16 +30,53 @@ MOST = 0.05  # share of mutants that may survive
 PATIENCE = 5.0  # times the processor time of a room's tests without a mutant: what takes more hangs, and is caught
 LEAST_PATIENCE = 120  # s of processor time, for on a busy machine the clock tells nothing
 LONGEST = 7200.0  # s by the clock, for what waits and does nothing
-NEEDED = ("node", "tests", "emulation", "mobility", "topologies", "analysis", "cli", "pyproject.toml", "roamcast.py",
-          "roamcast", "docs")
-FOLDERS = {"reconcile": "node/reconcile/", "routing": "node/routing/", "trees": "node/trees/",
-           "roaming": "node/roaming/",
-           "recovery": "node/recovery/", "channel": ("node/links.py", "node/channel.py")}
+NEEDED = (
+    "node",
+    "tests",
+    "emulation",
+    "mobility",
+    "topologies",
+    "analysis",
+    "cli",
+    "pyproject.toml",
+    "roamcast.py",
+    "roamcast",
+    "docs",
+)
+FOLDERS = {
+    "reconcile": "node/reconcile/",
+    "routing": "node/routing/",
+    "trees": "node/trees/",
+    "roaming": "node/roaming/",
+    "recovery": "node/recovery/",
+    "channel": ("node/links.py", "node/channel.py"),
+}
 TESTS = {  # of each room, quick ones first: they run until one fails
-    "reconcile": ("reconcile_rules", "strawman", "figures", "reconcile_path", "routing_rules", "replay", "reconcile",
-                  "transient", "oracle"),
-    "routing": ("seen_events", "routing_rules", "routing", "replay", "once", "strategies", "nouns", "reconcile_path",
-                "figures", "handoff", "transient", "oracle"),
+    "reconcile": (
+        "reconcile_rules",
+        "strawman",
+        "figures",
+        "reconcile_path",
+        "routing_rules",
+        "replay",
+        "reconcile",
+        "transient",
+        "oracle",
+    ),
+    "routing": (
+        "seen_events",
+        "routing_rules",
+        "routing",
+        "replay",
+        "once",
+        "strategies",
+        "nouns",
+        "reconcile_path",
+        "figures",
+        "handoff",
+        "transient",
+        "oracle",
+    ),
     "trees": ("tree_rules", "maodv", "maodv_histories"),
     "roaming": ("roaming_rules", "stop_way", "handoff", "roaming_client", "roaming_liars", "roaming"),
     "recovery": ("recovery_parts", "recovery_algorithms", "recovery_bad_input", "nouns", "recovery_histories"),
@@ -76,9 +114,22 @@ def processor_time() -> float:
 def first_failure(folder: Path, tests: Sequence[str], patience: int | None = None) -> str:
     """Run the tests until one fails, for `patience` seconds of processor time; its name, or why there is none. Empty if
     all pass."""
-    command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "no:randomly", "-p",
-               "tests.mutants.plugin", "-x", "-q",
-               "--tb=no", "-rfE", *tests]
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-p",
+        "no:cacheprovider",
+        "-p",
+        "no:randomly",
+        "-p",
+        "tests.mutants.plugin",
+        "-x",
+        "-q",
+        "--tb=no",
+        "-rfE",
+        *tests,
+    ]
     if patience is not None:
         command = ["sh", "-c", f'ulimit -S -t {patience}; exec "$@"', "sh", *command]
     environment = {**os.environ, "PYTHONPATH": str(folder)}
@@ -107,8 +158,9 @@ def outcome(folder: Path, room: str, mutant: Mutant, patience: int) -> Outcome:
     return Outcome(room, mutant, failed, time.monotonic() - began)
 
 
-def work(jobs: queue.SimpleQueue[tuple[str, Mutant]], patience: dict[str, int], found: list[Outcome],
-         total: int) -> None:
+def work(
+    jobs: queue.SimpleQueue[tuple[str, Mutant]], patience: dict[str, int], found: list[Outcome], total: int
+) -> None:
     """Take mutants until there are none; `patience` (s of processor time) by room."""
     with tempfile.TemporaryDirectory(prefix="roamcast-mutants-") as place:
         folder = copy_of_checkout(Path(place))
@@ -153,8 +205,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     args = parser.parse_args(arguments)
     known = rooms()
     if strange := [room for room in args.rooms if room not in known]:
-        print(f"roamcast test: no mutants of {', '.join(strange)}; there are those of {', '.join(known)}",
-              file=sys.stderr)
+        print(
+            f"roamcast test: no mutants of {', '.join(strange)}; there are those of {', '.join(known)}", file=sys.stderr
+        )
         return 2
     chosen = {room: known[room] for room in args.rooms or known}
     if args.sample is not None:
@@ -186,8 +239,9 @@ def run(chosen: dict[str, list[Mutant]]) -> int:
             print(f"{room}: {time.monotonic() - began:.0f} s without a mutant", flush=True)
     found: list[Outcome] = []
     began, total = time.monotonic(), jobs.qsize()
-    workers = [threading.Thread(target=work, args=(jobs, patience, found, total), daemon=True)
-               for _ in range(PROCESSES)]
+    workers = [
+        threading.Thread(target=work, args=(jobs, patience, found, total), daemon=True) for _ in range(PROCESSES)
+    ]
     for worker in workers:
         worker.start()
     for worker in workers:

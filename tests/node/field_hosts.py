@@ -2,6 +2,7 @@
 
 The namespaces need root and are taken down at the end; nothing leaves them.
 """
+
 from __future__ import annotations
 
 import json
@@ -31,8 +32,9 @@ def inside(namespace: str) -> list[str]:
 
 def ip(*words: str, at: str | None = None) -> str:
     """`ip` at a network namespace, or here; what it says."""
-    return subprocess.run([*(inside(at) if at else ()), "ip", *words], check=True, capture_output=True,
-                          text=True).stdout
+    return subprocess.run(
+        [*(inside(at) if at else ()), "ip", *words], check=True, capture_output=True, text=True
+    ).stdout
 
 
 def until(condition, what: str):
@@ -83,11 +85,24 @@ class Host:
 
     def command(self, *more: str) -> list[str]:
         """`more` are options with their values; they take the place of the usual ones."""
-        usual = {"--id": str(self.node), "--interface": "radio", "--control": str(self.socket),
-                 "--records": str(self.records), "--state": str(self.folder / f"{self.node}.state"),
-                 "--config": str(self.folder / "quick.toml")}
-        return [*inside(self.namespace), sys.executable, "-P", "-m", "cli", "node",
-                *(word for option, value in usual.items() if option not in more for word in (option, value)), *more]
+        usual = {
+            "--id": str(self.node),
+            "--interface": "radio",
+            "--control": str(self.socket),
+            "--records": str(self.records),
+            "--state": str(self.folder / f"{self.node}.state"),
+            "--config": str(self.folder / "quick.toml"),
+        }
+        return [
+            *inside(self.namespace),
+            sys.executable,
+            "-P",
+            "-m",
+            "cli",
+            "node",
+            *(word for option, value in usual.items() if option not in more for word in (option, value)),
+            *more,
+        ]
 
     def start(self, *more: str) -> None:
         self.process = subprocess.Popen(self.command(*more), env=environment(), stderr=subprocess.PIPE, text=True)
@@ -127,6 +142,7 @@ def three(hosts, tmp_path):
 
 def joined(three: list[Host]) -> None:
     """Wait until the three are one tree."""
+
     def leaders() -> set:
         return {(host.kinds("tree_state") or [{"leader": host.node}])[-1]["leader"] for host in three}
 

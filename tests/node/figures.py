@@ -4,6 +4,7 @@ cugola-frey-murphy-picco-dynamic-topology, figures 2, 7, 8 and 9 (figures 8 and 
 IV-B), identity. The *told* form: a dispatcher remembers which patterns it told over each link, and SUB and UNSUB are
 what that has to change by. Independent of node/reconcile: it knows hops and patterns, and counts.
 """
+
 from __future__ import annotations
 
 from collections import Counter, deque
@@ -234,8 +235,10 @@ class Net:
         self.log.append((sender, far, what, frozenset(content) if what != "FLUSH" else None))
         content = set(content) if what != "FLUSH" else content
         receive = {"SUB": "subscription_received", "UNSUB": "unsubscription_received", "FLUSH": "flush_received"}[what]
-        self.at(self.time + self.hop(link, sender),
-                lambda: link in self.alive and getattr(self.dispatchers[far], receive)(link, content))
+        self.at(
+            self.time + self.hop(link, sender),
+            lambda: link in self.alive and getattr(self.dispatchers[far], receive)(link, content),
+        )
 
     def activate(self, sender, to, rid, patterns):
         self.counts["ACTIVATE"] += 1

@@ -30,8 +30,7 @@ def constraints(draw) -> Constraint:
     usable = [
         value
         for value in VALUES
-        if (op not in ORDERINGS or type(value) is not bool)
-        and (op not in PATTERNS or type(value) in (str, bytes))
+        if (op not in ORDERINGS or type(value) is not bool) and (op not in PATTERNS or type(value) in (str, bytes))
     ]
     return Constraint(name, op, (draw(st.sampled_from(usable)),))
 

@@ -3,6 +3,7 @@
 A history is a list of lines: what clients and links do, and which of the possible next things happens. It is
 made from the integers that hypothesis draws, can be printed, and replayed from the print.
 """
+
 from __future__ import annotations
 
 from functools import reduce
@@ -15,9 +16,23 @@ from node.ids import EventId, LinkId
 from node.reconcile import Everything
 from tests.node.tree_world import TreeWorld
 
-FILTERS = [parse(text) for text in (
-    'kind = "a"', 'kind = "b"', 'kind = "a" and x > 3', 'kind = "a" and x > 5', 'x > 3', 'x > 3 and x > 2',
-    'x >= 4', 'x = 4', 'x in [4, 9]', '*', 'kind prefix "a"', 'kind in ["a", "b"] and x < 9')]
+FILTERS = [
+    parse(text)
+    for text in (
+        'kind = "a"',
+        'kind = "b"',
+        'kind = "a" and x > 3',
+        'kind = "a" and x > 5',
+        "x > 3",
+        "x > 3 and x > 2",
+        "x >= 4",
+        "x = 4",
+        "x in [4, 9]",
+        "*",
+        'kind prefix "a"',
+        'kind in ["a", "b"] and x < 9',
+    )
+]
 EVENTS = [{"kind": kind, "x": x} for kind in "abc" for x in (2, 4, 9)]
 CLIENTS = ("one", "two")
 UNFINISHED = ("pending", "new_end", "reservation")  # nouns of protocols that are empty once all is quiet
@@ -47,8 +62,12 @@ class History:
             pool = c % 2 and self.contested() or list(range(self.filters))
             self.do("subscribe", a % nodes, CLIENTS[b % 2], pool[c // 2 % len(pool)])
         elif what == "unsubscribe":
-            own = [(node, client, FILTERS.index(one)) for node in range(nodes) for client in CLIENTS
-                   for one in self.own(node, client).values()]
+            own = [
+                (node, client, FILTERS.index(one))
+                for node in range(nodes)
+                for client in CLIENTS
+                for one in self.own(node, client).values()
+            ]
             contested = self.contested() if c % 4 else []
             own = [one for one in own if one[2] in contested] or own
             if own:
@@ -81,13 +100,19 @@ class History:
             self.do("lose", a % len(world.relayed))
 
     def under_way(self):
-        return any(type(message) is wire.Rec for queue in self.world.queues.values() for message in queue) \
-            or any(type(message) is wire.InformedActivate for _, message in self.world.relayed)
+        return any(type(message) is wire.Rec for queue in self.world.queues.values() for message in queue) or any(
+            type(message) is wire.InformedActivate for _, message in self.world.relayed
+        )
 
     def contested(self):
         """Filters that a protocol is just holding back, keeping or moving: where races happen."""
-        moving = {one.hash for queue in self.world.queues.values() for message in queue
-                  if type(message) is wire.Rec for one in message.add}
+        moving = {
+            one.hash
+            for queue in self.world.queues.values()
+            for message in queue
+            if type(message) is wire.Rec
+            for one in message.add
+        }
         waiting = set()
         for core in self.world.cores:
             routing = core.routing
@@ -104,8 +129,7 @@ class History:
             self.do("abandon", link, near_end)
         else:
             named = "unnamed" if c % 8 == 7 else "named"
-            self.do("replace", link, near_end, far_end, near[(b // 2 - 1) % len(near)],
-                    far[(c - 1) % len(far)], named)
+            self.do("replace", link, near_end, far_end, near[(b // 2 - 1) % len(near)], far[(c - 1) % len(far)], named)
 
     # ---- lines
     def do(self, word, *arguments):
@@ -114,8 +138,12 @@ class History:
         self.check_delivered()
         if not self.world.steps():
             self.check_owed()
-            self.settled = {(core.me.node, client, key) for core in self.world.cores for client in CLIENTS
-                            for key in self.own(core.me.node, client)}
+            self.settled = {
+                (core.me.node, client, key)
+                for core in self.world.cores
+                for client in CLIENTS
+                for key in self.own(core.me.node, client)
+            }
 
     def _subscribe(self, node, client, number):
         self.lines[-1] += f"  # {FILTERS[number]}"
@@ -193,8 +221,7 @@ class History:
     def told(self, node, to, forwarding):
         """What `node` should have told its tree neighbor `to`, by hash."""
         beyond = [other for other in self.world.neighbors(node) if other != to]
-        wanted = reduce(dict.__or__, [self.told(other, node, forwarding) for other in beyond],
-                        self.local(node))
+        wanted = reduce(dict.__or__, [self.told(other, node, forwarding) for other in beyond], self.local(node))
         return wanted if forwarding == "identity" else minimal_cover(wanted)
 
     def check_delivered(self):
@@ -204,8 +231,9 @@ class History:
                 assert (core.me.node, client, name) not in self.had, "twice"
                 self.had.add((core.me.node, client, name))
                 assert self.published[name] == event.attributes, "unpublished"
-                assert any(wanted.matches(event.attributes)
-                           for wanted in self.own(core.me.node, client).values()), "unsubscribed"
+                assert any(wanted.matches(event.attributes) for wanted in self.own(core.me.node, client).values()), (
+                    "unsubscribed"
+                )
             core.delivered.clear()
 
     def check_owed(self):
@@ -214,8 +242,9 @@ class History:
         for name, clients in self.owed.items():
             part = self.world.script.component(name.source)
             for (node, client), keys in clients.items():
-                assert not keys or node not in part or (node, client, name) in self.had, \
+                assert not keys or node not in part or (node, client, name) in self.had, (
                     f"client {client} of {node} lacks {name} {self.published[name]}"
+                )
 
     def check_tables(self):
         """Once quiet: every table is the one from scratch, and no protocol holds anything back any more."""
@@ -242,8 +271,12 @@ class History:
             for number, attributes in enumerate(EVENTS):
                 before = set(self.had)
                 name = self._publish_quietly(core.me.node, number)
-                expected = {(node, client, name) for node in reachable for client in CLIENTS
-                            if any(wanted.matches(attributes) for wanted in self.own(node, client).values())}
+                expected = {
+                    (node, client, name)
+                    for node in reachable
+                    for client in CLIENTS
+                    if any(wanted.matches(attributes) for wanted in self.own(node, client).values())
+                }
                 assert self.had - before == expected, f"event {attributes} of {core.me.node}"
 
     def _publish_quietly(self, node, number):
@@ -271,33 +304,60 @@ def in_words(filters):
 
 def minimal_cover(wanted):
     """Without those that another covers; of several that cover each other only the lowest hash stays."""
-    return {key: f for key, f in wanted.items()
-            if not any(other != key and covers(g, f) and (other < key or not covers(f, g))
-                       for other, g in wanted.items())}
+    return {
+        key: f
+        for key, f in wanted.items()
+        if not any(other != key and covers(g, f) and (other < key or not covers(f, g)) for other, g in wanted.items())
+    }
 
 
 small = st.sampled_from(range(41))  # of equal chance, unlike integers()
 starts = st.lists(st.tuples(small, small, small), max_size=14)
 steps = st.tuples(st.lists(small, max_size=8), st.sampled_from(range(13)))  # chosen ones, then some in order
-WORDS = (["subscribe"] * 4 + ["unsubscribe"] * 4 + ["exchange"] * 5 + ["repair"] * 3 + ["lose"] * 2
-         + ["race"] * 4 + ["publish"] * 5 + ["back", "cut", "abandon", "merge"])
+WORDS = (
+    ["subscribe"] * 4
+    + ["unsubscribe"] * 4
+    + ["exchange"] * 5
+    + ["repair"] * 3
+    + ["lose"] * 2
+    + ["race"] * 4
+    + ["publish"] * 5
+    + ["back", "cut", "abandon", "merge"]
+)
 operations = st.tuples(st.sampled_from(WORDS), small, small, small, steps)
 shapes = st.lists(small, min_size=8, max_size=8)
 flushes = st.sampled_from(["broadcast", "piggyback", "path"])
-wide = st.tuples(st.sampled_from(range(2, 10)), shapes, flushes, st.sampled_from([2, 5, len(FILTERS)]),
-                 starts, st.lists(operations, max_size=25))
+wide = st.tuples(
+    st.sampled_from(range(2, 10)),
+    shapes,
+    flushes,
+    st.sampled_from([2, 5, len(FILTERS)]),
+    starts,
+    st.lists(operations, max_size=25),
+)
 # few filters, wanted on both sides of a link that is exchanged, and touched just then
-races = st.tuples(st.sampled_from(range(4, 7)), shapes, flushes, st.just(2), st.lists(
-    st.tuples(small, small, small), min_size=2, max_size=5), st.lists(st.one_of(
-        st.tuples(st.just("exchange"), small, small, small, st.just(([], 0))),
-        st.tuples(st.just("race"), small, small, small, st.just(([], 0))),
-        st.tuples(st.sampled_from(["unsubscribe", "lose"]), small, small, small, steps)),
-        min_size=2, max_size=8))
+races = st.tuples(
+    st.sampled_from(range(4, 7)),
+    shapes,
+    flushes,
+    st.just(2),
+    st.lists(st.tuples(small, small, small), min_size=2, max_size=5),
+    st.lists(
+        st.one_of(
+            st.tuples(st.just("exchange"), small, small, small, st.just(([], 0))),
+            st.tuples(st.just("race"), small, small, small, st.just(([], 0))),
+            st.tuples(st.sampled_from(["unsubscribe", "lose"]), small, small, small, steps),
+        ),
+        min_size=2,
+        max_size=8,
+    ),
+)
 histories = wide | races
 
 
 def drawn(chance):
     """A history as `histories` has them, drawn by a random.Random: much faster, and without favourites."""
+
     def several(most, least=0):
         return [chance.randrange(41) for _ in range(chance.randint(least, most))]
 
@@ -307,12 +367,22 @@ def drawn(chance):
     flush = chance.choice(["broadcast", "piggyback", "path"])
     if chance.random() < 0.5:
         words = ["exchange", "race", "exchange", "race", "unsubscribe", "lose", "publish", "publish"]
-        return (chance.randrange(4, 7), several(8, 8), flush, 2,
-                [several(3, 3) for _ in range(chance.randint(2, 5))],
-                [operation(words) for _ in range(chance.randint(2, 8))])
-    return (chance.randrange(2, 10), several(8, 8), flush, chance.choice([2, 5, len(FILTERS)]),
-            [several(3, 3) for _ in range(chance.randrange(15))],
-            [operation(WORDS) for _ in range(chance.randrange(26))])
+        return (
+            chance.randrange(4, 7),
+            several(8, 8),
+            flush,
+            2,
+            [several(3, 3) for _ in range(chance.randint(2, 5))],
+            [operation(words) for _ in range(chance.randint(2, 8))],
+        )
+    return (
+        chance.randrange(2, 10),
+        several(8, 8),
+        flush,
+        chance.choice([2, 5, len(FILTERS)]),
+        [several(3, 3) for _ in range(chance.randrange(15))],
+        [operation(WORDS) for _ in range(chance.randrange(26))],
+    )
 
 
 def smaller(history, fails):
@@ -346,7 +416,8 @@ def run(history, reconciler, forwarding="identity", events=True, make=History, *
         if events:
             one.check_events()
     except Exception as error:
-        error.add_note(f"nodes = {nodes}\nedges = {edges}\nforwarding = {forwarding!r}\nflush = {flush!r}\n"
-                       f"history:\n{one.text()}")
+        error.add_note(
+            f"nodes = {nodes}\nedges = {edges}\nforwarding = {forwarding!r}\nflush = {flush!r}\nhistory:\n{one.text()}"
+        )
         raise
     return one

@@ -3,6 +3,7 @@
 The parts under test, the wire format and the datagrams are the real ones; only the radio and the parts
 above (tree, routing) are reduced to what a test needs.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -36,8 +37,13 @@ class Air:
     receiver from (low, high) seconds, so a wide range reorders.
     """
 
-    def __init__(self, seed: int = 1, loss: float | Callable[[NodeId, NodeId], float] = 0.0,
-                 delay: tuple[float, float] = (0.001, 0.002), duplication: float = 0.0) -> None:
+    def __init__(
+        self,
+        seed: int = 1,
+        loss: float | Callable[[NodeId, NodeId], float] = 0.0,
+        delay: tuple[float, float] = (0.001, 0.002),
+        duplication: float = 0.0,
+    ) -> None:
         self.time = 0.0
         self.random = random.Random(seed)
         self.loss = loss if callable(loss) else (lambda _from, _to: loss)

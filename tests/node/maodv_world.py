@@ -7,6 +7,7 @@ node/links.py does it.
 
 At every `gained` the world checks that the links which both ends hold open have no cycle.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -108,8 +109,9 @@ class Core:
     def replaced(self, rid, lost, new, path, role):
         assert role in ("old_near", "old_far", "new_near", "new_far", "on_path")
         assert lost not in self.open, "replaced before lost"
-        assert role not in ("old_near", "old_far") or any(
-            notice[:2] == ("lost", lost) for notice in self.notices), "replaced without lost"
+        assert role not in ("old_near", "old_far") or any(notice[:2] == ("lost", lost) for notice in self.notices), (
+            "replaced without lost"
+        )
         self.notices.append(("replaced", rid, new, path, role))
         self.record("link_replaced", rid=rid, new=new, path=path, role=role)
 
@@ -127,10 +129,18 @@ class Core:
             if self.now() - entry[2] > 3.2 * self.config.hello_interval:
                 self.forget(node, "silent")
         status = self.tree.status()
-        self.broadcast(wire.Hello(
-            sequence=1, interval=1000, heard=tuple(entry[0] for entry in self.heard.values()),
-            hearing=len(self.heard), leader=status.leader, depth=status.depth, seeking=status.seeking,
-            digests=()))
+        self.broadcast(
+            wire.Hello(
+                sequence=1,
+                interval=1000,
+                heard=tuple(entry[0] for entry in self.heard.values()),
+                hearing=len(self.heard),
+                leader=status.leader,
+                depth=status.depth,
+                seeking=status.seeking,
+                digests=(),
+            )
+        )
 
     def forget(self, node, reason):
         entry = self.heard.pop(node)
@@ -149,8 +159,11 @@ class Core:
         for message in messages:
             if type(message) is wire.Hello:
                 entry[1] += 1
-                if sender.node not in self.neighbors and entry[1] >= 2 and \
-                        any(tuple(life) == self.me for life in message.heard):
+                if (
+                    sender.node not in self.neighbors
+                    and entry[1] >= 2
+                    and any(tuple(life) == self.me for life in message.heard)
+                ):
                     self.neighbors[sender.node] = sender
                     self.tree.neighbor_up(sender)
                 if sender.node in self.neighbors:
@@ -224,6 +237,7 @@ class World:
             node = self.nodes.get(to)
             if node is not None:
                 node.received(sender, messages)
+
         self.after(self.random.uniform(*self.delay), arrive)
 
     def channel(self, core, link, message):
@@ -313,8 +327,7 @@ class World:
                 while at.parent in self.nodes and len(path) <= len(part):
                     at = self.nodes[at.parent].tree
                     path.append(at.me)
-                if path[-1] != root or t.leader != root or t.depth != len(path) - 1 \
-                        or t.root_path != tuple(path[:64]):
+                if path[-1] != root or t.leader != root or t.depth != len(path) - 1 or t.root_path != tuple(path[:64]):
                     wrong.append(f"{t.me}: leader {t.leader} depth {t.depth} path {t.root_path}, not {path}")
         return wrong
 
@@ -356,5 +369,6 @@ class Walkers:
                     host[0] = (x + (u - x) * step / left, y + (v - y) * step / left)
             self.world.after(STEP, self.look)
         at = [host[0] for host in self.hosts]
-        self.world.connect((a, b) for a, b in itertools.combinations(range(len(at)), 2)
-                           if math.dist(at[a], at[b]) <= self.reach)
+        self.world.connect(
+            (a, b) for a, b in itertools.combinations(range(len(at)), 2) if math.dist(at[a], at[b]) <= self.reach
+        )

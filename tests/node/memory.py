@@ -1,5 +1,6 @@
 """How much memory this process has in use: exact to the byte, and asked in a millisecond, where tracing allocations
 slows all that is traced by three to five times."""
+
 from __future__ import annotations
 
 import ctypes
@@ -13,8 +14,21 @@ import tempfile
 class _Mallinfo2(ctypes.Structure):
     """See mallinfo2(3)."""
 
-    _fields_ = [(name, ctypes.c_size_t) for name in (
-        "arena", "ordblks", "smblks", "hblks", "hblkhd", "usmblks", "fsmblks", "uordblks", "fordblks", "keepcost")]
+    _fields_ = [
+        (name, ctypes.c_size_t)
+        for name in (
+            "arena",
+            "ordblks",
+            "smblks",
+            "hblks",
+            "hblkhd",
+            "usmblks",
+            "fsmblks",
+            "uordblks",
+            "fordblks",
+            "keepcost",
+        )
+    ]
 
 
 def in_use() -> int:

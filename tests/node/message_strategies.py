@@ -9,9 +9,7 @@ from node.ids import Peer
 from tests.node.filter_strategies import filters
 
 FINITE = st.floats(allow_nan=False, allow_infinity=False)
-VALUES = st.one_of(
-    st.text(max_size=8), st.integers(-(2**53), 2**53), FINITE, st.booleans(), st.binary(max_size=8)
-)
+VALUES = st.one_of(st.text(max_size=8), st.integers(-(2**53), 2**53), FINITE, st.booleans(), st.binary(max_size=8))
 
 
 def utf8(bound: int) -> st.SearchStrategy[str]:

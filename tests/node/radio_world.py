@@ -3,6 +3,7 @@
 Much simpler than the emulation's medium, so that a failing test of the node points at the node: a
 datagram takes 1 to 3 ms, is lost with a fixed probability, and frames never queue or collide.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -123,8 +124,7 @@ class RadioWorld:
         self.time = until
 
     def of_kind(self, kind, node=None):
-        return [record for record in self.records
-                if record["kind"] == kind and node in (None, record["node"])]
+        return [record for record in self.records if record["kind"] == kind and node in (None, record["node"])]
 
     def tree_links(self):
         """node -> its open tree links."""

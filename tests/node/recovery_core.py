@@ -1,4 +1,5 @@
 """A core in which one recovery runs alone: its table is filled by hand, what it sends is kept, timers run by hand."""
+
 from __future__ import annotations
 
 import random

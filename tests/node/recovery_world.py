@@ -3,6 +3,7 @@
 On top of radio_world. What is judged is what a user is owed: nothing twice, nothing that was not published, nothing
 that was not wanted when it was published; and, once the network is whole and quiet, everything that was lost.
 """
+
 from __future__ import annotations
 
 from itertools import combinations
@@ -19,9 +20,19 @@ OVER = 0.5  # s around a subscription in which its owner is owed nothing
 
 class RecoveryWorld(RadioWorld):
     def __init__(self, nodes: int, recovery: str, make=Broker, **config) -> None:
-        super().__init__(nodes, make=make, recovery=recovery, **{
-            "gossip_interval": 0.5, "cache_lifetime": 600.0, "lost_patience": 60.0, "cache_bytes": 1 << 20,
-            "replay_window": 0, **config})  # a recovery has to do it alone
+        super().__init__(
+            nodes,
+            make=make,
+            recovery=recovery,
+            **{
+                "gossip_interval": 0.5,
+                "cache_lifetime": 600.0,
+                "lost_patience": 60.0,
+                "cache_bytes": 1 << 20,
+                "replay_window": 0,
+                **config,
+            },
+        )  # a recovery has to do it alone
         self.published = {}  # event -> (time, kind, node)
         self.got = []  # (time, node, event)
         self.held = {(node, kind): [] for node in range(nodes) for kind in KINDS}  # [from, to] of subscriptions
@@ -65,9 +76,13 @@ class RecoveryWorld(RadioWorld):
     def owed(self) -> list[tuple]:
         """(event, node): wanted since well before it was published until now, and never delivered."""
         had = {(event[:3], node) for _, node, event in self.got}
-        return [(name, node) for name, (at, kind, _) in self.published.items() for node in range(len(self.hears))
-                if any(since + SETTLED <= at and until is None for since, until in self.held[node, kind])
-                and (name, node) not in had]
+        return [
+            (name, node)
+            for name, (at, kind, _) in self.published.items()
+            for node in range(len(self.hears))
+            if any(since + SETTLED <= at and until is None for since, until in self.held[node, kind])
+            and (name, node) not in had
+        ]
 
 
 STEPS = st.one_of(

@@ -5,6 +5,7 @@ which brokers a device hears and which links the brokers have among themselves, 
 thing: medium, channels, MAODV, routing. Every frame takes `delay` s, so that what passes each other on its way
 really does.
 """
+
 from __future__ import annotations
 
 from collections import Counter, defaultdict
@@ -29,8 +30,17 @@ APP = "app"
 class World:
     """Hosts 0 to `brokers` - 1 are brokers in a row, each in reach of the next; the others are devices."""
 
-    def __init__(self, brokers: int, devices: int = 1, seed: int = 1, end: float = 600.0, delay: float = 0.02,
-                 loss: float = 0.0, make: Callable | None = None, **config) -> None:
+    def __init__(
+        self,
+        brokers: int,
+        devices: int = 1,
+        seed: int = 1,
+        end: float = 600.0,
+        delay: float = 0.02,
+        loss: float = 0.0,
+        make: Callable | None = None,
+        **config,
+    ) -> None:
         self.brokers, self.devices = range(brokers), range(brokers, brokers + devices)
         hosts = brokers + devices
         places = [mobility.Trajectory(np.zeros(1), np.zeros((1, 2))) for _ in range(hosts)]
@@ -38,9 +48,15 @@ class World:
         self.records: list[tuple[float, int, str, dict]] = []
         self.sim = Simulation(
             mobility.Movement([str(host) for host in range(hosts)], places, end),
-            UnitDiskRadio(range=10.0, delay=delay, loss=loss, carrier_sense=False), NodeConfig(**config), seed, end,
-            [self._recorder(host) for host in range(hosts)], self._recorder(-1), clock=self.clock,
-            make_broker=make or maker(seed, frozenset(self.devices)))
+            UnitDiskRadio(range=10.0, delay=delay, loss=loss, carrier_sense=False),
+            NodeConfig(**config),
+            seed,
+            end,
+            [self._recorder(host) for host in range(hosts)],
+            self._recorder(-1),
+            clock=self.clock,
+            make_broker=make or maker(seed, frozenset(self.devices)),
+        )
         self.sim.started.append(self._started)
         self.wanted: dict[int, dict[str, None]] = defaultdict(dict)  # host -> filters its client wants
         self.held: dict[int, list[tuple[float, float, str]]] = defaultdict(list)  # (from, until, filter)
@@ -60,8 +76,12 @@ class World:
         return lambda kind, **fields: self.records.append((self.clock.now(), host, kind, fields))
 
     def _started(self, host: int, node) -> None:
-        node.attach(APP, lambda event: self.delivered[host].append(
-            (self.clock.now(), EventId(event.source, event.epoch, event.sequence))))
+        node.attach(
+            APP,
+            lambda event: self.delivered[host].append(
+                (self.clock.now(), EventId(event.source, event.epoch, event.sequence))
+            ),
+        )
         for wanted in self.wanted[host]:
             node.subscribe(APP, wanted)
         if isinstance(node, Broker):
@@ -75,9 +95,11 @@ class World:
         class Watched(dict):
             def __setitem__(self, hop: str, session: Session) -> None:
                 def noting(event, born: float | None = None, late: bool = False) -> bool:
-                    world.taken.append((world.clock.now(), host, session.device,
-                                        EventId(event.source, event.epoch, event.sequence)))
+                    world.taken.append(
+                        (world.clock.now(), host, session.device, EventId(event.source, event.epoch, event.sequence))
+                    )
                     return deliver(session, event, born, late)
+
                 session.deliver = noting
                 super().__setitem__(hop, session)
 
@@ -120,8 +142,10 @@ class World:
     def unsubscribe(self, host: int, wanted: str) -> None:
         if wanted in self.wanted[host]:
             del self.wanted[host][wanted]
-            self.held[host] = [(since, min(until, self.clock.now()) if text == wanted else until, text)
-                               for since, until, text in self.held[host]]
+            self.held[host] = [
+                (since, min(until, self.clock.now()) if text == wanted else until, text)
+                for since, until, text in self.held[host]
+            ]
             self.sim.brokers[host].unsubscribe(APP, wanted)
 
     def publish(self, host: int, **attributes: object) -> EventId | None:
@@ -137,6 +161,7 @@ class World:
             if self.clock.time < until:
                 action()
                 self.clock.call_at(self.clock.time + seconds, again)
+
         self.clock.call_at(self.clock.time + seconds, again)
 
     # ---- what came of it -------------------------------------------------------------------------------
@@ -151,10 +176,17 @@ class World:
         for node in self.sim.brokers:
             if node is not None:
                 node.flush_records()
-        return Counter({reason: sum(one["datagrams"] for record in self.kinds("traffic")
-                                    for one in record[3]["dropped"] if one["reason"] == reason)
-                        for reason in {one["reason"] for record in self.kinds("traffic")
-                                       for one in record[3]["dropped"]}})
+        return Counter(
+            {
+                reason: sum(
+                    one["datagrams"]
+                    for record in self.kinds("traffic")
+                    for one in record[3]["dropped"]
+                    if one["reason"] == reason
+                )
+                for reason in {one["reason"] for record in self.kinds("traffic") for one in record[3]["dropped"]}
+            }
+        )
 
 
 def in_memory(broker: Broker) -> Iterable[tuple[int, EventId]]:

@@ -1,5 +1,6 @@
 """What a tree neighbor may have others told (node/allowance.py): beyond that it waits, in order, and nothing is
 lost."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -26,17 +27,23 @@ def counting(world: RadioWorld) -> Counter:
     """(node, type) -> messages that nodes hand to their channels, a link each."""
     counts: Counter = Counter()
     for node, broker in world.brokers.items():
+
         def send(links, message, node=node, send=broker.links.send):
             counts[node, type(message)] += len(links)
             send(links, message)
+
         broker.links.send = send
     return counts
 
 
 FRESH = {
     "flush": ([wire.Flush], flush),
-    "filters": ([wire.Sub, wire.Unsub], lambda i: wire.Sub((parse(f"x = {i // 2}"),), None)
-                if i % 2 == 0 else wire.Unsub((parse(f"x = {i // 2}").hash,))),
+    "filters": (
+        [wire.Sub, wire.Unsub],
+        lambda i: (
+            wire.Sub((parse(f"x = {i // 2}"),), None) if i % 2 == 0 else wire.Unsub((parse(f"x = {i // 2}").hash,))
+        ),
+    ),
     "snapshots": ([wire.Sub, wire.Unsub], lambda i: wire.Snapshot(0, True, (parse(f"x = {i}"),))),
 }
 
@@ -146,8 +153,10 @@ def test_a_whole_table_and_its_withdrawal_do_not_wait():
         one.charge(wire.Sub((parse("x = 1"),), None), 0.0)
     assert not one.wait(0.0)
     one.charge(wire.Rec((1, 2, 3), (), (b"12345678",) * 640), 0.0)
-    assert one.wait(0.0) == pytest.approx(11 / FILTERS_A_SECOND) and one.exceeded == ("changes of filters",
-                                                                                      FILTERS_A_SECOND)
+    assert one.wait(0.0) == pytest.approx(11 / FILTERS_A_SECOND) and one.exceeded == (
+        "changes of filters",
+        FILTERS_A_SECOND,
+    )
     assert not one.wait(1.0)
 
 

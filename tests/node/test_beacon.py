@@ -1,4 +1,5 @@
 """Beacons that leave out what was said before: whatever of them gets lost, nobody believes what is not so."""
+
 from __future__ import annotations
 
 from hypothesis import given, settings
@@ -13,11 +14,14 @@ from tests.node.lossy_air import Air, Host
 
 LIVES = st.tuples(st.integers(0, 5), st.integers(1, 2))
 STATES = st.builds(
-    lambda heard, more, standing, digests: wire.Hello(0, 500, tuple(heard), len(heard) + more, *standing,
-                                                      tuple(digests)),
-    st.lists(LIVES, max_size=4, unique_by=lambda life: life[0]), st.sampled_from((0, 0, 0, 3)),
+    lambda heard, more, standing, digests: wire.Hello(
+        0, 500, tuple(heard), len(heard) + more, *standing, tuple(digests)
+    ),
+    st.lists(LIVES, max_size=4, unique_by=lambda life: life[0]),
+    st.sampled_from((0, 0, 0, 3)),
     st.tuples(st.integers(0, 2), st.integers(0, 2), st.booleans()),
-    st.lists(st.tuples(st.integers(0, 3), st.just(7), st.integers(0, 2), st.just(bytes(8))), max_size=2))
+    st.lists(st.tuples(st.integers(0, 3), st.just(7), st.integers(0, 2), st.just(bytes(8))), max_size=2),
+)
 
 
 def hosts(air: Air, *nodes: int, **config) -> list[Host]:
@@ -37,8 +41,11 @@ def received(known: Known, beacon: wire.Message) -> None:
 
 # ---- what is said and what is understood ---------------------------------------------------------
 
-@given(st.lists(st.tuples(STATES, st.integers(1, 4), st.booleans()), min_size=1, max_size=12),
-       st.randoms(use_true_random=False))
+
+@given(
+    st.lists(st.tuples(STATES, st.integers(1, 4), st.booleans()), min_size=1, max_size=12),
+    st.randoms(use_true_random=False),
+)
 def test_whoever_thinks_to_know_is_right_whatever_was_lost_and_knows_all_after_one_question(states, chance):
     said, known, number = Said(), Known(), 0
     for state, times, lossy in states:
@@ -101,6 +108,7 @@ def test_short_numbers_are_those_of_the_beacons(first, gaps):
 
 
 # ---- neighbors -------------------------------------------------------------------------------------
+
 
 @settings(deadline=None, max_examples=25)
 @given(st.integers(0, 10**6), st.floats(0.0, 0.4), st.sampled_from(((0.001, 0.002), (0.001, 0.8))), st.booleans())
@@ -173,6 +181,7 @@ def test_one_that_is_never_understood_lists_us_no_more_in_the_end():
 
 # ---- hostile air --------------------------------------------------------------------------------------
 
+
 def test_short_beacons_of_strangers_make_nobody_a_neighbor_and_no_datagram():
     air = Air()
     (a,) = hosts(air, 1)
@@ -197,4 +206,4 @@ def test_questions_without_end_cost_no_more_than_beacons_that_say_all():
         air.call_at(10.0 + n * 0.02, lambda: b.broadcast(wire.Missed((1,))))
     air.run(20.0)
     assert 9 <= len(a.sent) - sent <= 11
-    assert {type(m) for m in beacons(a)[sent + 1:]} == {wire.Hello}
+    assert {type(m) for m in beacons(a)[sent + 1 :]} == {wire.Hello}

@@ -1,4 +1,5 @@
 """Whole nodes over a small radio world: trees form, subscriptions spread, events arrive, faults heal."""
+
 from __future__ import annotations
 
 import math
@@ -54,7 +55,11 @@ def test_a_chain_becomes_a_tree_and_events_cross_it():
     assert {node: len(events) for node, events in got.items()} == {0: 0, 1: 1, 2: 0, 3: 1, 4: 0, 5: 1}
     event = got[5][0]
     assert (event.source, event.hops, event.payload, dict(event.attributes)) == (
-        0, 5, b"payload", {"kind": "b", "value": 1.5})
+        0,
+        5,
+        b"payload",
+        {"kind": "b", "value": 1.5},
+    )
     delivered = {record["node"]: record for record in world.of_kind("delivered")}
     assert delivered[5]["hops"] == 5 and delivered[5]["event"] == "0.1.1"
     assert not world.of_kind("duplicate") and not world.of_kind("event_dropped")
@@ -134,8 +139,7 @@ def test_a_node_that_stops_says_so_and_its_links_end_at_once():
     settle(world)
     world.stop(1)
     world.run(0.1)
-    assert {(record["node"], record["reason"]) for record in world.of_kind("link_lost")} >= {
-        (0, "reset"), (2, "reset")}
+    assert {(record["node"], record["reason"]) for record in world.of_kind("link_lost")} >= {(0, "reset"), (2, "reset")}
     assert world.of_kind("node_stopped", 1)
     assert world.tree_links() == {0: set(), 2: set()}
 
@@ -187,14 +191,17 @@ def test_same_seed_same_records():
         world.unlink(0, 1)
         world.run(8.0)
         return world.records
+
     assert records() == records()
 
 
 # ---- the oracle, over the radio ------------------------------------------------------------------------
 def minimal_cover(wanted):
-    return {key: f for key, f in wanted.items()
-            if not any(other != key and covers(g, f) and (other < key or not covers(f, g))
-                       for other, g in wanted.items())}
+    return {
+        key: f
+        for key, f in wanted.items()
+        if not any(other != key and covers(g, f) and (other < key or not covers(f, g)) for other, g in wanted.items())
+    }
 
 
 def told(world, subscribed, node, to):
@@ -221,8 +228,7 @@ def test_tables_equal_those_from_scratch_after_walking_about(seed, forwarding):
         for node, place in places.items():
             place[:] = [min(max(at + chance.gauss(0, 0.06), 0.0), 3.0) for at in place]
         radius = 1.3 if step < 199 else 5.0
-        world.hears = {a: {b for b in places if a != b and math.dist(places[a], places[b]) < radius}
-                       for a in places}
+        world.hears = {a: {b for b in places if a != b and math.dist(places[a], places[b]) < radius} for a in places}
         node, wanted = chance.randrange(10), chance.choice(filters)
         if chance.random() < 0.5:
             world.brokers[node].subscribe("c", wanted)
@@ -246,13 +252,13 @@ def test_tables_equal_those_from_scratch_after_walking_about(seed, forwarding):
     world.brokers[0].publish("c", {"x": 4})
     world.run(2.0)
     assert {node for node, events in got.items() if events} == {
-        node for node, own in subscribed.items() if any(f.matches({"x": 4}) for f in own)}
+        node for node, own in subscribed.items() if any(f.matches({"x": 4}) for f in own)
+    }
 
 
 # ---- untrusted input --------------------------------------------------------------------------------
 def state_of(broker):
-    return (set(broker.neighbors.two_way), set(broker.routing.links), list(broker.routing.table),
-            broker.tree.status())
+    return (set(broker.neighbors.two_way), set(broker.routing.links), list(broker.routing.table), broker.tree.status())
 
 
 def drops(world, node):
@@ -316,9 +322,12 @@ class Hostile:
             "list": lambda: [self.value(kind.items[0]) for _ in range(min(bound, kind.bound))],
             "tuple": lambda: tuple(self.value(item) for item in kind.items),
             "optional": lambda: self.value(kind.items[0]) if bound else None,
-            "text": lambda: choice(["", "busy", "met"]), "bytes": lambda: self.chance.randbytes(min(8, kind.bound)),
-            "f64": lambda: choice([0.0, -1.0, 1e300]), "bool": lambda: bool(bound % 2),
-            "attributes": lambda: {"x": bound}, "filter": lambda: choice(self.filters),
+            "text": lambda: choice(["", "busy", "met"]),
+            "bytes": lambda: self.chance.randbytes(min(8, kind.bound)),
+            "f64": lambda: choice([0.0, -1.0, 1e300]),
+            "bool": lambda: bool(bound % 2),
+            "attributes": lambda: {"x": bound},
+            "filter": lambda: choice(self.filters),
             "message": lambda: self.message(choice(self.inside)),
         }[kind.kind]()
 
@@ -360,8 +369,14 @@ def test_a_life_that_has_sent_all_its_datagrams_falls_silent_and_says_so():
     world.brokers[1].station.counter = 2**32 - 1 - 3
     world.run(12.0)
     assert world.of_kind("refused") == [
-        {"t": world.of_kind("refused")[0]["t"], "node": 1, "kind": "refused", "what": "datagrams of one life",
-         "limit": 2**32 - 1}]
+        {
+            "t": world.of_kind("refused")[0]["t"],
+            "node": 1,
+            "kind": "refused",
+            "what": "datagrams of one life",
+            "limit": 2**32 - 1,
+        }
+    ]
     assert world.brokers[1].station.counter == 2**32 - 1
     assert [record["neighbor"] for record in world.of_kind("neighbor_down", 0)] == [1]
     world.brokers[1].stop()
@@ -382,17 +397,21 @@ def test_traffic_adds_up_to_the_bytes_on_the_air():
     world = chain(3, seed=11)
     sent, received = Counter(), Counter()
     for node, env in world.envs.items():
+
         def count(send, node=node):
             def counting(*arguments):
                 sent[node] += len(arguments[-1])
                 send(*arguments)
+
             return counting
+
         env.broadcast, env.unicast = count(env.broadcast), count(env.unicast)
         broker = world.brokers[node]
 
         def receive(datagram, broker=broker, node=node, handle=broker.datagram_received):
             received[node] += len(datagram)
             handle(datagram)
+
         broker.datagram_received = receive
     settle(world)
     got = attach(world, 2, "*")
@@ -407,8 +426,9 @@ def test_traffic_adds_up_to_the_bytes_on_the_air():
         records = world.of_kind("traffic", node)
         assert sum(row["bytes"] for record in records for row in record["sent"]) == sent[node]
         assert sum(row["bytes"] for record in records for row in record["received"]) == received[node]
-    events = sum(row["messages"] for record in world.of_kind("traffic", 0) for row in record["sent"]
-                 if row["type"] == "EVENT")
+    events = sum(
+        row["messages"] for record in world.of_kind("traffic", 0) for row in record["sent"] if row["type"] == "EVENT"
+    )
     assert events == 5
     types = {row["type"] for record in world.records if record["kind"] == "traffic" for row in record["sent"]}
     assert {"HELLO", "SUB", "EVENT", "ACK", "LEADER", "JOIN"} <= types and "DATA" not in types

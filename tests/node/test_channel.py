@@ -1,4 +1,5 @@
 """One end of a channel, driven by hand: the timeout, what an ACK shows, and the bounds."""
+
 from __future__ import annotations
 
 import pytest
@@ -123,6 +124,7 @@ def test_a_link_that_answers_at_once_is_given_up_after_fewer_tries():
             resend(one, due)
             due = one.deadline()
         return flight.tries
+
     fresh, steady = channel(1, channel_give_up=0.5), channel(101, channel_give_up=0.5, channel_window=1)
     for n in range(100):
         send(steady, float(n))

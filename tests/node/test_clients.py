@@ -1,4 +1,5 @@
 """Local clients: what they may ask, what they are told, what is recorded."""
+
 from __future__ import annotations
 
 import pytest
@@ -23,15 +24,36 @@ def test_records_of_a_subscription_an_event_and_its_delivery():
     core.clients.unsubscribe("c", 'value > 30 and kind = "temp"')
     assert name == EventId(0, 1, 1)
     assert core.env.records == [
-        ("subscribed", {"client": "c", "filter": str(wanted), "hash": wanted.hash.hex(), "constraints": [
-            {"name": "kind", "op": "=", "values": [{"s": "temp"}]},
-            {"name": "value", "op": ">", "values": [{"n": 30}]}]}),
-        ("published", {"client": "c", "event": "0.1.1", "bytes": 5, "attributes": [
-            {"name": "kind", "value": {"s": "temp"}}, {"name": "value", "value": {"n": 31.5}},
-            {"name": "raw", "value": {"x": "01"}}, {"name": "ok", "value": {"b": True}}]}),
+        (
+            "subscribed",
+            {
+                "client": "c",
+                "filter": str(wanted),
+                "hash": wanted.hash.hex(),
+                "constraints": [
+                    {"name": "kind", "op": "=", "values": [{"s": "temp"}]},
+                    {"name": "value", "op": ">", "values": [{"n": 30}]},
+                ],
+            },
+        ),
+        (
+            "published",
+            {
+                "client": "c",
+                "event": "0.1.1",
+                "bytes": 5,
+                "attributes": [
+                    {"name": "kind", "value": {"s": "temp"}},
+                    {"name": "value", "value": {"n": 31.5}},
+                    {"name": "raw", "value": {"x": "01"}},
+                    {"name": "ok", "value": {"b": True}},
+                ],
+            },
+        ),
         ("delivered", {"client": "c", "event": "0.1.1", "hops": 0, "published": 2.5, "recovered": False}),
-        ("unsubscribed", {"client": "c", "hash": wanted.hash.hex()})]
-    (_, event), = core.delivered
+        ("unsubscribed", {"client": "c", "hash": wanted.hash.hex()}),
+    ]
+    ((_, event),) = core.delivered
     assert event.payload == b"12345" and event.published == 2.5
 
 
@@ -80,15 +102,18 @@ def test_sequences_count_the_events_of_a_node_not_of_a_client():
     assert [core.clients.publish(client, {}).sequence for client in "cdc"] == [1, 2, 3]
 
 
-@pytest.mark.parametrize("ask, found", [
-    (lambda c: c.publish("x", {}), "'x' is not attached"),
-    (lambda c: c.subscribe("x", "*"), "'x' is not attached"),
-    (lambda c: c.detach("x"), "'x' is not attached"),
-    (lambda c: c.attach("c", print), "'c' is already attached"),
-    (lambda c: c.attach("", print), "1 to 64 characters"),
-    (lambda c: c.attach("n" * 65, print), "1 to 64 characters"),
-    (lambda c: c.publish("c", {}, bytes(MAX_PAYLOAD + 1)), "payload: found 32769 bytes"),
-])
+@pytest.mark.parametrize(
+    "ask, found",
+    [
+        (lambda c: c.publish("x", {}), "'x' is not attached"),
+        (lambda c: c.subscribe("x", "*"), "'x' is not attached"),
+        (lambda c: c.detach("x"), "'x' is not attached"),
+        (lambda c: c.attach("c", print), "'c' is already attached"),
+        (lambda c: c.attach("", print), "1 to 64 characters"),
+        (lambda c: c.attach("n" * 65, print), "1 to 64 characters"),
+        (lambda c: c.publish("c", {}, bytes(MAX_PAYLOAD + 1)), "payload: found 32769 bytes"),
+    ],
+)
 def test_what_cannot_be_done_is_a_sentence(ask, found):
     core = alone()
     with pytest.raises(ClientError, match=found):
@@ -96,12 +121,15 @@ def test_what_cannot_be_done_is_a_sentence(ask, found):
     assert not core.env.records
 
 
-@pytest.mark.parametrize("ask", [
-    lambda c: c.subscribe("c", "kind ="),
-    lambda c: c.publish("c", {"x": None}),
-    lambda c: c.publish("c", {"x": float("nan")}),
-    lambda c: c.publish("c", {f"a{i}": i for i in range(33)}),
-])
+@pytest.mark.parametrize(
+    "ask",
+    [
+        lambda c: c.subscribe("c", "kind ="),
+        lambda c: c.publish("c", {"x": None}),
+        lambda c: c.publish("c", {"x": float("nan")}),
+        lambda c: c.publish("c", {f"a{i}": i for i in range(33)}),
+    ],
+)
 def test_bad_filters_and_attributes_are_refused_before_anything_happens(ask):
     core = alone()
     with pytest.raises(FilterError):
@@ -120,4 +148,6 @@ def test_clients_and_their_filters_are_bounded():
     with pytest.raises(ClientError, match="at most 256"):
         core.attach("one more")
     assert core.env.of_kind("refused") == [
-        {"what": "filters of client c", "limit": 1024}, {"what": "clients", "limit": 256}]
+        {"what": "filters of client c", "limit": 1024},
+        {"what": "clients", "limit": 256},
+    ]

@@ -1,4 +1,5 @@
 """The quick way and the long way between messages and bytes say the same, whatever comes."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -45,7 +46,7 @@ def test_datagrams(sender, messages, data):
         for _ in range(10):
             changed = bytearray(encoded)
             place = data.draw(st.integers(16, len(encoded) - 1))
-            changed[place:place + data.draw(st.integers(0, 2))] = data.draw(st.binary(max_size=3))
+            changed[place : place + data.draw(st.integers(0, 2))] = data.draw(st.binary(max_size=3))
             both_ways(wire.decode, bytes(changed))
 
 
@@ -55,22 +56,37 @@ def test_messages_for_fragments(message):
 
 
 def test_every_byte_changed_to_every_value():
-    valid = [wire.encode(ME, 1, [wire.Data(((18, 99, 1),), EVENT), wire.Ack(18, 99, 5, 2**64 - 1)]),
-             wire.encode(ME, 2, [wire.Hello(1, 1000, ((18, 1), (19, 2**20)), 2, 17, 0, False,
-                                            ((18, 99, 4, bytes(8)),))])]
+    valid = [
+        wire.encode(ME, 1, [wire.Data(((18, 99, 1),), EVENT), wire.Ack(18, 99, 5, 2**64 - 1)]),
+        wire.encode(ME, 2, [wire.Hello(1, 1000, ((18, 1), (19, 2**20)), 2, 17, 0, False, ((18, 99, 4, bytes(8)),))]),
+    ]
     for datagram in valid:
         for place in range(16, len(datagram)):
             for byte in range(256):
-                both_ways(wire.decode, datagram[:place] + bytes([byte]) + datagram[place + 1:])
+                both_ways(wire.decode, datagram[:place] + bytes([byte]) + datagram[place + 1 :])
             both_ways(wire.decode, datagram[:place])
 
 
-@pytest.mark.parametrize("event", [
-    EVENT._replace(published=3), EVENT._replace(epoch=0), EVENT._replace(hops=True), EVENT._replace(source=-1),
-    EVENT._replace(sequence=2**32), EVENT._replace(published=float("nan")), EVENT._replace(payload=bytearray(3)),
-    EVENT._replace(attributes=[("a", 1)]), EVENT._replace(attributes=MappingProxyType({"a": 1})),
-    EVENT._replace(attributes={"a": None}), EVENT._replace(attributes={"\ud800": 1}),
-    EVENT._replace(attributes={f"x{i}": 1 for i in range(33)}), EVENT._replace(payload="text"), 7, None])
+@pytest.mark.parametrize(
+    "event",
+    [
+        EVENT._replace(published=3),
+        EVENT._replace(epoch=0),
+        EVENT._replace(hops=True),
+        EVENT._replace(source=-1),
+        EVENT._replace(sequence=2**32),
+        EVENT._replace(published=float("nan")),
+        EVENT._replace(payload=bytearray(3)),
+        EVENT._replace(attributes=[("a", 1)]),
+        EVENT._replace(attributes=MappingProxyType({"a": 1})),
+        EVENT._replace(attributes={"a": None}),
+        EVENT._replace(attributes={"\ud800": 1}),
+        EVENT._replace(attributes={f"x{i}": 1 for i in range(33)}),
+        EVENT._replace(payload="text"),
+        7,
+        None,
+    ],
+)
 def test_odd_values_outward(event):
     both_ways(wire.encode, ME, 1, [wire.Data([LinkId(3, 17, 99)], event)])
     if isinstance(event, wire.Message):

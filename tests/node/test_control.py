@@ -1,4 +1,5 @@
 """What a program at the control socket is told of an event that came late: the library, and `roamcast sub`."""
+
 from __future__ import annotations
 
 import json
@@ -66,12 +67,16 @@ def test_the_library_tells_what_was_recovered(tmp_path):
 
 def test_sub_prints_what_was_recovered(tmp_path):
     def ask(path):
-        with subprocess.Popen([sys.executable, "-P", "-m", "cli", "sub", "--control", path, WANTED], text=True,
-                              env=environment(), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as program:
+        with subprocess.Popen(
+            [sys.executable, "-P", "-m", "cli", "sub", "--control", path, WANTED],
+            text=True,
+            env=environment(),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+        ) as program:
             lines = [program.stdout.readline() for _ in range(2)]
             program.terminate()
         return lines
 
     got = [json.loads(line) for line in at_the_socket(tmp_path / "node.sock", ask)]
     assert [(one["attributes"]["number"], one["recovered"]) for one in got] == [(1, False), (2, True)]
-

@@ -1,4 +1,5 @@
 """Messages along a list of ids: on to the next of the list, and nowhere if the list cannot be."""
+
 from __future__ import annotations
 
 from types import SimpleNamespace
@@ -37,8 +38,10 @@ def test_it_goes_on_to_the_next_and_arrives_at_the_last(core):
     assert core.drops == ["not_relayed"]
 
 
-@pytest.mark.parametrize("route", [
-    (1, ME, 1, ME), (1, ME, 9, ME), (1, ME, 9, 9), (1, 1, ME), (ME, 1, ME), (3, ME), (ME,), (1,), (), (1, 3), (ME, 1)])
+@pytest.mark.parametrize(
+    "route",
+    [(1, ME, 1, ME), (1, ME, 9, ME), (1, ME, 9, 9), (1, 1, ME), (ME, 1, ME), (3, ME), (ME,), (1,), (), (1, 3), (ME, 1)],
+)
 def test_a_route_with_a_loop_or_without_us_or_its_sender_goes_nowhere(core, route):
     comes(core, 1, route)
     assert core.drops == ["bad_route"] and not core.relayed and not core.arrived

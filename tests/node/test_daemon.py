@@ -3,6 +3,7 @@
 The namespaces need root; without it only the parts that need no network are tested. Nothing leaves
 the namespaces, and they are taken down at the end.
 """
+
 from __future__ import annotations
 
 import json
@@ -88,12 +89,22 @@ def test_the_commands_pub_and_sub(three):
         host.ready()
     joined([a, b])
     roamcast = [sys.executable, "-P", "-m", "cli"]
-    sub = subprocess.Popen([*roamcast, "sub", "--control", b.socket, 'kind = "temp"'], env=environment(),
-                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    sub = subprocess.Popen(
+        [*roamcast, "sub", "--control", b.socket, 'kind = "temp"'],
+        env=environment(),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     assert sub.stderr.readline() == 'subscribed: kind = "temp"\n'
+
     def arrives() -> bool:  # the subscription takes a moment to spread
-        published = subprocess.run([*roamcast, "pub", "--control", a.socket, "kind=temp", "value:=31"],
-                                   env=environment(), capture_output=True, text=True)
+        published = subprocess.run(
+            [*roamcast, "pub", "--control", a.socket, "kind=temp", "value:=31"],
+            env=environment(),
+            capture_output=True,
+            text=True,
+        )
         assert published.returncode == 0 and published.stdout.startswith("1."), published.stderr
         return bool(select.select([sub.stdout], [], [], 0.2)[0])
 
@@ -146,9 +157,16 @@ def test_garbage_on_both_sockets_changes_nothing(three):
     """)
     subprocess.run([*inside(c.namespace), sys.executable, "-c", babble], check=True)
     dice = random.Random(11)
-    for rubbish in [dice.randbytes(5000), b"\n\n{}\n[]\n", b'{"do":"subscribe","filter":7}\n', b'{"do":"publish"}\n',
-                    b'{"do":"publish","attributes":{"a":{"bytes":"!"}}}\n', b'{"do":' + b"[" * 100_000 + b"\n",
-                    b'{"do":"publish","attributes":{"n":NaN}}\n', b"x" * (2 * lines.LONGEST)]:
+    for rubbish in [
+        dice.randbytes(5000),
+        b"\n\n{}\n[]\n",
+        b'{"do":"subscribe","filter":7}\n',
+        b'{"do":"publish"}\n',
+        b'{"do":"publish","attributes":{"a":{"bytes":"!"}}}\n',
+        b'{"do":' + b"[" * 100_000 + b"\n",
+        b'{"do":"publish","attributes":{"n":NaN}}\n',
+        b"x" * (2 * lines.LONGEST),
+    ]:
         with socket.socket(socket.AF_UNIX) as program:
             program.settimeout(PATIENCE)
             program.connect(str(a.socket))
@@ -187,9 +205,12 @@ def test_a_journal_of_the_field_replays_on_the_desk(three):
         one.subscribe('kind = "temp"')
         received(two, one, {"kind": "temp", "raw": b"\x00"})
     a.end()
-    replayed = subprocess.run([sys.executable, "-P", "-m", "cli", "replay", a.folder / "1.journal",
-                               "--check", a.records],
-                              env=environment(), capture_output=True, text=True)
+    replayed = subprocess.run(
+        [sys.executable, "-P", "-m", "cli", "replay", a.folder / "1.journal", "--check", a.records],
+        env=environment(),
+        capture_output=True,
+        text=True,
+    )
     assert "all the same" in replayed.stdout, replayed.stdout + replayed.stderr
 
 
@@ -249,9 +270,11 @@ def test_starts_that_cannot_be_are_one_sentence(three, tmp_path):
     assert "cannot be kept" in b.fails("--port", "4711", "--state", str(tmp_path / "file/state"))
     assert "did you mean hello_losses" in b.fails("--config", config(tmp_path, "hello_loses = 3"))
     assert "node.ack_delay: found 11; it takes a number from 0 to 10" in b.fails(
-        "--config", config(tmp_path, "ack_delay = 11"))
-    assert "node.hello_up: found 9; it takes at most node.hello_window = 8" in b.fails("--config",
-                                                                                       config(tmp_path, "hello_up = 9"))
+        "--config", config(tmp_path, "ack_delay = 11")
+    )
+    assert "node.hello_up: found 9; it takes at most node.hello_window = 8" in b.fails(
+        "--config", config(tmp_path, "hello_up = 9")
+    )
     a.end(signal.SIGKILL)
     assert a.socket.exists()
     a.start()  # the dead socket is replaced
@@ -308,7 +331,9 @@ def test_records_begin_on_a_line_of_their_own(tmp_path):
     records.append(2.5, "node_started", {"epoch": 7, "version": "1"})
     records.close()
     assert [json.loads(line) for line in path.read_text().splitlines()] == [
-        {"t": 1}, {"t": 2.5, "node": 3, "kind": "node_started", "epoch": 7, "version": "1"}]
+        {"t": 1},
+        {"t": 2.5, "node": 3, "kind": "node_started", "epoch": 7, "version": "1"},
+    ]
 
 
 def test_a_full_disk_loses_records_and_nothing_else(capsys):
@@ -335,6 +360,7 @@ def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):
             port.record("refused", what="neighbors", limit=256)
         finally:
             radio.close()
+
     trio.run(life)
     said = capsys.readouterr().err.splitlines()
     assert len(said) == 2 and "two living nodes have the id 7 (boot epochs 3 and 9)" in said[0]
@@ -350,7 +376,13 @@ def test_attributes_cross_the_socket_unchanged():
     attributes = {"text": 'say "it"\n\u2028', "n": -0.5, "i": 2**53, "b": False, "raw": bytes(range(256))}
     line = lines.decode(lines.encode({"attributes": lines.attributes_out(attributes)}))
     assert lines.attributes_in(line["attributes"]) == attributes
-    for bad in ([], {"a": None}, {"a": []}, {"a": {"bytes": "%"}}, {"a": {"byte": "AA=="}},
-                *({"a": {"bytes": text}} for text in ("YR==", "YWJ=", "YQ", "YQ=", "Y Q==", "-_==", "YQ==YQ=="))):
+    for bad in (
+        [],
+        {"a": None},
+        {"a": []},
+        {"a": {"bytes": "%"}},
+        {"a": {"byte": "AA=="}},
+        *({"a": {"bytes": text}} for text in ("YR==", "YWJ=", "YQ", "YQ=", "Y Q==", "-_==", "YQ==YQ==")),
+    ):
         with pytest.raises(lines.BadLine):
             lines.attributes_in(bad)

@@ -3,6 +3,7 @@ node.toml.
 
 Real daemons in network namespaces, as in test_daemon.
 """
+
 from __future__ import annotations
 
 import json
@@ -126,9 +127,12 @@ def test_two_nodes_of_one_identity_are_noticed_by_each(three, tmp_path, copied):
 def test_nodes_talk_over_ipv6_without_an_address_given(three):
     a, b, _ = three
     for host in (a, b):
-        until(lambda host=host: "scope link" in ip("-6", "address", "show", "dev", "radio", "-tentative",
-                                                   at=host.namespace),
-              "no IPv6 link-local address")
+        until(
+            lambda host=host: (
+                "scope link" in ip("-6", "address", "show", "dev", "radio", "-tentative", at=host.namespace)
+            ),
+            "no IPv6 link-local address",
+        )
         host.start("--family", "ipv6")
         host.ready()
     joined([a, b])
@@ -146,12 +150,28 @@ def test_a_node_is_all_in_its_file_and_flags_override(three, tmp_path):
     a, _, _ = three
     config = tmp_path / "node.toml"
     a.socket = tmp_path / "made" / "for" / "it.sock"
-    config.write_text(f'id = 1\ninterface = "radio"\ncontrol = "{a.socket}"\nrecords = "{tmp_path}/wrong.jsonl"\n'
-                      f'state = "{tmp_path}/state"\njournal = "{tmp_path}/1.journal"\ndisk = 1\nport = 4711\n[node]\n'
-                      "hello_interval = 0.1\n")
-    process = subprocess.Popen([*inside(a.namespace), sys.executable, "-P", "-m", "cli", "node", "--config",
-                                str(config), "--records", str(a.records)], env=environment(),
-                               stderr=subprocess.PIPE, text=True)
+    config.write_text(
+        f'id = 1\ninterface = "radio"\ncontrol = "{a.socket}"\nrecords = "{tmp_path}/wrong.jsonl"\n'
+        f'state = "{tmp_path}/state"\njournal = "{tmp_path}/1.journal"\ndisk = 1\nport = 4711\n[node]\n'
+        "hello_interval = 0.1\n"
+    )
+    process = subprocess.Popen(
+        [
+            *inside(a.namespace),
+            sys.executable,
+            "-P",
+            "-m",
+            "cli",
+            "node",
+            "--config",
+            str(config),
+            "--records",
+            str(a.records),
+        ],
+        env=environment(),
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     try:
         a.ready()
         with Client(a.socket) as one:
@@ -165,8 +185,9 @@ def test_a_node_is_all_in_its_file_and_flags_override(three, tmp_path):
 
 
 def command(*arguments: str) -> tuple[int, str]:
-    done = subprocess.run([sys.executable, "-P", "-m", "cli", *arguments], env=environment(),
-                          capture_output=True, text=True)
+    done = subprocess.run(
+        [sys.executable, "-P", "-m", "cli", *arguments], env=environment(), capture_output=True, text=True
+    )
     return done.returncode, done.stderr
 
 
@@ -186,8 +207,10 @@ BAD = {  # what node.toml says, what the error names
     'id = 1\ninterface = "lo"\n[radio]\nibss = "a"\nmesh = "b"\nchannel = 1': ("radio", "both ibss and mesh"),
     'id = 1\ninterface = "lo"\n[radio]\nibss = "a"': ("radio.channel", "such as 1"),
     'id = 1\ninterface = "lo"\n[radio]\nibss = "a"\nchanel = 1': ("radio.chanel", "did you mean channel?"),
-    'id = 1\ninterface = "lo"\n[radio]\nibss = "a"\nchannel = 1\naddresses = '
-    '["10.0.0.1"]': ("10.0.0.1", "10.77.0.1/24"),
+    'id = 1\ninterface = "lo"\n[radio]\nibss = "a"\nchannel = 1\naddresses = ["10.0.0.1"]': (
+        "10.0.0.1",
+        "10.77.0.1/24",
+    ),
     'id = 1\ninterface = "lo"\n[node]\nhello_loses = 3': ("node.hello_loses", "did you mean hello_losses?"),
     "id = 1\n": ("interface: not found", "wlan0"),
     'interface = "lo"': ("id: not found", "--id 1"),
@@ -248,9 +271,11 @@ def test_a_text_that_the_node_does_not_know_is_refused(tmp_path, key):
 def test_a_file_that_is_not_there_and_a_flag_that_cannot_be(tmp_path):
     code, said = command("node", "--config", str(tmp_path / "gone.toml"))
     assert code == 2 and "gone.toml: No such file or directory" in said
-    for flags, part in ((["--port", "70000"], "--port 70000: it takes a number from 1 to 65535"),
-                        (["--broadcast", "ten"], "--broadcast 'ten': it takes an IPv4 address"),
-                        (["--interface", "wlan9"], "there is no interface wlan9; there are")):
+    for flags, part in (
+        (["--port", "70000"], "--port 70000: it takes a number from 1 to 65535"),
+        (["--broadcast", "ten"], "--broadcast 'ten': it takes an IPv4 address"),
+        (["--interface", "wlan9"], "there is no interface wlan9; there are"),
+    ):
         code, said = command("node", "--id", "1", *([] if "--interface" in flags else ["--interface", "lo"]), *flags)
         assert code == 2 and part in said and said.count("\n") == 1, said
 
@@ -282,8 +307,9 @@ def test_a_scenario_brings_the_rates_of_its_radio_and_says_all_itself(tmp_path):
     config = read(path).config
     assert (config.base_rate, config.data_rate) == (1e6, 5.5e6)
     path.write_text('base = "park.toml"\n[run]\nduration = 60\n')
-    with pytest.raises(SettingsError, match="x.toml: base: found 'park.toml'; only a scenario that says all itself can "
-                                            "stand here"):
+    with pytest.raises(
+        SettingsError, match="x.toml: base: found 'park.toml'; only a scenario that says all itself can stand here"
+    ):
         read(path)
 
 
@@ -300,15 +326,22 @@ def test_the_table_radio_is_the_network(tmp_path):
 
 def unit(folder: Path) -> str:
     (folder / "node.toml").write_text('id = 1\ninterface = "wlan0"\n')
-    return subprocess.run([sys.executable, "-P", "-m", "cli", "node", "--config", str(folder / "node.toml"), "--unit"],
-                          env=environment(), capture_output=True, text=True, check=True).stdout
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "cli", "node", "--config", str(folder / "node.toml"), "--unit"],
+        env=environment(),
+        capture_output=True,
+        text=True,
+        check=True,
+    ).stdout
 
 
 def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
     shown = unit(tmp_path)
     starts = re.findall(r"^ExecStart(?:Pre)?=(\S+) (.*)$", shown, re.MULTILINE)
-    assert [rest for _, rest in starts] == [f"radio up --config {tmp_path}/node.toml",
-                                            f"node --config {tmp_path}/node.toml"]
+    assert [rest for _, rest in starts] == [
+        f"radio up --config {tmp_path}/node.toml",
+        f"node --config {tmp_path}/node.toml",
+    ]
     assert all(Path(program).is_file() for program, _ in starts) and "$" not in shown
 
 
@@ -321,21 +354,29 @@ def test_systemd_takes_the_unit(tmp_path):
     assert done.returncode == 0 and not complaints, done.stderr
 
 
-@pytest.mark.parametrize(("text", "flags", "says"), [
-    ("[radio]\n", [], "radio: found neither ibss nor mesh"),
-    ('records = "a"\njournal = "a"\n', [], "journal: found a; it takes another path than records"),
-    ('records = "a"\n', ["--state", "a"], "state: found a; it takes another path than records"),
-    ('records = "~/a"\n', [], "records: found '~/a'; it takes a path as it is, which no shell fills in"),
-    ('state = "$HOME/a"\n', [], "state: found '$HOME/a'; it takes a path as it is"),
-    ("[hosts]\ncount = 3\n", [], "id: found beside [run] or [hosts], as a scenario has them"),
-    ("[run]\n", [], "id: found beside [run] or [hosts]"),
-    ("disk = 5\n", [], "disk: found 5; it takes records or journal beside it"),
-    ("", ["--began", "nan"], '--began: found "nan"; give a number'),
-    ("", ["--began", "0"], "--began 0: it takes a unix time within three years"),
-])
+@pytest.mark.parametrize(
+    ("text", "flags", "says"),
+    [
+        ("[radio]\n", [], "radio: found neither ibss nor mesh"),
+        ('records = "a"\njournal = "a"\n', [], "journal: found a; it takes another path than records"),
+        ('records = "a"\n', ["--state", "a"], "state: found a; it takes another path than records"),
+        ('records = "~/a"\n', [], "records: found '~/a'; it takes a path as it is, which no shell fills in"),
+        ('state = "$HOME/a"\n', [], "state: found '$HOME/a'; it takes a path as it is"),
+        ("[hosts]\ncount = 3\n", [], "id: found beside [run] or [hosts], as a scenario has them"),
+        ("[run]\n", [], "id: found beside [run] or [hosts]"),
+        ("disk = 5\n", [], "disk: found 5; it takes records or journal beside it"),
+        ("", ["--began", "nan"], '--began: found "nan"; give a number'),
+        ("", ["--began", "0"], "--began 0: it takes a unix time within three years"),
+    ],
+)
 def test_settings_that_would_do_nothing_or_harm_are_refused(tmp_path, text, flags, says):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "lo"\n{text}')
-    done = subprocess.run([sys.executable, "-P", "-m", "cli", "node", "--config", tmp_path / "node.toml", *flags],
-                          cwd=tmp_path,
-                          env=environment(), capture_output=True, text=True, timeout=PATIENCE)
+    done = subprocess.run(
+        [sys.executable, "-P", "-m", "cli", "node", "--config", tmp_path / "node.toml", *flags],
+        cwd=tmp_path,
+        env=environment(),
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+    )
     assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr

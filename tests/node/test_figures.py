@@ -4,6 +4,7 @@ Random histories by the clock, on the overlay; beside them the literal simulator
 The oracle of tables (test_oracle.py) looks once all is quiet; this one sees what was sent too much, too early or in the
 wrong order.
 """
+
 from __future__ import annotations
 
 import random
@@ -33,8 +34,9 @@ class Beside(TimedWorld):
         self.sends = defaultdict(list)  # (sender, far end) -> (type, patterns), in order
         self.activates = 0
         self.net = Net(nodes, FIGURES[protocol], T_U, T_S, T_WAIT, delay)
-        super().__init__(nodes, edges, RECONCILERS[protocol], unsubscription_timer=T_U, subscription_timer=T_S,
-                         activate_wait=T_WAIT)
+        super().__init__(
+            nodes, edges, RECONCILERS[protocol], unsubscription_timer=T_U, subscription_timer=T_S, activate_wait=T_WAIT
+        )
 
     def _notify(self, node, name, arguments):
         self.net.run(self.time)
@@ -55,18 +57,23 @@ class Beside(TimedWorld):
     def sent(self, node, link, message):
         kind, filters = message.name, getattr(message, "filters", ())
         assert kind in ("SUB", "UNSUB", "FLUSH")
-        keys = {"SUB": lambda: frozenset(one.hash for one in filters), "UNSUB": lambda: frozenset(filters),
-                "FLUSH": lambda: None}[kind]()
+        keys = {
+            "SUB": lambda: frozenset(one.hash for one in filters),
+            "UNSUB": lambda: frozenset(filters),
+            "FLUSH": lambda: None,
+        }[kind]()
         self.sends[node, link.far_end(node)].append((kind, keys))
         far = link.far_end(node)
-        self.at(self.time + delay(link, node),
-                lambda: link in self.script.links and self.cores[far].receive(link, message))
+        self.at(
+            self.time + delay(link, node), lambda: link in self.script.links and self.cores[far].receive(link, message)
+        )
 
     def relay(self, route, message):
         assert type(message) is wire.InformedActivate
         self.activates += 1
-        self.at(self.time + LINK,
-                lambda: self.cores[route[-1]].reconciler.routed_messages[type(message)](route, message))
+        self.at(
+            self.time + LINK, lambda: self.cores[route[-1]].reconciler.routed_messages[type(message)](route, message)
+        )
 
     def client(self, node, wanted, more):
         self.net.run(self.time)

@@ -20,11 +20,7 @@ LARGEST = sys.float_info.max
 
 
 def words(letters: list, longest: int, empty) -> list:
-    return [
-        empty[:0].join(word)
-        for size in range(longest + 1)
-        for word in itertools.product(letters, repeat=size)
-    ]
+    return [empty[:0].join(word) for size in range(longest + 1) for word in itertools.product(letters, repeat=size)]
 
 
 # The least letter, two neighbors in the middle, the greatest letter and the one before it.
@@ -48,11 +44,7 @@ NUMBERS = [
 ]
 # Where there is a witness against covering at all, there is one among the bounds and the doubles beside them.
 NEARBY = sorted(
-    {
-        near
-        for bound in NUMBERS
-        for near in (math.nextafter(bound, -LARGEST), bound, math.nextafter(bound, LARGEST))
-    }
+    {near for bound in NUMBERS for near in (math.nextafter(bound, -LARGEST), bound, math.nextafter(bound, LARGEST))}
 )
 
 
@@ -68,13 +60,11 @@ def choices(values: list, count: int) -> list[Constraint]:
 CASES = {
     "text": (
         TEXTS,
-        singles([text for text in TEXTS if len(text) <= 2], ("=", "!=", *ORDERINGS, *PATTERNS))
-        + choices(TEXTS[:8], 8),
+        singles([text for text in TEXTS if len(text) <= 2], ("=", "!=", *ORDERINGS, *PATTERNS)) + choices(TEXTS[:8], 8),
     ),
     "bytes": (
         BYTES,
-        singles([text for text in BYTES if len(text) <= 2], ("=", "!=", *ORDERINGS, *PATTERNS))
-        + choices(BYTES[:8], 8),
+        singles([text for text in BYTES if len(text) <= 2], ("=", "!=", *ORDERINGS, *PATTERNS)) + choices(BYTES[:8], 8),
     ),
     "number": (NEARBY, singles(NUMBERS, ("=", "!=", *ORDERINGS)) + choices(NUMBERS, 20)),
     "mixed": (

@@ -19,8 +19,7 @@ HOPS = ["north", "south", 7]
 
 def is_empty(index: Index) -> bool:
     rest = index._others
-    return not (index._entries or index._clusters or index._equal
-                or rest.bare or rest.few or rest.groups or rest.size)
+    return not (index._entries or index._clusters or index._equal or rest.bare or rest.few or rest.groups or rest.size)
 
 
 def brute(pairs: set, event: dict) -> set:
@@ -88,13 +87,44 @@ def test_large_clusters_grow_and_shrink(names):
 
 # ---- many filters about the same attributes: each is a bit ---------------------------------------------
 
-ORDERED = [0, -0.0, 1, 1.0, 1.5, 0.1, -3, 2**53, -(2**53), 2.0**60, 1e308, -1e308, 5e-324,
-           "", "a", "ab", "abc", "b", "ba", "\u00e9", "\U0001f600", b"", b"a", b"ab", b"ba", b"\xff"]
+ORDERED = [
+    0,
+    -0.0,
+    1,
+    1.0,
+    1.5,
+    0.1,
+    -3,
+    2**53,
+    -(2**53),
+    2.0**60,
+    1e308,
+    -1e308,
+    5e-324,
+    "",
+    "a",
+    "ab",
+    "abc",
+    "b",
+    "ba",
+    "\u00e9",
+    "\U0001f600",
+    b"",
+    b"a",
+    b"ab",
+    b"ba",
+    b"\xff",
+]
 BOUNDS = [*ORDERED, True, False]
 # what no event carries (node/filters/language.py) but a matcher may be asked all the same is among them
-MET = st.one_of(st.sampled_from(BOUNDS), st.floats(), st.integers(), st.text("ab\u00e9", max_size=4),
-                st.binary(max_size=2),
-                st.sampled_from([10**400, -(10**400), 2**53 + 1, math.nan, math.inf, -math.inf]))
+MET = st.one_of(
+    st.sampled_from(BOUNDS),
+    st.floats(),
+    st.integers(),
+    st.text("ab\u00e9", max_size=4),
+    st.binary(max_size=2),
+    st.sampled_from([10**400, -(10**400), 2**53 + 1, math.nan, math.inf, -math.inf]),
+)
 
 
 def some_constraint(chance: random.Random, name: str) -> Constraint:
@@ -103,16 +133,21 @@ def some_constraint(chance: random.Random, name: str) -> Constraint:
         return Constraint(name, op)
     if op == "in":
         return Constraint(name, op, chance.sample(BOUNDS, 3))
-    usable = BOUNDS if op in ("=", "!=") else [value for value in ORDERED
-                                               if op in ORDERINGS or type(value) in (str, bytes)]
+    usable = (
+        BOUNDS if op in ("=", "!=") else [value for value in ORDERED if op in ORDERINGS or type(value) in (str, bytes)]
+    )
     if op in ORDERINGS and chance.random() < 0.5:
         return Constraint(name, op, (chance.uniform(-5, 5),))
     return Constraint(name, op, (chance.choice(usable),))
 
 
 @settings(max_examples=60)
-@given(st.integers(0, 2**32), st.sampled_from([3, 3 * MANY_HOPS]), st.booleans(),
-       st.lists(st.dictionaries(st.sampled_from("ab"), MET), min_size=1, max_size=12))
+@given(
+    st.integers(0, 2**32),
+    st.sampled_from([3, 3 * MANY_HOPS]),
+    st.booleans(),
+    st.lists(st.dictionaries(st.sampled_from("ab"), MET), min_size=1, max_size=12),
+)
 def test_many_filters_about_the_same_attributes_equal_brute_force(seed, hops, equality, events):
     """Of all operators and types, two of a kind on an attribute too; with and without an equality before."""
     chance = random.Random(seed)

@@ -129,14 +129,19 @@ def test_what_matches(text, matches):
             "in quotes",
         ),
         (r'a = "\q"', r"""column 6: found `\q`, which is not an escape; use \" \' \\ \n \r \t \uXXXX"""),
-        (r'a = "\ud800"', r"column 6: found `\ud800`, which is not a character; expected a code point outside D800 to "
-         r"DFFF, up to 10FFFF"),
+        (
+            r'a = "\ud800"',
+            r"column 6: found `\ud800`, which is not a character; expected a code point outside D800 to "
+            r"DFFF, up to 10FFFF",
+        ),
         ("b = 1 and a > true", "column 11: found true or false for `>`; expected a number, text or bytes"),
         ("a prefix 3", "column 1: found 3 for `prefix`; expected text or bytes"),
         ("a > 1e-400", "column 5: found `1e-400`, which is too close to 0 to tell apart; write 0"),
-        ("a = 9007199254740993.0",
-         "column 5: found `9007199254740993.0`, which has more digits than a number can hold; write "
-         "9007199254740992.0, its nearest value"),
+        (
+            "a = 9007199254740993.0",
+            "column 5: found `9007199254740993.0`, which has more digits than a number can hold; write "
+            "9007199254740992.0, its nearest value",
+        ),
         ("a = 1e999", "column 1: found inf; expected a finite number"),
         ("a = 9007199254740993", "column 1: found an integer out of range; expected -2**53 to 2**53"),
     ],
@@ -331,9 +336,7 @@ def test_attributes_out_of_bounds_are_refused(wrong):
 
 
 def test_attributes_within_bounds():
-    check_attributes(
-        {**EVENT, "x" * 64: "v" * 1024, "é" * 32: "é" * 512, "b": b"v" * 1024, "i": 2**53, "j": -(2**53)}
-    )
+    check_attributes({**EVENT, "x" * 64: "v" * 1024, "é" * 32: "é" * 512, "b": b"v" * 1024, "i": 2**53, "j": -(2**53)})
     check_attributes({f"x{i}": i for i in range(32)})
 
 
@@ -373,6 +376,4 @@ def test_records_of_values():
         {"name": "c", "value": {"s": "x"}},
         {"name": "d", "value": {"x": "01"}},
     ]
-    assert parse("a in [1, true]").as_record() == [
-        {"name": "a", "op": "in", "values": [{"n": 1}, {"b": True}]}
-    ]
+    assert parse("a in [1, true]").as_record() == [{"name": "a", "op": "in", "values": [{"n": 1}, {"b": True}]}]

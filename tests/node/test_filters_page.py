@@ -1,4 +1,5 @@
 """docs/filters.md: every example there is as it says."""
+
 from __future__ import annotations
 
 import re
@@ -64,10 +65,16 @@ def test_the_grammar_is_the_parsers():
 
 
 def test_the_bounds_are_the_codes():
-    told = {cells[0]: [int(number.replace(",", "")) for number in re.findall(r"[\d,]*\d", cells[1])]
-            for cells in rows("Bounds")}
+    told = {
+        cells[0]: [int(number.replace(",", "")) for number in re.findall(r"[\d,]*\d", cells[1])]
+        for cells in rows("Bounds")
+    }
     assert told == {
-        "an event": [language.MAX_ATTRIBUTES], "a name": [language.MAX_NAME, 8],
-        "a text or bytes value": [language.MAX_VALUE], "a whole number": [2, 53],
-        "a filter": [language.MAX_CONSTRAINTS, language.MAX_FILTER], "`in`": [language.MAX_CHOICES]}
+        "an event": [language.MAX_ATTRIBUTES],
+        "a name": [language.MAX_NAME, 8],
+        "a text or bytes value": [language.MAX_VALUE],
+        "a whole number": [2, 53],
+        "a filter": [language.MAX_CONSTRAINTS, language.MAX_FILTER],
+        "`in`": [language.MAX_CHOICES],
+    }
     assert language.MAX_INTEGER == 2**53

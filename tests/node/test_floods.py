@@ -4,6 +4,7 @@ Each flood comes from a stranger or, forged, from a tree neighbor whose link, no
 forger knows. The node's memory stays bounded, nothing crashes, and soon after the flood the network
 delivers again, at the flooded node too.
 """
+
 from __future__ import annotations
 
 import pytest
@@ -47,8 +48,9 @@ class Forger:
 
 
 def hello(i: int) -> wire.Hello:
-    return wire.Hello(i, 1000, ((VICTIM, 1), *((spread(i + k), 1) for k in range(60))), 61, spread(i), i % 256,
-                      bool(i % 2), ())
+    return wire.Hello(
+        i, 1000, ((VICTIM, 1), *((spread(i + k), 1) for k in range(60))), 61, spread(i), i % 256, bool(i % 2), ()
+    )
 
 
 def event(source: int, i: int, size: int = 200) -> wire.Event:
@@ -69,18 +71,25 @@ FLOODS = {
     "numbers of one source": lambda forger, i: forger.inside(event(0, i)),
     "events of our own": lambda forger, i: forger.inside(event(VICTIM, i)),
     "pieces without end": lambda forger, i: forger.fragment(i),
-    "numbers of a "
-    "channel": lambda forger, i: forger.hop(wire.Data(((VICTIM, forger.link.nonce, spread(i)),), event(1, i))),
+    "numbers of a channel": lambda forger, i: forger.hop(
+        wire.Data(((VICTIM, forger.link.nonce, spread(i)),), event(1, i))
+    ),
     "acknowledgements": lambda forger, i: forger.hop(wire.Ack(VICTIM, forger.link.nonce, spread(i), 2**64 - 1)),
     "dead links": lambda forger, i: forger.hop(wire.Data(((VICTIM, spread(i), 0),), wire.Sub((), None))),
     "resets": lambda forger, i: forger.hop(wire.Reset(spread(i))),
     "joins": lambda forger, i: forger.hop(wire.Relay(spread(i), wire.Join(i, None, (), JOIN[i % len(JOIN)], ()))),
-    "walks": lambda forger, i: forger.hop(wire.Relay(spread(i),
-                                                     wire.Join(i, (1, 7, i), (), (7, 1), tuple(range(1, 90))))),
-    "requests": lambda forger, i: forger.hop(wire.Rreq((1, 9, i), i, i % 9, i % 256, (spread(i),),
-                                                       (spread(i), 1), i % 3)),
-    "routes": lambda forger, i: forger.hop(wire.Relay(spread(i), wire.Routed(
-        JOIN[i % len(JOIN)], wire.InformedActivate((1, 2, i), i % 256, 255, (b"12345678",) * 90)))),
+    "walks": lambda forger, i: forger.hop(
+        wire.Relay(spread(i), wire.Join(i, (1, 7, i), (), (7, 1), tuple(range(1, 90))))
+    ),
+    "requests": lambda forger, i: forger.hop(
+        wire.Rreq((1, 9, i), i, i % 9, i % 256, (spread(i),), (spread(i), 1), i % 3)
+    ),
+    "routes": lambda forger, i: forger.hop(
+        wire.Relay(
+            spread(i),
+            wire.Routed(JOIN[i % len(JOIN)], wire.InformedActivate((1, 2, i), i % 256, 255, (b"12345678",) * 90)),
+        )
+    ),
     "repairs": lambda forger, i: forger.inside(wire.Flush((1, spread(i), i), (2, 1, 2, 3) * (i % 9))),
 }
 
@@ -116,6 +125,8 @@ def test_a_flood_takes_bounded_memory_and_the_network_delivers_again(flood, monk
     for source in (0, 4, VICTIM):
         world.brokers[source].publish("c", {"news": source})
     world.run(3.0)
-    fresh = {node: sorted(event.attributes["news"] for event in events if "news" in event.attributes)
-             for node, events in got.items()}
+    fresh = {
+        node: sorted(event.attributes["news"] for event in events if "news" in event.attributes)
+        for node, events in got.items()
+    }
     assert fresh == {node: [0, 2, 4] for node in range(5)}

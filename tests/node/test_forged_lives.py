@@ -1,4 +1,5 @@
 """Forged counters and epochs: without a secret one datagram may silence a node for seconds, not for good."""
+
 from __future__ import annotations
 
 import pytest
@@ -55,8 +56,10 @@ def test_a_restart_with_an_older_epoch_is_heard_once_the_newer_life_is_silent():
 def test_with_a_secret_what_looks_old_is_a_replay_and_stays_out():
     world, _ = chain(secret="open sesame")
     taped = []
-    world.brokers[1].env.broadcast, air = lambda datagram: (taped.append(datagram), air(datagram)), \
-        world.brokers[1].env.broadcast
+    world.brokers[1].env.broadcast, air = (
+        lambda datagram: (taped.append(datagram), air(datagram)),
+        world.brokers[1].env.broadcast,
+    )
     world.run(10.0)
     world.run(60.0)
     world.crash(1)

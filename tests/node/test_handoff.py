@@ -90,8 +90,9 @@ def test_an_old_broker_out_of_reach_is_waited_for_so_long_and_its_events_come_la
     world.run(30.0)
     assert set(kept) <= set(world.got(DEVICE)) and len(set(world.got(DEVICE))) == len(world.got(DEVICE))
     assert one(world, "handoff", holder=0)["late"]
-    late = {fields["event"] for _, host, _, fields in world.kinds("delivered")
-            if host == DEVICE and fields["recovered"]}
+    late = {
+        fields["event"] for _, host, _, fields in world.kinds("delivered") if host == DEVICE and fields["recovered"]
+    }
     assert late == set(map(str, kept))
 
 
@@ -212,7 +213,7 @@ def test_buffers_are_bounded_in_bytes_oldest_first():
     world.run(4.0)
     dropped = [fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")]
     assert {fields["reason"] for _, _, _, fields in world.kinds("buffer_dropped")} == {"bytes"}
-    assert dropped == list(map(str, events[:len(dropped)])) and world.got(DEVICE) == events[len(dropped):]
+    assert dropped == list(map(str, events[: len(dropped)])) and world.got(DEVICE) == events[len(dropped) :]
     assert 5 <= len(world.got(DEVICE)) <= 8  # of about 530 bytes each
 
 
@@ -229,7 +230,8 @@ def test_buffers_are_bounded_in_age():
     world.hear(DEVICE, [0])
     world.run(3.0)
     assert [(fields["event"], fields["reason"]) for _, _, _, fields in world.kinds("buffer_dropped")] == [
-        (str(event), "age") for event in old]
+        (str(event), "age") for event in old
+    ]
     assert world.got(DEVICE) == new
 
 
@@ -324,8 +326,13 @@ def test_a_broker_that_does_not_answer_is_left_alone_for_a_while():
     world.run(5.0)
     world.hear(2, [0])
     world.run(60.0)
-    asked = sum(row["messages"] for _, host, _, fields in world.kinds("traffic") if host == 2
-                for row in fields["sent"] if row["type"] == "ATTACH")
+    asked = sum(
+        row["messages"]
+        for _, host, _, fields in world.kinds("traffic")
+        if host == 2
+        for row in fields["sent"]
+        if row["type"] == "ATTACH"
+    )
     assert broker_of(world, 2) is None and 4 <= asked <= 4 * 6
     world.hear(2, [0, 1])
     world.run(4.0)
@@ -336,8 +343,13 @@ def test_a_broker_that_does_not_answer_is_left_alone_for_a_while():
 def sent_by(world: World, host: int, kind: str) -> int:
     """Messages of this kind that the host has sent."""
     world.sim.brokers[host].flush_records()
-    return sum(row["messages"] for _, node, _, fields in world.kinds("traffic") if node == host
-               for row in fields["sent"] if row["type"] == kind)
+    return sum(
+        row["messages"]
+        for _, node, _, fields in world.kinds("traffic")
+        if node == host
+        for row in fields["sent"]
+        if row["type"] == kind
+    )
 
 
 def test_the_broker_answers_each_alive():
@@ -449,7 +461,8 @@ def test_a_device_that_has_sent_all_datagrams_of_its_life_falls_silent_and_says_
     world.run(10.0)
     assert world.sim.brokers[DEVICE].station.counter == MOST_DATAGRAMS
     assert [record for *_, record in world.kinds("refused")] == [
-        {"what": "datagrams of one life", "limit": MOST_DATAGRAMS}]
+        {"what": "datagrams of one life", "limit": MOST_DATAGRAMS}
+    ]
 
 
 def test_an_event_that_is_merged_again_stands_among_the_latest():
@@ -462,9 +475,13 @@ def test_an_event_that_is_merged_again_stands_among_the_latest():
     assert session.deliver(events[RECENT]) and not session.deliver(events[0]) and session.deliver(events[1])
 
 
-@pytest.mark.parametrize(("back", "phases"), [
-    (0.2, [Phase.FETCHING, Phase.TELLING, Phase.EARLY, Phase.SERVED]),  # the wait ends between ATTACH and MOVE_IN
-    (0.5, [Phase.FETCHING, Phase.TELLING, Phase.FETCHING, Phase.SERVED])])
+@pytest.mark.parametrize(
+    ("back", "phases"),
+    [
+        (0.2, [Phase.FETCHING, Phase.TELLING, Phase.EARLY, Phase.SERVED]),  # the wait ends between ATTACH and MOVE_IN
+        (0.5, [Phase.FETCHING, Phase.TELLING, Phase.FETCHING, Phase.SERVED]),
+    ],
+)
 def test_a_device_that_comes_back_while_its_former_broker_is_asked(back, phases, monkeypatch):
     """It is served once, whatever of its two attachments the end of the wait falls into."""
     world, seen = begun(), []

@@ -1,4 +1,5 @@
 """The input journal: a real run's nodes, run again from it, make exactly their records."""
+
 from __future__ import annotations
 
 import argparse
@@ -44,9 +45,11 @@ def run(tmp_path_factory):
         if step == 13:
             world.boot(3)
     broker = world.brokers[0]
-    for refused, error in ((partial(broker.subscribe, "c", "kind ="), FilterError),
-                           (partial(broker.publish, "nobody", {}), ClientError),
-                           (partial(broker.publish, "c", {"x": float("inf")}), FilterError)):
+    for refused, error in (
+        (partial(broker.subscribe, "c", "kind ="), FilterError),
+        (partial(broker.publish, "nobody", {}), ClientError),
+        (partial(broker.publish, "c", {"x": float("inf")}), FilterError),
+    ):
         with pytest.raises(error):
             refused()
     broker.unsubscribe("c", 'kind = "a"')
@@ -85,35 +88,40 @@ def test_a_torn_last_line_is_left_out_and_cut_off_when_the_node_returns(run, tmp
     data = (folder / "1.journal").read_bytes()
     torn = tmp_path / "torn"
     whole = data.rfind(b"\n", 0, len(data) - 1) + 1
-    torn.write_bytes(data[:len(data) - 5])
+    torn.write_bytes(data[: len(data) - 5])
     replayed = json.loads(json.dumps(list(replay(torn))))
-    assert replayed == originals(world, 1)[:len(replayed)] and len(replayed) > 100
+    assert replayed == originals(world, 1)[: len(replayed)] and len(replayed) > 100
     with open_journal(torn) as file:
         file.write("{}\n")
     assert torn.read_bytes() == data[:whole] + b"{}\n"
 
 
-@pytest.mark.parametrize("damage, found", [
-    (lambda lines: lines[10][:20] + b"\n", "11: not a line"),
-    (lambda lines: b"[1]\n", "11: not a line"),
-    (lambda lines: b'{"t":1.0,"in":"datagram","data":"%%%"}\n', "11: damaged line"),
-    (lambda lines: b'{"t":1.0,"in":"datagram","data":"YR=="}\n', "11: damaged line"),  # bits behind the last byte
-    (lambda lines: b'{"t":1.0,"in":"datagram"}\n', "11: damaged line"),
-    (lambda lines: b'{"t":1.0,"in":"meteor"}\n', "11: unknown input 'meteor'"),
-    (lambda lines: b'{"t":1.0,"in":"timer","number":99999}\n', "11: timer 99999 fired"),
-    (lambda lines: b"[" * 100_000 + b"\n", "11: not a line"),
-    *((lambda lines, t=t: b'{"t":' + t + b',"in":"flush"}\n', "11: found t = ") for t in (
-        b'"1"', b"true", b"null", b"NaN", b"Infinity", b"-5", b"[1]", b"1" + b"0" * 400)),
-    (lambda lines: lines[5], "11: found t = .*missing or out of order"),
-    (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":1.0'), "11: node 1 in epoch 1.0"),
-    (lambda lines: lines[0].replace(b'"node":1', b'"node":"1"'), "11: node 1 in epoch 1"),
-    (lambda lines: b'{"t":1e5,"in":"timer","number":true}\n', "11: timer True fired"),
-    (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":0'), "11: node 1 in epoch 0, which no node is"),
-    (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":1' + b"0" * 20), "which no node is"),
-    (lambda lines: lines[0].replace(b'"hello_up":3', b'"hello_up":[]'), r"11: hello_up of the config is \[\]"),
-    (lambda lines: b'{"journal":2}\n', "11: journal format 2, this version reads 1"),
-    (lambda lines: lines[0].replace(b'"hello_up"', b'"hello_down"'), "11: written by version .* 'hello_down'"),
-])
+@pytest.mark.parametrize(
+    "damage, found",
+    [
+        (lambda lines: lines[10][:20] + b"\n", "11: not a line"),
+        (lambda lines: b"[1]\n", "11: not a line"),
+        (lambda lines: b'{"t":1.0,"in":"datagram","data":"%%%"}\n', "11: damaged line"),
+        (lambda lines: b'{"t":1.0,"in":"datagram","data":"YR=="}\n', "11: damaged line"),  # bits behind the last byte
+        (lambda lines: b'{"t":1.0,"in":"datagram"}\n', "11: damaged line"),
+        (lambda lines: b'{"t":1.0,"in":"meteor"}\n', "11: unknown input 'meteor'"),
+        (lambda lines: b'{"t":1.0,"in":"timer","number":99999}\n', "11: timer 99999 fired"),
+        (lambda lines: b"[" * 100_000 + b"\n", "11: not a line"),
+        *(
+            (lambda lines, t=t: b'{"t":' + t + b',"in":"flush"}\n', "11: found t = ")
+            for t in (b'"1"', b"true", b"null", b"NaN", b"Infinity", b"-5", b"[1]", b"1" + b"0" * 400)
+        ),
+        (lambda lines: lines[5], "11: found t = .*missing or out of order"),
+        (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":1.0'), "11: node 1 in epoch 1.0"),
+        (lambda lines: lines[0].replace(b'"node":1', b'"node":"1"'), "11: node 1 in epoch 1"),
+        (lambda lines: b'{"t":1e5,"in":"timer","number":true}\n', "11: timer True fired"),
+        (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":0'), "11: node 1 in epoch 0, which no node is"),
+        (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":1' + b"0" * 20), "which no node is"),
+        (lambda lines: lines[0].replace(b'"hello_up":3', b'"hello_up":[]'), r"11: hello_up of the config is \[\]"),
+        (lambda lines: b'{"journal":2}\n', "11: journal format 2, this version reads 1"),
+        (lambda lines: lines[0].replace(b'"hello_up"', b'"hello_down"'), "11: written by version .* 'hello_down'"),
+    ],
+)
 def test_damage_elsewhere_names_file_and_line(run, tmp_path, damage, found):
     lines = (run[1] / "1.journal").read_bytes().splitlines(keepends=True)
     path = tmp_path / "damaged"
@@ -140,9 +148,11 @@ def test_what_a_replay_does_not_heed_is_said_once(run, tmp_path):
         "1: the header has 'site', which this version does not know and passes over",
         "1: the header's config has no hello_up, join_wait: as this version has it by default",
         f"1: written by version 9.9; this is {__version__}, and may do otherwise",
-        f"{len(lines) + 1}: cut short, and left out"]
+        f"{len(lines) + 1}: cut short, and left out",
+    ]
     assert [note.partition("input ")[2] for note in told if "input" in note] == [
-        f"{kind} has 'rssi', which this version does not know and passes over" for kind in kinds]
+        f"{kind} has 'rssi', which this version does not know and passes over" for kind in kinds
+    ]
     told.clear()
     list(replay(folder / "1.journal", told.append))
     assert told == []
@@ -158,6 +168,7 @@ def test_inputs_before_a_header_are_damage(tmp_path):
 def test_an_error_of_the_node_itself_comes_out_as_it_is(run, monkeypatch):
     def broken(self, datagram):
         raise KeyError("the fault met in the field")
+
     monkeypatch.setattr("node.broker.Broker.datagram_received", broken)
     with pytest.raises(KeyError, match="the fault"):
         list(replay(run[1] / "1.journal"))
@@ -212,10 +223,12 @@ def test_what_cannot_be_used_is_one_sentence(run, tmp_path):
     bad = tmp_path / "bad.jsonl"
     bad.write_text("x\n")
     journal = run[1] / "1.journal"
-    for words, found in (((tmp_path / "none.journal",), "none.journal: No such file or directory"),
-                         ((journal, "--check", tmp_path / "none.jsonl"), "none.jsonl: No such file"),
-                         ((journal, "--check", bad), "bad.jsonl:1: not a record"),
-                         ((bad,), "bad.jsonl:1: not a line of a journal")):
+    for words, found in (
+        ((tmp_path / "none.journal",), "none.journal: No such file or directory"),
+        ((journal, "--check", tmp_path / "none.jsonl"), "none.jsonl: No such file"),
+        ((journal, "--check", bad), "bad.jsonl:1: not a record"),
+        ((bad,), "bad.jsonl:1: not a line of a journal"),
+    ):
         with pytest.raises(UserError, match=found):
             roamcast(*words)
 

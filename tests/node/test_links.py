@@ -1,4 +1,5 @@
 """Real channels over bad air: each message once and in order, or the link fails."""
+
 from __future__ import annotations
 
 import pytest
@@ -36,9 +37,14 @@ COUNT = 120  # events of each end
 
 
 @settings(max_examples=60, **SLOW)
-@given(seed=st.integers(0, 10**6), loss=st.floats(0, 0.6), duplication=st.floats(0, 0.5),
-       slowest=st.sampled_from([0.002, 0.02, 0.2]), burst=st.integers(1, 40),
-       large=st.integers(0, 9000))
+@given(
+    seed=st.integers(0, 10**6),
+    loss=st.floats(0, 0.6),
+    duplication=st.floats(0, 0.5),
+    slowest=st.sampled_from([0.002, 0.02, 0.2]),
+    burst=st.integers(1, 40),
+    large=st.integers(0, 9000),
+)
 def test_everything_once_in_order_or_the_link_fails(seed, loss, duplication, slowest, burst, large):
     a, b, link = exchange(seed, loss, duplication, slowest, burst, large)
     for sender, receiver in ((a, b), (b, a)):
@@ -59,15 +65,18 @@ def test_links_seldom_fail_at_ten_percent_loss():
     assert len(set(failed)) <= 1
 
 
-def exchange(seed: int, loss: float, duplication: float, slowest: float, burst: int,
-             large: int) -> tuple[Host, Host, LinkId]:
+def exchange(
+    seed: int, loss: float, duplication: float, slowest: float, burst: int, large: int
+) -> tuple[Host, Host, LinkId]:
     """Two hosts that have sent each other COUNT events, `burst` of them every 0.1 s."""
     air = Air(seed, loss, (0.001, slowest), duplication)
     a, b, link = pair(air)
     for n in range(COUNT):
         payload = b"x" * large if n % 17 == 3 else b"y" * (n % 50)
-        air.call_at(n // burst * 0.1, lambda n=n, p=payload: (a.links.send([link], event(n, p)),
-                                                              b.links.send([link], event(n, p, source=2))))
+        air.call_at(
+            n // burst * 0.1,
+            lambda n=n, p=payload: (a.links.send([link], event(n, p)), b.links.send([link], event(n, p, source=2))),
+        )
     air.run(120.0, stop=lambda: air.time > COUNT // burst * 0.1 and not busy(a, link) and not busy(b, link))
     return a, b, link
 
@@ -103,8 +112,13 @@ def test_a_message_beyond_the_bound_is_refused_at_once():
 
 
 @settings(max_examples=60, **SLOW)
-@given(seed=st.integers(0, 10**6), loss=st.floats(0, 0.5), slowest=st.sampled_from([0.01, 0.3, 1.5]),
-       first=st.floats(0.0, 1.5), second=st.floats(0.0, 1.5))
+@given(
+    seed=st.integers(0, 10**6),
+    loss=st.floats(0, 0.5),
+    slowest=st.sampled_from([0.01, 0.3, 1.5]),
+    first=st.floats(0.0, 1.5),
+    second=st.floats(0.0, 1.5),
+)
 def test_nothing_leaks_into_the_next_incarnation(seed, loss, slowest, first, second):
     """The ends change over at different moments, with datagrams of the old link in the air."""
     air = Air(seed, loss, (0.001, slowest), 0.2)
@@ -127,12 +141,13 @@ def test_nothing_leaks_into_the_next_incarnation(seed, loss, slowest, first, sec
     air.run(60.0)
     came = numbers(b, new)
     after_change = [n for n in range(1, 60, 2) if n * 0.04 > first]
-    assert came == (after_change + list(range(100, 140)))[:len(came)]
+    assert came == (after_change + list(range(100, 140)))[: len(came)]
     assert len(b.received.get(old, [])) == late[2]
     assert all(failure[1] == old or failure[2] == "channel" for failure in a.failed + b.failed)
 
 
 # ---- the dead, the pending, the forged --------------------------------------------------------
+
 
 def test_unknown_link_is_reset_and_pending_link_is_not():
     air = Air()
@@ -207,8 +222,11 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
     draw = air.random
     for _ in range(3000):
         sequence = draw.choice([draw.randrange(1, 200), draw.randrange(2**32)])
-        b.unicast(1, wire.Data(((1, 7, sequence),), event(0, b"x" * 900)),
-                  wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64)))
+        b.unicast(
+            1,
+            wire.Data(((1, 7, sequence),), event(0, b"x" * 900)),
+            wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64)),
+        )
         b.unicast(1, wire.Fragment(((1, 7, draw.randrange(2**32)),), False, b"z" * 1000))
     air.run(1.0)
     state = a.links._links[link]
@@ -220,11 +238,14 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
     assert a.received == {} and open_links(a) == set()
 
 
-@pytest.mark.parametrize("messages", [
-    [wire.Fragment(((1, 7, 0),), True, b"\xff no message")],
-    [wire.Fragment(((1, 7, 0),), False, b"z"), wire.Data(((1, 7, 1),), event(1))],
-    [wire.Fragment(((1, 7, 0),), True, b"")],
-])
+@pytest.mark.parametrize(
+    "messages",
+    [
+        [wire.Fragment(((1, 7, 0),), True, b"\xff no message")],
+        [wire.Fragment(((1, 7, 0),), False, b"z"), wire.Data(((1, 7, 1),), event(1))],
+        [wire.Fragment(((1, 7, 0),), True, b"")],
+    ],
+)
 def test_what_cannot_be_put_together_fails_the_link(messages):
     air = Air()
     a, b, link = pair(air)
@@ -244,6 +265,7 @@ def test_close_in_the_midst_of_delivery_stops_it():
 
 
 # ---- time -------------------------------------------------------------------------------------
+
 
 def test_timeout_adapts_to_the_air_and_stops_repeating():
     air = Air(delay=(0.002, 0.003))
@@ -305,6 +327,7 @@ def test_an_idle_link_sends_nothing():
 
 # ---- queue ------------------------------------------------------------------------------------
 
+
 def test_a_full_queue_drops_events_on_record_and_nothing_else():
     air = Air(loss=lambda f, to: 1.0 if air.time < 1.0 else 0.0)
     a, b, link = pair(air, channel_queue=5000)
@@ -357,6 +380,7 @@ def test_what_is_queued_in_one_instant_shares_datagrams_and_acknowledgements_rid
 
 
 # ---- one broadcast for several ---------------------------------------------------------------
+
 
 def test_one_broadcast_for_several_and_repetitions_only_to_whom_they_concern():
     air = Air(5, loss=lambda f, to: 0.3 if (f, to) == (1, 3) else 0.0)

@@ -1,4 +1,5 @@
 """Records and journals within their disk budget, on a disk that is full, and put together again from their pieces."""
+
 from __future__ import annotations
 
 import json
@@ -65,9 +66,13 @@ def test_the_oldest_records_go_and_what_still_stands_stays(tmp_path):
     assert pieces(path)[0].suffix != ".1" and taken(path) > BUDGET // 2
     found = [json.loads(line) for line in lines(path)]
     assert [(r["kind"], r["t"] < 1) for r in found[:4]] == [
-        ("node_started", True), ("subscribed", True), ("link_gained", True), ("tree_state", False)]
+        ("node_started", True),
+        ("subscribed", True),
+        ("link_gained", True),
+        ("tree_state", False),
+    ]
     assert found[1]["hash"] == "01"
-    assert found[4:] == told[told.index(found[4]):] and len(found) > 500
+    assert found[4:] == told[told.index(found[4]) :] and len(found) > 500
 
 
 def test_each_piece_is_whole_by_itself(tmp_path):
@@ -92,8 +97,9 @@ def small_disk(tmp_path):
     """A file system of 256 kB and four files."""
     disk = tmp_path / "disk"
     disk.mkdir()
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256k,nr_inodes=5", "tmpfs", disk],
-                      capture_output=True).returncode:
+    if subprocess.run(
+        ["mount", "-t", "tmpfs", "-o", "size=256k,nr_inodes=5", "tmpfs", disk], capture_output=True
+    ).returncode:
         pytest.skip("this system mounts no tmpfs")
     yield disk
     subprocess.run(["umount", "--lazy", disk], check=True)
@@ -111,8 +117,9 @@ def test_a_full_disk_is_said_once_and_what_was_recorded_is_kept(small_disk, caps
             file.write(bytes(4096))
     for k in range(5):
         for n in range(200):
-            records.append(1.0 + k, "published",
-                           {"client": "a", "event": f"3.7.{200 * k + n}", "attributes": [], "bytes": 1})
+            records.append(
+                1.0 + k, "published", {"client": "a", "event": f"3.7.{200 * k + n}", "attributes": [], "bytes": 1}
+            )
         kept(records)
     assert path.read_bytes().startswith(before) and path.read_bytes().endswith(b"\n")
     assert records.lost > 0 and capsys.readouterr().err.count("No space left") == 1
@@ -121,8 +128,10 @@ def test_a_full_disk_is_said_once_and_what_was_recorded_is_kept(small_disk, caps
     records.append(9.0, "node_stopped", {"epoch": 7})
     records.close()
     found = [json.loads(line) for line in path.read_text().splitlines()]
-    assert found[-2:] == [{"t": 9.0, "node": 3, "kind": "records_lost", "records": lost},
-                          {"t": 9.0, "node": 3, "kind": "node_stopped", "epoch": 7}]
+    assert found[-2:] == [
+        {"t": 9.0, "node": 3, "kind": "records_lost", "records": lost},
+        {"t": 9.0, "node": 3, "kind": "node_stopped", "epoch": 7},
+    ]
     assert len(found) == 1001 - lost + 2 and capsys.readouterr().err == ""
 
 
@@ -148,8 +157,9 @@ def test_a_full_disk_ends_the_journal_and_nothing_else(small_disk, capsys):
     journal.close()
     assert capsys.readouterr().err.count("the journal ends here") == 1
     whole = (small_disk / "3.journal").read_bytes().splitlines(True)
-    assert [json.loads(line)["n"] for line in whole if line.endswith(b"\n")] == list(range(len([
-        line for line in whole if line.endswith(b"\n")])))
+    assert [json.loads(line)["n"] for line in whole if line.endswith(b"\n")] == list(
+        range(len([line for line in whole if line.endswith(b"\n")]))
+    )
 
 
 def lived(path, budget: int, inputs: int) -> int:

@@ -1,4 +1,5 @@
 """The tree: repair and its path, merges, beacons, and the faults that REDS had."""
+
 from __future__ import annotations
 
 import random
@@ -98,8 +99,11 @@ def test_a_deeper_node_passes_the_request_up_its_tree_and_the_link_to_it_opens()
     for node, role in ((G, "new_far"), (F, "on_path"), (E, "on_path"), (C, "on_path"), (A, "old_far")):
         assert told(world, node, "replaced") == [(lost, new, path, role)]
     # the depth rule let the shallower F answer for G at the first attempt
-    ended = [fields for _, n, kind, fields in world.records if kind == "repair_ended" and n == B
-             and fields["cause"] == "repair"]
+    ended = [
+        fields
+        for _, n, kind, fields in world.records
+        if kind == "repair_ended" and n == B and fields["cause"] == "repair"
+    ]
     assert [(e["outcome"], e["attempts"]) for e in ended] == [("joined", 1)]
 
 
@@ -114,9 +118,12 @@ def test_the_new_link_may_be_below_the_orphan_and_pointers_turn():
     assert parents == {0: None, 4: 0, 3: 4, 2: 3, 1: 2}
     new, path = world.nodes[3].tree.links[4], (1, 2, 3, 4, 0)
     assert {n: told(world, n, "replaced") for n in world.nodes} == {
-        1: [(lost, new, path, "old_near")], 2: [(lost, new, path, "on_path")],
-        3: [(lost, new, path, "new_near")], 4: [(lost, new, path, "new_far")],
-        0: [(lost, new, path, "old_far")]}
+        1: [(lost, new, path, "old_near")],
+        2: [(lost, new, path, "on_path")],
+        3: [(lost, new, path, "new_near")],
+        4: [(lost, new, path, "new_far")],
+        0: [(lost, new, path, "old_far")],
+    }
 
 
 def test_at_the_ends_of_the_new_link_replaced_comes_before_gained():
@@ -179,12 +186,13 @@ def test_the_reconfiguration_path_is_the_path_in_the_old_tree_and_over_the_new_l
 
     def root_path(n):
         return (n, *root_path(parent[n])) if n in parent else (n,)
+
     orphan = chance.randrange(1, count)
     below = [n for n in range(count) if orphan in root_path(n)]
     others = [n for n in range(count) if n not in below]
     near, far = chance.choice(below), chance.choice(others)
     up = root_path(near)
-    route = (*reversed(up[:up.index(orphan) + 1]), far)
+    route = (*reversed(up[: up.index(orphan) + 1]), far)
     told = meeting(root_path(far), root_path(orphan)[1:])
     path = reconfiguration_path(root_path(orphan), route, told)
     assert path == reconfiguration_path(root_path(orphan), route, root_path(far))
@@ -266,6 +274,7 @@ def test_only_the_parent_is_believed_and_only_what_is_new():
         tree.link_messages[wire.Leader](link, message)
         assert core.drops.get(reason, 0) == count + 1
         assert (tree.status(), tree.root_path) == before
+
     heard(tree.links[3], good._replace(path=(3, 0)), "not_parent")  # a leader's late beacon, the other way
     heard(LinkId.between(1, 2, 4711), good, "not_parent")  # of a dead incarnation
     heard(tree.links[1], good._replace(sequence=tree.sequence - 1), "stale_beacon")
@@ -299,9 +308,11 @@ def test_three_roots_in_a_ring_that_ask_the_next_at_once_do_not_close_it():
         world.connect([(0, 1), (1, 2), (2, 0)])
         world.run(4)
         for n in range(3):
+
             def ask(tree=world.nodes[n].tree, route=(n, (n + 1) % 3)):
                 if tree.parent is None:
                     tree.join.start(route, None, None, 2, lambda outcome: None)
+
             world.after(world.random.uniform(0, 0.08), ask)
         world.run(world.now + 2)
         assert len(world.links()) <= 2
@@ -328,6 +339,7 @@ def granted(world):
     def lossy(core, to, messages):
         if not any(type(m) is wire.Relay and type(m.message) is wire.Activate for m in messages):
             inner(core, to, messages)
+
     world.datagram = lossy
     world.nodes[1].tree.join.start((1, 0), None, None, 2, lambda outcome: None)
     world.run(world.now + 0.1)
@@ -352,7 +364,9 @@ def test_a_link_that_only_one_end_opened_is_lost_again():
     world.run(world.now + 0.5)
     assert link not in world.nodes[1].open
     assert [(kind, f.get("reason")) for _, _, kind, f in world.records if f.get("link") == link] == [
-        ("link_gained", None), ("link_lost", "unanswered")]
+        ("link_gained", None),
+        ("link_lost", "unanswered"),
+    ]
 
 
 def probed(world, node, far):
@@ -376,8 +390,7 @@ def test_a_probe_that_is_not_answered_loses_the_link_at_once_whichever_end_it_is
         link = world.nodes[node].tree.links[far]
         world.connect([pair for pair in LINE if pair != (1, 2)])
         probed(world, node, far)
-        lost = [(n, f["reason"]) for _, n, kind, f in world.records
-                if kind == "link_lost" and f["link"] == link]
+        lost = [(n, f["reason"]) for _, n, kind, f in world.records if kind == "link_lost" and f["link"] == link]
         assert lost == [(node, "unanswered")]
 
 
@@ -451,10 +464,16 @@ def test_the_largest_messages_fit_a_datagram():
     largest = [
         wire.Rreq(rid, far, 255, 255, ids[:PATH], ids[:18], 17),
         wire.Rrep(far, ids[:18], 17, 255, ids[:PATH], True),
-        wire.Join(far, rid, ids[:PATH], ids[:ROUTE], ()), wire.Join(far, rid, (), ids[:ROUTE], ids),
-        wire.Grant(far, ids[:ROUTE], ids, far), wire.Refuse(far, ids[:ROUTE], ids, "busy"),
-        wire.Activate(rid, ids[:PATH], ids[:ROUTE], far, far), wire.Replaced(rid, rid, ids[:PATH]),
-        wire.Offer(far, 255, far, ids[:63]), wire.Leave(far), wire.Probe(far)]
+        wire.Join(far, rid, ids[:PATH], ids[:ROUTE], ()),
+        wire.Join(far, rid, (), ids[:ROUTE], ids),
+        wire.Grant(far, ids[:ROUTE], ids, far),
+        wire.Refuse(far, ids[:ROUTE], ids, "busy"),
+        wire.Activate(rid, ids[:PATH], ids[:ROUTE], far, far),
+        wire.Replaced(rid, rid, ids[:PATH]),
+        wire.Offer(far, 255, far, ids[:63]),
+        wire.Leave(far),
+        wire.Probe(far),
+    ]
     for message in largest:
         datagram = wire.encode(me, far, [wire.Relay(far, message)], secret=b"x")
         assert wire.decode(datagram, b"x").messages[0].message == message
@@ -478,7 +497,8 @@ nonsense = st.one_of(
     st.builds(wire.Replaced, link, link, ids),
     st.builds(wire.Offer, some, number, some, ids),
     st.builds(wire.Leave, number),
-    st.builds(wire.Probe, number))
+    st.builds(wire.Probe, number),
+)
 
 
 @given(st.lists(st.tuples(some, some, nonsense), max_size=25), st.integers(0, 3))
@@ -532,6 +552,9 @@ def test_when_a_leader_dies_its_children_need_one_attempt_before_one_of_them_lea
     world.run(lost + 8)
     left = [core.tree for node, core in world.nodes.items() if node != leader]
     assert len({tree.leader for tree in left}) == 1 and all(tree.settled for tree in left)
-    elected = [f["attempts"] for when, node, kind, f in world.records
-               if kind == "repair_ended" and when > lost and node != leader and f["outcome"] == "elected"]
+    elected = [
+        f["attempts"]
+        for when, node, kind, f in world.records
+        if kind == "repair_ended" and when > lost and node != leader and f["outcome"] == "elected"
+    ]
     assert elected and max(elected) <= 2

@@ -5,6 +5,7 @@ is a function of its seed. That these histories can fail was tried by taking awa
 time (that a pending root refuses; that only a root grants; that ACTIVATE must come over the link that is
 the pointer): each time links closed cycles.
 """
+
 from __future__ import annotations
 
 import random
@@ -28,8 +29,9 @@ def calm(world):
 def walk(seed):
     """Hosts move, lose frames, crash and come back, the leader more often than others; radios go dead."""
     chance = random.Random(seed)
-    world = World(chance.randint(3, 14), seed, loss=chance.choice(LOSSES), delay=chance.choice(DELAYS),
-                  encode=seed % 8 == 0)
+    world = World(
+        chance.randint(3, 14), seed, loss=chance.choice(LOSSES), delay=chance.choice(DELAYS), encode=seed % 8 == 0
+    )
     walkers = Walkers(world, chance.uniform(150, 400), 110, (1, chance.choice([2, 10, 30])), seed)
     for _ in range(8):
         world.run(world.now + 5 * chance.random())
@@ -50,8 +52,14 @@ def fail(seed):
     """Nobody moves, but links fail in quick succession, often at one end only: repairs overlap."""
     chance = random.Random(seed)
     count, density = chance.randint(3, 12), chance.choice([0.25, 0.4, 0.7])
-    world = World(count, seed, loss=chance.choice([0.0, 0.1, 0.3]), delay=chance.choice(DELAYS),
-                  join_wait=chance.choice([0.1, 0.5, 2.0]), request_attempts=chance.choice([1, 3]))
+    world = World(
+        count,
+        seed,
+        loss=chance.choice([0.0, 0.1, 0.3]),
+        delay=chance.choice(DELAYS),
+        join_wait=chance.choice([0.1, 0.5, 2.0]),
+        request_attempts=chance.choice([1, 3]),
+    )
     world.connect([(a, b) for a in range(count) for b in range(a) if chance.random() < density])
     world.run(6)
     for _ in range(40):
@@ -71,9 +79,15 @@ def meet(seed):
     """Leaders join whatever borders on their tree, in no order at all, while links fail."""
     chance = random.Random(seed)
     count, density = chance.randint(3, 10), chance.choice([0.4, 0.7, 1.0])
-    world = World(count, seed, loss=chance.choice([0.0, 0.1, 0.3]), delay=chance.choice(DELAYS),
-                  merge_wait=1e6, join_wait=chance.choice([0.1, 0.5, 2.0]),
-                  request_attempts=chance.choice([1, 3]))
+    world = World(
+        count,
+        seed,
+        loss=chance.choice([0.0, 0.1, 0.3]),
+        delay=chance.choice(DELAYS),
+        merge_wait=1e6,
+        join_wait=chance.choice([0.1, 0.5, 2.0]),
+        request_attempts=chance.choice([1, 3]),
+    )
     world.connect([(a, b) for a in range(count) for b in range(a) if chance.random() < density])
     world.run(4)
     for _ in range(200):

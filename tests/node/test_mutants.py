@@ -1,4 +1,5 @@
 """The list of mutants stands: each still applies and still is Python; those by chance as well."""
+
 from __future__ import annotations
 
 import shutil
@@ -21,8 +22,9 @@ def test_each_mutant_applies_and_compiles(room):
 
 def test_each_room_has_tests_and_all_of_them_exist():
     assert set(TESTS) == set(rooms())
-    assert not [name for names in TESTS.values()
-                for name in names if not (ROOT / f"tests/node/test_{name}.py").exists()]
+    assert not [
+        name for names in TESTS.values() for name in names if not (ROOT / f"tests/node/test_{name}.py").exists()
+    ]
 
 
 @pytest.mark.parametrize("text", ["b", "a a"])

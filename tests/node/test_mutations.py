@@ -5,6 +5,7 @@ A mutant is the protocol with one public operation replaced: of the routing that
 it does with a message. The oracle has to fail within as many histories as the ordinary run tries; a mutant that
 survives means that the oracle would not see that fault in the real thing.
 """
+
 from __future__ import annotations
 
 import pytest
@@ -25,25 +26,31 @@ MUTANTS = {}
 def on_routing(protocol, method):
     """The decorated `instead(routing, original, ...)` takes the place of an operation of the routing that the protocol
     has."""
+
     def decorate(instead):
         def test(around):
             original = getattr(around.routing, method)
             setattr(around.routing, method, lambda *some, **named: instead(around.routing, original, *some, **named))
             return protocol(around)
+
         MUTANTS[instead.__name__] = test
         return instead
+
     return decorate
 
 
 def mutant(protocol):
     """The decorated `change(one, routing)` changes the protocol once it is made."""
+
     def decorate(change):
         def test(around):
             one = protocol(around)
             change(one, around.routing)
             return one
+
         MUTANTS[change.__name__] = test
         return change
+
     return decorate
 
 
@@ -80,10 +87,12 @@ def TimedThatTellsANewLinkNothing(routing, add_link, link):
 @mutant(Notified)
 def NotifiedThatTakesFlushForUnsubscription(notified, routing):
     """FLUSH makes a node withdraw what its far end wants, in place of what the lost link wanted."""
+
     def received(link, message, received=notified.link_messages[wire.Flush]):
         received(link, message)
         routing.erase(link, list(routing.table.filters_of(link)))
         routing.flush()
+
     notified.link_messages[wire.Flush] = received
 
 
@@ -100,6 +109,7 @@ def InformedThatWaitsForActivateForEver(informed, routing):
     def wait(link, *some, wait=informed.new_end.wait):
         wait(link, *some)
         informed.new_end.pause(link)
+
     informed.new_end.wait = wait
 
 
@@ -112,6 +122,7 @@ def InformedThatOpensTheLinkAtActivate(informed, routing):
         if link in informed.new_end:
             add_link(link, EVERYTHING)
         activate(link, *some)
+
     routing.add_link = lambda link, held=(): isinstance(held, Everything) or add_link(link, held)
     informed.new_end.activate = late
 
@@ -122,10 +133,16 @@ def PathThatLosesTheIgnoreTable(routing, assume, link, filters, rid):
     routing.holding.assumed.pop(link, None)
 
 
-for name, method in {"PathThatAssumesNothing": "assume", "PathWhoseReceiverWasNotAssumed": "was_assumed",
-                     "PathThatNeverCorrects": "prune", "PathThatNeverHearsItsAcknowledgement": "assured"}.items():
+for name, method in {
+    "PathThatAssumesNothing": "assume",
+    "PathWhoseReceiverWasNotAssumed": "was_assumed",
+    "PathThatNeverCorrects": "prune",
+    "PathThatNeverHearsItsAcknowledgement": "assured",
+}.items():
+
     def nothing(routing, original, *some):
         pass
+
     nothing.__name__ = name
     on_routing(ReconfigurationPath, method)(nothing)
 
@@ -136,15 +153,18 @@ def PathThatStopsBeforeStepEight(path, routing):
         routing.release = lambda link: None
         received(link, message)
         routing.release = release
+
     path.link_messages[wire.Flush] = received
 
 
 @mutant(ReconfigurationPath)
 def PathWhoseStrayRecIsDropped(path, routing):
     """REC that finds no reservation any more is taken for nonsense."""
+
     def received(link, message, received=path.link_messages[wire.Rec]):
         if path.reservation.course is not None:
             received(link, message)
+
     path.link_messages[wire.Rec] = received
 
 
@@ -158,14 +178,21 @@ def PathThatLeavesItsNewLinkWaiting(path, routing):
 RARE = {"PathThatLosesTheIgnoreTable": (histories.races, 3000)}
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=pytest.mark.slow) if name in RARE else name
-                                  for name in MUTANTS])
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=pytest.mark.slow) if name in RARE else name for name in MUTANTS]
+)
 def test_the_oracle_notices(name):
     strategy, examples = RARE.get(name, (histories.histories, 400))
 
     # The same histories always: by chance a few hundred others might miss a mutant, which would say nothing.
-    @settings(max_examples=examples, deadline=None, phases=[Phase.generate], database=None, derandomize=True,
-              suppress_health_check=list(HealthCheck))
+    @settings(
+        max_examples=examples,
+        deadline=None,
+        phases=[Phase.generate],
+        database=None,
+        derandomize=True,
+        suppress_health_check=list(HealthCheck),
+    )
     @given(strategy)
     def whatever_happens(history):
         histories.run(history, MUTANTS[name], events=False)

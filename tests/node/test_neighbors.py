@@ -1,4 +1,5 @@
 """Who counts as a neighbor: both ways only, without flapping, restarted at once, one identity once."""
+
 from __future__ import annotations
 
 import random
@@ -34,6 +35,7 @@ def hello(sequence: int = 1, heard: tuple = (), interval: int = 1000) -> wire.He
 
 
 # ---- up and down ------------------------------------------------------------------------------
+
 
 def test_both_ways_up_within_a_few_beacons():
     air = Air()
@@ -80,7 +82,8 @@ def test_flap_rate(loss):
             continue
         missed += 1
         if missed == int(entry.suspicion) and all(
-                draw.random() < loss or draw.random() < loss for _ in range(entry.tries)):
+            draw.random() < loss or draw.random() < loss for _ in range(entry.tries)
+        ):
             unanswered += 1
         elif missed + 1 > entry.patience:
             silent += 1
@@ -154,6 +157,7 @@ def test_a_channel_that_gave_up_ends_the_neighbor_until_it_is_heard_again():
 
 # ---- one way ----------------------------------------------------------------------------------
 
+
 def test_a_one_way_link_never_counts():
     air = Air(loss=lambda f, to: 1.0 if (f, to) == (2, 1) else 0.0)
     a, b = hosts(air, 1, 2)
@@ -183,6 +187,7 @@ def test_more_neighbors_than_a_beacon_names_still_count():
 
 # ---- lives ------------------------------------------------------------------------------------
 
+
 def test_a_restart_replaces_the_old_session_at_once():
     air = Air()
     a, b = hosts(air, 1, 2)
@@ -195,7 +200,10 @@ def test_a_restart_replaces_the_old_session_at_once():
     air.run(30.0)
     assert a.two_way() == {2: Peer(2, 5)} and again.two_way() == {1: a.me}
     assert [(what, peer.epoch, why) for _, what, peer, why in a.changes] == [
-        ("up", 1, ""), ("down", 1, "restarted"), ("up", 5, "")]
+        ("up", 1, ""),
+        ("down", 1, "restarted"),
+        ("up", 5, ""),
+    ]
     assert a.recorded("identity_conflict") == []
 
 
@@ -278,6 +286,7 @@ def test_our_own_echo_is_dropped_in_silence():
 
 # ---- hostile air ------------------------------------------------------------------------------
 
+
 @given(st.lists(st.integers(0, 300), max_size=200))
 def test_replay_window_is_that_of_a_set(counters):
     entry = Neighbor(Peer(1, 1), 100, 0.0, 1.0)
@@ -345,6 +354,7 @@ def test_stop_ends_beacons_and_upcalls():
 
 # ---- beacons ----------------------------------------------------------------------------------
 
+
 def test_beacons_are_jittered_and_say_what_the_core_tells():
     air = Air()
     a, b = hosts(air, 1, 2, hello_interval=0.5)
@@ -381,7 +391,14 @@ def test_patience_grows_with_loss_in_bounds():
         n = patience(p / 100, 3)
         assert n == PATIENCE_MOST or (p / 100) ** n <= 2e-5
     assert [suspicion(p) for p in (0.0, 0.01, 0.05, 0.1, 0.3, 0.5, 1.0)] == [
-        (1, 2), (1, 2), (1, 4), (2, 4), (7, 4), (10, 5), (10, 5)]
+        (1, 2),
+        (1, 2),
+        (1, 4),
+        (2, 4),
+        (7, 4),
+        (10, 5),
+        (10, 5),
+    ]
     assert all(suspicion(p / 100)[0] <= patience(p / 100, 3) for p in range(101))
 
 

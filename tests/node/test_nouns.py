@@ -1,4 +1,5 @@
 """The small nouns that many parts share: routes, bounded memories, buckets, windows, named states."""
+
 from __future__ import annotations
 
 import importlib
@@ -24,17 +25,39 @@ ME = 5
 
 
 # ---- routes -------------------------------------------------------------------------------------
-@pytest.mark.parametrize("route, sender, at", [
-    ((1, ME), 1, 1), ((1, 2, ME, 3), 2, 2), ((1, 2, ME, 3), 1, 0), ((1, 2, ME, 3), 3, 0), ((ME, 1), 1, 0),
-    ((1, 2), 2, 0),
-    ((), 1, 0), ((1, 2, ME, 2), 2, 0), ((1, ME, ME), 1, 0), ((1, 1, ME), 1, 0), ((1, ME, 2, ME), 2, 0)])
+@pytest.mark.parametrize(
+    "route, sender, at",
+    [
+        ((1, ME), 1, 1),
+        ((1, 2, ME, 3), 2, 2),
+        ((1, 2, ME, 3), 1, 0),
+        ((1, 2, ME, 3), 3, 0),
+        ((ME, 1), 1, 0),
+        ((1, 2), 2, 0),
+        ((), 1, 0),
+        ((1, 2, ME, 2), 2, 0),
+        ((1, ME, ME), 1, 0),
+        ((1, 1, ME), 1, 0),
+        ((1, ME, 2, ME), 2, 0),
+    ],
+)
 def test_the_place_in_a_route_to_follow(route, sender, at):
     assert place(route, ME, sender) == at
 
 
-@pytest.mark.parametrize("route, sender, can", [
-    ((1,), 1, True), ((1, 2), 2, True), ((1, 2), 1, False), ((), 1, False), ((ME,), ME, False), ((ME, 2), 2, False),
-    ((2, 1, 2), 2, False), ((1, 1, 2), 2, False)])
+@pytest.mark.parametrize(
+    "route, sender, can",
+    [
+        ((1,), 1, True),
+        ((1, 2), 2, True),
+        ((1, 2), 1, False),
+        ((), 1, False),
+        ((ME,), ME, False),
+        ((ME, 2), 2, False),
+        ((2, 1, 2), 2, False),
+        ((1, 1, 2), 2, False),
+    ],
+)
 def test_the_route_by_which_a_message_has_come(route, sender, can):
     assert has_come(route, ME, sender) is can
 
@@ -102,8 +125,15 @@ def tables() -> dict[str, dict[State, set[State]]]:
 
 
 def test_every_state_stands_in_its_table_and_can_be_reached():
-    assert {"node.channel", "node.roaming.device", "node.roaming.question", "node.roaming.session", "node.trees.merge",
-            "node.trees.position", "node.trees.search"} <= set(tables())
+    assert {
+        "node.channel",
+        "node.roaming.device",
+        "node.roaming.question",
+        "node.roaming.session",
+        "node.trees.merge",
+        "node.trees.position",
+        "node.trees.search",
+    } <= set(tables())
     for name, table in tables().items():
         states = list(type(next(iter(table))))
         assert list(table) == states, name
@@ -130,6 +160,7 @@ def test_trees_that_break_and_meet_make_every_change_in_their_tables(monkeypatch
     parts = ("position", "search", "merge")
     made = {part: set() for part in parts}
     for part, module in (("position", "maodv"), ("search", "search"), ("merge", "merge")):
+
         def noting(table, before, after, part=part):
             if before is not after:
                 made[part].add((before, after))

@@ -1,4 +1,5 @@
 """`retransmission = false`: events and gossip go over tree links once, all else as reliably as ever."""
+
 from __future__ import annotations
 
 import pytest
@@ -124,6 +125,7 @@ def test_what_is_sent_in_one_instant_is_bounded():
     for k in range(200):
         world.brokers[0].publish("c", {"x": k}, bytes(100))
     world.run(2.0)
-    overflows = [record for record in world.records if record["kind"] == "event_dropped" and record["reason"]
-                 == "overflow"]
+    overflows = [
+        record for record in world.records if record["kind"] == "event_dropped" and record["reason"] == "overflow"
+    ]
     assert 150 < len(overflows) < 200 and len(world.got[2]) == 200 - len(overflows)

@@ -1,6 +1,7 @@
 """The model: after any history of subscriptions, unsubscriptions, publications and link exchanges (one after
 another, overlapping in time and in space, the same neighbor back before a timer ran out), with any delays of
 notices, messages and timers, once quiet every subscription table equals the table computed from scratch."""
+
 from __future__ import annotations
 
 import ast
@@ -30,7 +31,7 @@ class Deferring(Strawman):
 
     def gained(self, link):
         keys = [key for key, _ in self.around.table]
-        self.around.routing.add_link(link, keys[:len(keys) // 2])
+        self.around.routing.add_link(link, keys[: len(keys) // 2])
         self.around.station.env.call_later(1.0, lambda: self.around.routing.release(link))
 
 
@@ -57,6 +58,7 @@ def check(protocol, forwarding, examples):
 @pytest.mark.parametrize("protocol", list(reversed(RECONCILERS)))
 def test_ten_thousand_histories(protocol, forwarding):
     """Five thousand each of identity and covering, by seeds; the first that fails is made smaller."""
+
     def fails(history):
         try:
             histories.run(copy.deepcopy(history), RECONCILERS[protocol], forwarding, events=False)
@@ -86,8 +88,9 @@ def test_a_counter_example_prints_as_a_history_that_replays():
     shape, _, text = error.__notes__[0].partition("history:\n")
     values = dict(line.split(" = ") for line in shape.splitlines())
     assert len(text.splitlines()) < 40, text
-    again = histories.History(int(values["nodes"]), ast.literal_eval(values["edges"]), forgetful,
-                              flush=ast.literal_eval(values["flush"]))
+    again = histories.History(
+        int(values["nodes"]), ast.literal_eval(values["edges"]), forgetful, flush=ast.literal_eval(values["flush"])
+    )
     again.replay(text)
     assert again.text() == text
     with pytest.raises(AssertionError) as found:

@@ -3,6 +3,7 @@ killed.
 
 The node runs on the loopback interface, which needs no rights.
 """
+
 from __future__ import annotations
 
 import json
@@ -19,7 +20,7 @@ from pathlib import Path
 
 import pytest
 
-from node import clients, control, lines
+from node import clients, control
 from node.client import Client, ClientError
 from tests.node.field_hosts import PATIENCE, environment, until
 
@@ -28,21 +29,38 @@ class Node:
     """A daemon on the loopback interface; its files are in `folder`."""
 
     def __init__(self, folder: Path, name: str = "1", node: int = 1) -> None:
-        self.socket, self.records, self.said = folder / f"{name}.sock", folder / f"{name}.jsonl", \
-            folder / f"{name}.said"
+        self.socket, self.records, self.said = (
+            folder / f"{name}.sock",
+            folder / f"{name}.jsonl",
+            folder / f"{name}.said",
+        )
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
             probe.bind(("127.0.0.1", 0))
             port = probe.getsockname()[1]
-        self.bare = [sys.executable, "-P", "-m", "cli", "node", "--id", str(node), "--interface", "lo",
-                     "--broadcast", "127.255.255.255", "--port", str(port)]
+        self.bare = [
+            sys.executable,
+            "-P",
+            "-m",
+            "cli",
+            "node",
+            "--id",
+            str(node),
+            "--interface",
+            "lo",
+            "--broadcast",
+            "127.255.255.255",
+            "--port",
+            str(port),
+        ]
         self.state = ["--state", str(folder / f"{name}.state")]
         self.process: subprocess.Popen | None = None
 
     def start(self, *more: str, records: bool = True) -> None:
         kept = ["--records", str(self.records)] if records else []
         with self.said.open("ab") as said:
-            self.process = subprocess.Popen([*self.command(*more), "--control", str(self.socket), *kept],
-                                            env=environment(), stderr=said)
+            self.process = subprocess.Popen(
+                [*self.command(*more), "--control", str(self.socket), *kept], env=environment(), stderr=said
+            )
 
     def command(self, *more: str) -> list[str]:
         return [*self.bare, *([] if "--state" in more else self.state), *more]
@@ -82,8 +100,14 @@ def node(nodes):
 
 
 def roamcast(*words: object, **options: object) -> subprocess.CompletedProcess:
-    return subprocess.run([sys.executable, "-P", "-m", "cli", *map(str, words)], env=environment(), capture_output=True,
-                          text=True, timeout=PATIENCE, **options)
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "cli", *map(str, words)],
+        env=environment(),
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+        **options,
+    )
 
 
 # ---- what ok says
@@ -130,12 +154,14 @@ def test_synced_means_that_an_fsync_came_between_and_many_share_one(node, tmp_pa
     (tmp_path / "site" / "sitecustomize.py").write_text(
         "import os\nreal = os.fsync\ndef fsync(fd):\n    size = os.fstat(fd).st_size\n    real(fd)\n"
         "    with open(os.environ['FSYNCS'], 'a') as log:\n        log.write(f'{os.fstat(fd).st_ino} "
-        "{size}\\n')\nos.fsync = fsync\n")
+        "{size}\\n')\nos.fsync = fsync\n"
+    )
     log = tmp_path / "fsyncs"
     names = environment() | {"FSYNCS": str(log)}
     names["PYTHONPATH"] = f"{tmp_path / 'site'}{os.pathsep}{names['PYTHONPATH']}"
-    node.process = subprocess.Popen([*node.command(), "--control", str(node.socket), "--records", str(node.records)],
-                                    env=names)
+    node.process = subprocess.Popen(
+        [*node.command(), "--control", str(node.socket), "--records", str(node.records)], env=names
+    )
     node.ready()
 
     def on_disk() -> int:
@@ -146,7 +172,7 @@ def test_synced_means_that_an_fsync_came_between_and_many_share_one(node, tmp_pa
         with Client(node.socket) as client:
             for _ in range(25):
                 name = client.publish({"from": number}, synced=True)
-                assert name.encode() in node.records.read_bytes()[:on_disk()]
+                assert name.encode() in node.records.read_bytes()[: on_disk()]
 
     began = log.read_text().count("\n")
     with ThreadPoolExecutor(8) as programs:
@@ -187,30 +213,44 @@ def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
     env = environment() | {"ROAMCAST_CONTROL": str(node.socket)}  # no --control
 
     def command(*words, text=None):
-        return subprocess.run([sys.executable, "-P", "-m", "cli", *words], env=env, input=text,
-                              capture_output=True, text=True)
+        return subprocess.run(
+            [sys.executable, "-P", "-m", "cli", *words], env=env, input=text, capture_output=True, text=True
+        )
 
-    sub = subprocess.Popen([sys.executable, "-P", "-m", "cli", "sub", "-C", "3", 'kind = "line"'], env=env,
-                           stdout=subprocess.PIPE,
-                           stderr=subprocess.PIPE, text=True)
+    sub = subprocess.Popen(
+        [sys.executable, "-P", "-m", "cli", "sub", "-C", "3", 'kind = "line"'],
+        env=env,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     assert sub.stderr.readline().startswith("subscribed")
     done = command("pub", "-l", "--json", "kind=line", text='n:=1 note="two words"\n\n{"n": 2, "ok": true}\nn=three\n')
     assert done.returncode == 0 and [json.loads(line)["recorded"] for line in done.stdout.splitlines()] == [True] * 3
     out, _ = sub.communicate(timeout=60)
     assert sub.returncode == 0 and [json.loads(line)["attributes"] for line in out.splitlines()] == [
-        {"kind": "line", "n": 1, "note": "two words"}, {"kind": "line", "n": 2, "ok": True},
-        {"kind": "line", "n": "three"}]
-    assert [json.loads(line)["event"] for line in out.splitlines()] == [json.loads(line)["event"]
-                                                                        for line in done.stdout.splitlines()]
+        {"kind": "line", "n": 1, "note": "two words"},
+        {"kind": "line", "n": 2, "ok": True},
+        {"kind": "line", "n": "three"},
+    ]
+    assert [json.loads(line)["event"] for line in out.splitlines()] == [
+        json.loads(line)["event"] for line in done.stdout.splitlines()
+    ]
     assert command("sub", "-W", "0.2", 'kind = "never"').returncode == 1
-    for text, told in (("n:=1\nn\n", "line 2: n: not an attribute"),
-                       ('{"n": [1]}\n', "line 1: n: found [1]; give a text"), ("kind=x\n", "line 1: kind: given twice"),
-                       ('{"n": 1, "n": 2}\n', "a name twice"), ("n='1\n", "line 1: n='1: no closing quotation"),
-                       ("{}\n", "no attributes"), ('{"n": NaN}\n', "a finite number")):
+    for text, told in (
+        ("n:=1\nn\n", "line 2: n: not an attribute"),
+        ('{"n": [1]}\n', "line 1: n: found [1]; give a text"),
+        ("kind=x\n", "line 1: kind: given twice"),
+        ('{"n": 1, "n": 2}\n', "a name twice"),
+        ("n='1\n", "line 1: n='1: no closing quotation"),
+        ("{}\n", "no attributes"),
+        ('{"n": NaN}\n', "a finite number"),
+    ):
         done = command("pub", "-l", "kind=line", text=text)
         assert done.returncode == 2 and told in done.stderr and done.stderr.count("\n") == 1, done.stderr
-    assert command("pub").returncode == 2 and command("sub", "--host", "3",
-                                                      "*").stderr.startswith("roamcast: --host goes with --run")
+    assert command("pub").returncode == 2 and command("sub", "--host", "3", "*").stderr.startswith(
+        "roamcast: --host goes with --run"
+    )
     node.end()
     env["ROAMCAST_CONTROL"] = str(node.socket) + "x"
     assert "or give --control, or set ROAMCAST_CONTROL" in command("pub", "a=b").stderr
@@ -223,8 +263,13 @@ def test_a_program_that_was_stopped_for_a_while_learns_how_much_it_missed(node):
     journal = node.records.with_suffix(".journal")
     node.start("--journal", str(journal))
     node.ready()
-    sub = subprocess.Popen([sys.executable, "-P", "-m", "cli", "sub", "--control", node.socket, 'kind = "much"'],
-                           env=environment(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    sub = subprocess.Popen(
+        [sys.executable, "-P", "-m", "cli", "sub", "--control", node.socket, 'kind = "much"'],
+        env=environment(),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     assert sub.stderr.readline().startswith("subscribed")
     sub.send_signal(signal.SIGSTOP)
     with Client(node.socket) as client:
@@ -251,8 +296,10 @@ def test_the_library_tells_of_lost_events_in_their_place(node):
     node.ready()
     lost: list[tuple[int, int]] = []
     got: list[int] = []
-    with Client(node.socket,
-                on_lost=lambda events: lost.append((len(got), events))) as slow, Client(node.socket) as quick:
+    with (
+        Client(node.socket, on_lost=lambda events: lost.append((len(got), events))) as slow,
+        Client(node.socket) as quick,
+    ):
         slow.subscribe("*")
         for count in range(400):
             quick.publish({"count": count}, bytes(10_000))
@@ -284,28 +331,43 @@ with Client(sys.argv[1]) as client:
 """
 
 
-@pytest.mark.parametrize(("name", "wait"), [("SIGTERM", "client.receive()"), ("SIGINT", "client.receive(1e6)"),
-                                            ("SIGINT", "for _ in client: pass")])
+@pytest.mark.parametrize(
+    ("name", "wait"),
+    [("SIGTERM", "client.receive()"), ("SIGINT", "client.receive(1e6)"), ("SIGINT", "for _ in client: pass")],
+)
 def test_a_signal_is_heeded_that_does_not_end_the_wait_for_an_event(node, name, wait):
     """As one that comes just before the wait begins. No event comes here."""
     node.start()
     node.ready()
-    waiting = subprocess.run([sys.executable, "-P", "-c", HEEDS.format(name=name, wait=wait), node.socket],
-                             env=environment(),
-                             stdout=subprocess.PIPE, text=True, timeout=PATIENCE / 3)
+    waiting = subprocess.run(
+        [sys.executable, "-P", "-c", HEEDS.format(name=name, wait=wait), node.socket],
+        env=environment(),
+        stdout=subprocess.PIPE,
+        text=True,
+        timeout=PATIENCE / 3,
+    )
     assert (waiting.returncode, waiting.stdout) == (0, "heeded\n")
 
 
 def test_programs_that_start_together_are_all_served(node):
     node.start()
     node.ready()
-    asking = [subprocess.Popen([sys.executable, "-P", "-m", "cli", "pub", "--control", node.socket, "kind=a"],
-                               env=environment(),
-                               stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) for _ in range(12)]
+    asking = [
+        subprocess.Popen(
+            [sys.executable, "-P", "-m", "cli", "pub", "--control", node.socket, "kind=a"],
+            env=environment(),
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
+        for _ in range(12)
+    ]
     with ThreadPoolExecutor(60) as programs:
+
         def ask(number: int) -> str:
             with Client(node.socket, timeout=PATIENCE) as client:
                 return client.publish({"from": number})
+
         names = set(programs.map(ask, range(60)))
     assert len(names) == 60
     for program in asking:
@@ -354,10 +416,17 @@ def test_who_finds_no_room_is_told_so(node):
         Client(node.socket)
     done = roamcast("pub", "--control", node.socket, "kind=a")
     assert done.returncode == 0, done.stderr  # another process has room
-    hold = "import sys\nfrom node.client import Client\nheld = [Client(sys.argv[1]) for " \
+    hold = (
+        "import sys\nfrom node.client import Client\nheld = [Client(sys.argv[1]) for "
         "_ in range(64)]\nprint(1, flush=True)\ninput()\n"
-    with subprocess.Popen([sys.executable, "-P", "-c", hold, node.socket], env=environment(), stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE, text=True) as other:
+    )
+    with subprocess.Popen(
+        [sys.executable, "-P", "-c", hold, node.socket],
+        env=environment(),
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+    ) as other:
         assert other.stdout.readline() == "1\n"
         done = roamcast("pub", "--control", node.socket, "kind=a")
         assert done.returncode == 2 and f"allows {control.MAX_CONNECTIONS} connections, and all" in done.stderr
@@ -367,8 +436,10 @@ def test_who_finds_no_room_is_told_so(node):
         client.close()
     until(lambda: _serves(node.socket), "there is no room again")
     node.end()
-    assert {record["what"] for record in node.kinds("refused")} == {"control connections",
-                                                                    "control connections of one process"}
+    assert {record["what"] for record in node.kinds("refused")} == {
+        "control connections",
+        "control connections of one process",
+    }
 
 
 def test_filters_are_bounded_in_all_and_the_node_goes_on_while_they_leave(node):
@@ -407,12 +478,14 @@ def test_two_nodes_that_start_at_once_over_a_dead_socket_are_one(nodes, tmp_path
         until(lambda: any(one.process.poll() is not None for one in two), "both believe that the socket is theirs")
         (lost,), (kept,) = ([one for one in two if (one.process.poll() is None) == alive] for alive in (False, True))
         assert lost.process.returncode == 2 and "a node already listens here" in lost.said.read_text()
+
         def answering() -> int | None:
             try:
                 with Client(where) as client:
                     return client.node
             except ClientError:
                 return None
+
         assert until(lambda: answering() is not None, "nobody answers") and str(answering()) == kept.bare[6]
         assert kept.end() == 0 and not where.exists()
 
@@ -424,11 +497,14 @@ def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
     one.start(option, shared, records=option != "--records")
     one.ready()
     try:
-        done = subprocess.run(other.command(option, shared), env=environment(), capture_output=True, text=True,
-                              timeout=PATIENCE)
+        done = subprocess.run(
+            other.command(option, shared), env=environment(), capture_output=True, text=True, timeout=PATIENCE
+        )
         assert done.returncode == 2 and done.stderr.count("\n") == 1
-        assert f"{shared}: another node that runs has this file; stop it or choose another path for {option}" \
+        assert (
+            f"{shared}: another node that runs has this file; stop it or choose another path for {option}"
             in done.stderr
+        )
     finally:
         one.end(signal.SIGKILL)
     one.start(option, shared, records=option != "--records")  # a lock ends with its process
@@ -456,31 +532,11 @@ def test_settle_says_at_once_that_nobody_has_to_be_told(node):
         assert client.unsubscribe("*") is True and client.unsubscribe("*") is False
 
 
-@pytest.mark.parametrize(("request_", "says"), [
-    ({"do": "subscribe", "fitler": "*"}, "takes no 'fitler'; it takes filter"),
-    ({"do": "subscribe"}, '"subscribe" takes "filter", a text'),
-    ({"do": "publish", "attributes": {}, "sync": True}, "takes no 'sync'; it takes attributes and payload and synced"),
-    ({"do": "publish", "attributes": {}, "synced": 1}, '"publish" takes "synced", true or false'),
-    ({"do": "publish", "attributes": {}, "payload": None}, '"publish" takes "payload", a text'),
-    ({"do": "settle", "within": 1e9}, '"within" is a number of seconds from 0 to 60'),
-    ({"do": "settle", "within": float("nan")}, '"within" is a number of seconds from 0 to 60'),
-    ({"do": "leave"}, '"do" is one of subscribe, unsubscribe, publish, settle'),
-])
-def test_requests_that_say_more_or_less_than_they_can_are_refused(request_, says):
-    with pytest.raises(lines.BadLine) as refused:
-        lines.check(request_)
-    assert says in str(refused.value)
-
-
-def test_a_key_that_stands_twice_is_refused():
-    with pytest.raises(lines.BadLine, match="'a' stands there twice"):
-        lines.decode(b'{"do":"publish","attributes":{"a":1,"a":2}}')
-
-
 def test_a_log_on_a_full_disk_stops_no_node(node):
     with open("/dev/full", "wb") as full:
-        node.process = subprocess.Popen([*node.command(), "--control", str(node.socket)], env=environment(),
-                                        stderr=full)
+        node.process = subprocess.Popen(
+            [*node.command(), "--control", str(node.socket)], env=environment(), stderr=full
+        )
     node.ready()
     time.sleep(0.2)
     with Client(node.socket) as client:
@@ -493,9 +549,13 @@ def test_pub_and_sub_onto_a_full_disk_end_with_a_sentence(node, command):
     node.start()
     node.ready()
     with open("/dev/full", "w") as full:
-        program = subprocess.Popen([sys.executable, "-P", "-m", "cli", command[0], "--control", node.socket,
-                                    command[1]],
-                                   env=environment(), stdout=full, stderr=subprocess.PIPE, text=True)
+        program = subprocess.Popen(
+            [sys.executable, "-P", "-m", "cli", command[0], "--control", node.socket, command[1]],
+            env=environment(),
+            stdout=full,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
         if command[0] == "sub":
             assert program.stderr.readline() == "subscribed: *\n"
             with Client(node.socket) as client:
@@ -508,13 +568,18 @@ def test_pub_and_sub_onto_a_full_disk_end_with_a_sentence(node, command):
 def test_sub_tells_at_once_of_a_filter_that_can_never_match(node):
     node.start()
     node.ready()
-    program = subprocess.Popen([sys.executable, "-P", "-m", "cli", "sub", "--control", node.socket,
-                                "a = 1 and a = 2", "a = 1"],
-                               env=environment(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    program = subprocess.Popen(
+        [sys.executable, "-P", "-m", "cli", "sub", "--control", node.socket, "a = 1 and a = 2", "a = 1"],
+        env=environment(),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     assert [program.stderr.readline() for _ in range(3)] == [
         "subscribed: a = 1 and a = 2\n",
         "roamcast: no event can ever match it: a = 1 and a = 2, which exclude each other\n",
-        "subscribed: a = 1\n"]
+        "subscribed: a = 1\n",
+    ]
     program.terminate()
     program.communicate(timeout=PATIENCE)
     assert node.end() == 0

@@ -1,4 +1,5 @@
 """The reconciliation protocols step by step and by the clock, on the papers' own examples."""
+
 from __future__ import annotations
 
 import random
@@ -36,8 +37,10 @@ def figure_6(reconciler, **config):
 
 
 def processed(world):
-    return {node: (fields["cause"], round(world.stamps[node], 6))
-            for node, fields in world.records("unsubscriptions_processed")}
+    return {
+        node: (fields["cause"], round(world.stamps[node], 6))
+        for node, fields in world.records("unsubscriptions_processed")
+    }
 
 
 def watch(world):
@@ -50,6 +53,7 @@ def watch(world):
             if kind == "unsubscriptions_processed":
                 world.stamps[core.me.node] = world.time - world.start
             original(kind, **fields)
+
         core.env.record = record
     world.start = world.time
 
@@ -159,10 +163,12 @@ def test_more_lost_links_than_wait_are_processed_early():
 # ---- notified
 def deaf(protocol):
     """Its FLUSHes get nowhere, so that T_u alone withdraws: no table shows it."""
+
     def made(around):
         one = protocol(around)
         one.link_messages[wire.Flush] = lambda link, message: None
         return one
+
     return made
 
 
@@ -172,8 +178,7 @@ def flush_is_in_time(reconciler):
     world.exchange((A, B), C, D)
     world.settle()
     world.check()
-    return processed(world) == {A: ("flush", round(T_REP + 4 * LINK, 6)),
-                                B: ("flush", round(T_REP + 3 * LINK, 6))}
+    return processed(world) == {A: ("flush", round(T_REP + 4 * LINK, 6)), B: ("flush", round(T_REP + 3 * LINK, 6))}
 
 
 def test_flush_processes_the_pending_when_the_subscriptions_have_come():
@@ -212,8 +217,7 @@ def test_a_flush_that_comes_before_the_loss_is_noticed_counts():
     rid = world.links[frozenset((A, B))]
     world.cores[A].receive(world.links[frozenset((A, E))], wire.Flush(rid, ()))
     world.cut(A, B)
-    assert [(node, fields["cause"]) for node, fields in world.records("unsubscriptions_processed")] == [
-        (A, "flush")]
+    assert [(node, fields["cause"]) for node, fields in world.records("unsubscriptions_processed")] == [(A, "flush")]
 
 
 def test_abandoned_there_is_nothing_to_wait_for():
@@ -222,7 +226,8 @@ def test_abandoned_there_is_nothing_to_wait_for():
     world.script.abandon(rid, [A])
     world.run(world.time)
     assert [(node, fields["cause"]) for node, fields in world.records("unsubscriptions_processed")] == [
-        (A, "abandoned")]
+        (A, "abandoned")
+    ]
 
 
 # ---- informed
@@ -307,7 +312,9 @@ def test_ends_that_hear_no_activate_go_on_and_record_it():
     world.exchange((a, b), c, d)
     world.settle()
     assert {(node, fields["cause"], fields["held"]) for node, fields in world.records("link_activated")} == {
-        (c, "timeout", 0), (d, "timeout", 0)}
+        (c, "timeout", 0),
+        (d, "timeout", 0),
+    }
     world.check()
 
 
@@ -316,7 +323,9 @@ def test_without_a_path_there_is_no_activate_to_wait_for():
     world.exchange((a, b), c, d, name_path=False)
     world.run(world.time + T_REP + 0.01)
     assert {(node, fields["cause"]) for node, fields in world.records("link_activated")} == {
-        (c, "no_path"), (d, "no_path")}
+        (c, "no_path"),
+        (d, "no_path"),
+    }
     world.settle()
     world.check()
 
@@ -331,7 +340,8 @@ def test_an_activate_of_many_filters_comes_in_parts_in_any_order():
     world.run(world.time + T_REP + 0.01)
     words = [(route, message) for route, message in words if route[0] == 1]
     assert len(words) == 3 and all(
-        len(wire.encode_message(wire.Routed(route, message))) < 1150 for route, message in words)
+        len(wire.encode_message(wire.Routed(route, message))) < 1150 for route, message in words
+    )
     for route, message in reversed(words):
         world.cores[2].reconciler.routed_messages[type(message)](route, message)
     assert [fields["held"] for node, fields in world.records("link_activated") if node == 2] == [300]

@@ -1,4 +1,5 @@
 """Reconfiguration path: figure 6 by the message, the race of section IV-C.2, refusals, paths that break."""
+
 from __future__ import annotations
 
 import pytest
@@ -46,7 +47,9 @@ def test_it_takes_a_walk_there_and_back_and_no_timer():
     done = []
     record = world.cores[D].env.record
     world.cores[D].env.record = lambda kind, **fields: (
-        kind == "path_done" and done.append(world.time - start), record(kind, **fields))
+        kind == "path_done" and done.append(world.time - start),
+        record(kind, **fields),
+    )
     world.settle()
     assert done == [pytest.approx(T_REP + (6 + 6 + 6 + 2) * LINK)]  # RESERVE, RESERVED, REC, FLUSH to D
 
@@ -141,7 +144,9 @@ def test_a_refused_path_is_done_by_informed_and_both_old_ends_know():
     world.run(world.time + T_REP + 0.1)
     assert [fields["reason"] for _, fields in world.records("path_refused")] == ["busy"]
     assert {(node, fields["cause"]) for node, fields in world.records("link_activated")} == {
-        (C, "informed"), (D, "informed")}
+        (C, "informed"),
+        (D, "informed"),
+    }
     assert {fields["cause"] for _, fields in world.records("unsubscriptions_processed")} == {"flush"}
     world.settle()
     world.check()
@@ -150,19 +155,24 @@ def test_a_refused_path_is_done_by_informed_and_both_old_ends_know():
 def test_a_refusal_that_comes_before_the_trees_notice_counts():
     world = figure_6(ReconfigurationPath)
     held = []
-    tell, world._notify = world._notify, lambda node, name, arguments: (
-        held.append((node, name, arguments)) if arguments[-1] == "old_far" else tell(node, name, arguments))
+    tell, world._notify = (
+        world._notify,
+        lambda node, name, arguments: (
+            held.append((node, name, arguments)) if arguments[-1] == "old_far" else tell(node, name, arguments)
+        ),
+    )
     world.script._notify = world._notify
-    world.cores[A].reconciler.reservation.take_part(
-        Course(LinkId(A, X, 77), LinkId(A, E, 78), (A, E, X), 0, 0, None))
+    world.cores[A].reconciler.reservation.take_part(Course(LinkId(A, X, 77), LinkId(A, E, 78), (A, E, X), 0, 0, None))
     world.exchange((A, B), C, D)
     world.run(world.time + T_REP + 0.01)
     assert [node for node, fields in world.records("link_activated")] == [C]
-    (node, name, arguments), = held
+    ((node, name, arguments),) = held
     tell(node, name, arguments)
     world.run(world.time + 0.01)
     assert {(node, fields["cause"]) for node, fields in world.records("link_activated")} == {
-        (C, "informed"), (D, "informed")}
+        (C, "informed"),
+        (D, "informed"),
+    }
     world.settle()
     world.check()
 
@@ -223,8 +233,13 @@ def test_links_of_a_broken_path_exchange_snapshots_once_rec_has_begun():
     world.settle()
     world.check()
     assert {node for node, fields in world.records("path_broken") if fields["begun"]} == {C}
-    sent = {(core.me.node, link.far_end(core.me.node)) for core in world.cores for links, message in core.sent
-            if type(message) is wire.Snapshot for link in links}
+    sent = {
+        (core.me.node, link.far_end(core.me.node))
+        for core in world.cores
+        for links, message in core.sent
+        if type(message) is wire.Snapshot
+        for link in links
+    }
     assert sent >= {(F, C), (C, F), (C, D), (D, C)}
     assert not world.records("table_healed")  # they found nothing wrong
 

@@ -1,4 +1,5 @@
 """The same protocols over the real tree and a radio that loses frames: all on the wire, no digest."""
+
 from __future__ import annotations
 
 import math
@@ -27,8 +28,10 @@ class Walk:
             broker.attach("c", lambda event: None)
 
     def place(self, radius):
-        self.world.hears = {a: {b for b in self.places if a != b and math.dist(
-            self.places[a], self.places[b]) < radius} for a in self.places}
+        self.world.hears = {
+            a: {b for b in self.places if a != b and math.dist(self.places[a], self.places[b]) < radius}
+            for a in self.places
+        }
 
     def run(self, steps):
         chance = self.chance
@@ -89,8 +92,11 @@ def ring(reconcile, **config):
         broker.attach("c", lambda event: None)
         broker.subscribe("c", parse(f"x = {node}"))
     world.run(12.0)
-    (a, b), = [(a, b) for a, b in zip(range(8), [*range(1, 8), 0])
-               if not any(link.far_end(a) == b for link in world.brokers[a].routing.links)]
+    ((a, b),) = [
+        (a, b)
+        for a, b in zip(range(8), [*range(1, 8), 0])
+        if not any(link.far_end(a) == b for link in world.brokers[a].routing.links)
+    ]
     cut = [(k % 8, (k + 1) % 8) for k in (a + 4,)][0]
     world.records.clear()
     world.unlink(*cut)
@@ -109,8 +115,9 @@ def test_informed_activate_is_relayed_to_both_new_ends():
     assert {record["cause"] for record in activated.values()} == {"informed"}
     # 4 holds what the other half of the ring wants; 5 too, unless the UNSUBs are there first
     assert activated[new[0]]["held"] == 4
-    assert {record["node"] for record in world.of_kind("unsubscriptions_processed")
-            if record["cause"] == "flush"} == set(cut)
+    assert {
+        record["node"] for record in world.of_kind("unsubscriptions_processed") if record["cause"] == "flush"
+    } == set(cut)
 
 
 def test_path_walks_over_the_radio():

@@ -1,4 +1,5 @@
 """Rules of the reconciliation protocols one by one, whose breach no table at the end shows."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -28,8 +29,13 @@ def test_a_flush_that_rides_goes_over_a_link_once():
     world = figure_6(Notified, flush="piggyback")
     world.exchange((A, B), C, D)
     world.settle()
-    sent = Counter((core.me.node, link) for core in world.cores for links, message in core.sent for link in links
-                   if isinstance(message, wire.Flush | wire.SubFlush))
+    sent = Counter(
+        (core.me.node, link)
+        for core in world.cores
+        for links, message in core.sent
+        for link in links
+        if isinstance(message, wire.Flush | wire.SubFlush)
+    )
     assert set(sent.values()) == {1} and world.messages["SUB_FLUSH"] > 0
 
 
@@ -72,7 +78,8 @@ def test_after_a_refused_path_t_u_runs_from_the_loss_on_at_both_old_ends():
     world = figure_6(deaf(ReconfigurationPath))
     watch(world)
     world.cores[G].reconciler.reservation.take_part(
-        Course(LinkId(D, G, 77), LinkId(B, D, 78), (D, B, G), 1, 0, world.links[frozenset((B, G))]))
+        Course(LinkId(D, G, 77), LinkId(B, D, 78), (D, B, G), 1, 0, world.links[frozenset((B, G))])
+    )
     world.exchange((A, B), C, D)
     world.run(world.start + T_REP + T_U)
     assert [fields["reason"] for _, fields in world.records("path_refused")] == ["busy"]

@@ -1,4 +1,5 @@
 """Each algorithm beside its pseudo-code (costa-epidemic-reliability, figures 2 and 3), one action at a time."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -35,8 +36,10 @@ def test_push_start_gossip_round_names_the_cached_events_of_one_pattern_to_its_s
         assert core.recovery.start_round()
         ((to, message),) = core.take()
         said[to, message] += 1
-    assert set(said) == {((1,), wire.PushGossip((ME,), A, digest(3, 1))),
-                         ((2,), wire.PushGossip((ME,), hash_of("b"), digest(2)))}
+    assert set(said) == {
+        ((1,), wire.PushGossip((ME,), A, digest(3, 1))),
+        ((2,), wire.PushGossip((ME,), hash_of("b"), digest(2))),
+    }
     assert min(said.values()) > 5, "any pattern of the table, local or not, that somebody else wants"
 
 
@@ -132,6 +135,7 @@ def test_push_forgets_first_what_was_not_asked_for_lately():
 def test_push_with_covering_reaches_what_a_wider_filter_hides():
     """A subscriber of x > 5 behind one of x > 3: gossip about the wider one goes to it, and it asks."""
     from node.filters import parse
+
     wide, narrow = parse("x > 3"), parse("x > 5")
     core = Core(Push, forwarding="covering").wants(2)
     core.table.add(link(3), wide)
@@ -289,8 +293,10 @@ def test_subscriber_pull_handle_gossip_msg_answers_by_any_pattern_of_the_event()
     core.passes(kept, 1, ["c"])
     core.over(2, wire.SubscriberPull((7, 2), A, digest(5, 6)))
     core.run(1.0)
-    assert core.take() == [((3,), wire.SubscriberPull((7, 2, ME), A, digest(6))),
-                           ((ME, 2, 7), wire.GossipAnswer(0, kept))]
+    assert core.take() == [
+        ((3,), wire.SubscriberPull((7, 2, ME), A, digest(6))),
+        ((ME, 2, 7), wire.GossipAnswer(0, kept)),
+    ]
     core.over(2, wire.SubscriberPull((8, 2), A, digest(5)))
     core.run(1.0)
     assert core.take() == [((ME, 2, 8), wire.GossipAnswer(1000, kept))], "all was answered: it goes no further"
@@ -357,8 +363,10 @@ def test_publisher_pull_handle_gossip_msg_the_first_cache_on_the_way_answers():
     route = (7, 2, ME, 1, 9)
     core.routed((2, ME), wire.PublisherPull(route, 1, ((A, (5, 6)),)))
     core.run(1.0)
-    assert core.take() == [((ME, 1), wire.PublisherPull(route, 1, ((A, (6,)),))),
-                           ((ME, 2, 7), wire.GossipAnswer(0, kept))]
+    assert core.take() == [
+        ((ME, 1), wire.PublisherPull(route, 1, ((A, (6,)),))),
+        ((ME, 2, 7), wire.GossipAnswer(0, kept)),
+    ]
     core.routed((2, ME), wire.PublisherPull(route, 1, ((A, (5,)),)))
     assert not any(type(message) is wire.PublisherPull for _, message in core.take())
 
@@ -422,6 +430,7 @@ def test_rounds_run_at_the_gossip_interval_and_adapt_to_the_work():
         core.recovery.start()
         core.run(seconds)
         return core
+
     assert 95 <= len(rounds(100.0).sent) <= 106
     idle = rounds(100.0, gossip_adaptive=True)
     assert 8 <= len(idle.sent) <= 14
@@ -437,11 +446,17 @@ def test_rounds_run_at_the_gossip_interval_and_adapt_to_the_work():
     assert len(idle.sent) == 2, "and a round with something to do does not make it longer"
 
 
-@pytest.mark.parametrize(("config", "finding"), [
-    ({"recovery": "combined", "forwarding": "covering"},
-     'recovery: found "combined" with node.forwarding = "covering"'),
-    ({"recovery": "publisher_pull", "forwarding": "covering"}, 'recovery: found "publisher_pull"'),
-    ({"recovery": "push", "strategy": "event"}, 'recovery: found "push" with node.strategy = "event"')])
+@pytest.mark.parametrize(
+    ("config", "finding"),
+    [
+        (
+            {"recovery": "combined", "forwarding": "covering"},
+            'recovery: found "combined" with node.forwarding = "covering"',
+        ),
+        ({"recovery": "publisher_pull", "forwarding": "covering"}, 'recovery: found "publisher_pull"'),
+        ({"recovery": "push", "strategy": "event"}, 'recovery: found "push" with node.strategy = "event"'),
+    ],
+)
 def test_what_does_not_go_together_is_refused(config, finding):
     with pytest.raises(ValueError, match=finding.replace("(", r"\(")):
         Broker(1, 1, NodeConfig(**config), None)

@@ -1,4 +1,5 @@
 """Gossip that lies, repeats itself or never ends: bounded, refused, counted, and the network goes on."""
+
 from __future__ import annotations
 
 import tracemalloc
@@ -36,8 +37,12 @@ def digest_of(count: int, head: tuple = (9, 1)) -> tuple:
 def test_a_digest_of_a_million_identifiers_is_no_message(name):
     """It finds no room in a message of 64 kB, and a node that could make one could not send it."""
     digest = digest_of(MILLION, (A,)) if name == "PublisherPull" else digest_of(MILLION)
-    fields = {"PushGossip": ((1,), A, digest), "SubscriberPull": ((1,), A, digest), "GossipRequest": (digest,),
-              "PublisherPull": ((1, 2), 1, digest)}[name]
+    fields = {
+        "PushGossip": ((1,), A, digest),
+        "SubscriberPull": ((1,), A, digest),
+        "GossipRequest": (digest,),
+        "PublisherPull": ((1, 2), 1, digest),
+    }[name]
     with pytest.raises(ValueError):
         wire.encode_message(getattr(wire, name)(*fields))
     with pytest.raises(wire.Malformed) as found:
@@ -188,8 +193,9 @@ FLOODS = {
     "gossip": lambda k: wire.PushGossip((1,), A, ((k, 1, tuple(range(100))),)),
     "pulls": lambda k: wire.SubscriberPull((1,), A, ((k, 1, tuple(range(100))),)),
     "counters": lambda k: wire.Counters(((A, tuple((k * 50 + i, 1, k) for i in range(50))),)),
-    "tagged events": lambda k: wire.TaggedEvent(k, 1, k, 0.0, 1, {"kind": "a"}, b"x" * 200,
-                                                tuple((i.to_bytes(8), k) for i in range(16)), (k, 1)),
+    "tagged events": lambda k: wire.TaggedEvent(
+        k, 1, k, 0.0, 1, {"kind": "a"}, b"x" * 200, tuple((i.to_bytes(8), k) for i in range(16)), (k, 1)
+    ),
     "requests": lambda k: wire.GossipRequest(((0, 1, tuple(range(k, k + 100))),)),
     "answers": lambda k: wire.GossipAnswer(0, wire.Event(k, 1, k, 0.0, 1, {"kind": "a"}, b"x" * 200)),
     "publisher pulls": lambda k: wire.PublisherPull((1, 2, 3), 1, ((A, tuple(range(k, k + 100))),)),

@@ -5,6 +5,7 @@ Random histories of losses, links that come and go, partitions and subscriptions
 reaches only what another subscriber has, and publisher pull only sources of which an event has come; the others owe
 everything.
 """
+
 from __future__ import annotations
 
 import pytest
@@ -19,12 +20,18 @@ from tests.node.recovery_world import SETTLED, STEPS, RecoveryWorld, live
 
 ALGORITHMS = list(RECOVERIES)
 HISTORIES = st.lists(STEPS, min_size=5, max_size=30)
-QUICK = {"deadline": None, "suppress_health_check": list(HealthCheck), "derandomize": True, "database": None,
-         "phases": [Phase.generate]}  # to shrink a history of whole brokers takes minutes
+QUICK = {
+    "deadline": None,
+    "suppress_health_check": list(HealthCheck),
+    "derandomize": True,
+    "database": None,
+    "phases": [Phase.generate],
+}  # to shrink a history of whole brokers takes minutes
 
 
-def judged(recovery: str, steps: list[tuple], seed: int, retransmission: bool, make=Broker,
-           quiet=30.0) -> RecoveryWorld:
+def judged(
+    recovery: str, steps: list[tuple], seed: int, retransmission: bool, make=Broker, quiet=30.0
+) -> RecoveryWorld:
     world = RecoveryWorld(5, recovery, make=make, seed=seed, loss=0.05, retransmission=retransmission)
     live(world, steps, quiet)
     assert world.wrong() == []
@@ -93,6 +100,7 @@ def test_halves_exchange_no_more_than_their_caches_reach(recovery):
 
 def test_a_source_that_forgets_withdrawn_filters_at_once_hides_a_partition_from_pull():
     """Why the design has publishers count a withdrawn filter for one cache lifetime."""
+
     class Forgetful(Combined):
         def withdrawn(self, wanted):
             pass
@@ -139,6 +147,7 @@ def test_a_client_gets_nothing_from_before_it_subscribed():
 
 def broker_with(recovery):
     """Brokers that run this recovery in place of their own."""
+
     def make(node, epoch, config, env, decode):
         kept = dict(RECOVERIES)
         RECOVERIES[config.recovery] = recovery
@@ -146,6 +155,7 @@ def broker_with(recovery):
             return Broker(node, epoch, config, env, decode)
         finally:
             RECOVERIES.update(kept)
+
     return make
 
 
@@ -177,8 +187,12 @@ class CombinedThatKeepsNothing(Combined):
         return super().passing(event, arrival, clients, born)
 
 
-MUTANTS = [(PushThatTakesEveryAnswer, "push"), (CombinedThatLosesItsLosses, "combined"),
-           (CombinedThatNeverAnswers, "combined"), (CombinedThatKeepsNothing, "combined")]
+MUTANTS = [
+    (PushThatTakesEveryAnswer, "push"),
+    (CombinedThatLosesItsLosses, "combined"),
+    (CombinedThatNeverAnswers, "combined"),
+    (CombinedThatKeepsNothing, "combined"),
+]
 
 
 @pytest.mark.parametrize(("mutant", "recovery"), MUTANTS, ids=lambda one: getattr(one, "__name__", one))
@@ -222,8 +236,6 @@ def test_an_event_recovered_before_it_comes_by_the_tree_is_delivered_once_and_pa
     assert slow_path(PushThatDeliversTwice).wrong() != []
 
 
-
-
 def test_clients_that_take_what_they_did_not_want_then_are_found():
     def make(node, epoch, config, env, decode):
         broker = Broker(node, epoch, config, env, decode)
@@ -244,6 +256,7 @@ def test_clients_that_take_what_they_did_not_want_then_are_found():
 
 def test_the_interface_is_what_the_algorithms_have():
     from node.recovery import Recovery
+
     asked = {name for name in vars(Recovery) if not name.startswith("_")} | set(Recovery.__annotations__)
     for algorithm in RECOVERIES.values():
         assert issubclass(algorithm, Gossip)

@@ -1,4 +1,5 @@
 """The parts that recoveries share, each against a model that is as plain as can be."""
+
 from __future__ import annotations
 
 import random
@@ -42,8 +43,11 @@ def tagged(sequence, counters=(), source=7, payload=b"", **attributes):
 RETURNED = [(0, True, 0, 0.0), *[(0, True, 0, 1.0)] * 19, (2, True, 0, 0.0), (0, True, 0, 2.0)]
 
 
-@given(st.lists(st.tuples(st.integers(0, 60), st.booleans(), st.integers(0, 400), st.floats(0, 3)), max_size=60),
-       st.sampled_from(["fifo", "random"]), st.integers(0, 2**32))
+@given(
+    st.lists(st.tuples(st.integers(0, 60), st.booleans(), st.integers(0, 400), st.floats(0, 3)), max_size=60),
+    st.sampled_from(["fifo", "random"]),
+    st.integers(0, 2**32),
+)
 @example(RETURNED, "fifo", 0)
 @example(RETURNED, "random", 0)
 def test_a_cache_holds_what_fits_and_is_young_and_finds_it_by_id_number_and_filter(additions, eviction, seed):
@@ -276,11 +280,14 @@ def test_the_largest_messages_of_recovery_fit_a_datagram():
 
 
 def test_a_digest_fits_however_wide_its_identifiers_are_and_has_a_bounded_number_of_groups():
-    wide = digest.grouped((2**32 - 1 - group, 2**32 - 1, 2**32 - 1 - number)
-                          for number in range(10) for group in range(digest.GROUPS))
+    wide = digest.grouped(
+        (2**32 - 1 - group, 2**32 - 1, 2**32 - 1 - number) for number in range(10) for group in range(digest.GROUPS)
+    )
     assert len(wire.encode_message(wire.GossipRequest(wide))) <= digest.BYTES + 8
-    assert [digest.too_large(tuple((source, 1, (1,)) for source in range(count)))
-            for count in (digest.GROUPS, digest.GROUPS + 1)] == [False, True]
+    assert [
+        digest.too_large(tuple((source, 1, (1,)) for source in range(count)))
+        for count in (digest.GROUPS, digest.GROUPS + 1)
+    ] == [False, True]
 
 
 def test_of_more_than_fits_the_newest_are_named_and_any_of_the_rest():
@@ -289,7 +296,7 @@ def test_of_more_than_fits_the_newest_are_named_and_any_of_the_rest():
     assert few == found[9::-1]
     named = digest.chosen(found, random.Random(1))
     assert len(named) == len(set(named)) == digest.MOST
-    assert named[:digest.MOST // 2] == found[:-(digest.MOST // 2) - 1:-1]
+    assert named[: digest.MOST // 2] == found[: -(digest.MOST // 2) - 1 : -1]
     assert set(digest.chosen(found, random.Random(2))) != set(named)
 
 
@@ -356,8 +363,10 @@ def test_parts_that_never_become_whole_are_bounded_in_number_and_time():
     assert len(into._waiting) == 1 and len(given_up) == 100
 
 
-@pytest.mark.parametrize("part", [wire.Part(1, 2, 2, b"x"), wire.Part(1, 0, 0, b"x"), wire.Part(1, 0, 255, b"x"),
-                                  wire.Part(1, 0, 1, b"no message")])
+@pytest.mark.parametrize(
+    "part",
+    [wire.Part(1, 2, 2, b"x"), wire.Part(1, 0, 0, b"x"), wire.Part(1, 0, 255, b"x"), wire.Part(1, 0, 1, b"no message")],
+)
 def test_parts_of_nothing_are_refused(part):
     into = Parts(Clock())
     with pytest.raises(wire.Malformed):

@@ -1,4 +1,5 @@
 """One hop of multi-hop messages: repeated until acknowledged, handed on once, bounded."""
+
 from __future__ import annotations
 
 import random
@@ -138,8 +139,14 @@ def test_repetitions_are_acknowledged_and_handed_on_once(core):
 def test_a_new_life_and_a_new_count_begin_anew(core):
     relay, got = make(core)
     heard = relay.hop_messages[wire.Relay]
-    for peer, number in ((Peer(1, 1), 500), (Peer(1, 2), 500), (Peer(1, 2), 3), (Peer(1, 2), 4),
-                         (Peer(2, 1), 2**32 - 1), (Peer(2, 1), 0)):
+    for peer, number in (
+        (Peer(1, 1), 500),
+        (Peer(1, 2), 500),
+        (Peer(1, 2), 3),
+        (Peer(1, 2), 4),
+        (Peer(2, 1), 2**32 - 1),
+        (Peer(2, 1), 0),
+    ):
         heard(peer, wire.Relay(number, LEAVE))
     assert len(got) == 6
 

@@ -1,6 +1,7 @@
 """Replay on subscription (node/routing/recent.py): what was published while the tree was broken comes with the link
 that mends it. That nothing owed stays missing, whatever happens, is for the oracle (test_oracle.py); here is the
 rest."""
+
 from __future__ import annotations
 
 import pytest
@@ -28,8 +29,9 @@ def two(apart, publish_after=0.0, subscribe_late=False, **config):
     world, got = RadioWorld(2, **config), []
     world.link(0, 1)
     world.brokers[0].attach("p", lambda event: None)
-    world.brokers[1].attach("s", lambda event: got.append((event.sequence, False)),
-                            lambda event: got.append((event.sequence, True)))
+    world.brokers[1].attach(
+        "s", lambda event: got.append((event.sequence, False)), lambda event: got.append((event.sequence, True))
+    )
     if not subscribe_late:
         world.brokers[1].subscribe("s", 'kind = "a"')
     world.run(12.0)
@@ -77,8 +79,10 @@ def test_who_subscribes_afterwards_gets_nothing_of_before():
     world.cores[2].clients.subscribe("c", 'kind = "a"')
     world.settle()
     assert not world.cores[2].delivered and not any(
-        type(message) is wire.Late or getattr(message, "since", None) is not None for core in world.cores
-        for _, message in core.sent)
+        type(message) is wire.Late or getattr(message, "since", None) is not None
+        for core in world.cores
+        for _, message in core.sent
+    )
 
 
 def test_ages_count_not_clocks():
@@ -152,8 +156,11 @@ def until(world, quiet):
 
 
 def lates(core):
-    return [message.event.sequence for _, _, message in core.take_sent()
-            if type(message) is wire.Late or type(message) is wire.Event]
+    return [
+        message.event.sequence
+        for _, _, message in core.take_sent()
+        if type(message) is wire.Late or type(message) is wire.Event
+    ]
 
 
 def test_what_is_more_than_goes_at_once_goes_in_portions_each_after_the_one_before_has_come():
@@ -172,8 +179,9 @@ def test_what_is_more_than_goes_at_once_goes_in_portions_each_after_the_one_befo
             break
         core.timers[-1].run()
     assert sent == list(range(1, 201))
-    assert [(len(record["events"]), record["left"])
-            for record in core.env.of_kind("replayed")] == [(64, 0)] * 3 + [(8, 0)]
+    assert [(len(record["events"]), record["left"]) for record in core.env.of_kind("replayed")] == [(64, 0)] * 3 + [
+        (8, 0)
+    ]
     assert sorted(event.sequence for _, event in world.cores[1].delivered) == sent
 
 

@@ -1,4 +1,5 @@
 """What repeats keeps its rhythm on a clock that runs every timer late."""
+
 from __future__ import annotations
 
 import random
@@ -56,8 +57,9 @@ def test_where_nothing_is_late_the_delays_are_the_intervals(first, intervals, be
 def test_what_a_frozen_host_missed_is_not_made_up_for():
     stops = iter([0.0, 30.0, *[0.0] * 100])
     found = beats(Late(lambda: next(stops)), 0.5, 0.5, 35.0)
-    assert found[:2] == [0.5, 31.0] and [round(b - a, 9)
-                                         for a, b in zip(found[1:], found[2:], strict=False)] == [0.5] * 8
+    assert (
+        found[:2] == [0.5, 31.0] and [round(b - a, 9) for a, b in zip(found[1:], found[2:], strict=False)] == [0.5] * 8
+    )
 
 
 @pytest.mark.parametrize("late", [0.0, 0.01])

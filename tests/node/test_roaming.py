@@ -10,6 +10,7 @@ and then everything is judged:
     no loss     where the brokers' tree stays as it is: every event published under a lasting
                 subscription comes, each publisher's in order, from the device and to it
 """
+
 from __future__ import annotations
 
 import pytest
@@ -35,10 +36,14 @@ moves = st.one_of(
     st.tuples(st.just("move_in"), st.none()),
 )
 changes = st.one_of(
-    moves, moves,
-    st.tuples(st.just("unsubscribe"), st.none()), st.tuples(st.just("subscribe"), st.none()),
-    st.tuples(st.just("crash"), brokers), st.tuples(st.just("start"), brokers),
-    st.tuples(st.just("cut"), st.integers(0, BROKERS - 2)), st.tuples(st.just("restore"), st.integers(0, BROKERS - 2)),
+    moves,
+    moves,
+    st.tuples(st.just("unsubscribe"), st.none()),
+    st.tuples(st.just("subscribe"), st.none()),
+    st.tuples(st.just("crash"), brokers),
+    st.tuples(st.just("start"), brokers),
+    st.tuples(st.just("cut"), st.integers(0, BROKERS - 2)),
+    st.tuples(st.just("restore"), st.integers(0, BROKERS - 2)),
 )
 pauses = st.floats(0.1, 4.0)
 walks = st.lists(st.tuples(pauses, moves), min_size=2, max_size=10)
@@ -104,8 +109,10 @@ def safety(world: World):
         for t, event in world.delivered[host]:
             if event not in world.published or world.published[event][0] > t:
                 yield f"{event} came to {host}, unpublished"
-            elif not any(since <= t <= until and parse(text).matches(world.published[event][2])
-                         for since, until, text in world.held[host]):
+            elif not any(
+                since <= t <= until and parse(text).matches(world.published[event][2])
+                for since, until, text in world.held[host]
+            ):
                 yield f"{event} came to {host}, unwanted"
 
 
@@ -123,8 +130,10 @@ def custody(world: World):
 
 
 def wanted_throughout(world: World, event, since: float) -> bool:
-    return any(begin <= since and until == float("inf") and parse(text).matches(world.published[event][2])
-               for begin, until, text in world.held[DEVICE])
+    return any(
+        begin <= since and until == float("inf") and parse(text).matches(world.published[event][2])
+        for begin, until, text in world.held[DEVICE]
+    )
 
 
 def liveness(world: World):
@@ -136,8 +145,11 @@ def liveness(world: World):
 
 def no_loss(world: World):
     for source in (0, BROKERS - 1):
-        events = [event for event, (t, host, _) in world.published.items() if host == source
-                  and wanted_throughout(world, event, t - COUNTED)]
+        events = [
+            event
+            for event, (t, host, _) in world.published.items()
+            if host == source and wanted_throughout(world, event, t - COUNTED)
+        ]
         got = [event for event in world.got(DEVICE) if event.source == source]
         if missing := set(events) - set(got):
             yield f"{len(missing)} of {source} did not come: {sorted(missing)[:3]}"
@@ -150,8 +162,12 @@ def no_loss(world: World):
 
 
 # A history takes a third of a second; to shrink one that fails takes minutes, and it is short as it is.
-SETTINGS = settings(max_examples=15, deadline=None, suppress_health_check=list(HealthCheck),
-                    phases=(Phase.explicit, Phase.reuse, Phase.generate))
+SETTINGS = settings(
+    max_examples=15,
+    deadline=None,
+    suppress_health_check=list(HealthCheck),
+    phases=(Phase.explicit, Phase.reuse, Phase.generate),
+)
 
 
 @given(walks, st.integers(0, 3))
@@ -198,8 +214,9 @@ def forgets_what_it_has_handed(monkeypatch):
 def remembers_no_event(monkeypatch):
     """The device does not know what it has had."""
     monkeypatch.setattr(SeenEvents, "first_time", lambda *_: True)
-    monkeypatch.setattr(Buffer, "put_before",
-                        lambda self, earlier, now: [self.add(event, now) for event in earlier] and 0)
+    monkeypatch.setattr(
+        Buffer, "put_before", lambda self, earlier, now: [self.add(event, now) for event in earlier] and 0
+    )
 
 
 def appends_what_it_fetched(monkeypatch):
@@ -214,13 +231,21 @@ def appends_what_it_fetched(monkeypatch):
 
 
 MUTANTS = (stop_before_the_subscriptions, forgets_what_it_has_handed, remembers_no_event, appends_what_it_fetched)
-TO_AND_FRO = [("move_out", None), ("hear", {1, 2}), ("move_in", None), ("move_out", None), ("move_in", None),
-              ("hear", {3}), ("hear", {0})]
+TO_AND_FRO = [
+    ("move_out", None),
+    ("hear", {1, 2}),
+    ("move_in", None),
+    ("move_out", None),
+    ("move_in", None),
+    ("hear", {3}),
+    ("hear", {0}),
+]
 
 
 @pytest.mark.parametrize("mutate", MUTANTS)
 def test_a_mistake_is_found(mutate, monkeypatch):
     """By one of a dozen walks that differ in their pauses; none of them finds anything without the mistake."""
+
     def found(k: int) -> bool:
         return bool(wrongs(play([(1.0 + 0.137 * k, move) for move in TO_AND_FRO]), whole_tree=True))
 

@@ -45,8 +45,9 @@ def test_a_device_is_known_again_by_its_state(tmp_path):
 @pytest.mark.parametrize("option", ["state", "records"])
 def test_a_file_that_another_has_is_refused(tmp_path, option):
     lock = Lock(tmp_path / "file")
-    with pytest.raises(ClientError,
-                       match=f"another node that runs has this file; stop it or choose another path for --{option}"):
+    with pytest.raises(
+        ClientError, match=f"another node that runs has this file; stop it or choose another path for --{option}"
+    ):
         RoamingClient("lo", id=7, **{option: tmp_path / "file"})
     lock.release()
     assert list(tmp_path.iterdir()) == []
@@ -55,6 +56,7 @@ def test_a_file_that_another_has_is_refused(tmp_path, option):
 @as_root
 def test_a_signal_is_heeded_that_does_not_end_the_wait_for_an_event():
     """As one that comes just before the wait begins. No event comes here."""
+
     def strike() -> None:
         time.sleep(0.3)
         # this thread's, so that no wait of the other ends by it

@@ -35,8 +35,9 @@ class Liar:
 
     def say(self, *messages: wire.Message) -> None:
         self.counter += 1
-        self.world.sim.medium.transmit(self.radio, self.near,
-                                       wire.encode(Peer(self.host, self.epoch), self.counter, messages))
+        self.world.sim.medium.transmit(
+            self.radio, self.near, wire.encode(Peer(self.host, self.epoch), self.counter, messages)
+        )
         self.world.run(0.1)
 
     def tell(self, message: wire.Message) -> None:
@@ -269,8 +270,9 @@ def test_more_devices_than_a_broker_serves(monkeypatch):
     assert 2 not in world.sim.brokers[0].sessions.of
 
 
-def handed(world: World, request: int, holder: int, key: bytes = b"k" * 16, events=(), serial: int = 0,
-           status: str = "events") -> wire.Handed:
+def handed(
+    world: World, request: int, holder: int, key: bytes = b"k" * 16, events=(), serial: int = 0, status: str = "events"
+) -> wire.Handed:
     """An answer from broker 1 to broker 0, as `holder`'s."""
     proof = proofs.of_handed(key, 5, request, serial, True, tuple(events), holder, 0)
     route = (1, 0) if holder == 1 else (holder, 1, 0)
@@ -343,16 +345,25 @@ def test_stops_with_a_loop_or_by_the_hundred_go_nowhere():
     assert refused >= 400
     broker.link_message(next(one for one in broker.routing.links if one.far_end(1) == 2), stop(1000, (2,)))
     assert world.drops()["too_often"] == refused, "another neighbor has done nothing"
-    assert all(faults == [] for faults in (schema.faults({"t": t, "node": host, "kind": kind, **fields})
-                                           for t, host, kind, fields in world.records))
+    assert all(
+        faults == []
+        for faults in (
+            schema.faults({"t": t, "node": host, "kind": kind, **fields}) for t, host, kind, fields in world.records
+        )
+    )
 
 
 def test_what_belongs_to_brokers_is_not_taken_from_a_device():
     """No tree message, no subscription, no STOP over the channel of a device."""
     world, liar = liar_world()
     liar.attach()
-    for message in (wire.Sub((parse("n = 1"),), None), wire.Leader(5, 1, 1, 0, False, (5,)), forged(),
-                    wire.Stop(5, 1, 9, 1, (), b"p" * 16, (5,), ()), handed(world, 1, 1)):
+    for message in (
+        wire.Sub((parse("n = 1"),), None),
+        wire.Leader(5, 1, 1, 0, False, (5,)),
+        forged(),
+        wire.Stop(5, 1, 9, 1, (), b"p" * 16, (5,), ()),
+        handed(world, 1, 1),
+    ):
         liar.tell(message)
     assert world.drops()["misplaced"] == 5 and not len(world.sim.brokers[0].routing.table)
 

@@ -1,4 +1,5 @@
 """Rules of roaming one by one, each by what it is about."""
+
 from __future__ import annotations
 
 from node import wire

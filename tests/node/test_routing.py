@@ -1,4 +1,5 @@
 """Subscription forwarding: figure 2's messages, covering, events, bounds, and the digest that heals."""
+
 from __future__ import annotations
 
 import pytest
@@ -36,8 +37,12 @@ def texts(core):
 def test_what_comes_over_a_link_that_is_not_there_is_counted():
     core, links = star()
     gone = LinkId.between(0, 9, 77)
-    for message in (wire.Sub((GRAY,), None), wire.Unsub((GRAY.hash,)), wire.Snapshot(0, True, (GRAY,)),
-                    wire.Event(9, 1, 1, 0.0, 0, {"kind": "gray"}, b"")):
+    for message in (
+        wire.Sub((GRAY,), None),
+        wire.Unsub((GRAY.hash,)),
+        wire.Snapshot(0, True, (GRAY,)),
+        wire.Event(9, 1, 1, 0.0, 0, {"kind": "gray"}, b""),
+    ):
         core.routing.link_messages[type(message)](gone, message)
     assert core.drops == ["dead_link"] * 4 and len(core.routing.table) == 0
 
@@ -138,8 +143,13 @@ def test_kept_filters_of_a_lost_link_are_withdrawn_when_let_go():
 def test_messages_of_an_unknown_link_change_nothing():
     core, links = star()
     strange = links[1]._replace(nonce=99)
-    for message in (wire.Sub((GRAY,), None), wire.Unsub((GRAY.hash,)), wire.Resync(0), wire.Snapshot(0, True, (GRAY,)),
-                    wire.Event(1, 1, 1, 0.0, 1, {"kind": "gray"}, b"")):
+    for message in (
+        wire.Sub((GRAY,), None),
+        wire.Unsub((GRAY.hash,)),
+        wire.Resync(0),
+        wire.Snapshot(0, True, (GRAY,)),
+        wire.Event(1, 1, 1, 0.0, 1, {"kind": "gray"}, b""),
+    ):
         core.receive(strange, message)
     assert len(core.routing.table) == 0 and not core.sent and not core.env.of_kind("forwarded")
 
@@ -178,8 +188,7 @@ def test_an_event_goes_to_matching_links_except_the_one_it_came_from():
     core.receive(links[1], event())
     assert core.sent == [((links[2],), event(hops=2))]
     assert core.delivered == [("c", event())]
-    assert core.env.of_kind("forwarded") == [
-        {"event": "9.1.1", "from": str(links[1]), "to": [str(links[2])]}]
+    assert core.env.of_kind("forwarded") == [{"event": "9.1.1", "from": str(links[1]), "to": [str(links[2])]}]
     core.receive(links[2], event())
     assert len(core.sent) == 1 and len(core.delivered) == 1
     assert core.env.of_kind("duplicate") == [{"event": "9.1.1", "link": str(links[2])}]
@@ -231,8 +240,7 @@ def test_filters_over_a_link_are_bounded_and_the_refusal_is_recorded_once():
     for part in parts(many):
         core.receive(links[1], wire.Sub(part, None))
     assert len(core.routing.table.filters_of(links[1])) == MAX_FILTERS_PER_LINK
-    assert core.env.of_kind("refused") == [
-        {"what": f"filters over link {links[1]}", "limit": MAX_FILTERS_PER_LINK}]
+    assert core.env.of_kind("refused") == [{"what": f"filters over link {links[1]}", "limit": MAX_FILTERS_PER_LINK}]
     core.clients.subscribe("c", many[-1])
     core.receive(links[2], wire.Sub((many[-2],), None))
     assert len(core.routing.table) == MAX_FILTERS_PER_LINK + 2
@@ -325,6 +333,7 @@ def test_requests_and_answers_are_bounded_in_rate():
     def ask():
         core.receive(link, wire.Resync(core.routing.links[link].position))
         return [message for _, _, message in core.take_sent()]
+
     snapshots = ask() + ask() + ask()
     assert [message.part for message in snapshots] == list(range(len(snapshots)))
     core.env.time += resync.ANSWER_PAUSE
@@ -386,4 +395,3 @@ def test_a_beacon_takes_turns_when_there_are_more_links_than_it_has_room_for():
     told = [world.cores[0].routing.digests() for _ in range(3)]
     assert all(len(digests) == 16 for digests in told)
     assert len({entry[0] for digests in told for entry in digests}) == 39
-

@@ -1,4 +1,5 @@
 """Rules of the routing one by one, which histories reach too seldom, or whose breach they cannot see."""
+
 from __future__ import annotations
 
 from node import wire
@@ -99,8 +100,10 @@ def test_the_first_subscribers_link_is_asked_too():
 
 
 def test_a_sub_that_asks_again_and_a_table_that_is_healed_bring_what_was_missed():
-    for ask in (lambda routing, link: (routing.subscribed(link, [A], None), routing.subscribed(link, [A], 500)),
-                lambda routing, link: routing.replace(link, [A])):
+    for ask in (
+        lambda routing, link: (routing.subscribed(link, [A], None), routing.subscribed(link, [A], 500)),
+        lambda routing, link: routing.replace(link, [A]),
+    ):
         core, link = core_of_two()
         core.clients.publish("c", {"kind": "a"})
         ask(core.routing, link)

@@ -88,11 +88,7 @@ def test_types_of_records():
     assert schema.parse_record_type("list<int>?") == RecordType("list", True, (RecordType("int"),))
     assert schema.parse_record_type("list<{type: text, n: int?}>") == RecordType(
         "list",
-        items=(
-            RecordType(
-                "struct", fields=(("type", RecordType("text")), ("n", RecordType("int", nullable=True)))
-            ),
-        ),
+        items=(RecordType("struct", fields=(("type", RecordType("text")), ("n", RecordType("int", nullable=True)))),),
     )
     value = schema.parse_record_type("value")
     assert [name for name, _ in value.fields] == ["n", "s", "b", "x"]

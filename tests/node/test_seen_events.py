@@ -1,4 +1,5 @@
 """The duplicate windows against numbers far ahead, which anyone who passes events on can forge."""
+
 from __future__ import annotations
 
 import pytest

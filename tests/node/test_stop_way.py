@@ -1,5 +1,6 @@
 """STOP goes along the tree from the new broker to the former one, at the same cost in a network of any size; through
 all of it where that way is not known, or is none any more (node/roaming/handoff.py)."""
+
 from __future__ import annotations
 
 import pytest
@@ -27,9 +28,11 @@ def moved(count: int, links=None, start=0, goal=2, meanwhile=lambda world, devic
     kept = published(world, 5, host=1)
     stops = []
     for host in world.brokers:
+
         def send(links, message, send=world.sim.brokers[host].links.send):
             stops.extend([message] * len(links) if type(message) is wire.Stop else [])
             send(links, message)
+
         world.sim.brokers[host].links.send = send
     meanwhile(world, device)
     world.hear(device, [goal])
@@ -41,8 +44,10 @@ def moved(count: int, links=None, start=0, goal=2, meanwhile=lambda world, devic
 TERNARY = [((n - 1) // 3, n) for n in range(1, 40)]
 
 
-@pytest.mark.parametrize(("count", "links", "start", "goal", "way"), [
-    (4, None, 0, 2, 2), (14, None, 0, 2, 2), (14, None, 12, 9, 3), (40, TERNARY, 37, 39, 2), (40, TERNARY, 13, 39, 6)])
+@pytest.mark.parametrize(
+    ("count", "links", "start", "goal", "way"),
+    [(4, None, 0, 2, 2), (14, None, 0, 2, 2), (14, None, 12, 9, 3), (40, TERNARY, 37, 39, 2), (40, TERNARY, 13, 39, 6)],
+)
 def test_stop_costs_the_way_between_the_two_brokers(count, links, start, goal, way):
     world, stops = moved(count, links, start, goal)
     assert len(stops) == way and one(world, "handoff", holder=start)["asked"] == 1
@@ -52,6 +57,7 @@ def test_without_a_path_it_goes_to_all():
     def forget(world, device):
         for holding in world.sim.brokers[device]._holders:
             holding.path = ()
+
     _, stops = moved(14, meanwhile=forget)
     assert len(stops) == 13
 

@@ -1,4 +1,5 @@
 """The other routing strategies: hierarchical, event forwarding, and flooding without a tree."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -41,9 +42,15 @@ def path_of(world, node, attributes):
         core.delivered.clear()
     world.cores[node].clients.publish("c", attributes)
     world.settle()
-    return (sorted((core.me.node, link.far_end(core.me.node)) for core in world.cores
-                   for links, message in core.sent for link in links),
-            [core.me.node for core in world.cores if core.delivered])
+    return (
+        sorted(
+            (core.me.node, link.far_end(core.me.node))
+            for core in world.cores
+            for links, message in core.sent
+            for link in links
+        ),
+        [core.me.node for core in world.cores if core.delivered],
+    )
 
 
 def test_event_forwarding_sends_events_everywhere_and_subscriptions_nowhere():
@@ -55,8 +62,12 @@ def test_event_forwarding_sends_events_everywhere_and_subscriptions_nowhere():
 
 def test_hierarchical_subscriptions_go_up_and_events_up_and_down():
     world = world_of(HierarchicalForwarding)
-    told = {(core.me.node, link.far_end(core.me.node)) for core in world.cores
-            for link, state in core.routing.links.items() if state.filters}
+    told = {
+        (core.me.node, link.far_end(core.me.node))
+        for core in world.cores
+        for link, state in core.routing.links.items()
+        if state.filters
+    }
     assert told == {(3, 1), (4, 1), (1, 0), (5, 2), (2, 0)}
     assert path_of(world, 4, {"kind": "black"}) == ([(0, 2), (1, 0), (1, 3), (2, 5), (4, 1)], [3, 5])
     # up to the root for nothing
@@ -70,8 +81,12 @@ def test_hierarchical_turns_round_when_the_root_is_another():
         core.attach("c")
         core.clients.subscribe("c", parse(f"x = {core.me.node}"))
     world.settle()
-    assert {(core.me.node, len(state.filters)) for core in world.cores
-            for state in core.routing.links.values()} == {(1, 0), (2, 2), (2, 0), (3, 1)}
+    assert {(core.me.node, len(state.filters)) for core in world.cores for state in core.routing.links.values()} == {
+        (1, 0),
+        (2, 2),
+        (2, 0),
+        (3, 1),
+    }
     world.join(0, 3)
     world.settle()
     routing = world.cores[0].routing
@@ -128,8 +143,9 @@ def radio(nodes, **config):
     return world, got
 
 
-@pytest.mark.parametrize("config", [{"strategy": "hierarchical"}, {"strategy": "event"},
-                                    {"strategy": "flood", "tree": "none"}])
+@pytest.mark.parametrize(
+    "config", [{"strategy": "hierarchical"}, {"strategy": "event"}, {"strategy": "flood", "tree": "none"}]
+)
 def test_over_the_radio_every_subscriber_gets_every_event_once(config):
     world, got = radio(8, loss=0.05 if config["strategy"] != "flood" else 0.0, **config)
     for node, broker in world.brokers.items():
@@ -156,7 +172,8 @@ def test_flooding_is_one_broadcast_a_node_and_nothing_of_a_tree():
     assert sent.keys() == {"BEAT", "FLOOD"} and sent["FLOOD"] == 8
     assert not world.of_kind("link_gained")
     assert {record["node"]: record["hops"] for record in world.of_kind("delivered")} == {
-        node: min(node, 8 - node) for node in range(8)}
+        node: min(node, 8 - node) for node in range(8)
+    }
 
 
 def test_messages_off_the_tree_travel_where_there_is_no_tree():
@@ -189,10 +206,16 @@ def test_a_flood_of_nonsense_is_dropped_and_repetition_is_bounded():
     assert broker.routing._waiting == 0
 
 
-@pytest.mark.parametrize(("config", "key"), [
-    ({"tree": "none", "reconcile": "path"}, "reconcile"), ({"tree": "none"}, "strategy"),
-    ({"tree": "none", "strategy": "event"}, "strategy"),
-    ({"tree": "none", "strategy": "flood", "reconcile": "informed"}, "reconcile"), ({"strategy": "flood"}, "strategy")])
+@pytest.mark.parametrize(
+    ("config", "key"),
+    [
+        ({"tree": "none", "reconcile": "path"}, "reconcile"),
+        ({"tree": "none"}, "strategy"),
+        ({"tree": "none", "strategy": "event"}, "strategy"),
+        ({"tree": "none", "strategy": "flood", "reconcile": "informed"}, "reconcile"),
+        ({"strategy": "flood"}, "strategy"),
+    ],
+)
 def test_parts_that_do_not_go_together_are_refused(config, key):
     assert next(NodeConfig(**config).mismatches())[0] == key
     with pytest.raises(ValueError, match=key):

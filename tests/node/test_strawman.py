@@ -1,4 +1,5 @@
 """The strawman: what its two operations send, and how it meets the tree's notices."""
+
 from __future__ import annotations
 
 from node import wire
@@ -10,8 +11,10 @@ A, B = parse('kind = "a"'), parse('kind = "b"')
 
 
 def sent(core):
-    return sorted((far, name, sorted(str(f) if name == "Sub" else f.hex() for f in message.filters))
-                  for far, name, message in core.take_sent())
+    return sorted(
+        (far, name, sorted(str(f) if name == "Sub" else f.hex() for f in message.filters))
+        for far, name, message in core.take_sent()
+    )
 
 
 def path():

@@ -9,6 +9,7 @@ replay, and to nobody who subscribed later.
 An oracle that cannot fail says nothing: the last tests take a fault each, and it has to notice within the ordinary
 histories.
 """
+
 from __future__ import annotations
 
 import random
@@ -88,8 +89,9 @@ class Publications:
         what = self.chance.random()
         if what < 0.25:
             name = node.clients.publish("c", {"kind": kind})
-            self.owed[name] = {core.me.node for core in self.world.cores
-                               if FILTERS[kind].hash in core.clients._filters["c"]}
+            self.owed[name] = {
+                core.me.node for core in self.world.cores if FILTERS[kind].hash in core.clients._filters["c"]
+            }
         elif what < 0.35 and (node.me.node, kind) not in self.later and not self.under_way():
             for core in self.world.cores:
                 core.env.time += 1.0
@@ -98,26 +100,38 @@ class Publications:
 
     def under_way(self):
         """Whether an event is on its way. Then the clock stands still, for an event's age lacks the time on the way."""
-        return any(type(message) in (wire.Event, wire.Late) for queue in self.world.queues.values()
-                   for message in queue)
+        return any(
+            type(message) in (wire.Event, wire.Late) for queue in self.world.queues.values() for message in queue
+        )
 
     def check(self):
         for name, nodes in self.owed.items():
-            had = [core.me.node for core in self.world.cores for client, event in core.delivered
-                   if (client, id_of(event)) == ("c", name)]
+            had = [
+                core.me.node
+                for core in self.world.cores
+                for client, event in core.delivered
+                if (client, id_of(event)) == ("c", name)
+            ]
             assert sorted(had) == sorted(nodes), f"{name} came to {had}, and is owed by {sorted(nodes)}"
         for core in self.world.cores:
             for client, event in core.delivered:
-                assert client == "c" or event.published >= self.later[core.me.node, event.attributes["kind"]], \
+                assert client == "c" or event.published >= self.later[core.me.node, event.attributes["kind"]], (
                     "of before it subscribed"
+                )
 
 
 def exchange(protocol, seed, forwarding="identity", flush="broadcast", publish=False):
     """Links are exchanged one at a time; notices and messages come in any order, timers last and in any order."""
     chance = random.Random(f"transient {seed}")
     count = chance.randrange(3, 10)
-    world = TreeWorld(count, forwarding, protocol, flush=flush, replay_window=60 if publish else 0,
-                      edges=[(node, node - 1 - chance.randrange(min(node, 3))) for node in range(1, count)])
+    world = TreeWorld(
+        count,
+        forwarding,
+        protocol,
+        flush=flush,
+        replay_window=60 if publish else 0,
+        edges=[(node, node - 1 - chance.randrange(min(node, 3))) for node in range(1, count)],
+    )
     publications = Publications(world, random.Random(f"publications {seed}"))
     for core in world.cores:
         core.attach("c")
@@ -189,6 +203,7 @@ def withdraws_what_others_want(around):
                     told.withdraw(one.hash)
                     around.routing.unsent[link] = told
         around.routing.flush()
+
     around.routing.let_go = instead
     return RECONCILERS["timed"](around)
 
@@ -210,17 +225,26 @@ def notices(protocol, publish):
     return ""
 
 
-@pytest.mark.parametrize(("fault", "told"), [
-    (MUTANTS["TimedThatTellsANewLinkNothing"], "does not reach"), (withdraws_what_others_want, "does not reach"),
-    (holds_back_what_others_want, "does not reach")])
+@pytest.mark.parametrize(
+    ("fault", "told"),
+    [
+        (MUTANTS["TimedThatTellsANewLinkNothing"], "does not reach"),
+        (withdraws_what_others_want, "does not reach"),
+        (holds_back_what_others_want, "does not reach"),
+    ],
+)
 def test_it_notices_a_hole_in_the_tables(fault, told):
     assert told in notices(fault, publish=False)
 
 
-@pytest.mark.parametrize(("of", "name", "instead", "told"), [
-    (SubscriptionForwarding, "_missed_since", lambda self, link: self._env.now(), "is owed by"),  # a wrong `since`
-    (strategy, "age_of", lambda born, now: 0, "of before it subscribed"),  # no age
-    (Recent, "missed", lambda self, link, filters, since: [], "is owed by")])  # nothing is sent
+@pytest.mark.parametrize(
+    ("of", "name", "instead", "told"),
+    [
+        (SubscriptionForwarding, "_missed_since", lambda self, link: self._env.now(), "is owed by"),  # a wrong `since`
+        (strategy, "age_of", lambda born, now: 0, "of before it subscribed"),  # no age
+        (Recent, "missed", lambda self, link, filters, since: [], "is owed by"),
+    ],
+)  # nothing is sent
 def test_it_notices_a_fault_of_replay(of, name, instead, told, monkeypatch):
     monkeypatch.setattr(of, name, instead)
     assert told in notices(RECONCILERS["timed"], publish=True)

@@ -1,4 +1,5 @@
 """Rules of the tree one by one, each by the very message that it is about: histories reach some of them too seldom."""
+
 from __future__ import annotations
 
 import pytest
@@ -27,13 +28,27 @@ def receives(core, sender, message):
 def beside():
     """A node of a ring, and its neighbor that is none of the tree's."""
     world = quiet(RING)
-    return next((core, other) for core in world.nodes.values() for other in world.adjacent[core.me.node]
-                if other not in core.tree.links)
+    return next(
+        (core, other)
+        for core in world.nodes.values()
+        for other in world.adjacent[core.me.node]
+        if other not in core.tree.links
+    )
 
 
 def request(hops, **fields):
-    return wire.Rreq(**{"rid": None, "request": 7, "attempt": 1, "depth": 0, "former": hops[:1], "hops": hops,
-                        "crossing": None, **fields})
+    return wire.Rreq(
+        **{
+            "rid": None,
+            "request": 7,
+            "attempt": 1,
+            "depth": 0,
+            "former": hops[:1],
+            "hops": hops,
+            "crossing": None,
+            **fields,
+        }
+    )
 
 
 def test_a_grant_of_a_join_that_timed_out_commits_nothing():
@@ -78,10 +93,14 @@ def test_a_walk_has_an_end():
     assert isinstance(sent[-1][1], wire.Refuse) and sent[-1][1].reason == "far"
 
 
-@pytest.mark.parametrize(("sender", "route", "walk", "reason"), [
-    (1, (99, 1), (1,), "gone"),  # a walk comes from a child; 1 is the parent
-    (3, (99, 100), (100, 2, 3), "met"),
-    (9, (99, 9, 2, 3), (), "gone")])  # on the seeker's side a JOIN goes down the tree; 9 is not the parent
+@pytest.mark.parametrize(
+    ("sender", "route", "walk", "reason"),
+    [
+        (1, (99, 1), (1,), "gone"),  # a walk comes from a child; 1 is the parent
+        (3, (99, 100), (100, 2, 3), "met"),
+        (9, (99, 9, 2, 3), (), "gone"),
+    ],
+)  # on the seeker's side a JOIN goes down the tree; 9 is not the parent
 def test_a_join_that_cannot_have_come_so_is_refused(sender, route, walk, reason):
     core = quiet(LINE).nodes[2]
     sent = relayed(core)
@@ -95,8 +114,9 @@ def test_the_depth_rule_holds_for_the_first_attempt(attempt, deeper, answer):
     core, other = beside()
     sent = relayed(core)
     core.tree.search.request_heard(Peer(other, 1), request((other,), attempt=attempt, depth=core.tree.depth - deeper))
-    assert [(type(message), to)
-            for to, message in sent] == [(answer, other if answer is wire.Rrep else core.tree.parent)]
+    assert [(type(message), to) for to, message in sent] == [
+        (answer, other if answer is wire.Rrep else core.tree.parent)
+    ]
 
 
 def test_whoever_is_below_the_seeker_does_not_reply():
@@ -137,6 +157,7 @@ def seeking(**options):
         said.extend((world.now, message) for message in messages if type(message) is wire.Rreq)
         if not any(type(message) is wire.Rreq for message in messages):
             broadcast(*messages)
+
     core.broadcast = heard
     core.tree.link_failed(core.tree.links[1], "channel")
     return world, core, said

@@ -19,9 +19,7 @@ from tests.node.filter_strategies import filters
 from tests.node.message_strategies import hop_messages, inside_messages, peers
 
 ME = Peer(17, 3)
-EVENT = wire.Event(
-    17, 3, 9, 12.5, 0, {"kind": "temp", "on": True, "n": 1, "f": 1.0, "b": b"\x01"}, b"payload"
-)
+EVENT = wire.Event(17, 3, 9, 12.5, 0, {"kind": "temp", "on": True, "n": 1, "f": 1.0, "b": b"\x01"}, b"payload")
 DATA = wire.Data(((18, 99, 1),), EVENT)
 HELLO = wire.Hello(1, 1000, ((18, 1),), 1, 17, 0, False, ((18, 99, 4, bytes(8)),))
 
@@ -78,11 +76,12 @@ def test_every_message_has_its_class_and_its_names():
 
 
 def test_messages_are_values():
-    assert wire.Ack(1, 2, 3, 4) == wire.Ack(1, 2, 3, 4) and hash(wire.Ack(1, 2, 3, 4)) == hash(
-        wire.Ack(1, 2, 3, 4)
-    )
-    assert wire.Sub((), None) != wire.Unsub(()) and not wire.Sub((), None) == wire.Unsub(()) \
+    assert wire.Ack(1, 2, 3, 4) == wire.Ack(1, 2, 3, 4) and hash(wire.Ack(1, 2, 3, 4)) == hash(wire.Ack(1, 2, 3, 4))
+    assert (
+        wire.Sub((), None) != wire.Unsub(())
+        and not wire.Sub((), None) == wire.Unsub(())
         and wire.Sub((), None) != ((),)
+    )
     assert pickle.loads(pickle.dumps(HELLO)) == HELLO == copy.deepcopy(HELLO)
     assert EVENT._replace(hops=1).hops == 1 and EVENT.hops == 0
     assert repr(wire.Reset(5)) == "Reset(nonce=5)"
@@ -108,10 +107,7 @@ def test_types_keep_apart():
         "b": bytes,
     }
     assert list(found.attributes) == list(EVENT.attributes)
-    assert (
-        type(found.published) is float
-        and type(wire.decode(wire.encode(ME, 1, [HELLO])).messages[0].seeking) is bool
-    )
+    assert type(found.published) is float and type(wire.decode(wire.encode(ME, 1, [HELLO])).messages[0].seeking) is bool
 
 
 @given(filters())
@@ -357,7 +353,7 @@ def test_the_canonical_one_is_taken():
         ([wire.Data((), EVENT._replace(published="soon"))], "EVENT.published"),
         (
             [wire.Data((), EVENT._replace(attributes={"x": None}))],
-            "EVENT.attributes is not to be believed: attribute \"x\": found a value of type NoneType",
+            'EVENT.attributes is not to be believed: attribute "x": found a value of type NoneType',
         ),
         ([wire.Data((), EVENT._replace(attributes={"\ud800": 1}))], "EVENT.attributes.*surrogate"),
         ([wire.Data((), EVENT._replace(attributes=3))], "EVENT.attributes"),
@@ -375,9 +371,7 @@ def test_what_cannot_be_sent(messages, error):
 
 def test_lists_named_tuples_and_whole_seconds_can_be_sent():
     link = LinkId(3, 17, 99)
-    assert wire.decode(wire.encode(ME, 1, [wire.Data([link], EVENT)])).messages == (
-        wire.Data(((3, 17, 99),), EVENT),
-    )
+    assert wire.decode(wire.encode(ME, 1, [wire.Data([link], EVENT)])).messages == (wire.Data(((3, 17, 99),), EVENT),)
     event = wire.decode(wire.encode(ME, 1, [wire.Data((), EVENT._replace(published=3))])).messages[0].message
     assert event.published == 3.0 and type(event.published) is float
 
@@ -402,7 +396,5 @@ def test_the_largest_filter_fits_a_message():
 
 
 def test_reasons_are_slugs():
-    assert all(re.fullmatch("[a-z]+", one) for one in wire.REASONS) and len(set(wire.REASONS)) == len(
-        wire.REASONS
-    )
+    assert all(re.fullmatch("[a-z]+", one) for one in wire.REASONS) and len(set(wire.REASONS)) == len(wire.REASONS)
     assert str(wire.Malformed("field", "RESET.nonce is wrong")) == "field: RESET.nonce is wrong"

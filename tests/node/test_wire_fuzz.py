@@ -109,9 +109,7 @@ cbor_values = st.recursive(
         st.one_of(
             cbor_values,
             st.lists(cbor_values, max_size=9).map(lambda rest: [5, *rest]),
-            st.builds(
-                lambda code, rest: [code, *rest], st.integers(0, 40), st.lists(cbor_values, max_size=9)
-            ),
+            st.builds(lambda code, rest: [code, *rest], st.integers(0, 40), st.lists(cbor_values, max_size=9)),
         ),
         max_size=3,
     )
@@ -137,9 +135,7 @@ def test_mutated_datagrams(sender, messages, chance):
                 case 0:
                     data[place] ^= 1 << chance.randrange(8)
                 case 1:
-                    data[place] = chance.choice(
-                        [0, 1, 0x1F, 0x5F, 0x7F, 0x80, 0x9F, 0xBF, 0xC2, 0xF6, 0xFB, 0xFF]
-                    )
+                    data[place] = chance.choice([0, 1, 0x1F, 0x5F, 0x7F, 0x80, 0x9F, 0xBF, 0xC2, 0xF6, 0xFB, 0xFF])
                 case 2:
                     data.insert(place, chance.randrange(256))
                 case 3:
@@ -187,23 +183,20 @@ def hostile() -> list[bytes]:
         b"\x9b" + struct.pack("!Q", 2**63 - 1) + b"\x00" * (room - 9),
         b"\x9a\x7f\xff\xff\xff" * (room // 5),
         b"\xba\x7f\xff\xff\xff\x61a" * (room // 7),
-        b"\x81\x82\x05\xc2\x59"
-        + struct.pack("!H", room - 7)
-        + b"\xff" * (room - 7),  # an integer of 9,000 bits
+        b"\x81\x82\x05\xc2\x59" + struct.pack("!H", room - 7) + b"\xff" * (room - 7),  # an integer of 9,000 bits
         b"\x81\x82\x05\xc5\x82\x1b" + b"\x0f" * 8 + b"\x01",  # a number of 10**18 digits
         b"\x81\x82\x05\xd8\x23\x79" + struct.pack("!H", room - 9) + b"(" * (room - 9),
         cbor2.dumps([[2, [], deepest]]),
         cbor2.dumps([[5, 1]] * (room // 4)),
         cbor2.dumps([[1, 2, 3, [[1, 1, 1]] * 250]]),
-        cbor2.dumps(
-            [[2, [], [22, 1, 1, 1, 1.0, 0, {chr(97 + i % 26) * (1 + i // 26): 1 for i in range(200)}, b""]]]
-        ),
+        cbor2.dumps([[2, [], [22, 1, 1, 1, 1.0, 0, {chr(97 + i % 26) * (1 + i // 26): 1 for i in range(200)}, b""]]]),
     ]
     return [(HEADER + body)[: wire.MAX_DATAGRAM] for body in bodies]
 
 
-ORDINARY = wire.encode(Peer(1, 7), 1,
-                       [wire.Data(((18, 1, 77),), wire.Event(1, 7, 1, 1.0, 3, {"kind": "a"}, bytes(99)))])
+ORDINARY = wire.encode(
+    Peer(1, 7), 1, [wire.Data(((18, 1, 77),), wire.Event(1, 7, 1, 1.0, 3, {"kind": "a"}, bytes(99)))]
+)
 
 
 def cost(action) -> float:

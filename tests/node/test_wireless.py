@@ -1,6 +1,7 @@
 """The command plan of `roamcast radio` as data, from what `iw` really says: of the kernel's virtual radios (iw 5.19,
 mac80211_hwsim, in a Debian guest), and of a Raspberry Pi 4 as its owners published it.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -77,8 +78,10 @@ PI = """Wiphy phy0
 """
 OLD = "\tBand 1:\n\t\tFrequencies:\n\t\t\t* 2472 MHz [13] (20.0 dBm) (passive scanning, no IBSS)\n"
 NEW = "\tBand 1:\n\t\tFrequencies:\n\t\t\t* 2412.0 MHz [1] (20.0 dBm)\n"
-REG = "global\ncountry US: DFS-FCC\n\t(2400 - 2472 @ 40), (N/A, 30), (N/A)\n\nphy#0 " \
+REG = (
+    "global\ncountry US: DFS-FCC\n\t(2400 - 2472 @ 40), (N/A, 30), (N/A)\n\nphy#0 "
     "(self-managed)\ncountry DE: DFS-ETSI\n"
+)
 WLAN0 = Interface("wlan0", 0, "02:00:00:00:00:00", "managed", "", 0)
 MANET = Network("ibss", "manet", 1)
 
@@ -87,7 +90,8 @@ def test_interfaces_with_and_without_a_name():
     assert wireless.interfaces(HWSIM) == [
         Interface("", 3, "42:00:00:00:03:00", "P2P-device", "", 0),
         Interface("wlan3", 3, "02:00:00:00:03:00", "managed", "", 0),
-        Interface("wlan0", 0, "02:00:00:00:00:00", "IBSS", "manet", 2412)]
+        Interface("wlan0", 0, "02:00:00:00:00:00", "IBSS", "manet", 2412),
+    ]
     assert wireless.interfaces("") == []
     assert wireless.interfaces("phy#0\n\tInterface w\n\t\tssid two words \n")[0].ssid == "two words "
 
@@ -101,16 +105,21 @@ def test_modes_and_channels_of_old_and_new_iw():
     assert wireless.country(REG) == "US" and wireless.country("nothing") == "00"
 
 
-@pytest.mark.parametrize(("network", "text", "says"), [
-    (Network("ibss", "manet", 14), PHY,
-     "channel 14 is forbidden in the regulatory domain US: it is disabled; allowed here "
-                                        "are 1, 11, 36"),
-    (Network("ibss", "manet", 52), PHY, "radar has precedence there"),
-    (Network("ibss", "manet", 169), PHY, "unless an access point is heard first"),
-    (Network("ibss", "manet", 7), PHY, "this radio has no channel 7; it may use 1, 11, 36"),
-    (Network("mesh", "web", 1), PI, "no mesh point mode.*a USB one"),
-    (Network("ibss", "manet", 1), "Wiphy phy0\n", "no IBSS mode"),
-])
+@pytest.mark.parametrize(
+    ("network", "text", "says"),
+    [
+        (
+            Network("ibss", "manet", 14),
+            PHY,
+            "channel 14 is forbidden in the regulatory domain US: it is disabled; allowed here are 1, 11, 36",
+        ),
+        (Network("ibss", "manet", 52), PHY, "radar has precedence there"),
+        (Network("ibss", "manet", 169), PHY, "unless an access point is heard first"),
+        (Network("ibss", "manet", 7), PHY, "this radio has no channel 7; it may use 1, 11, 36"),
+        (Network("mesh", "web", 1), PI, "no mesh point mode.*a USB one"),
+        (Network("ibss", "manet", 1), "Wiphy phy0\n", "no IBSS mode"),
+    ],
+)
 def test_what_a_radio_or_its_country_forbids_is_one_sentence(network, text, says):
     with pytest.raises(WirelessError, match=says):
         wireless.frequency(network, wireless.phy(text), "US")
@@ -121,15 +130,19 @@ def test_the_channel_is_a_frequency():
     assert wireless.frequency(Network("mesh", "web", 36), wireless.phy(PHY), "US") == 5180
 
 
-@pytest.mark.parametrize(("network", "says"), [
-    (Network("ibss", "", 1), "1 to 32"), (Network("ibss", "ä" * 17, 1), "34 bytes"),
-    (Network("mesh", "web", 1, bssid="02:ca:fe:00:00:01"), "no BSSID"),
-    (Network("ibss", "manet", 1, bssid="01:ca:fe:00:00:01"), "02:ca:fe:00:00:01"),
-    (Network("ibss", "manet", 1, bssid="nonsense"), "02:ca:fe:00:00:01"),
-    (Network("ibss", "manet", 1, ("10.77.0.1",)), "10.77.0.1/24"),
-    (Network("ibss", "manet", 1, ("10.77.0.1/33",)), "10.77.0.1/33"),
-    (Network("ibss", "manet", 1, country="de"), "two capital letters"),
-])
+@pytest.mark.parametrize(
+    ("network", "says"),
+    [
+        (Network("ibss", "", 1), "1 to 32"),
+        (Network("ibss", "ä" * 17, 1), "34 bytes"),
+        (Network("mesh", "web", 1, bssid="02:ca:fe:00:00:01"), "no BSSID"),
+        (Network("ibss", "manet", 1, bssid="01:ca:fe:00:00:01"), "02:ca:fe:00:00:01"),
+        (Network("ibss", "manet", 1, bssid="nonsense"), "02:ca:fe:00:00:01"),
+        (Network("ibss", "manet", 1, ("10.77.0.1",)), "10.77.0.1/24"),
+        (Network("ibss", "manet", 1, ("10.77.0.1/33",)), "10.77.0.1/33"),
+        (Network("ibss", "manet", 1, country="de"), "two capital letters"),
+    ],
+)
 def test_a_network_that_cannot_be(network, says):
     with pytest.raises(WirelessError, match=says):
         wireless.check(network)
@@ -146,18 +159,21 @@ def test_no_such_interface_and_one_that_is_no_radio():
     assert wireless.choose(found, "wlan3", []).phy == 3
 
 
-@pytest.mark.parametrize(("name", "nmcli", "supplicants", "sockets", "says"), [
-    ("wlan0", "wlan0:connected\nlo:unmanaged\n", [], [], "nmcli device set wlan0 managed no"),
-    ("wlan0", "wlan0:disconnected\n", [], [], "NetworkManager manages wlan0"),
-    ("wlan0", "wlan0:unmanaged\n", [], [], None),
-    ("wlan0", "", [["-B", "-c/etc/wpa.conf", "-iwlan0"]], [], "wpa_supplicant holds wlan0; end it"),
-    ("wlan0", "", [["-u", "-s", "-O", "/run/wpa_supplicant"]], [], None),
-    ("wlan0", "", [["-u", "-s"]], ["wlan0"], "wpa_supplicant holds wlan0"),
-    ("wlan0", "", [["-u", "-s"]], ["p2p-dev-wlan0"], "a P2P device on the radio of wlan0"),
-    ("wlan3", "", [["-u", "-s"]], [], "a P2P device on the radio of wlan3"),
-    ("wlan3", "", [["-i", "wlan1"]], [], "a P2P device"),
-    ("wlan0", "", [["-i", "wlan1"]], ["wlan1"], None),
-])
+@pytest.mark.parametrize(
+    ("name", "nmcli", "supplicants", "sockets", "says"),
+    [
+        ("wlan0", "wlan0:connected\nlo:unmanaged\n", [], [], "nmcli device set wlan0 managed no"),
+        ("wlan0", "wlan0:disconnected\n", [], [], "NetworkManager manages wlan0"),
+        ("wlan0", "wlan0:unmanaged\n", [], [], None),
+        ("wlan0", "", [["-B", "-c/etc/wpa.conf", "-iwlan0"]], [], "wpa_supplicant holds wlan0; end it"),
+        ("wlan0", "", [["-u", "-s", "-O", "/run/wpa_supplicant"]], [], None),
+        ("wlan0", "", [["-u", "-s"]], ["wlan0"], "wpa_supplicant holds wlan0"),
+        ("wlan0", "", [["-u", "-s"]], ["p2p-dev-wlan0"], "a P2P device on the radio of wlan0"),
+        ("wlan3", "", [["-u", "-s"]], [], "a P2P device on the radio of wlan3"),
+        ("wlan3", "", [["-i", "wlan1"]], [], "a P2P device"),
+        ("wlan0", "", [["-i", "wlan1"]], ["wlan1"], None),
+    ],
+)
 def test_whoever_holds_the_interface_is_named_with_the_way_to_end_that(name, nmcli, supplicants, sockets, says):
     found = wireless.interfaces(HWSIM)
     holder = wireless.manager(wireless.choose(found, name, []), found, nmcli, supplicants, sockets)
@@ -167,14 +183,22 @@ def test_whoever_holds_the_interface_is_named_with_the_way_to_end_that(name, nmc
 def test_the_plan_for_ad_hoc_mode():
     commands = [" ".join(step.command) for step in wireless.up(WLAN0, MANET, 2412)]
     assert commands == [
-        "ip link set dev wlan0 down", "ip address flush dev wlan0", "iw dev wlan0 set type ibss",
-        "ip link set dev wlan0 addrgenmode eui64", "ip link set dev wlan0 up", "iw dev wlan0 set power_save off",
-        "iw dev wlan0 ibss join manet 2412 fixed-freq", "ip address replace 169.254.196.116/16 brd + dev wlan0"]
+        "ip link set dev wlan0 down",
+        "ip address flush dev wlan0",
+        "iw dev wlan0 set type ibss",
+        "ip link set dev wlan0 addrgenmode eui64",
+        "ip link set dev wlan0 up",
+        "iw dev wlan0 set power_save off",
+        "iw dev wlan0 ibss join manet 2412 fixed-freq",
+        "ip address replace 169.254.196.116/16 brd + dev wlan0",
+    ]
     fixed = Network("ibss", "manet", 1, ("10.77.0.1/24", "fd77::1/64"), "02:ca:fe:00:00:01", "DE")
     commands = [" ".join(step.command) for step in wireless.up(WLAN0, fixed, 2412)]
-    assert commands[-3:] == ["iw dev wlan0 ibss join manet 2412 fixed-freq 02:ca:fe:00:00:01",
-                             "ip address replace 10.77.0.1/24 brd + dev wlan0",
-                             "ip address replace fd77::1/64 dev wlan0"]
+    assert commands[-3:] == [
+        "iw dev wlan0 ibss join manet 2412 fixed-freq 02:ca:fe:00:00:01",
+        "ip address replace 10.77.0.1/24 brd + dev wlan0",
+        "ip address replace fd77::1/64 dev wlan0",
+    ]
     assert [step.command for step in wireless.country_steps(fixed)] == [("iw", "reg", "set", "DE")]
     assert wireless.country_steps(MANET) == []
 
@@ -187,8 +211,11 @@ def test_the_plan_for_a_mesh_forwards_nothing_itself():
 @pytest.mark.parametrize(("type_", "leaves"), [("IBSS", "ibss"), ("mesh point", "mesh"), ("managed", None)])
 def test_the_plan_for_down(type_, leaves):
     commands = [" ".join(step.command) for step in wireless.down(WLAN0._replace(type=type_))]
-    assert commands[-3:] == ["ip link set dev wlan0 down", "ip address flush dev wlan0",
-                             "iw dev wlan0 set type managed"]
+    assert commands[-3:] == [
+        "ip link set dev wlan0 down",
+        "ip address flush dev wlan0",
+        "iw dev wlan0 set type managed",
+    ]
     assert commands[:-3] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
 
 
@@ -206,11 +233,15 @@ def test_joined_is_what_iw_says_of_the_link():
     assert not wireless.joined("mesh", "Not connected.\n", "\ttype mesh point\n\twiphy 0\n")
 
 
-@pytest.mark.parametrize(("said", "cure"), [
-    ("RTNETLINK answers: Operation not possible due to RF-kill", "rfkill unblock wifi"),
-    ("command failed: Device or resource busy (-16)", "pgrep -a wpa_supplicant"),
-    ("command failed: Operation not supported (-95)", "a USB one"), ("", "it says nothing"),
-])
+@pytest.mark.parametrize(
+    ("said", "cure"),
+    [
+        ("RTNETLINK answers: Operation not possible due to RF-kill", "rfkill unblock wifi"),
+        ("command failed: Device or resource busy (-16)", "pgrep -a wpa_supplicant"),
+        ("command failed: Operation not supported (-95)", "a USB one"),
+        ("", "it says nothing"),
+    ],
+)
 def test_a_command_that_fails_says_what_would_do(said, cure):
     step = Step(("iw", "dev", "wlan0", "set", "type", "ibss"), "")
     assert wireless.explain(step, said).startswith("`iw dev wlan0 set type ibss` failed")
@@ -236,10 +267,15 @@ esac
 
     def run(*arguments: str, path: str = f"{tmp_path}:/usr/bin:/bin") -> subprocess.CompletedProcess:
         (tmp_path / "asked").write_text("")
-        done = subprocess.run([sys.executable, "-P", "-m", "cli", "radio", *arguments], capture_output=True, text=True,
-                              env={**environment(), "PATH": path})
+        done = subprocess.run(
+            [sys.executable, "-P", "-m", "cli", "radio", *arguments],
+            capture_output=True,
+            text=True,
+            env={**environment(), "PATH": path},
+        )
         done.asked = (tmp_path / "asked").read_text().splitlines()
         return done
+
     return run
 
 
@@ -258,12 +294,13 @@ def test_a_radio_that_never_joins_is_waited_for_only_so_long(radio_command):
 
 
 def test_what_is_not_said_or_not_installed(radio_command, tmp_path):
-    for arguments, says in ((("up",), "which interface?"), (("up", "wlan0"), "which network?"),
-                            (("up", "wlan0", "--ibss", "manet"), "which channel?"),
-                            (("up", "wlan0", "--ibss", "manet", "--channel", "14", "--dry-run"),
-                             "channel 14 is forbidden"),
-                            (("up", "wlan0", "--mesh", "web", "--channel", "1", "--bssid", "02:00:00:00:00:01"),
-                             "no BSSID")):
+    for arguments, says in (
+        (("up",), "which interface?"),
+        (("up", "wlan0"), "which network?"),
+        (("up", "wlan0", "--ibss", "manet"), "which channel?"),
+        (("up", "wlan0", "--ibss", "manet", "--channel", "14", "--dry-run"), "channel 14 is forbidden"),
+        (("up", "wlan0", "--mesh", "web", "--channel", "1", "--bssid", "02:00:00:00:00:01"), "no BSSID"),
+    ):
         done = radio_command(*arguments)
         assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", path=str(tmp_path / "empty"))
@@ -284,6 +321,10 @@ def test_root_is_asked_for(monkeypatch, radio_command, tmp_path):
 
 def test_a_file_without_a_radio_leaves_the_interface(tmp_path):
     (tmp_path / "node.toml").write_text('id = 1\ninterface = "eth0"\n')
-    done = subprocess.run([sys.executable, "-P", "-m", "cli", "radio", "up", "--config", str(tmp_path / "node.toml")],
-                          env=environment(), capture_output=True, text=True)
+    done = subprocess.run(
+        [sys.executable, "-P", "-m", "cli", "radio", "up", "--config", str(tmp_path / "node.toml")],
+        env=environment(),
+        capture_output=True,
+        text=True,
+    )
     assert done.returncode == 0 and "the interface stays as it is" in done.stdout

@@ -1,4 +1,5 @@
 """The tree world with a clock: all links take as long, ends hear of their link at once, timers keep time."""
+
 from __future__ import annotations
 
 import heapq
@@ -65,12 +66,14 @@ class TimedWorld(TreeWorld):
                 if message.name not in ("FLUSH", "EVENT"):
                     self.involved.add(far)
                 self.cores[far].receive(link, message)
+
         self.at(self.time + LINK, arrive)
 
     def relay(self, route, message):
         self.messages[message.name] += 1
-        self.at(self.time + RELAY, lambda: self.cores[route[-1]].reconciler.routed_messages[type(message)](
-            route, message))
+        self.at(
+            self.time + RELAY, lambda: self.cores[route[-1]].reconciler.routed_messages[type(message)](route, message)
+        )
 
     def run(self, until):
         while self.heap and self.heap[0][0] <= until:
@@ -103,14 +106,23 @@ class TimedWorld(TreeWorld):
 
     def tables(self):
         """node -> far end -> filters, in words."""
-        return {core.me.node: {link.far_end(core.me.node): sorted(map(str, core.routing.table.filters_of(
-            link).values())) for link in core.routing.links} for core in self.cores}
+        return {
+            core.me.node: {
+                link.far_end(core.me.node): sorted(map(str, core.routing.table.filters_of(link).values()))
+                for link in core.routing.links
+            }
+            for core in self.cores
+        }
 
     def check(self):
         """Every table is the one from scratch, with identity."""
         for core in self.cores:
             node = core.me.node
             for far, link in self.script.neighbors[node].items():
-                wanted = {key for other in self.side(far, node)
-                          for own in self.cores[other].clients._filters.values() for key in own}
+                wanted = {
+                    key
+                    for other in self.side(far, node)
+                    for own in self.cores[other].clients._filters.values()
+                    for key in own
+                }
                 assert set(core.routing.table.filters_of(link)) == wanted, f"{node} of {far}"

@@ -5,6 +5,7 @@ lets them; a message waits until its receiver has opened the link, and dies with
 tree are delivered in any order, or get lost. Timers run out whenever the history says so, so that every
 delay of messages against timers can happen.
 """
+
 from __future__ import annotations
 
 from collections import deque
@@ -98,8 +99,9 @@ class Core:
         return self.counts.get(link, [0, 0])[0]
 
     def acknowledged_position(self, link):
-        return sum(core.counts.get(link, [0, 0])[1] for core in self.world.cores
-                   if core.me.node == link.far_end(self.me.node))
+        return sum(
+            core.counts.get(link, [0, 0])[1] for core in self.world.cores if core.me.node == link.far_end(self.me.node)
+        )
 
     def received_position(self, link):
         return self.counts.get(link, [0, 0])[1]
@@ -137,13 +139,15 @@ class Core:
     def take_sent(self):
         """The messages sent since the last call, as (far end, type name, message)."""
         sent, self.sent = self.sent, []
-        return [(link.far_end(self.me.node), type(message).__name__, message)
-                for links, message in sent for link in links]
+        return [
+            (link.far_end(self.me.node), type(message).__name__, message) for links, message in sent for link in links
+        ]
 
 
 class TreeWorld:
-    def __init__(self, nodes, forwarding="identity", reconciler=Strawman, edges=(),
-                 strategy=SubscriptionForwarding, **config):
+    def __init__(
+        self, nodes, forwarding="identity", reconciler=Strawman, edges=(), strategy=SubscriptionForwarding, **config
+    ):
         config = NodeConfig(forwarding=forwarding, digest=False, **{"replay_window": 0, **config})
         self.script = Script(nodes, self._notify, rooted=strategy is HierarchicalForwarding)
         self.queues = {}  # (link, receiver) -> deque of messages
@@ -198,8 +202,7 @@ class TreeWorld:
             *(("notice", node) for node, notices in enumerate(self.notices) if notices),
             *(("message", end) for end, queue in self.queues.items() if queue and end in self.open),
             *(("relayed", number) for number in range(len(self.relayed))),
-            *(("timer", (node, number)) for node, core in enumerate(self.cores)
-              for number in range(len(core.timers))),
+            *(("timer", (node, number)) for node, core in enumerate(self.cores) for number in range(len(core.timers))),
         ]
 
     def step(self, choice=0):
@@ -257,8 +260,9 @@ def in_words(value):
     if isinstance(value, LinkId):
         return str(value)
     if hasattr(value, "_fields"):
-        inside = [f"{in_words(part)}" for name, part in zip(value._fields, value)
-                  if name not in ("payload", "published")]
+        inside = [
+            f"{in_words(part)}" for name, part in zip(value._fields, value) if name not in ("payload", "published")
+        ]
         return f"{value.name} {' '.join(inside)}" if hasattr(value, "code") else str(tuple(value))
     if isinstance(value, tuple):
         return f"[{', '.join(map(in_words, value))}]"

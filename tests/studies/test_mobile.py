@@ -1,5 +1,6 @@
 """The study of the reconciliation protocols over radio: its runs are scenarios, alike for all protocols, and its sweep
 works."""
+
 from __future__ import annotations
 
 import csv
@@ -49,14 +50,19 @@ def test_the_sweep_from_runs_to_the_page(tmp_path):
     assert (found.done, found.tables.missing, found.tables.runs) == (2 * 2 * 6, [], 24)
     assert reproduce(SMALL, tmp_path, seeds=2).done == 0
     rows = means(tmp_path / "figure-hosts-delivery.csv")
-    assert set(rows) == {(name, count)
-                         for name in ("bound", "strawman", "timed", "notified", "informed", "path", "flood")
-                         for count in ("6", "9")}
+    assert set(rows) == {
+        (name, count)
+        for name in ("bound", "strawman", "timed", "notified", "informed", "path", "flood")
+        for count in ("6", "9")
+    }
     assert all(0 < mean <= rows["bound", count] <= 100 for (_, count), mean in rows.items())
     sent = means(tmp_path / "figure-hosts-bytes.csv")
     assert len({sent[name, "9"] for name in ("strawman", "informed", "flood")}) == 3
-    one = next(result for result in map(results.read, sorted((tmp_path / "results").glob("*.json")))
-               if result["parameters"].get("node.reconcile") == "path")
+    one = next(
+        result
+        for result in map(results.read, sorted((tmp_path / "results").glob("*.json")))
+        if result["parameters"].get("node.reconcile") == "path"
+    )
     assert {name for name in SCALAR if SCALAR[name](one) is None} <= {"involved"}
     text = found.page.read_text()
     assert "a link is replaced by" not in text and "subscription table was the one" not in text
@@ -80,9 +86,13 @@ def test_what_is_claimed_can_go_either_way():
                 filled.points[panel.name, series.name, x] = tables.Point(value, value, value, 3)
     said = {verdict.says: verdict.verdict for verdict in verdicts.judge(MOBILE.claims, filled)}
     assert list(said.values()) == ["close", "differs", "agrees", "agrees", "agrees", "agrees", "agrees"]
-    for panel, series, x, value in (("speed-gain", "path", 5, -1.0), ("hosts-involved", "timed", 25, 50.0),
-                                    ("speed-misrouted", "timed", 20, 9.0), ("hosts-wrong", "path", 50, 1.0),
-                                    ("speed-healed", "notified", 1, 1.0)):
+    for panel, series, x, value in (
+        ("speed-gain", "path", 5, -1.0),
+        ("hosts-involved", "timed", 25, 50.0),
+        ("speed-misrouted", "timed", 20, 9.0),
+        ("hosts-wrong", "path", 50, 1.0),
+        ("speed-healed", "notified", 1, 1.0),
+    ):
         filled.points[panel, series, x] = tables.Point(value, value, value, 3)
     again = [verdict.verdict for verdict in verdicts.judge(MOBILE.claims, filled)]
     assert again == ["close", "differs", *["differs"] * 5]
@@ -92,8 +102,13 @@ def test_what_is_claimed_can_go_either_way():
 def test_safety_is_judged_whichever_figure_was_run(figure):
     filled = tables.Tables()
     for panel in MOBILE.of((figure,)):
-        filled.points.update({(panel.name, series.name, x): tables.Point(0.0, 0.0, 0.0, 3)
-                              for series in panel.series for x in panel.sweep[1]})
+        filled.points.update(
+            {
+                (panel.name, series.name, x): tables.Point(0.0, 0.0, 0.0, 3)
+                for series in panel.series
+                for x in panel.sweep[1]
+            }
+        )
 
     def judged():
         claims = [claim for claim in MOBILE.claims if claim[0] in ("safety", "tables")]

@@ -1,4 +1,5 @@
 """The papers' simulator: its trees and links, what chance decides, matching, causes, and what it counts."""
+
 from __future__ import annotations
 
 import random
@@ -29,8 +30,12 @@ def connected(graph: Graph, count: int) -> bool:
     return len(graph.part(0)) == count and len(graph.edges) == count - 1
 
 
-@given(count=st.integers(4, 60), degree=st.integers(3, 6), seed=st.integers(0, 999),
-       grow=st.sampled_from([balanced, scattered]))
+@given(
+    count=st.integers(4, 60),
+    degree=st.integers(3, 6),
+    seed=st.integers(0, 999),
+    grow=st.sampled_from([balanced, scattered]),
+)
 def test_trees_are_trees_of_the_degree(count, degree, seed, grow):
     graph = Graph(count, degree, renamed(grow(count, degree, random.Random(seed)), "chance", random.Random(seed)))
     assert connected(graph, count)
@@ -46,9 +51,12 @@ def test_a_balanced_tree_is_as_flat_as_it_can_be():
 
 
 @settings(max_examples=40)
-@given(seed=st.integers(0, 10**6), rule=st.sampled_from(["uniform", "shared", "seeker"]),
-       tree=st.sampled_from(["balanced", "random"]),
-       rate=st.sampled_from([3, 40, 150]))
+@given(
+    seed=st.integers(0, 10**6),
+    rule=st.sampled_from(["uniform", "shared", "seeker"]),
+    tree=st.sampled_from(["balanced", "random"]),
+    rate=st.sampled_from([3, 40, 150]),
+)
 def test_however_many_links_are_missing_the_replacements_make_a_tree(seed, rule, tree, rate):
     parameters = Parameters(dispatchers=25, seed=seed, replacement=rule, tree=tree, rate=rate)
     script = write(parameters)
@@ -118,8 +126,9 @@ def test_messages_that_led_nowhere_are_misrouted():
 def test_links_are_fifo_and_take_their_time():
     network, heard = Network(1000.0, 100.0, 200.0, 10.0), []
     link = LinkId(0, 1, 1)
-    end = network.connect(link, 0, 1,
-                          {Sub: lambda link, message: heard.append((round(network.time, 6), len(message[0])))})
+    end = network.connect(
+        link, 0, 1, {Sub: lambda link, message: heard.append((round(network.time, 6), len(message[0])))}
+    )
     dispatcher = Run(Parameters(**SMALL), write(Parameters(**SMALL))).dispatchers[0]
     dispatcher._network, dispatcher.ends = network, {link: end}
     dispatcher.send([link], Sub((pattern(0), pattern(1)), None))
@@ -154,7 +163,7 @@ def test_lossy_links_deliver_what_the_distances_say():
         due += sum(result["due"][span])
         made += sum(result["made"][span])
         assert sum(result["distances"]) == sum(result["due"][span])
-        said += sum(count * 0.9 ** links for links, count in enumerate(result["distances"]))
+        said += sum(count * 0.9**links for links, count in enumerate(result["distances"]))
     assert made == pytest.approx(said, rel=0.03)  # losses near the publisher are those of many
     assert 0.4 < made / due < 0.7
     assert overlay.run(Parameters(rate=0, publish=1.0, **SMALL))["distances"] == []
@@ -209,8 +218,9 @@ def test_the_order_of_the_protocols_on_table_one():
         costs[protocol] = 0
         for seed in (1, 2, 3):
             sent = overlay.run(Parameters(protocol=protocol, seed=seed))["sent"]
-            costs[protocol] += sent["SUB"]["messages"] + sent["UNSUB"]["messages"] \
-                + sent.get("REC", {}).get("patterns", 0)
+            costs[protocol] += (
+                sent["SUB"]["messages"] + sent["UNSUB"]["messages"] + sent.get("REC", {}).get("patterns", 0)
+            )
     assert costs["strawman"] > 1.3 * costs["timed"] > 1.3 * costs["informed"]
     assert costs["path"] < costs["timed"]
 
@@ -231,9 +241,21 @@ def test_outside_the_core_subscriptions_change():
 
 
 # ---- recovery ------------------------------------------------------------------------------------------
-LOSSY = {"dispatchers": 30, "available": 12, "patterns": 2, "letters": 2, "subscribers": 0.8, "publish": 5.0,
-         "settled": 0.5,
-         "first": 1.0, "last": 2.0, "duration": 4.0, "rate": 0.0, "loss": 0.1, "gossip_interval": 0.05}
+LOSSY = {
+    "dispatchers": 30,
+    "available": 12,
+    "patterns": 2,
+    "letters": 2,
+    "subscribers": 0.8,
+    "publish": 5.0,
+    "settled": 0.5,
+    "first": 1.0,
+    "last": 2.0,
+    "duration": 4.0,
+    "rate": 0.0,
+    "loss": 0.1,
+    "gossip_interval": 0.05,
+}
 
 
 @pytest.mark.parametrize("algorithm", RECOVERIES)
@@ -302,36 +324,46 @@ def test_every_message_of_recovery_has_a_size():
     assert network.messages == 1  # a tagged event was counted as an event
 
 
-@pytest.mark.parametrize("values, said", [
-    ({"protocol": "pth"}, "protocol: found 'pth'; one of strawman"),
-    ({"rho": 3}, "rho: no such parameter"),
-    ({"dispatcher": 3}, "did you mean dispatchers"),
-    ({"dispatchers": "many"}, "dispatchers: found 'many'; a whole number"),
-    ({"dispatchers": 2.5}, "a whole number"),
-    ({"subscribers": 1.5}, "subscribers: found 1.5; from 0 to 1"),
-    ({"patterns": 97}, "patterns: found 97; from 1 to 96"),
-    ({"loss": 1.5}, "loss: found 1.5; from 0 to 1"),
-    ({"recovery": "pull"}, "recovery: found 'pull'; one of none, push"),
-    ({"recovery": "push", "strategy": "event"}, 'recovery: found "push" with strategy = "event", which spreads no '
-     'patterns; use strategy = "subscription", or recovery = "none"'),
-    ({"gossip_forward": 2}, "gossip_forward: found 2; from 0 to 1"),
-    ({"gossip_interval": 0}, "gossip_interval: found 0; from 0.001 to 3600"),
-    ({"gossip_adaptive": "maybe"}, "gossip_adaptive: found 'maybe'; true or false"),
-    ({"gossip_adaptive": 1}, "gossip_adaptive: found 1; true or false"),
-    ({"rate": True}, "rate: found True; a number"),
-    ({"cache_bytes": float("inf")}, "cache_bytes: found inf; a whole number"),
-    ({"dispatchers": 10**30}, f"dispatchers: found {10**30}; from 4 to 5000"),
-    ({"rate": 10**400}, "rate: found 1000"),
-    ({"seed": 2**32}, "seed: found 4294967296; from 0 to 4294967295"),
-    # each in its bounds, and together days or all memory before the first message
-    ({"dispatchers": 5000, "rate": 1000, "duration": 600, "last": 600},
-     "rate: found 1000, so 597,000 reconfigurations .*; at most 2,000"),
-    ({"dispatchers": 5000, "subscribers": 1, "available": 4096, "patterns": 4096},
-     "patterns: found 4096, .* 20,480,000 subscriptions"),
-    ({"core": 0, "churn": 1000, "duration": 600}, "with churn 1000 12,000,140 subscriptions; at most 1,000,000"),
-    ({"rate": float("nan")}, "rate: found nan"),
-    ({"strategy": "event", "protocol": "path"}, "no subscription tables to reconcile"),
-])
+@pytest.mark.parametrize(
+    "values, said",
+    [
+        ({"protocol": "pth"}, "protocol: found 'pth'; one of strawman"),
+        ({"rho": 3}, "rho: no such parameter"),
+        ({"dispatcher": 3}, "did you mean dispatchers"),
+        ({"dispatchers": "many"}, "dispatchers: found 'many'; a whole number"),
+        ({"dispatchers": 2.5}, "a whole number"),
+        ({"subscribers": 1.5}, "subscribers: found 1.5; from 0 to 1"),
+        ({"patterns": 97}, "patterns: found 97; from 1 to 96"),
+        ({"loss": 1.5}, "loss: found 1.5; from 0 to 1"),
+        ({"recovery": "pull"}, "recovery: found 'pull'; one of none, push"),
+        (
+            {"recovery": "push", "strategy": "event"},
+            'recovery: found "push" with strategy = "event", which spreads no '
+            'patterns; use strategy = "subscription", or recovery = "none"',
+        ),
+        ({"gossip_forward": 2}, "gossip_forward: found 2; from 0 to 1"),
+        ({"gossip_interval": 0}, "gossip_interval: found 0; from 0.001 to 3600"),
+        ({"gossip_adaptive": "maybe"}, "gossip_adaptive: found 'maybe'; true or false"),
+        ({"gossip_adaptive": 1}, "gossip_adaptive: found 1; true or false"),
+        ({"rate": True}, "rate: found True; a number"),
+        ({"cache_bytes": float("inf")}, "cache_bytes: found inf; a whole number"),
+        ({"dispatchers": 10**30}, f"dispatchers: found {10**30}; from 4 to 5000"),
+        ({"rate": 10**400}, "rate: found 1000"),
+        ({"seed": 2**32}, "seed: found 4294967296; from 0 to 4294967295"),
+        # each in its bounds, and together days or all memory before the first message
+        (
+            {"dispatchers": 5000, "rate": 1000, "duration": 600, "last": 600},
+            "rate: found 1000, so 597,000 reconfigurations .*; at most 2,000",
+        ),
+        (
+            {"dispatchers": 5000, "subscribers": 1, "available": 4096, "patterns": 4096},
+            "patterns: found 4096, .* 20,480,000 subscriptions",
+        ),
+        ({"core": 0, "churn": 1000, "duration": 600}, "with churn 1000 12,000,140 subscriptions; at most 1,000,000"),
+        ({"rate": float("nan")}, "rate: found nan"),
+        ({"strategy": "event", "protocol": "path"}, "no subscription tables to reconcile"),
+    ],
+)
 def test_bad_parameters_are_told(values, said):
     with pytest.raises(overlay.OverlayError, match=said):
         Parameters.of(values)
@@ -342,7 +374,10 @@ def test_no_type_of_message_escapes_the_count():
     from emulation.studies.overlay.sizes import PATTERNS
     from node import schema
 
-    carrying = {table.class_name for table in schema.messages().values()
-                if table.family in ("reconcile", "subscriptions")
-                and any(field.name in ("filters", "add", "remove") for field in table.fields)}
+    carrying = {
+        table.class_name
+        for table in schema.messages().values()
+        if table.family in ("reconcile", "subscriptions")
+        and any(field.name in ("filters", "add", "remove") for field in table.fields)
+    }
     assert carrying == {kind.__name__ for kind in PATTERNS}

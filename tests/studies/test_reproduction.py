@@ -1,4 +1,5 @@
 """The reproduction: weights, points and intervals, the sweep, what happens to damage and failures, the page."""
+
 from __future__ import annotations
 
 import csv
@@ -30,19 +31,38 @@ from tests.cli.command import here
 
 ROOT = Path(__file__).resolve().parents[2]
 SMALL = {"dispatchers": 12, "available": 12, "patterns": 2, "subscribers": 0.5}
-TINY = (Panel(14, "a", "Tiny", "cost", "cost", ("rate", (3, 6)), "rate", curves("strawman", "informed"), SMALL),
-        Panel(14, "b", "Tiny", "improvement", "%", ("rate", (3, 6)), "rate", curves("informed"), SMALL))
+TINY = (
+    Panel(14, "a", "Tiny", "cost", "cost", ("rate", (3, 6)), "rate", curves("strawman", "informed"), SMALL),
+    Panel(14, "b", "Tiny", "improvement", "%", ("rate", (3, 6)), "rate", curves("informed"), SMALL),
+)
 
 SMALL_ONE = dataclasses.replace(DYNAMIC_TOPOLOGY, panels=TINY)  # the evaluation with one small figure
 
 
 def result(**sent) -> dict:
     bins = [0] * 80
-    return {"parameters": {"first": 3.0, "last": 7.0, "settled": 2.0, "repair": 0.1, "dispatchers": 10, "rate": 3.0,
-                           "protocol": "timed"},
-            "bin": 0.1, "reconfigurations": 4, "sent": sent, "misrouted": [1] * 80, "events": [10] * 80,
-            "messages": [20] * 80,
-            "involved": [2, 4, 2, 4], "due": bins, "made": bins, "published": bins, "receivers": bins}
+    return {
+        "parameters": {
+            "first": 3.0,
+            "last": 7.0,
+            "settled": 2.0,
+            "repair": 0.1,
+            "dispatchers": 10,
+            "rate": 3.0,
+            "protocol": "timed",
+        },
+        "bin": 0.1,
+        "reconfigurations": 4,
+        "sent": sent,
+        "misrouted": [1] * 80,
+        "events": [10] * 80,
+        "messages": [20] * 80,
+        "involved": [2, 4, 2, 4],
+        "due": bins,
+        "made": bins,
+        "published": bins,
+        "receivers": bins,
+    }
 
 
 def test_weights_are_table_two_and_name_messages_that_exist():
@@ -51,14 +71,21 @@ def test_weights_are_table_two_and_name_messages_that_exist():
     assert [weights[name] for name in ("EVENT", "FLUSH", "REC_ACK")] == [(1, 0), (0.1, 0), (0.1, 0)]
     assert weights["SUB"] == weights["UNSUB"] == (0, 1)  # the paper sends one a pattern
     assert weights["REC"] == weights["INFORMED_ACTIVATE"] == (0, 1)
-    reconciling = {name for name, table in schema.messages().items()
-                   if table.family == "reconcile" and table.scope == "link" or name == "INFORMED_ACTIVATE"}
+    reconciling = {
+        name
+        for name, table in schema.messages().items()
+        if table.family == "reconcile" and table.scope == "link" or name == "INFORMED_ACTIVATE"
+    }
     assert reconciling <= set(weights), "a message of a reconciler without a weight would be free"
 
 
 def test_normalized_cost_is_counted_by_hand():
-    one = result(SUB={"messages": 7, "patterns": 7}, FLUSH={"messages": 30, "patterns": 0},
-                 REC={"messages": 3, "patterns": 40}, REC_ACK={"messages": 2, "patterns": 0})
+    one = result(
+        SUB={"messages": 7, "patterns": 7},
+        FLUSH={"messages": 30, "patterns": 0},
+        REC={"messages": 3, "patterns": 40},
+        REC_ACK={"messages": 2, "patterns": 0},
+    )
     assert cost.normalized(one) == pytest.approx(7 + 3 + 40 + 0.2 + 50)  # 50 bins from 3 s on, a misrouted event each
     assert cost.absolute(one) == 7 + 30 + 3 + 2 + 50
     assert cost.involved(one) == pytest.approx(0.3)
@@ -81,8 +108,9 @@ def test_figures_are_12_to_29_and_their_parameters_exist():
 
     assert DYNAMIC_TOPOLOGY.figures == tuple(range(12, 30))
     told = DYNAMIC_TOPOLOGY.readings | {"memory": "told"}
-    for panel, readings in ((panel, given) for panel in DYNAMIC_TOPOLOGY.panels
-                            for given in (DYNAMIC_TOPOLOGY.readings, told)):
+    for panel, readings in (
+        (panel, given) for panel in DYNAMIC_TOPOLOGY.panels for given in (DYNAMIC_TOPOLOGY.readings, told)
+    ):
         for x in panel.sweep[1]:
             for series in panel.series:
                 Parameters.of(DYNAMIC_TOPOLOGY.plain(sweep.parameters(panel, series, x, 1, readings)))
@@ -102,18 +130,21 @@ def test_runs_are_shared_between_figures():
 
 def test_readings_are_of_the_runs_that_they_change():
     def runs(memory):
-        return sweep.runs(DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.of((16, 21, 26)), 1,
-                          {"replacement": "seeker", "memory": memory})
+        return sweep.runs(
+            DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.of((16, 21, 26)), 1, {"replacement": "seeker", "memory": memory}
+        )
 
     literal, as_nodes = runs("none"), runs("told")
     assert as_nodes == sweep.runs(DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.of((16, 21, 26)), 1, {"replacement": "seeker"})
     assert len(literal) == len(as_nodes)
     read = [one for one in literal if one not in as_nodes]
-    assert {one["protocol"] for one in read} == {"timed", "notified", "informed"} and all(one["memory"] == "none"
-                                                                                          for one in read)
+    assert {one["protocol"] for one in read} == {"timed", "notified", "informed"} and all(
+        one["memory"] == "none" for one in read
+    )
     assert not {one.get("protocol") for one in literal if one in as_nodes} & {"timed", "notified", "informed"}
-    rival = DYNAMIC_TOPOLOGY.rival({"protocol": "informed", "flush": "none", "memory": "none", "entries": "kept",
-                                    "rate": 30})
+    rival = DYNAMIC_TOPOLOGY.rival(
+        {"protocol": "informed", "flush": "none", "memory": "none", "entries": "kept", "rate": 30}
+    )
     assert rival == {"protocol": "strawman", "rate": 30}
 
 
@@ -157,31 +188,41 @@ def test_a_sweep_is_resumed_and_damage_is_redone(tmp_path):
     assert more.done == 4 and not more.tables.other_code
     with (tmp_path / "figure-14a.csv").open() as file:
         rows = list(csv.DictReader(file))
-    assert {(row["series"], row["rate"]) for row in rows} == {(p, r) for p in ("strawman", "informed")
-                                                              for r in ("3", "6")}
+    assert {(row["series"], row["rate"]) for row in rows} == {
+        (p, r) for p in ("strawman", "informed") for r in ("3", "6")
+    }
     assert all(row["runs"] == "3" and float(row["low"]) < float(row["mean"]) < float(row["high"]) for row in rows)
     assert (tmp_path / "figure-14b.svg").read_text().count("<svg") == 1
-    assert "a link is replaced by one that an old end" in found_page(tmp_path) \
-        and "nobody remembers what" in found_page(tmp_path)
+    assert "a link is replaced by one that an old end" in found_page(
+        tmp_path
+    ) and "nobody remembers what" in found_page(tmp_path)
     assert (tmp_path / "figure-14b.png").stat().st_size > 5000
 
 
 @pytest.mark.parametrize("evaluation", [DYNAMIC_TOPOLOGY, EPIDEMIC, MOBILE], ids=lambda one: one.name)
 def test_the_legend_covers_nothing_and_no_word_is_cut_off(evaluation):
     """One panel for each label of the axis, that of the longest title, and each with all its curves."""
-    panels = {panel.ylabel: panel for panel in sorted(evaluation.panels, key=lambda panel: len(panel.title))
-              if panel.drawn}
+    panels = {
+        panel.ylabel: panel for panel in sorted(evaluation.panels, key=lambda panel: len(panel.title)) if panel.drawn
+    }
     for panel in panels.values():
         filled = tables.Tables()
-        filled.points.update({(panel.name, series.name, x): tables.Point(at, at, at, 2)
-                              for at, series in enumerate(panel.series) for x in panel.sweep[1]})
+        filled.points.update(
+            {
+                (panel.name, series.name, x): tables.Point(at, at, at, 2)
+                for at, series in enumerate(panel.series)
+                for x in panel.sweep[1]
+            }
+        )
         figure = draw.chart(evaluation, panel, filled)
         figure.draw_without_rendering()
         (axes,), whole = figure.axes, figure.bbox
         for word in (axes.yaxis.label, axes.xaxis.label, axes.title, *figure.legends):
             box = word.get_window_extent()
-            assert whole.x0 <= box.x0 and whole.y0 <= box.y0 and box.x1 <= whole.x1 and box.y1 <= whole.y1, \
-                (panel.name, word)
+            assert whole.x0 <= box.x0 and whole.y0 <= box.y0 and box.x1 <= whole.x1 and box.y1 <= whole.y1, (
+                panel.name,
+                word,
+            )
         assert not any(legend.get_window_extent().overlaps(axes.bbox) for legend in figure.legends), panel.name
 
 
@@ -261,13 +302,15 @@ def descendants(pid: int | str) -> list[str]:
 
 def test_the_processes_of_a_sweep_end_behind_their_caller(tmp_path):
     """However it ends: nothing is left that works for nobody."""
-    program = (f"import sys; sys.path.insert(0, {str(ROOT)!r})\n"
-               "from emulation.studies import engine, results, simulators\n"
-               "from tests.studies.test_reproduction import SMALL\n"
-               "runs = [SMALL | {'rate': 3, 'publish': 40.0, 'seed': seed} for seed in range(1, 200)]\n"
-               "from pathlib import Path\n"
-               f"engine.work(simulators.done, runs, lambda given, result: results.keep(Path({str(tmp_path)!r}, "
-               "results.key(given) + '.json'), result), 2)")
+    program = (
+        f"import sys; sys.path.insert(0, {str(ROOT)!r})\n"
+        "from emulation.studies import engine, results, simulators\n"
+        "from tests.studies.test_reproduction import SMALL\n"
+        "runs = [SMALL | {'rate': 3, 'publish': 40.0, 'seed': seed} for seed in range(1, 200)]\n"
+        "from pathlib import Path\n"
+        f"engine.work(simulators.done, runs, lambda given, result: results.keep(Path({str(tmp_path)!r}, "
+        "results.key(given) + '.json'), result), 2)"
+    )
     process = subprocess.Popen([sys.executable, "-P", "-c", program], start_new_session=True)
     until = time.monotonic() + 600
     while time.monotonic() < until and len(list(tmp_path.glob("*.json"))) < 2:
@@ -289,8 +332,9 @@ def test_a_folder_is_of_one_evaluation_and_of_one_process_at_a_time(tmp_path):
         with pytest.raises(AnalysisError, match="out: another `roamcast reproduce` works there"):
             reproduce(SMALL_ONE, out, (14,), seeds=1)
         print("mobile", file=other)
-    with pytest.raises(AnalysisError,
-                       match="out: holds the evaluation 'mobile', whose page would be lost; give another"):
+    with pytest.raises(
+        AnalysisError, match="out: holds the evaluation 'mobile', whose page would be lost; give another"
+    ):
         reproduce(SMALL_ONE, out, (14,), seeds=1)
     (tmp_path / "file").touch()
     with pytest.raises(AnalysisError, match="file/results: cannot be created: Not a directory; give another --out"):
@@ -306,8 +350,9 @@ def test_a_result_of_another_version_of_the_code_is_a_missing_point_that_says_so
 
 
 def slow():
-    return dataclasses.replace(DYNAMIC_TOPOLOGY, panels=tuple(
-        panel._replace(base=panel.base | {"publish": 40.0}) for panel in TINY))
+    return dataclasses.replace(
+        DYNAMIC_TOPOLOGY, panels=tuple(panel._replace(base=panel.base | {"publish": 40.0}) for panel in TINY)
+    )
 
 
 def test_an_interrupted_sweep_keeps_what_is_done(tmp_path):
@@ -319,8 +364,9 @@ from emulation.studies import reproduce
 from tests.studies.test_reproduction import slow
 reproduce.reproduce(slow(), __import__("pathlib").Path({str(out)!r}), (14,), seeds=30)
 """
-    process = subprocess.Popen([sys.executable, "-c", program], start_new_session=True, stdout=subprocess.DEVNULL,
-                               stderr=subprocess.DEVNULL)
+    process = subprocess.Popen(
+        [sys.executable, "-c", program], start_new_session=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+    )
     try:
         until = time.monotonic() + 600
         while time.monotonic() < until and len(list(out.glob("results/*.json"))) < 2:
@@ -333,8 +379,7 @@ reproduce.reproduce(slow(), __import__("pathlib").Path({str(out)!r}), (14,), see
     done = list(out.glob("results/*.json"))
     assert 2 <= len(done) < 120
     assert all("failed" not in results.read(path) for path in done)
-    todo, damaged, _ = results.missing(
-        out / "results", sweep.runs(slow(), slow().panels, 30, slow().readings))
+    todo, damaged, _ = results.missing(out / "results", sweep.runs(slow(), slow().panels, 30, slow().readings))
     assert (len(todo), damaged) == (120 - len(done), 0)
 
 
@@ -342,24 +387,43 @@ def test_every_claim_of_the_issue_is_judged_or_says_what_is_missing():
     found = verdicts.judge(claims.CLAIMS, tables.Tables())
     assert {one.verdict for one in found} == {"unmeasured"}
     about = " ".join(f"{one.figure} {one.says}" for one in found)
-    for said in ("0.0988", "exactly 100 %", "3.44", "90.9", "75 %", "20 points", "10 points", "40 %",
-                 "notified becomes worse",
-                 "T_u = t_rep", "T_s + t_rep", "misrouted", "1:2", "1:10", "about twice", "less inside", "90 % fewer",
-                 "up to 50 %",
-                 "up to 80 %"):
+    for said in (
+        "0.0988",
+        "exactly 100 %",
+        "3.44",
+        "90.9",
+        "75 %",
+        "20 points",
+        "10 points",
+        "40 %",
+        "notified becomes worse",
+        "T_u = t_rep",
+        "T_s + t_rep",
+        "misrouted",
+        "1:2",
+        "1:10",
+        "about twice",
+        "less inside",
+        "90 % fewer",
+        "up to 50 %",
+        "up to 80 %",
+    ):
         assert said in about, said
 
 
-@pytest.mark.parametrize("stated, point, percent, verdict", [
-    (3.44, tables.Point(3.5, 3.4, 3.6, 30), False, "agrees"),
-    (3.44, tables.Point(4.2, 3.2, 5.2, 9), False, "agrees"),  # within the interval, which says something
-    (3.44, tables.Point(7.2, 3.2, 11.2, 3), False, "unsure"),  # which does not
-    (3.44, tables.Point(4.2, 4.1, 4.3, 30), False, "close"),
-    (3.44, tables.Point(7.5, 7.0, 8.0, 30), False, "differs"),
-    (75, tables.Point(79, math.nan, math.nan, 1), True, "agrees"),
-    (75, tables.Point(66, math.nan, math.nan, 1), True, "close"),
-    (75, tables.Point(60, math.nan, math.nan, 1), True, "differs"),
-])
+@pytest.mark.parametrize(
+    "stated, point, percent, verdict",
+    [
+        (3.44, tables.Point(3.5, 3.4, 3.6, 30), False, "agrees"),
+        (3.44, tables.Point(4.2, 3.2, 5.2, 9), False, "agrees"),  # within the interval, which says something
+        (3.44, tables.Point(7.2, 3.2, 11.2, 3), False, "unsure"),  # which does not
+        (3.44, tables.Point(4.2, 4.1, 4.3, 30), False, "close"),
+        (3.44, tables.Point(7.5, 7.0, 8.0, 30), False, "differs"),
+        (75, tables.Point(79, math.nan, math.nan, 1), True, "agrees"),
+        (75, tables.Point(66, math.nan, math.nan, 1), True, "close"),
+        (75, tables.Point(60, math.nan, math.nan, 1), True, "differs"),
+    ],
+)
 def test_verdicts_on_numbers(stated, point, percent, verdict):
     assert verdicts.near(stated, point, percent) == verdict
 
@@ -373,15 +437,19 @@ def filled(panel: str, **curves: dict) -> tables.Tables:
 
 
 def test_verdicts_on_readings_can_go_either_way():
-    two, ten = {"recursive": 50.0, "balanced": 60.0, "labelled": 48.0}, {"balanced": 60.0, "labelled": 59.0,
-                                                                         "recursive": 50.0}
+    two, ten = (
+        {"recursive": 50.0, "balanced": 60.0, "labelled": 48.0},
+        {"balanced": 60.0, "labelled": 59.0, "recursive": 50.0},
+    )
     assert claims.grown("labelled", ("timed",), -10)(filled("15 trees", timed=two))[1] == "agrees"
     assert claims.grown("labelled", ("timed",), -10)(filled("15 trees", timed=ten))[1] == "close"
     beats = claims.never_above("18c", ("timed, kept",))
     assert beats(filled("18c", strawman={3: 10.0, 400: 5.0}, timed__kept={3: 4.0, 400: 4.0}))[1] == "agrees"
     text, verdict = beats(filled("18c", strawman={3: 10.0, 400: 5.0}, timed__kept={3: 4.0, 400: 6.0}))
-    assert verdict == "differs" \
+    assert (
+        verdict == "differs"
         and text == "the least improvement is -20.0 %, of timed, kept at 400; at 400: strawman 5, timed, kept 6"
+    )
     totals = filled("24 totals", events={1.0: 1000.0}, strawman={1.0: 500.0}, informed={1.0: 300.0})
     assert claims.in_all("strawman", 2)(totals) == ("500 to 1000 messages in the run: 1:2.0", "agrees")
     assert claims.in_all("informed", 10)(totals)[1] == "differs"
@@ -391,10 +459,18 @@ def test_verdicts_on_readings_can_go_either_way():
 
 
 def test_only_rec_that_carry_patterns_are_counted_where_it_says_so():
-    found = filled("13a", **{"path REC messages": {"seeker": 8.0}, "path REC_ACK messages": {"seeker": 3.5},
-                             "path REC normalized": {"seeker": 90.0}})
-    assert claims.rec("13a", "seeker",
-                      "REC_ACK")(found) == ("3.50 ± 0.00 REC, 90.0 ± 0.0 normalized: 25.7 patterns each", "agrees")
+    found = filled(
+        "13a",
+        **{
+            "path REC messages": {"seeker": 8.0},
+            "path REC_ACK messages": {"seeker": 3.5},
+            "path REC normalized": {"seeker": 90.0},
+        },
+    )
+    assert claims.rec("13a", "seeker", "REC_ACK")(found) == (
+        "3.50 ± 0.00 REC, 90.0 ± 0.0 normalized: 25.7 patterns each",
+        "agrees",
+    )
     assert claims.rec("13a", "seeker")(found)[1] == "differs"
 
 
@@ -421,12 +497,18 @@ def test_what_the_command_line_offers_is_what_the_simulator_knows():
         assert list(choices) == sorted(known, key=choices.index) and len(choices) == len(known)
 
 
-@pytest.mark.parametrize("given, said", [
-    (("epidemic", "--memory", "none"),
-     "--memory none: in epidemic dispatchers remember what they told, as nodes do; leave it out."),
-    (("mobile", "--memory", "told"), "--memory told: in mobile dispatchers remember"),
-    (("mobile", "--replacement", "end_any"), "--replacement end_any: in mobile radios decide"),
-    (("dynamic-topology", "--memory", "some"), "--memory: found 'some'; give one of 'none', 'told'")])
+@pytest.mark.parametrize(
+    "given, said",
+    [
+        (
+            ("epidemic", "--memory", "none"),
+            "--memory none: in epidemic dispatchers remember what they told, as nodes do; leave it out.",
+        ),
+        (("mobile", "--memory", "told"), "--memory told: in mobile dispatchers remember"),
+        (("mobile", "--replacement", "end_any"), "--replacement end_any: in mobile radios decide"),
+        (("dynamic-topology", "--memory", "some"), "--memory: found 'some'; give one of 'none', 'told'"),
+    ],
+)
 def test_readings_that_an_evaluation_does_not_leave_open_are_refused(tmp_path, given, said):
     done = here("reproduce", *given, cwd=tmp_path)
     assert done.returncode == 2 and said in done.stderr and not list(tmp_path.iterdir())
@@ -458,14 +540,16 @@ def test_figures_and_seeds_that_are_not_there_are_told(tmp_path):
 
 
 def test_the_command_line_of_one_run_and_of_a_batch(tmp_path):
-    done = here("reproduce", "overlay", "protocol=informed", "dispatchers=12", "available=12", "patterns=2",
-                cwd=tmp_path)
+    done = here(
+        "reproduce", "overlay", "protocol=informed", "dispatchers=12", "available=12", "patterns=2", cwd=tmp_path
+    )
     assert done.returncode == 0
     assert re.search(r"^INFORMED_ACTIVATE +\d", done.stdout, re.M) and "tables at the end: right" in done.stdout
     assert here("reproduce", "overlay", "protocol=inform", cwd=tmp_path).returncode == 2
     lines = tmp_path / "batch"
-    lines.write_text('{"key": "a", "parameters": {"dispatchers": 12, "available": 12}}\n{"key": "b", "parameters": '
-                     '{"rho": 3}}\n')
+    lines.write_text(
+        '{"key": "a", "parameters": {"dispatchers": 12, "available": 12}}\n{"key": "b", "parameters": {"rho": 3}}\n'
+    )
     done = here("reproduce", "overlay", "--batch", lines, "--out", "out", cwd=tmp_path)
     assert done.returncode == 1
     assert results.read(tmp_path / "out" / "a.json")["reconfigurations"] == 12

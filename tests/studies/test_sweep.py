@@ -1,4 +1,5 @@
 """Sweeps of studies: the table, resuming by content and code, failures, the stopping rule, kills, folders of others."""
+
 from __future__ import annotations
 
 import signal
@@ -57,14 +58,19 @@ def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
     assert (first.done, first.found, first.other_code) == (4, 0, 0) and told == [(done, 4, 0) for done in range(5)]
     whole = contents(out)
     rows = table.read(out).rows
-    assert [(row.values["node.reconcile"], row.seed) for row in rows] == [("path", 1), ("path", 2), ("strawman", 1),
-                                                                          ("strawman", 2)]
+    assert [(row.values["node.reconcile"], row.seed) for row in rows] == [
+        ("path", 1),
+        ("path", 2),
+        ("strawman", 1),
+        ("strawman", 2),
+    ]
 
     # the numbers are those of a run with a run directory, analysed by Spark
     scenario = topologies.load(tmp_path / "base.toml", {"node.reconcile": "path", "run.seed": 2, "run.capture": False})
     known = analyse(runner.run(scenario, tmp_path / "run"))
-    assert len(known) > 60 and {key: value for key, value in known.items() if value == value} \
-        == {key: value for key, value in rows[1].numbers.items() if value == value and key in known}
+    assert len(known) > 60 and {key: value for key, value in known.items() if value == value} == {
+        key: value for key, value in rows[1].numbers.items() if value == value and key in known
+    }
     assert set(rows[1].numbers) == {metric.key for metric in METRICS}
 
     files = sorted((out / "results").iterdir())
@@ -84,8 +90,9 @@ def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
     with pytest.raises(AnalysisError, match="out: holds the results of 6 runs, and none is a run of this study"):
         study.sweep(made(tmp_path, base=BASE.replace("20", "21")), out)
     (tmp_path / "other.toml").write_text(STUDY)
-    with pytest.raises(AnalysisError,
-                       match="out: holds the study 'mine', whose table would be lost; give another --out"):
+    with pytest.raises(
+        AnalysisError, match="out: holds the study 'mine', whose table would be lost; give another --out"
+    ):
         study.sweep(studies.load(tmp_path / "other.toml"), out)
 
 
@@ -93,10 +100,15 @@ def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
     """A trace that lost a host after the check."""
     (tmp_path / "trace.movements").write_text("0 0 0 20 0 0\n0 1 1 20 1 1\n")
     (tmp_path / "gone.movements").write_text("0 0 0 20 5 5\n0 1 1 20 2 2\n")
-    made(tmp_path, STUDY.replace("node.reconcile", "mobility.trace").replace('"path", "strawman"',
-                                                                             '"trace.movements", "gone.movements"'),
-         BASE.replace("area = [150, 150]\nspeed = [2, 8]", 'trace = "trace.movements"').replace("count = 5",
-                                                                                                "count = 2"))
+    made(
+        tmp_path,
+        STUDY.replace("node.reconcile", "mobility.trace").replace(
+            '"path", "strawman"', '"trace.movements", "gone.movements"'
+        ),
+        BASE.replace("area = [150, 150]\nspeed = [2, 8]", 'trace = "trace.movements"').replace(
+            "count = 5", "count = 2"
+        ),
+    )
     given = studies.load(tmp_path / "mine.toml")
     (tmp_path / "gone.movements").write_text("0 0 0 20 5 5\n")  # of one host, where two were checked
     found = study.sweep(given, tmp_path / "out")
@@ -107,19 +119,28 @@ def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
     again = study.sweep(given, tmp_path / "out")
     assert (again.done, again.found) == (2, 2) and not any(row.failed for row in again.table.rows)
 
-@pytest.mark.parametrize(("metric", "width", "told"), [
-    ("ratio", 1, "stop.half_width: 1 for a share, from 0 to 1, so the sweep ends after 3 seeds"),
-    ("ratio", 0.01, None), ("expected", 1, None),
-    ("latency_median", 5,
-     "stop.half_width: 5 s, and no latency exceeds run.deadline = 3 s, so the sweep ends after 3 seeds"),
-    ("latency_median", 0.005, None)])
+
+@pytest.mark.parametrize(
+    ("metric", "width", "told"),
+    [
+        ("ratio", 1, "stop.half_width: 1 for a share, from 0 to 1, so the sweep ends after 3 seeds"),
+        ("ratio", 0.01, None),
+        ("expected", 1, None),
+        (
+            "latency_median",
+            5,
+            "stop.half_width: 5 s, and no latency exceeds run.deadline = 3 s, so the sweep ends after 3 seeds",
+        ),
+        ("latency_median", 0.005, None),
+    ],
+)
 def test_a_width_that_every_interval_has_is_told(tmp_path, metric, width, told):
     """As one in percent or in ms would be."""
-    written = made(tmp_path, STUDY.replace("1-2", "1-9")
-                   + f'[stop]\nmetric = "{metric}"\nhalf_width = {width}\nleast = 3\n')
+    written = made(
+        tmp_path, STUDY.replace("1-2", "1-9") + f'[stop]\nmetric = "{metric}"\nhalf_width = {width}\nleast = 3\n'
+    )
     found = [note.startswith(told or "-") for note in study.notes(written) if note.startswith("stop")]
     assert found == [True] * (told is not None)
-
 
 
 def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
@@ -130,26 +151,40 @@ def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
     assert 3 < narrow.seeds <= 12 and narrow.found == 6 and narrow.done == 2 * narrow.seeds - 6
     never = study.sweep(made(tmp_path, text.format(1e-9)), tmp_path / "out")
     assert never.seeds == 12 and len(never.table.rows) == 24 and never.widest > 1e-9
-    assert study._next(5, 1.1) == 7 and study._next(5, 100) == study._next(5, float("inf")) == 10 \
+    assert (
+        study._next(5, 1.1) == 7
+        and study._next(5, 100) == study._next(5, float("inf")) == 10
         and study._next(5, 1.0001) == 6
+    )
 
 
-@pytest.mark.parametrize("text, said", [
-    (STUDY.replace("path", "pth"), 'node.reconcile: found "pth"; expected'),
-    (STUDY + 'run.capture = [true, false]',
-     "run.capture: found a value for each setting; leave it out; it changes no number"),
-    (STUDY + 'run.world = ["netns"]', 'run.world: found "netns"; a sweep simulates, give "sim"'),
-    (STUDY.replace("1-2", "1-9") + '[stop]\nmetric = "ration"\nhalf_width = 1',
-     'stop.metric: found "ration", which is no metric; did you mean "ratio"?'),
-    (STUDY.replace("1-2", "2-1"), 'seeds: found the range "2-1", which runs backwards')])
+@pytest.mark.parametrize(
+    "text, said",
+    [
+        (STUDY.replace("path", "pth"), 'node.reconcile: found "pth"; expected'),
+        (
+            STUDY + "run.capture = [true, false]",
+            "run.capture: found a value for each setting; leave it out; it changes no number",
+        ),
+        (STUDY + 'run.world = ["netns"]', 'run.world: found "netns"; a sweep simulates, give "sim"'),
+        (
+            STUDY.replace("1-2", "1-9") + '[stop]\nmetric = "ration"\nhalf_width = 1',
+            'stop.metric: found "ration", which is no metric; did you mean "ratio"?',
+        ),
+        (STUDY.replace("1-2", "2-1"), 'seeds: found the range "2-1", which runs backwards'),
+    ],
+)
 def test_nothing_is_left_of_a_study_that_is_refused(tmp_path, text, said):
     (tmp_path / "base.toml").write_text(BASE)
     (tmp_path / "mine.toml").write_text(text)
     done = here("sweep", "mine.toml", cwd=tmp_path)
-    assert done.returncode == 2 and done.stdout == "" and done.stderr.startswith(f"roamcast: mine.toml: {said}"), \
+    assert done.returncode == 2 and done.stdout == "" and done.stderr.startswith(f"roamcast: mine.toml: {said}"), (
         done.stderr
-    assert len(done.stderr.splitlines()) == 1 and sorted(path.name
-                                                         for path in tmp_path.iterdir()) == ["base.toml", "mine.toml"]
+    )
+    assert len(done.stderr.splitlines()) == 1 and sorted(path.name for path in tmp_path.iterdir()) == [
+        "base.toml",
+        "mine.toml",
+    ]
 
 
 def test_scenarios_are_no_code():
@@ -190,16 +225,47 @@ def test_a_standalone_master_gives_the_same_table(tmp_path):
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
     home = Path(pyspark.__file__).parent
-    environment = ENVIRONMENT | {"SPARK_HOME": str(home), "SPARK_LOCAL_IP": "127.0.0.1",
-                                 "PYSPARK_PYTHON": sys.executable}
+    environment = ENVIRONMENT | {
+        "SPARK_HOME": str(home),
+        "SPARK_LOCAL_IP": "127.0.0.1",
+        "PYSPARK_PYTHON": sys.executable,
+    }
     run = [str(home / "bin" / "spark-class")]
-    master = subprocess.Popen([*run, "org.apache.spark.deploy.master.Master", "--host", "127.0.0.1", "--port",
-                               str(port), "--webui-port", "0"],
-                              cwd=tmp_path, env=environment, stderr=subprocess.DEVNULL)
-    worker = subprocess.Popen([*run, "org.apache.spark.deploy.worker.Worker", "--host", "127.0.0.1", "--webui-port",
-                               "0", "-c", "2", "-m", "1g",
-                               "-d", str(tmp_path / "work"), f"spark://127.0.0.1:{port}"], cwd=tmp_path,
-                              env=environment, stderr=subprocess.DEVNULL)
+    master = subprocess.Popen(
+        [
+            *run,
+            "org.apache.spark.deploy.master.Master",
+            "--host",
+            "127.0.0.1",
+            "--port",
+            str(port),
+            "--webui-port",
+            "0",
+        ],
+        cwd=tmp_path,
+        env=environment,
+        stderr=subprocess.DEVNULL,
+    )
+    worker = subprocess.Popen(
+        [
+            *run,
+            "org.apache.spark.deploy.worker.Worker",
+            "--host",
+            "127.0.0.1",
+            "--webui-port",
+            "0",
+            "-c",
+            "2",
+            "-m",
+            "1g",
+            "-d",
+            str(tmp_path / "work"),
+            f"spark://127.0.0.1:{port}",
+        ],
+        cwd=tmp_path,
+        env=environment,
+        stderr=subprocess.DEVNULL,
+    )
     try:
         until = time.monotonic() + 60
         while time.monotonic() < until and socket.socket().connect_ex(("127.0.0.1", port)):
@@ -216,37 +282,56 @@ def test_a_standalone_master_gives_the_same_table(tmp_path):
 
 def test_several_seeds_have_a_run_directory_each_as_if_run_alone(tmp_path):
     (tmp_path / "base.toml").write_text(BASE)
-    done = here("run", "base.toml", "--seeds", "3,5", "--set", "node.reconcile=strawman", "--set", "run.capture=false",
-                "--out", "runs",
-                    "--no-analysis", cwd=tmp_path)
+    done = here(
+        "run",
+        "base.toml",
+        "--seeds",
+        "3,5",
+        "--set",
+        "node.reconcile=strawman",
+        "--set",
+        "run.capture=false",
+        "--out",
+        "runs",
+        "--no-analysis",
+        cwd=tmp_path,
+    )
     assert done.returncode == 0, done.stderr
     assert sorted(path.name for path in (tmp_path / "runs").iterdir()) == ["s3", "s5"]
-    alone = runner.run(topologies.load(tmp_path / "base.toml", {"run.seed": 5, "node.reconcile": "strawman",
-                                                                "run.capture": False}), tmp_path / "alone")
+    alone = runner.run(
+        topologies.load(tmp_path / "base.toml", {"run.seed": 5, "node.reconcile": "strawman", "run.capture": False}),
+        tmp_path / "alone",
+    )
     for name in ("world.jsonl", *(f"nodes/{host}.jsonl" for host in range(5)), "scenario.toml"):
         assert (alone / name).read_bytes() == (tmp_path / "runs" / "s5" / name).read_bytes()
 
 
-@pytest.mark.parametrize("options, said", [
-    (["--seeds", "3-1"], '--seeds: found the range "3-1", which runs backwards; give "1-3"'),
-    (["--seeds", "1", "--seed", "2"], "--seeds: found together"),
-    (["--seeds", "1", "--measure"], "--seeds: found together with --measure"),
-    (["-j", "2"], "-j: found without --seeds"),
-    (["--seeds", "1-2", "--world", "netns"], "--seeds: found together with world netns"),
-    (["--seeds", "1-2", "--watch"], "--watch: found together with --seeds"),
-    (["--seeds", "1-1001"], "--seeds: found 1,001 runs"), (["--set", "run"], '--set: found "run"; give KEY=VALUE'),
-    (["--set", "=3"], "--set: found"),
-    (["--set", "run.seed=1", "--seed", "2"], "--set run.seed: found its value twice"),
-    (["--set", "a.b=1", "--set", "a.b=2"], "--set a.b: found its value twice"),
-    (["--set", "run.duration=[1"], '--set run.duration: found "[1"; give a value'),
-    (["--set", "run.duration=1\nx = 2"], "--set run.duration: found"),
-    (["--set", "node.reconcil=path"], 'base.toml: node.reconcil: found an unknown key; did you mean "reconcile"?'),
-    (["--set", "radio.range=-3"], "base.toml: radio.range: found -3")])
+@pytest.mark.parametrize(
+    "options, said",
+    [
+        (["--seeds", "3-1"], '--seeds: found the range "3-1", which runs backwards; give "1-3"'),
+        (["--seeds", "1", "--seed", "2"], "--seeds: found together"),
+        (["--seeds", "1", "--measure"], "--seeds: found together with --measure"),
+        (["-j", "2"], "-j: found without --seeds"),
+        (["--seeds", "1-2", "--world", "netns"], "--seeds: found together with world netns"),
+        (["--seeds", "1-2", "--watch"], "--watch: found together with --seeds"),
+        (["--seeds", "1-1001"], "--seeds: found 1,001 runs"),
+        (["--set", "run"], '--set: found "run"; give KEY=VALUE'),
+        (["--set", "=3"], "--set: found"),
+        (["--set", "run.seed=1", "--seed", "2"], "--set run.seed: found its value twice"),
+        (["--set", "a.b=1", "--set", "a.b=2"], "--set a.b: found its value twice"),
+        (["--set", "run.duration=[1"], '--set run.duration: found "[1"; give a value'),
+        (["--set", "run.duration=1\nx = 2"], "--set run.duration: found"),
+        (["--set", "node.reconcil=path"], 'base.toml: node.reconcil: found an unknown key; did you mean "reconcile"?'),
+        (["--set", "radio.range=-3"], "base.toml: radio.range: found -3"),
+    ],
+)
 def test_options_of_run_that_will_not_do_are_one_sentence(tmp_path, options, said):
     (tmp_path / "base.toml").write_text(BASE)
     done = here("run", "base.toml", *options, cwd=tmp_path)
-    assert done.returncode == 2 and done.stderr.startswith(f"roamcast: {said}") and len(done.stderr.splitlines()) \
-        == 1, done.stderr
+    assert (
+        done.returncode == 2 and done.stderr.startswith(f"roamcast: {said}") and len(done.stderr.splitlines()) == 1
+    ), done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["base.toml"]
 
 
@@ -254,19 +339,25 @@ def test_options_of_run_that_will_not_do_are_one_sentence(tmp_path, options, sai
 def test_a_study_is_no_scenario(tmp_path, command):
     made(tmp_path)
     done = here(command, "mine.toml", cwd=tmp_path)
-    assert (done.returncode, done.stderr) == (2, "roamcast: mine.toml: a study, no scenario; `roamcast sweep "
-                                              "mine.toml` checks and runs it\n")
+    assert (done.returncode, done.stderr) == (
+        2,
+        "roamcast: mine.toml: a study, no scenario; `roamcast sweep mine.toml` checks and runs it\n",
+    )
 
 
 def test_a_log_or_a_model_of_other_content_is_another_run(tmp_path, monkeypatch):
     """The same names, other content: what a sweep has kept is not taken for it."""
-    (tmp_path / "x.toml").write_text('[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\nmodel = "outside"\nname = '
-                                     '"still"\n[workload]\nlog = "log.csv"\n')
+    (tmp_path / "x.toml").write_text(
+        '[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\nmodel = "outside"\nname = '
+        '"still"\n[workload]\nlog = "log.csv"\n'
+    )
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "still.py"))
-    model = "from mobility import Movement, Trajectory\nimport numpy as np\ndef " \
-        "still(hosts, duration, seed):\n    return Movement([str(h) for h in range(hosts)], " \
-            "[Trajectory(np.zeros(1), np.array([[{}, 0.0]])) for h in range(hosts)], " \
+    model = (
+        "from mobility import Movement, Trajectory\nimport numpy as np\ndef "
+        "still(hosts, duration, seed):\n    return Movement([str(h) for h in range(hosts)], "
+        "[Trajectory(np.zeros(1), np.array([[{}, 0.0]])) for h in range(hosts)], "
         "duration)\nMODELS = {{'still': still}}\n"
+    )
     keys = []
     for place, value in ((1, 1), (2, 1), (2, 2), (2, 2)):
         (tmp_path / "still.py").write_text(model.format(place))

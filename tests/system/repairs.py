@@ -3,6 +3,7 @@
 The clock starts with the world's own `radio_down`, not when a node notices, and stops when both ends of the
 link are in one tree again: joined by links that both of their ends hold open and whose radio is there.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -82,8 +83,7 @@ def joined(graph: dict[int, set[int]], a: int, b: int) -> bool:
 def read(directory: Path, *kinds: str) -> list[dict]:
     """The records of these kinds of a run, in order of time."""
     files = sorted((directory / "nodes").iterdir(), key=lambda file: int(file.stem))
-    streams = ((r for r in records.read(file) if r["kind"] in kinds)
-               for file in [directory / "world.jsonl", *files])
+    streams = ((r for r in records.read(file) if r["kind"] in kinds) for file in [directory / "world.jsonl", *files])
     return list(heapq.merge(*streams, key=lambda record: record["t"]))
 
 
@@ -138,10 +138,13 @@ def delivered(directory: Path, since: float, until: float, deadline: float, grac
         t = event["t"]
         if not since <= t < until:
             continue
-        attributes = {attribute["name"]: next(v for v in attribute["value"].values() if v is not None)
-                      for attribute in event["attributes"]}
-        subscribers = {node for text, f in filters.items() if f.matches(attributes)
-                       for node, at in wanted[text] if at <= t - grace}
+        attributes = {
+            attribute["name"]: next(v for v in attribute["value"].values() if v is not None)
+            for attribute in event["attributes"]
+        }
+        subscribers = {
+            node for text, f in filters.items() if f.matches(attributes) for node, at in wanted[text] if at <= t - grace
+        }
         due += len(subscribers)
         got += sum(had[event["event"]].get(node, float("inf")) <= t + deadline for node in subscribers)
     return got, due

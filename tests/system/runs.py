@@ -1,4 +1,5 @@
 """Small scenarios and what a run left behind, for the tests of whole runs."""
+
 from __future__ import annotations
 
 import json
@@ -48,5 +49,8 @@ def of_kind(directory: Path, *kinds: str) -> list[dict]:
 
 def contents(directory: Path) -> dict[str, bytes]:
     """Everything that must be the same in two runs of one scenario and seed."""
-    return {str(file.relative_to(directory)): file.read_bytes() for file in sorted(directory.rglob("*"))
-            if file.is_file() and file.name != "manifest.json"}
+    return {
+        str(file.relative_to(directory)): file.read_bytes()
+        for file in sorted(directory.rglob("*"))
+        if file.is_file() and file.name != "manifest.json"
+    }

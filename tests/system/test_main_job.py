@@ -1,4 +1,5 @@
 """The main job as a newcomer does it: one command, from a scenario to a report."""
+
 from __future__ import annotations
 
 import json
@@ -25,8 +26,14 @@ def environment() -> dict[str, str]:
 
 
 def test_a_run_ends_with_its_table_and_its_report(tmp_path):
-    shown = subprocess.run(command("run", LIBRARY / "chain-5.toml", "--out", "run"), cwd=tmp_path, text=True,
-                           env=environment(), capture_output=True, check=False)
+    shown = subprocess.run(
+        command("run", LIBRARY / "chain-5.toml", "--out", "run"),
+        cwd=tmp_path,
+        text=True,
+        env=environment(),
+        capture_output=True,
+        check=False,
+    )
     assert shown.returncode == 0, shown.stderr
     ratio = next(line for line in shown.stdout.splitlines() if "delivery ratio" in line)
     assert ratio.split("delivery ratio")[1].split()[:2] == ["100.0", "%"]
@@ -36,10 +43,17 @@ def test_a_run_ends_with_its_table_and_its_report(tmp_path):
 
 
 def test_after_ctrl_c_what_was_recorded_is_analysed(tmp_path):
-    (tmp_path / "long.toml").write_text((LIBRARY / "chain-5.toml").read_text().replace("duration = 60",
-                                                                                       "duration = 36000"))
-    process = subprocess.Popen(command("run", "long.toml", "--out", "run"), cwd=tmp_path, text=True,
-                               env=environment(), stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    (tmp_path / "long.toml").write_text(
+        (LIBRARY / "chain-5.toml").read_text().replace("duration = 60", "duration = 36000")
+    )
+    process = subprocess.Popen(
+        command("run", "long.toml", "--out", "run"),
+        cwd=tmp_path,
+        text=True,
+        env=environment(),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    )
     world = tmp_path / "run" / "world.jsonl"
     deadline = time.monotonic() + 600
     while not (world.exists() and world.stat().st_size > 15_000):

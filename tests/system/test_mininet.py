@@ -1,4 +1,5 @@
 """The world mininet with Mininet-WiFi itself; skipped where it is not installed, and said why."""
+
 from __future__ import annotations
 
 import json
@@ -25,7 +26,9 @@ RANGE = 150.0
 RADIOS = Path("/sys/kernel/debug/ieee80211")
 LOOSE = "[run.fidelity]\nnodes = 1\npositions = 1\nhost = 5\nstall = 10\n"
 HEAD = '[run]\nduration = {duration}\ndeadline = 2\nworld = "mininet"\n' + LOOSE
-WALKERS = HEAD + """
+WALKERS = (
+    HEAD
+    + """
 [hosts]
 count = 10
 [mobility]
@@ -41,7 +44,10 @@ kinds = 4
 subscriptions = 2
 publish_interval = 4
 """
-CHAIN = HEAD + """
+)
+CHAIN = (
+    HEAD
+    + """
 [mobility]
 model = "static"
 positions = [[0, 0], [100, 0], [200, 0]]
@@ -52,7 +58,8 @@ leader_interval = 0.5
 hosts = [0]
 filter = 'kind = "temp"'
 """
-PUBLISH = "[[workload.publish]]\nhosts = [2]\nevent = { kind = \"temp\" }\nat = 2\nevery = 0.25\n"
+)
+PUBLISH = '[[workload.publish]]\nhosts = [2]\nevent = { kind = "temp" }\nat = 2\nevery = 0.25\n'
 
 
 def _why_not() -> str:
@@ -86,11 +93,23 @@ def nothing_left():
 
 
 def started(folder: Path, text: str) -> subprocess.Popen:
-    process = subprocess.Popen([sys.executable, "-P", "-m", "cli", "run", str(runs.scenario_file(folder, text)),
-                                "--no-analysis",
-                                "--out", str(folder / "run")], text=True, stdout=subprocess.PIPE,
-                               stderr=subprocess.PIPE,
-                               env={**os.environ, "PYTHONPATH": str(runs.ROOT)})
+    process = subprocess.Popen(
+        [
+            sys.executable,
+            "-P",
+            "-m",
+            "cli",
+            "run",
+            str(runs.scenario_file(folder, text)),
+            "--no-analysis",
+            "--out",
+            str(folder / "run"),
+        ],
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        env={**os.environ, "PYTHONPATH": str(runs.ROOT)},
+    )
     end = time.monotonic() + PATIENCE
     while not (folder / "run" / "live.json").exists():
         assert process.poll() is None and time.monotonic() < end, process.communicate()
@@ -128,13 +147,21 @@ def _heard(out: Path, epoch: float) -> tuple[list[int], list[int]]:
     """[broadcasts x hosts, of them heard] well within the range and well beyond it."""
     locator = Locator(load(out / "scenario.toml").movement().trajectories)
     hosts = range(10)
-    seen = [{frame[28:]: at / 1e9 - epoch for at, frame in capture.read(out / "captures" / f"{host}.pcap")
-             if frame[36:38] == wire.PORT.to_bytes(2, "big") and frame[0] & 1} for host in hosts]
+    seen = [
+        {
+            frame[28:]: at / 1e9 - epoch
+            for at, frame in capture.read(out / "captures" / f"{host}.pcap")
+            if frame[36:38] == wire.PORT.to_bytes(2, "big") and frame[0] & 1
+        }
+        for host in hosts
+    ]
     near, far = [0, 0], [0, 0]
     for sender in hosts:
-        sent = [(at, frame) for at, frame in capture.read(out / "captures" / f"{sender}.pcap")
-                if frame[6:12] == addresses.mac(sender) and frame[36:38] == wire.PORT.to_bytes(2, "big")
-                and frame[0] & 1]
+        sent = [
+            (at, frame)
+            for at, frame in capture.read(out / "captures" / f"{sender}.pcap")
+            if frame[6:12] == addresses.mac(sender) and frame[36:38] == wire.PORT.to_bytes(2, "big") and frame[0] & 1
+        ]
         for at, frame in sent:
             t = at / 1e9 - epoch
             for receiver in set(hosts) - {sender} if 2.0 < t < 19.0 else ():
@@ -146,15 +173,18 @@ def _heard(out: Path, epoch: float) -> tuple[list[int], list[int]]:
 
 
 def test_a_station_that_crashes_is_off_the_air_and_joins_again(tmp_path):
-    faults = "[[faults]]\nat = 5\naction = \"crash\"\nhost = 1\n[[faults]]\nat = 9\naction = \"start\"\nhost = 1\n"
+    faults = '[[faults]]\nat = 5\naction = "crash"\nhost = 1\n[[faults]]\nat = 9\naction = "start"\nhost = 1\n'
     out = runs.run(runs.scenario_file(tmp_path, CHAIN.format(duration=18) + PUBLISH + faults), tmp_path / "run")
     manifest = runs.manifest(out)
     assert manifest["fidelity"]["valid"], manifest["fidelity"]["invalid_because"]
     times = [record["t"] for record in runs.of_kind(out, "delivered") if record["node"] == 0]
     assert any(t < 5.0 for t in times) and any(t > 12.0 for t in times)
     assert not any(6.0 < t < 9.0 for t in times)  # host 1 is the only way
-    away = [at / 1e9 - manifest["epoch"] for at, frame in capture.read(out / "captures" / "0.pcap")
-            if frame[6:12] == addresses.mac(1)]
+    away = [
+        at / 1e9 - manifest["epoch"]
+        for at, frame in capture.read(out / "captures" / "0.pcap")
+        if frame[6:12] == addresses.mac(1)
+    ]
     assert not any(5.5 < t < 8.9 for t in away) and max(away) > 12.0
 
 
@@ -184,8 +214,9 @@ def test_a_real_device_takes_a_stations_place(tmp_path):
         assert process.returncode == 0, said
         gone(lambda: not Path("/sys/class/net", port).exists())  # it is back
     manifest = runs.manifest(tmp_path / "run")
-    assert manifest["fidelity"]["ports"] == {"2": {"interface": port, "device": addresses.mac(2).hex(":"),
-                                                   "down_at": None}}
+    assert manifest["fidelity"]["ports"] == {
+        "2": {"interface": port, "device": addresses.mac(2).hex(":"), "down_at": None}
+    }
     delivered = [record for record in runs.of_kind(tmp_path / "run", "delivered") if record["node"] == 0]
     assert len(delivered) >= 4 and {record["event"].partition(".")[0] for record in delivered} == {"2"}
     at_port = {frame[6:12] for _, frame in capture.read(tmp_path / "run" / "captures" / "2.pcap")}

@@ -1,4 +1,5 @@
 """Whole runs in the world netns: what they leave behind, what befalls them, and that nothing outlives them."""
+
 from __future__ import annotations
 
 import contextlib
@@ -32,12 +33,15 @@ LATE = 0.2  # s: later than that and it is the machine that a run shows
 TCP_BYTES = 20 + 32  # of the headers of IPv4 and TCP, with its time stamps
 # the machine may be busy
 LIMITS = "[run.fidelity]\nmedium = 60\nnodes = 60\npositions = 60\nhost = 60\nstall = 60\ndropped = 1\n"
-CHAIN = """
+CHAIN = (
+    """
 [run]
 duration = 5
 deadline = 2
 world = "netns"
-""" + LIMITS + """
+"""
+    + LIMITS
+    + """
 [mobility]
 model = "static"
 positions = [[0, 0], [100, 0], [200, 0]]
@@ -45,6 +49,7 @@ positions = [[0, 0], [100, 0], [200, 0]]
 hello_interval = 0.2
 leader_interval = 0.3
 """
+)
 FLOW = """
 [[workload.subscribe]]
 hosts = [2]
@@ -97,8 +102,9 @@ def until(condition, what: str):
 
 
 def command(*words: str) -> subprocess.CompletedProcess:
-    return subprocess.run([sys.executable, "-P", "-m", "cli", *words], env=environment(), capture_output=True,
-                          text=True, timeout=PATIENCE)
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "cli", *words], env=environment(), capture_output=True, text=True, timeout=PATIENCE
+    )
 
 
 def supervisor(out: Path) -> int:
@@ -165,8 +171,9 @@ def test_a_run_leaves_what_the_simulator_leaves(tmp_path):
     for directory in (ours, sim):  # what was counted in the last second is recorded
         last = {record["node"]: record["t"] for record in runs.of_kind(directory, "traffic", "radio_traffic")}
         assert sorted(last) == [-1, 0, 1, 2] and min(last.values()) >= 5
-    assert {"published": len(events(ours, "published")), "delivered": len(events(ours, "delivered"))} == \
-        told["workload"]
+    assert {"published": len(events(ours, "published")), "delivered": len(events(ours, "delivered"))} == told[
+        "workload"
+    ]
 
 
 def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
@@ -191,36 +198,57 @@ def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
 
 
 def test_faults_strike_at_their_times_and_records_survive_a_crash(tmp_path):
-    text = CHAIN.replace("duration = 5", "duration = 6") + """
+    text = (
+        CHAIN.replace("duration = 5", "duration = 6")
+        + """
     [workload]
     kinds = 3
     subscriptions = 3
     publish_interval = 0.2
-    """ + "".join(f"[[faults]]\nat = {at}\n{what}\n" for at, what in (
-        (2, 'host = 0\naction = "crash"'), (3.5, 'host = 0\naction = "start"'),
-        (2.5, 'host = 2\naction = "stop"'), (4, 'host = 2\naction = "start"'),
-        (3, 'host = 1\naction = "freeze"'), (4.5, 'host = 1\naction = "thaw"'),
-        (1, 'link = [0, 1]\naction = "cut"'), (1.5, 'link = [0, 1]\naction = "restore"')))
+    """
+        + "".join(
+            f"[[faults]]\nat = {at}\n{what}\n"
+            for at, what in (
+                (2, 'host = 0\naction = "crash"'),
+                (3.5, 'host = 0\naction = "start"'),
+                (2.5, 'host = 2\naction = "stop"'),
+                (4, 'host = 2\naction = "start"'),
+                (3, 'host = 1\naction = "freeze"'),
+                (4.5, 'host = 1\naction = "thaw"'),
+                (1, 'link = [0, 1]\naction = "cut"'),
+                (1.5, 'link = [0, 1]\naction = "restore"'),
+            )
+        )
+    )
     ours = runs.run(runs.scenario_file(tmp_path, text), tmp_path / "run")
     fidelity = runs.manifest(ours)["fidelity"]
     assert fidelity["invalid_because"] == [] and fidelity["nodes"]["worst"] < 1.4  # not what was frozen for 1.5 s
     happened = [r for r in runs.of_kind(ours, "host_up", "host_down", "host_frozen", "host_thawed") if r["t"] > 0]
     assert [(r["kind"], r["host"], r.get("how")) for r in happened] == [
-        ("host_down", 0, "crash"), ("host_down", 2, "stop"), ("host_frozen", 1, None), ("host_up", 0, None),
-        ("host_up", 2, None), ("host_thawed", 1, None)]
+        ("host_down", 0, "crash"),
+        ("host_down", 2, "stop"),
+        ("host_frozen", 1, None),
+        ("host_up", 0, None),
+        ("host_up", 2, None),
+        ("host_thawed", 1, None),
+    ]
     times = [r["t"] for r in happened]
     assert all(at <= t < at + 0.25 + worst(fidelity) for at, t in zip((2, 2.5, 3, 3.5, 4, 4.5), times, strict=True))
     crash, freeze, start, thaw = times[0], times[2], times[3], times[5]
     assert sorted((r["epoch"], r["node"]) for r in runs.of_kind(ours, "node_started")) == [
-        (1, 0), (1, 1), (1, 2), (2, 0), (2, 2)]
+        (1, 0),
+        (1, 1),
+        (1, 2),
+        (2, 0),
+        (2, 2),
+    ]
     assert [r["node"] for r in runs.of_kind(ours, "node_stopped")] == [2]
     own = [r["t"] for r in runs.of_kind(ours, "published") if r["node"] == 0]
     assert any(1.5 < t < 2.05 for t in own) and not any(crash + 0.1 < t < start for t in own) and own[-1] > 4.5
     frozen = [r["t"] for r in runs.of_kind(ours, "published") if r["node"] == 1]
     assert not any(freeze + 0.1 < t < thaw - 0.05 for t in frozen)
     assert sum(4.45 <= t for t in frozen) >= 5  # late, not left out
-    cut = [(r["kind"], r["from"], r["to"]) for r in runs.of_kind(ours, "radio_up", "radio_down")
-           if 0.9 < r["t"] < 1.9]
+    cut = [(r["kind"], r["from"], r["to"]) for r in runs.of_kind(ours, "radio_up", "radio_down") if 0.9 < r["t"] < 1.9]
     assert cut == [("radio_down", 0, 1), ("radio_down", 1, 0), ("radio_up", 0, 1), ("radio_up", 1, 0)]
 
 
@@ -294,31 +322,58 @@ def test_people_at_a_host(tmp_path):
         shown = command("exec", str(out), "bob", "--", "ip", "-4", "-o", "address", "show", "wlan0")
         assert shown.returncode == 0 and f"inet {addresses.ipv4(1)}/8" in shown.stdout
         assert command("exec", str(out), "1", "--", "sh", "-c", "exit 7").returncode == 7
-        ask = "import socket; s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); " \
+        ask = (
+            "import socket; s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); "
             "s.bind(('', 5000)); s.settimeout(50); "
-        listener = subprocess.Popen([sys.executable, "-P", "-m", "cli", "exec", str(out), "carl", "--",
-                                     sys.executable, "-c", ask + "print('up', flush=True); print(s.recvfrom(100))"],
-                                    env=environment(), stdout=subprocess.PIPE, text=True)
+        )
+        listener = subprocess.Popen(
+            [
+                sys.executable,
+                "-P",
+                "-m",
+                "cli",
+                "exec",
+                str(out),
+                "carl",
+                "--",
+                sys.executable,
+                "-c",
+                ask + "print('up', flush=True); print(s.recvfrom(100))",
+            ],
+            env=environment(),
+            stdout=subprocess.PIPE,
+            text=True,
+        )
         assert listener.stdout.readline() == "up\n"
         say = f"for _ in range(20): s.sendto(b'hello', ('{addresses.ipv4(2)}', 5000))"
-        assert command("exec", str(out), "bob", "--", sys.executable, "-c",
-                       ask.replace("5000", "5001") + "\n" + say).returncode == 0
+        assert (
+            command(
+                "exec", str(out), "bob", "--", sys.executable, "-c", ask.replace("5000", "5001") + "\n" + say
+            ).returncode
+            == 0
+        )
         assert "hello" in listener.communicate(timeout=PATIENCE)[0]
         published = command("pub", "--run", str(out), "--host", "ann", "kind=x")
         assert published.returncode == 0 and published.stdout.startswith("0.1."), published
         with heard.open("w") as file:
-            subscriber = subprocess.Popen([sys.executable, "-P", "-m", "cli", "sub", "--run", str(out),
-                                           "--host", "carl",
-                                           'kind = "x"'], env=environment(), stdout=file)
-        until(lambda: command("pub", "--run", str(out), "--host", "ann", "kind=x").returncode == 0
-              and heard.read_text(),
-              "carl hears nothing of ann")
+            subscriber = subprocess.Popen(
+                [sys.executable, "-P", "-m", "cli", "sub", "--run", str(out), "--host", "carl", 'kind = "x"'],
+                env=environment(),
+                stdout=file,
+            )
+        until(
+            lambda: command("pub", "--run", str(out), "--host", "ann", "kind=x").returncode == 0 and heard.read_text(),
+            "carl hears nothing of ann",
+        )
         subscriber.terminate()
-        assert subscriber.wait(PATIENCE) == 0 and json.loads(heard.read_text().splitlines()[0])["attributes"] \
-            == {"kind": "x"}
+        assert subscriber.wait(PATIENCE) == 0 and json.loads(heard.read_text().splitlines()[0])["attributes"] == {
+            "kind": "x"
+        }
         wrong = command("exec", str(out), "dora", "--", "true")
-        assert wrong.returncode == 2 and wrong.stderr \
-            == f'roamcast: {out}: found "dora", which is no host; known: ann, bob, carl\n'
+        assert (
+            wrong.returncode == 2
+            and wrong.stderr == f'roamcast: {out}: found "dora", which is no host; known: ann, bob, carl\n'
+        )
     over = command("exec", str(out), "bob", "--", "true")
     assert over.returncode == 2 and "over" in over.stderr
 
@@ -361,13 +416,16 @@ def test_addresses_are_resolved_on_the_air_or_known_from_the_start(tmp_path, nei
 
 def test_other_programs_beside_and_instead_of_the_node(tmp_path):
     say = "echo I am $ROAMCAST_HOST at $ROAMCAST_ADDRESS; "
-    text = CHAIN + f"""
+    text = (
+        CHAIN
+        + f"""
     [hosts.0]
     command = ["sh", "-c", "{say} sleep 300"]
     [hosts.1]
     command = ["sh", "-c", "{say} exit 4"]
     node = false
     """
+    )
     ours = runs.run(runs.scenario_file(tmp_path, text), tmp_path / "run")
     assert sorted(r["node"] for r in runs.of_kind(ours, "node_started")) == [0, 2]
     assert (ours / "programs/0.log").read_text() == "I am 0 at 10.0.0.1\n"
@@ -379,12 +437,17 @@ def test_other_programs_beside_and_instead_of_the_node(tmp_path):
     assert not (tmp_path / "none").exists()
 
 
-@pytest.mark.parametrize("places, told", [
-    ([[0, 0], [100, 0], [150, 0]], "host 2 hears host 0, which is out of its range"),
-    ([[0, 0], [100, 0], [2000, 0]], "host 2 does not hear host 1, which is in its range (and 1 more pairs)")])
+@pytest.mark.parametrize(
+    "places, told",
+    [
+        ([[0, 0], [100, 0], [150, 0]], "host 2 hears host 0, which is out of its range"),
+        ([[0, 0], [100, 0], [2000, 0]], "host 2 does not hear host 1, which is in its range (and 1 more pairs)"),
+    ],
+)
 def test_the_self_check_names_a_pair(tmp_path, monkeypatch, places, told):
-    elsewhere = mobility.Movement(["0", "1", "2"], [mobility.Trajectory(np.zeros(1), np.array([place], dtype=float))
-                                                    for place in places], 5.0)
+    elsewhere = mobility.Movement(
+        ["0", "1", "2"], [mobility.Trajectory(np.zeros(1), np.array([place], dtype=float)) for place in places], 5.0
+    )
     monkeypatch.setattr(probe, "standing", lambda movement: elsewhere)
     with pytest.raises(WorldError, match="the self-check disagrees") as caught:
         runs.run(runs.scenario_file(tmp_path, CHAIN), tmp_path / "run")
@@ -413,9 +476,15 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 60"))
     out = tmp_path / "run"
     limit = rundir.MANIFEST_BYTES + 2000  # a run whose last word does not fit is not begun
-    done = subprocess.run([sys.executable, "-P", "-m", "cli", "run", str(scenario), "--out", str(out), "--no-analysis"],
-                          env=environment(), capture_output=True, text=True, timeout=PATIENCE, check=False,
-                          preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)))
+    done = subprocess.run(
+        [sys.executable, "-P", "-m", "cli", "run", str(scenario), "--out", str(out), "--no-analysis"],
+        env=environment(),
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+        check=False,
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)),
+    )
     assert done.returncode == 1 and "The disk is full (" in done.stdout, done
     manifest = runs.manifest(out)
     assert manifest["outcome"] == "disk_full" and 0 < manifest["ended"] < 60
@@ -425,13 +494,22 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
 @pytest.mark.needs("ip", "babeld")
 def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
     """babeld from Debian on a row of hosts whose last one walks up to the first."""
-    places = [([0.0], [[0.0, 0.0]]), ([0.0], [[100.0, 0.0]]), ([0.0], [[200.0, 0.0]]),
-              ([0.0, 7.0, 8.0], [[300.0, 0.0], [300.0, 0.0], [-100.0, 0.0]])]
-    walk = mobility.Movement([str(k) for k in range(4)], [mobility.Trajectory(np.array(times), np.array(points))
-                                                          for times, points in places], 60.0)
+    places = [
+        ([0.0], [[0.0, 0.0]]),
+        ([0.0], [[100.0, 0.0]]),
+        ([0.0], [[200.0, 0.0]]),
+        ([0.0, 7.0, 8.0], [[300.0, 0.0], [300.0, 0.0], [-100.0, 0.0]]),
+    ]
+    walk = mobility.Movement(
+        [str(k) for k in range(4)],
+        [mobility.Trajectory(np.array(times), np.array(points)) for times, points in places],
+        60.0,
+    )
     mobility.write(walk, tmp_path / "walk.movements", "bonnmotion")
     babeld = "exec babeld -w -h 0.5 -H 0.5 -I $ROAMCAST_RUN/$ROAMCAST_HOST.pid -S '' wlan0"
-    scenario = runs.scenario_file(tmp_path, f"""
+    scenario = runs.scenario_file(
+        tmp_path,
+        f"""
     [run]
     duration = 60
     world = "netns"
@@ -443,13 +521,16 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
     command = ["sh", "-c", "{babeld}"]
     [hosts.0]
     command = ["sh", "-c", "ip -o monitor route & {babeld}"]
-    """)
+    """,
+    )
     out = tmp_path / "run"
 
     def routed(by: int) -> bool:
         """Whether babeld has put a route from the first host to the last over this one."""
-        return f"{addresses.ipv4(3)} via {addresses.ipv4(by)} dev wlan0 proto babel" in (
-            out / "programs" / "0.log").read_text()
+        return (
+            f"{addresses.ipv4(3)} via {addresses.ipv4(by)} dev wlan0 proto babel"
+            in (out / "programs" / "0.log").read_text()
+        )
 
     with going(scenario, out, "--allow-commands") as process:
         until(lambda: (out / "programs" / "0.log").exists() and routed(1), "no route along the row")
@@ -467,7 +548,9 @@ def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     # With --json iperf3 exits with 0 even if the server does not listen yet, so only its report shows success.
     attempt = f"iperf3 --client {addresses.ipv4(0)} --time 3 --json > $ROAMCAST_RUN/flow.json"
     client = f"until {attempt}; grep -q sum_received $ROAMCAST_RUN/flow.json; do sleep 0.2; done"
-    scenario = runs.scenario_file(tmp_path, f"""
+    scenario = runs.scenario_file(
+        tmp_path,
+        f"""
     [run]
     duration = 60
     world = "netns"
@@ -481,7 +564,8 @@ def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     command = ["sh", "-c", "sleep 0.5; exec iperf3 --server --one-off"]
     [hosts.1]
     command = ["sh", "-c", "{client}; touch $ROAMCAST_RUN/done"]
-    """)
+    """,
+    )
     out = tmp_path / "run"
     with going(scenario, out, "--allow-commands") as process:
         until((out / "done").exists, "iperf3 does not end")

@@ -1,4 +1,5 @@
 """Radios in the loop: a host that is a real device, here one in a namespace at the other end of a wire."""
+
 from __future__ import annotations
 
 import contextlib
@@ -61,9 +62,11 @@ def _supported() -> str:
     return ""
 
 
-pytestmark = [pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported"),
-              pytest.mark.needs("ip", "nsenter"),
-              pytest.mark.real_time]
+pytestmark = [
+    pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported"),
+    pytest.mark.needs("ip", "nsenter"),
+    pytest.mark.real_time,
+]
 
 
 @contextlib.contextmanager
@@ -122,10 +125,31 @@ def _sums_in_frames() -> None:
 def node(space: str, folder: Path):
     """`roamcast node` on the device, as host 2."""
     environment = {**os.environ, "PYTHONPATH": str(runs.ROOT)}
-    process = subprocess.Popen([*field_hosts.inside(space), sys.executable, "-P", "-m", "cli", "node", "--id", "2",
-                                "--interface", "wlan7", "--control", str(folder / "2.sock"), "--records",
-                                str(folder / "2.jsonl"), "--state", str(folder / "2.json"), "--config",
-                                str(folder / "node.toml")], env=environment, stderr=subprocess.PIPE, text=True)
+    process = subprocess.Popen(
+        [
+            *field_hosts.inside(space),
+            sys.executable,
+            "-P",
+            "-m",
+            "cli",
+            "node",
+            "--id",
+            "2",
+            "--interface",
+            "wlan7",
+            "--control",
+            str(folder / "2.sock"),
+            "--records",
+            str(folder / "2.jsonl"),
+            "--state",
+            str(folder / "2.json"),
+            "--config",
+            str(folder / "node.toml"),
+        ],
+        env=environment,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     try:
         yield process
     finally:
@@ -201,9 +225,14 @@ def test_a_port_that_goes_down_is_told_and_the_run_goes_on(tmp_path):
 
 def test_an_interface_that_is_not_there_is_one_sentence(tmp_path):
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port="rc-nothing", duration=3))
-    done = subprocess.run([sys.executable, "-P", "-m", "cli", "run", str(scenario), "--out", str(tmp_path / "run")],
-                          env={**os.environ, "PYTHONPATH": str(runs.ROOT)}, capture_output=True, text=True,
-                          timeout=PATIENCE)
+    done = subprocess.run(
+        [sys.executable, "-P", "-m", "cli", "run", str(scenario), "--out", str(tmp_path / "run")],
+        env={**os.environ, "PYTHONPATH": str(runs.ROOT)},
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+    )
     assert done.returncode == 2 and not (tmp_path / "run").exists()
-    assert done.stderr.splitlines()[-1].startswith("roamcast: host 2: there is no interface rc-nothing for a host's "
-                                                   "radio; there are lo")
+    assert done.stderr.splitlines()[-1].startswith(
+        "roamcast: host 2: there is no interface rc-nothing for a host's radio; there are lo"
+    )

@@ -1,4 +1,5 @@
 """Recovery across a partition, in whole runs of `sim`: what the other half missed comes from caches."""
+
 from __future__ import annotations
 
 from tests.system.runs import LIBRARY, of_kind, run
@@ -24,8 +25,15 @@ def across(directory) -> tuple[int, int, list[dict]]:
 def test_two_halves_that_were_apart_for_a_minute_exchange_what_the_other_missed(tmp_path):
     found = {}
     for recovery in ("none", "combined"):
-        directory = run(LIBRARY / "minute-apart.toml", tmp_path / recovery, run__duration=DURATION, run__capture=False,
-                        node__recovery=recovery, node__replay_window=0, run__window=[30.0, 130.0])
+        directory = run(
+            LIBRARY / "minute-apart.toml",
+            tmp_path / recovery,
+            run__duration=DURATION,
+            run__capture=False,
+            node__recovery=recovery,
+            node__replay_window=0,
+            run__window=[30.0, 130.0],
+        )
         found[recovery] = across(directory)
         if recovery == "combined":
             everything = [(r["event"], r["node"]) for r in of_kind(directory, "delivered")]

@@ -1,5 +1,6 @@
 """The tree's repair in a whole run, from the world's own word that a radio link is gone. Virtual time: the
 same on every machine."""
+
 from __future__ import annotations
 
 import statistics
@@ -11,8 +12,9 @@ def test_at_walking_speed_the_tree_is_whole_again_within_two_seconds_of_the_radi
     """Of two runs: in one of some 60 repairs three make the difference between 95 and 90 of 100."""
     seconds = []
     for seed in (1, 2):
-        directory = runs.run(runs.LIBRARY / "park-30.toml", tmp_path / f"run-{seed}", run__capture=False,
-                             run__seed=seed)
+        directory = runs.run(
+            runs.LIBRARY / "park-30.toml", tmp_path / f"run-{seed}", run__capture=False, run__seed=seed
+        )
         found = repairs.measure(directory, since=30.0)
         assert len(found.seconds) > 30 and found.unfinished <= 1
         assert sum(s <= 2.0 for s in found.seconds) >= 0.9 * len(found.seconds)

@@ -1,4 +1,5 @@
 """Whole runs in `sim` with the real node: what is delivered, what is recorded, what repeats."""
+
 from __future__ import annotations
 
 import os
@@ -23,13 +24,15 @@ def chain(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def park(tmp_path_factory):
-    return run(LIBRARY / "park-12.toml", tmp_path_factory.mktemp("park") / "run", run__duration=60.0,
-               run__journal=True)
+    return run(LIBRARY / "park-12.toml", tmp_path_factory.mktemp("park") / "run", run__duration=60.0, run__journal=True)
 
 
 def test_in_a_standing_chain_every_event_arrives_once_over_four_hops(chain):
-    published = [record for record in of_kind(chain, "published")
-                 if record["attributes"][1]["value"]["n"] == 35 and record["t"] >= 15.0]
+    published = [
+        record
+        for record in of_kind(chain, "published")
+        if record["attributes"][1]["value"]["n"] == 35 and record["t"] >= 15.0
+    ]
     delivered = of_kind(chain, "delivered")
     by_event = {record["event"]: record for record in delivered}
     assert len(by_event) == len(delivered)  # nothing twice
@@ -40,8 +43,11 @@ def test_in_a_standing_chain_every_event_arrives_once_over_four_hops(chain):
 
 
 def test_what_nobody_wants_is_not_sent(chain):
-    unwanted = {record["event"] for record in of_kind(chain, "published") if record["t"] > 15.0
-                and record["attributes"][1]["value"]["n"] == 20}
+    unwanted = {
+        record["event"]
+        for record in of_kind(chain, "published")
+        if record["t"] > 15.0 and record["attributes"][1]["value"]["n"] == 20
+    }
     assert len(unwanted) > 40
     assert not [record for record in of_kind(chain, "forwarded") if record["event"] in unwanted]
 
@@ -89,8 +95,11 @@ def test_traffic_records_reach_to_the_end_and_add_up_to_the_captures(chain, park
 
 
 def test_a_park_delivers_most_of_what_is_published(park):
-    published = {record["event"]: record["attributes"][0]["value"]["s"] for record in of_kind(park, "published")
-                 if 20.0 <= record["t"] < 50.0}
+    published = {
+        record["event"]: record["attributes"][0]["value"]["s"]
+        for record in of_kind(park, "published")
+        if 20.0 <= record["t"] < 50.0
+    }
     wanted = {(record["node"], record["constraints"][0]["values"][0]["s"]) for record in of_kind(park, "subscribed")}
     due = {(node, event) for event, kind in published.items() for node, want in wanted if want == kind}
     had = {(record["node"], record["event"]) for record in of_kind(park, "delivered")}
@@ -99,15 +108,22 @@ def test_a_park_delivers_most_of_what_is_published(park):
 
 def test_a_run_repeats_byte_for_byte_whatever_the_hash_seed(tmp_path):
     """With the radio model that takes most chances."""
-    path = scenario_file(tmp_path, (LIBRARY / "park-12.toml").read_text().replace(
-        "range = 150", 'model = "log_distance"\nloss = 0.05'))
-    program = ("import sys, pathlib; from tests.system.runs import run; "
-               "run(pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), run__duration=40.0, "
-               "run__seed=int(sys.argv[3]), run__journal=True)")
+    path = scenario_file(
+        tmp_path, (LIBRARY / "park-12.toml").read_text().replace("range = 150", 'model = "log_distance"\nloss = 0.05')
+    )
+    program = (
+        "import sys, pathlib; from tests.system.runs import run; "
+        "run(pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), run__duration=40.0, "
+        "run__seed=int(sys.argv[3]), run__journal=True)"
+    )
 
     def again(name: str, hash_seed: str, seed: int) -> dict[str, bytes]:
-        subprocess.run([sys.executable, "-c", program, path, tmp_path / name, str(seed)],
-                       check=True, cwd=ROOT, env={**os.environ, "PYTHONHASHSEED": hash_seed})
+        subprocess.run(
+            [sys.executable, "-c", program, path, tmp_path / name, str(seed)],
+            check=True,
+            cwd=ROOT,
+            env={**os.environ, "PYTHONHASHSEED": hash_seed},
+        )
         return contents(tmp_path / name)
 
     one, two, other = again("one", "1", 7), again("two", "2", 7), again("other", "1", 8)
@@ -124,20 +140,24 @@ def test_a_node_replays_from_its_journal(park):
     for host in (0, 7):
         again = list(replay(park / "journals" / f"{host}.journal"))
         assert [{**record, "t": round(record["t"], 6)} for record in again] == list(
-            records.read(park / "nodes" / f"{host}.jsonl"))
+            records.read(park / "nodes" / f"{host}.jsonl")
+        )
 
 
 def test_two_protocols_meet_the_same_channel_and_the_same_workload(tmp_path):
     """With shadowing, which is chance of its own: links come and go at the same instants, whatever is sent."""
-    path = scenario_file(tmp_path, (LIBRARY / "park-12.toml").read_text().replace(
-        "range = 150", 'model = "log_distance"\nloss = 0.05'))
+    path = scenario_file(
+        tmp_path, (LIBRARY / "park-12.toml").read_text().replace("range = 150", 'model = "log_distance"\nloss = 0.05')
+    )
 
     def met(name: str, **overrides) -> tuple[list, list, list, int]:
         found = run(path, tmp_path / name, run__duration=40.0, run__capture=False, **overrides)
-        return ([(r["t"], r["kind"], r["from"], r["to"]) for r in of_kind(found, "radio_up", "radio_down")],
-                [(r["t"], r["node"], r["attributes"]) for r in of_kind(found, "published")],
-                [(r["node"], r["filter"]) for r in of_kind(found, "subscribed")],
-                manifest(found)["fidelity"]["receptions"])
+        return (
+            [(r["t"], r["kind"], r["from"], r["to"]) for r in of_kind(found, "radio_up", "radio_down")],
+            [(r["t"], r["node"], r["attributes"]) for r in of_kind(found, "published")],
+            [(r["node"], r["filter"]) for r in of_kind(found, "subscribed")],
+            manifest(found)["fidelity"]["receptions"],
+        )
 
     one, flood = met("one"), met("flood", node__strategy="flood", node__tree="none")
     other = met("other", node__forwarding="covering", node__hello_interval=0.7)
@@ -149,7 +169,10 @@ def test_two_protocols_meet_the_same_channel_and_the_same_workload(tmp_path):
 
 
 def test_hosts_stop_crash_and_return(tmp_path):
-    path = scenario_file(tmp_path, CHAIN + """
+    path = scenario_file(
+        tmp_path,
+        CHAIN
+        + """
         [[workload.subscribe]]
         hosts = [2]
         filter = "n exists"
@@ -169,11 +192,18 @@ def test_hosts_stop_crash_and_return(tmp_path):
         at = 25
         host = 2
         action = "stop"
-        """)
+        """,
+    )
     found = run(path, tmp_path / "run")
     lives = [(record["t"], record["kind"], record["host"]) for record in of_kind(found, "host_up", "host_down")]
-    assert lives == [(0.0, "host_up", 0), (0.0, "host_up", 1), (0.0, "host_up", 2), (10.0, "host_down", 1),
-                     (15.0, "host_up", 1), (25.0, "host_down", 2)]
+    assert lives == [
+        (0.0, "host_up", 0),
+        (0.0, "host_up", 1),
+        (0.0, "host_up", 2),
+        (10.0, "host_down", 1),
+        (15.0, "host_up", 1),
+        (25.0, "host_down", 2),
+    ]
     assert [(r["node"], r["epoch"]) for r in of_kind(found, "node_started")] == [(0, 1), (1, 1), (2, 1), (1, 2)]
     assert [r["node"] for r in of_kind(found, "node_stopped")] == [2]
     times = [record["t"] for record in of_kind(found, "delivered")]
@@ -184,14 +214,18 @@ def test_hosts_stop_crash_and_return(tmp_path):
 
 
 def test_a_host_whose_first_fault_is_start_joins_late(tmp_path):
-    found = run(scenario_file(tmp_path, CHAIN + '\n[[faults]]\nat = 12\nhost = 2\naction = "start"\n'),
-                tmp_path / "run")
+    found = run(
+        scenario_file(tmp_path, CHAIN + '\n[[faults]]\nat = 12\nhost = 2\naction = "start"\n'), tmp_path / "run"
+    )
     assert [(r["t"], r["host"]) for r in of_kind(found, "host_up")] == [(0.0, 0), (0.0, 1), (12.0, 2)]
     assert min(r["t"] for r in of_kind(found, "radio_up") if 2 in (r["from"], r["to"])) == 12.0
 
 
 def test_a_cut_link_parts_and_returns(tmp_path):
-    path = scenario_file(tmp_path, CHAIN + """
+    path = scenario_file(
+        tmp_path,
+        CHAIN
+        + """
         [[faults]]
         at = 10
         link = [1, 2]
@@ -200,11 +234,16 @@ def test_a_cut_link_parts_and_returns(tmp_path):
         at = 20
         link = [1, 2]
         action = "restore"
-        """)
+        """,
+    )
     found = run(path, tmp_path / "run")
     truth = [(r["t"], r["kind"], r["from"], r["to"]) for r in of_kind(found, "radio_up", "radio_down") if r["t"] > 0]
-    assert sorted(truth) == [(10.0, "radio_down", 1, 2), (10.0, "radio_down", 2, 1),
-                             (20.0, "radio_up", 1, 2), (20.0, "radio_up", 2, 1)]
+    assert sorted(truth) == [
+        (10.0, "radio_down", 1, 2),
+        (10.0, "radio_down", 2, 1),
+        (20.0, "radio_up", 1, 2),
+        (20.0, "radio_up", 2, 1),
+    ]
     lost = [r["t"] for r in of_kind(found, "neighbor_down")]
     assert lost and all(10.0 < t < 16.0 for t in lost)
 

@@ -42,10 +42,14 @@ HUGE = "9" * 400  # beyond any float
 
 ONE_PROBLEM = [
     # names of ours that no page has
-    ({"tail": "[[radio.links]]\nfrom_ = 0\nto = 1\nloss = 1\nfrom = 0\n"},
-     'radio.links[0].from_: found an unknown key; did you mean "from"?'),
-    ({"hosts": "count = 3\n[hosts.each.1]\nnode = true"},
-     'hosts.each: found "each", which is no host; give an id, the hosts have no names'),
+    (
+        {"tail": "[[radio.links]]\nfrom_ = 0\nto = 1\nloss = 1\nfrom = 0\n"},
+        'radio.links[0].from_: found an unknown key; did you mean "from"?',
+    ),
+    (
+        {"hosts": "count = 3\n[hosts.each.1]\nnode = true"},
+        'hosts.each: found "each", which is no host; give an id, the hosts have no names',
+    ),
     # wrong types
     ({"run": 'duration = "60"'}, 'run.duration: found "60"; expected a number'),
     ({"run": "duration = 60\njournal = 1"}, "run.journal: found 1; expected true or false"),
@@ -54,15 +58,23 @@ ONE_PROBLEM = [
     ({"run": f"duration = 60\nwarm_up = {HUGE}"}, "run.warm_up: found 999"),
     ({"run": f"duration = 60\ndeadline = {HUGE}"}, "run.deadline: found 999"),
     ({"node": f"hello_interval = {HUGE}"}, "node.hello_interval: found 999"),
-    ({"tail": '[[workload.publish]]\nhosts = "all"\nevent = { a = 1 }\n'},
-     'workload.publish[0].hosts: found "all"; expected a list, [..]'),
-    ({"tail": "[[workload.publish]]\nhosts = 1\nevent = { a = 1 }\n"},
-     "workload.publish[0].hosts: found 1; expected a list, [..]"),
+    (
+        {"tail": '[[workload.publish]]\nhosts = "all"\nevent = { a = 1 }\n'},
+        'workload.publish[0].hosts: found "all"; expected a list, [..]',
+    ),
+    (
+        {"tail": "[[workload.publish]]\nhosts = 1\nevent = { a = 1 }\n"},
+        "workload.publish[0].hosts: found 1; expected a list, [..]",
+    ),
     ({"workload": 'roam = "all"'}, 'workload.roam: found "all"; expected a list, [..]'),
-    ({"tail": "[faults]\nat = 5\nhost = 1\naction = 'crash'\n"},
-     "faults: found one table; expected a list of tables, each under [[faults]]"),
-    ({"tail": "[workload.publish]\nevent = { a = 1 }\n"},
-     "workload.publish: found one table; expected a list of tables, each under [[workload.publish]]"),
+    (
+        {"tail": "[faults]\nat = 5\nhost = 1\naction = 'crash'\n"},
+        "faults: found one table; expected a list of tables, each under [[faults]]",
+    ),
+    (
+        {"tail": "[workload.publish]\nevent = { a = 1 }\n"},
+        "workload.publish: found one table; expected a list of tables, each under [[workload.publish]]",
+    ),
     ({"run": "duration = 60\nname = 3"}, "run.name: found 3; expected a text in quotes"),
     ({"run": "duration = inf"}, "run.duration: found Infinity; expected a finite number"),
     ({"run": "duration = 60\nwarm_up = true"}, "run.warm_up: found true; expected a number"),
@@ -73,12 +85,18 @@ ONE_PROBLEM = [
     ({"workload": "roam = 'a'"}, 'workload.roam: found "a"; expected a list, [..]'),
     ({"workload": "roam = 1"}, "workload.roam: found 1; expected a list, [..]"),
     ({"workload": "roam = [['a'], 1]"}, 'workload.roam[0]: found ["a"]; expected a host, by id or name'),
-    ({"tail": "[[workload.publish]]\nhosts = 'all'\nevent = {a = 1}\n"},
-     'workload.publish[0].hosts: found "all"; expected a list'),
-    ({"tail": "[[workload.publish]]\nhost = 'all'\nevent = {a = 1}\n"},
-     'host: found an unknown key; did you mean "hosts"?'),
-    ({"tail": "[[faults]]\nat = 1\naction = 'stop'\nhost = [1]\n"},
-     "faults[0].host: found [1]; expected a host, by id or name"),
+    (
+        {"tail": "[[workload.publish]]\nhosts = 'all'\nevent = {a = 1}\n"},
+        'workload.publish[0].hosts: found "all"; expected a list',
+    ),
+    (
+        {"tail": "[[workload.publish]]\nhost = 'all'\nevent = {a = 1}\n"},
+        'host: found an unknown key; did you mean "hosts"?',
+    ),
+    (
+        {"tail": "[[faults]]\nat = 1\naction = 'stop'\nhost = [1]\n"},
+        "faults[0].host: found [1]; expected a host, by id or name",
+    ),
     ({"tail": "[[faults]]\nat = 1\naction = 'cut'\nlink = 'a'\n"}, 'faults[0].link: found "a"; expected a list, [..]'),
     # unknown keys
     ({"run": "duration = 60\nwarmup = 5"}, 'run.warmup: found an unknown key; did you mean "warm_up"?'),
@@ -115,8 +133,10 @@ ONE_PROBLEM = [
     ({"hosts": ""}, "hosts.count: found nothing; add it (how many hosts), or hosts.names"),
     ({"mobility": 'model = "random_waypoint"'}, "mobility.area: found nothing; add it (m: width and height)"),
     ({"mobility": ""}, "mobility.area: found nothing; add it (m: width and height)"),
-    ({"mobility": "positions = [[3, 4], [5, 6], [7, 8]]\narea = [3, 4]"},
-     'mobility.area: found an unknown key; it is for model = "random_waypoint"'),
+    (
+        {"mobility": "positions = [[3, 4], [5, 6], [7, 8]]\narea = [3, 4]"},
+        'mobility.area: found an unknown key; it is for model = "random_waypoint"',
+    ),
     (
         {"tail": "[[faults]]\nat = 1\naction = 'stop'\n"},
         "faults[0].host: found nothing; add it (by id or name)",
@@ -147,8 +167,10 @@ ONE_PROBLEM = [
         "mobility.speed: found 2 to 1; expected the lower one first",
     ),
     ({"radio": "loss = 1.5"}, "radio.loss: found 1.5; expected 1 or less"),
-    ({"run": 'duration = 60\nworld = "moon"'},
-     'run.world: found "moon"; expected "sim", "netns", "hwsim" or "mininet"'),
+    (
+        {"run": 'duration = 60\nworld = "moon"'},
+        'run.world: found "moon"; expected "sim", "netns", "hwsim" or "mininet"',
+    ),
     (
         {"run": 'duration = 60\nworld = "mininet"', "radio": 'model = "log_distance"'},
         'radio.model: found "log_distance" in world "mininet", whose wmediumd has its own model of losses; use '
@@ -157,7 +179,7 @@ ONE_PROBLEM = [
     (
         {"run": 'duration = 60\nworld = "mininet"', "radio": "loss = 0.25"},
         'radio.loss: found 0.25 in world "mininet", whose wmediumd has none; use run.world = "hwsim", which uses '
-        'our medium',
+        "our medium",
     ),
     (
         {"run": 'duration = 60\nworld = "mininet"', "tail": '[[faults]]\nat = 5\naction = "cut"\nlink = [0, 1]\n'},
@@ -226,8 +248,10 @@ ONE_PROBLEM = [
         {"run": "duration = 60\nwindow = [10, 70]"},
         "run.window: found [10, 70]; expected a span within the run, [0, 60]",
     ),
-    ({"run": "duration = 60\ndeadline = 500"},
-     "run.deadline: found 500 in a run of 60 s; expected less than run.duration; both are in s"),
+    (
+        {"run": "duration = 60\ndeadline = 500"},
+        "run.deadline: found 500 in a run of 60 s; expected less than run.duration; both are in s",
+    ),
     ({"run": "duration = 60\nwindow = [-1, 7]"}, "run.window: found [-1, 7]; expected a span within the run, [0, 60]"),
     ({"hosts": 'count = 2\nnames = ["a"]'}, "hosts.count: found 2 together with 1 names; leave hosts.count out"),
     ({"hosts": 'names = ["a", "b", "a"]'}, 'hosts.names: found "a" twice; expected names that differ'),
@@ -242,8 +266,7 @@ ONE_PROBLEM = [
     ({"mobility": 'model = "static"\npositions = [[1, 2], [1, 2, 3], [1, 2]]'}, "expected the same number for all"),
     (
         {"node": 'tree = "none"\nstrategy = "subscription"'},
-        'node.strategy: found "subscription" with node.tree = "none", which keeps no links; '
-        'use node.tree = "maodv"',
+        'node.strategy: found "subscription" with node.tree = "none", which keeps no links; use node.tree = "maodv"',
     ),
     (
         {"node": 'strategy = "flood"'},
@@ -264,8 +287,10 @@ ONE_PROBLEM = [
         {"node": "hello_up = 5\nhello_window = 4"},
         "node.hello_up: found 5; expected at most node.hello_window = 4",
     ),
-    ({"node": "rto_min = 3"},
-     "node.rto_initial: found 0.3; expected a number from node.rto_min = 3 to node.rto_max = 0.5"),
+    (
+        {"node": "rto_min = 3"},
+        "node.rto_initial: found 0.3; expected a number from node.rto_min = 3 to node.rto_max = 0.5",
+    ),
     (
         {"radio": "base_rate = 1e6", "node": "base_rate = 6e6"},
         "node.base_rate: found 6e+06 with radio.base_rate = 1e+06; leave node.base_rate out to use the radio's",
@@ -425,9 +450,7 @@ def _with_trace(
     tmp_path, rest: str = "", duration: float = 60, hosts: str = "", trace: str = "t.movements"
 ) -> list[str]:
     (tmp_path / "t.movements").write_text("0 1 1 40 2 2\n0 3 3 40 4 4\n")
-    return _problems(
-        tmp_path, f'[run]\nduration = {duration}\n{hosts}\n[mobility]\ntrace = "{trace}"\n{rest}\n'
-    )
+    return _problems(tmp_path, f'[run]\nduration = {duration}\n{hosts}\n[mobility]\ntrace = "{trace}"\n{rest}\n')
 
 
 def test_missing_trace(tmp_path):
@@ -444,8 +467,7 @@ def test_trace_shorter_than_the_run(tmp_path):
     ]
     assert _with_trace(tmp_path, "start = 15", 30) == [
         "run.duration: found 30, but the trace lasts 25 s from mobility.start = 15 on; use at most 25, or a "
-        "longer trace "
-        + known
+        "longer trace " + known
     ]
     assert _with_trace(tmp_path, "start = 50", 30) == [
         "mobility.start: found 50 in a trace of 40 s; expected a time within the trace"
@@ -478,8 +500,7 @@ def test_trace_of_unknown_format(tmp_path):
     (tmp_path / "t.dat").write_text("0 1 1\n")
     (problem,) = _with_trace(tmp_path, trace="t.dat")
     assert problem.startswith(
-        'mobility.trace: found "t.dat", whose name does not indicate its format; '
-        'add format = "bonnmotion" or "ns2"'
+        'mobility.trace: found "t.dat", whose name does not indicate its format; add format = "bonnmotion" or "ns2"'
     )
     for missing in ("u.dat", "", "."):
         (problem,) = _with_trace(tmp_path, trace=missing)
@@ -490,9 +511,7 @@ def test_trace_of_unknown_format(tmp_path):
 
 def test_a_trace_and_a_model_exclude_each_other(tmp_path):
     (problem,) = _with_trace(tmp_path, duration=30, rest='model = "static"')
-    assert problem == (
-        "mobility.model: found an unknown key; give either a trace or a model, not both"
-    )
+    assert problem == ("mobility.model: found an unknown key; give either a trace or a model, not both")
 
 
 def test_tables_in_order_are_checked_beside_broken_ones(tmp_path):
@@ -500,4 +519,8 @@ def test_tables_in_order_are_checked_beside_broken_ones(tmp_path):
     text = _text({"run": "duration = 60\nwarm_up = 60", "radio": "range = '5'", "workload": "start = 60"})
     problems = _problems(tmp_path, text + "[[faults]]\nat = 1\nhost = 'eve'\naction = 'stop'\n")
     assert [problem.split(":")[0] for problem in problems] == [
-        "radio.range", "faults[0].host", "run.warm_up", "workload.start"]
+        "radio.range",
+        "faults[0].host",
+        "run.warm_up",
+        "workload.start",
+    ]

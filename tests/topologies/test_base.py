@@ -56,43 +56,72 @@ def test_bases_may_have_bases_in_other_folders_and_paths_are_those_of_the_file_t
     deep = folder / "deep" / "traces"
     deep.mkdir(parents=True)
     (deep / "two.movements.gz").write_bytes(gzip.compress(b"0 0 0 60 9 9\n0 5 5 60 1 1\n"))
-    (folder / "deep" / "walk.toml").write_text('base = "../park.toml"\n[mobility]\ntrace = '
-                                               '"traces/two.movements.gz"\n[hosts]\ncount = 2')
+    (folder / "deep" / "walk.toml").write_text(
+        'base = "../park.toml"\n[mobility]\ntrace = "traces/two.movements.gz"\n[hosts]\ncount = 2'
+    )
     found = load(folder, 'base = "deep/walk.toml"\n[run]\nduration = 30')
     assert found.mobility.trace == str(deep / "two.movements.gz") and len(found.movement()) == 2
 
 
-@pytest.mark.parametrize("text, kept", [
-    ('[mobility]\npositions = [[0, 0], [9, 9]]\n[hosts]\nnames = ["a", "b"]',
-     lambda s: s.names == ["a", "b"] and s.mobility.model == "static"),
-    ('[radio]\nmodel = "log_distance"', lambda s: s.radio.model == "log_distance"),
-    ('[radio]\nloss = 0.1', lambda s: (s.radio.range, s.radio.loss) == (150, 0.1)),
-    ('[mobility]\narea = [300, 300]', lambda s: s.mobility.area == (300, 300) and s.mobility.speed == (0.5, 2))])
+@pytest.mark.parametrize(
+    "text, kept",
+    [
+        (
+            '[mobility]\npositions = [[0, 0], [9, 9]]\n[hosts]\nnames = ["a", "b"]',
+            lambda s: s.names == ["a", "b"] and s.mobility.model == "static",
+        ),
+        ('[radio]\nmodel = "log_distance"', lambda s: s.radio.model == "log_distance"),
+        ("[radio]\nloss = 0.1", lambda s: (s.radio.range, s.radio.loss) == (150, 0.1)),
+        ("[mobility]\narea = [300, 300]", lambda s: s.mobility.area == (300, 300) and s.mobility.speed == (0.5, 2)),
+    ],
+)
 def test_a_table_of_another_kind_replaces_the_whole_table(folder, text, kept):
     assert kept(load(folder, f'base = "park.toml"\n{text}'))
 
 
-@pytest.mark.parametrize("base, said", [
-    ('"prak.toml"', 'mine.toml: base: found "prak.toml", which is not a file; did you mean park.toml?'),
-    ('"x/y.toml"', 'mine.toml: base: found "x/y.toml", which is not a file; give the path of a scenario, relative to '
-     'this file'),
-    ('"."', 'mine.toml: base: found ".", which is not a file; give the path of a scenario, relative to this file'),
-    ('""', 'mine.toml: base: found ""; give the path of a scenario, relative to this file'),
-    ('"a\\u0000b"', 'mine.toml: base: found "a\\u0000b"; give the path of a scenario, relative to this file'),
-    (f'"{"n" * 300}"',
-     f'mine.toml: base: found "{"n" * 56}..., which is not a file; give the path of a scenario, relative to this file'),
-    ("3", "mine.toml: base: found 3; give the path of a scenario, relative to this file"),
-    ('"mine.toml"', "mine.toml: base: found a circle: mine.toml extends mine.toml; leave out base in one of them"),
-    ('"one.toml"', "two.toml: base: found a circle: one.toml extends two.toml extends one.toml; leave out base in "
-     "one of them"),
-    ('"back.toml"', "back.toml: base: found a circle: mine.toml extends back.toml extends mine.toml; leave out base in "
-     "one of them"),
-    ('"loop.toml"', 'mine.toml: base: found "loop.toml", which is not a file; give the path of a scenario, relative to '
-     'this file'),
-    ('"torn.toml"', 'torn.toml: not TOML: ')])
+@pytest.mark.parametrize(
+    "base, said",
+    [
+        ('"prak.toml"', 'mine.toml: base: found "prak.toml", which is not a file; did you mean park.toml?'),
+        (
+            '"x/y.toml"',
+            'mine.toml: base: found "x/y.toml", which is not a file; give the path of a scenario, relative to '
+            "this file",
+        ),
+        ('"."', 'mine.toml: base: found ".", which is not a file; give the path of a scenario, relative to this file'),
+        ('""', 'mine.toml: base: found ""; give the path of a scenario, relative to this file'),
+        ('"a\\u0000b"', 'mine.toml: base: found "a\\u0000b"; give the path of a scenario, relative to this file'),
+        (
+            f'"{"n" * 300}"',
+            f'mine.toml: base: found "{"n" * 56}..., which is not a file; give the path of a scenario, '
+            "relative to this file",
+        ),
+        ("3", "mine.toml: base: found 3; give the path of a scenario, relative to this file"),
+        ('"mine.toml"', "mine.toml: base: found a circle: mine.toml extends mine.toml; leave out base in one of them"),
+        (
+            '"one.toml"',
+            "two.toml: base: found a circle: one.toml extends two.toml extends one.toml; leave out base in one of them",
+        ),
+        (
+            '"back.toml"',
+            "back.toml: base: found a circle: mine.toml extends back.toml extends mine.toml; leave out base in "
+            "one of them",
+        ),
+        (
+            '"loop.toml"',
+            'mine.toml: base: found "loop.toml", which is not a file; give the path of a scenario, relative to '
+            "this file",
+        ),
+        ('"torn.toml"', "torn.toml: not TOML: "),
+    ],
+)
 def test_what_is_no_base_is_one_sentence(folder, base, said):
-    for name, text in (("one", 'base = "two.toml"'), ("two", 'base = "one.toml"'), ("back", 'base = "mine.toml"'),
-                       ("torn", "[")):
+    for name, text in (
+        ("one", 'base = "two.toml"'),
+        ("two", 'base = "one.toml"'),
+        ("back", 'base = "mine.toml"'),
+        ("torn", "["),
+    ):
         (folder / f"{name}.toml").write_text(text)
     (folder / "loop.toml").symlink_to("loop.toml")
     [problem] = refused(folder, f"base = {base}")
@@ -111,5 +140,8 @@ def test_a_problem_names_the_file_that_has_the_key(folder):
     (folder / "wrong.toml").write_text('base = "park.toml"\n[run]\nwarm_up = -1\n[node]\nhello_intervall = 3')
     told = refused(folder, 'base = "wrong.toml"\n[hosts]\ncount = 0', {"node.replay_window": -1})
     assert sorted(problem.split(": found")[0] for problem in told) == [
-        "mine.toml: hosts.count", "mine.toml: node.replay_window", "wrong.toml: node.hello_intervall",
-        "wrong.toml: run.warm_up"]
+        "mine.toml: hosts.count",
+        "mine.toml: node.replay_window",
+        "wrong.toml: node.hello_intervall",
+        "wrong.toml: run.warm_up",
+    ]

@@ -111,8 +111,10 @@ def test_a_key_of_too_many_parts_is_told_before_it_is_read(tmp_path, key, line):
     (tmp_path / "x.toml").write_text(GOOD + "\n" + line.format(key))
     [problem] = outcome(tmp_path / "x.toml")
     number = GOOD.count("\n") + 2 + line.count("\n")
-    assert problem \
+    assert (
+        problem
         == f"{tmp_path}/x.toml: line {number}: found a key of more than 8 parts; give a scenario, whose keys have fewer"
+    )
 
 
 def test_what_only_looks_like_a_long_key_is_read(tmp_path):
@@ -226,8 +228,9 @@ def test_of_very_many_problems_only_those_are_put_into_words_that_are_read(tmp_p
 def test_what_is_twice_is_found_without_a_search_for_each(tmp_path):
     names = ", ".join(f'"n{k}"' for k in range(90_000))
     (tmp_path / "x.toml").write_text(GOOD.replace("count = 3", f'names = [{names}, "n89999"]'))
-    assert outcome(tmp_path / "x.toml") == [f'{tmp_path}/x.toml: hosts.names: found "n89999" twice; expected names '
-                                            'that differ']
+    assert outcome(tmp_path / "x.toml") == [
+        f'{tmp_path}/x.toml: hosts.names: found "n89999" twice; expected names that differ'
+    ]
 
 
 def test_a_key_of_megabytes_is_not_repeated(tmp_path):

@@ -14,8 +14,10 @@ CRASH = "[[faults]]\nat = 10\nhost = 'bob'\naction = 'crash'\n"
 
 def notes(tmp_path, log: str, tail: str = EVERYTHING, run: str = "", mobility: str = "area = [300, 200]") -> list[str]:
     (tmp_path / "log.csv").write_text(log)
-    (tmp_path / "x.toml").write_text(f"[run]\nduration = 60\n{run}\n[hosts]\nnames = ['ann', 'bob', 'cid']\n"
-                                     f"[mobility]\n{mobility}\n[workload]\nlog = 'log.csv'\n{tail}")
+    (tmp_path / "x.toml").write_text(
+        f"[run]\nduration = 60\n{run}\n[hosts]\nnames = ['ann', 'bob', 'cid']\n"
+        f"[mobility]\n{mobility}\n[workload]\nlog = 'log.csv'\n{tail}"
+    )
     scenario = topologies.load(tmp_path / "x.toml")
     runner.check(scenario)
     return [note for note in runner.notes(scenario) if not note.startswith("mobility.trace")]
@@ -24,50 +26,98 @@ def notes(tmp_path, log: str, tail: str = EVERYTHING, run: str = "", mobility: s
 PLAIN = "time,host,kind,value\n12,bob,temp,21.5\n14,cid,temp,-3\n"
 
 
-@pytest.mark.parametrize("log", [
-    PLAIN, "time,host,open\n12,bob,true\n14,cid,false\n", "time,host,room:text,off:text\n12,bob,007,TRUE\n",
-    "time,host,address,version\n12,bob,10.0.0.1,1.2.3\n", "time,host,v\n12,bob,0\n13,bob,0.5\n14,bob,-0\n"])
+@pytest.mark.parametrize(
+    "log",
+    [
+        PLAIN,
+        "time,host,open\n12,bob,true\n14,cid,false\n",
+        "time,host,room:text,off:text\n12,bob,007,TRUE\n",
+        "time,host,address,version\n12,bob,10.0.0.1,1.2.3\n",
+        "time,host,v\n12,bob,0\n13,bob,0.5\n14,bob,-0\n",
+    ],
+)
 def test_nothing_is_told_of_a_plain_log(tmp_path, log):
     assert notes(tmp_path, log) == []
 
 
-@pytest.mark.parametrize(("column", "cells", "told"), [
-    ("open", "TRUE FALSE", '"TRUE" in line 2 of the column "open" is read as a text; write true and false for truths'),
-    ("room", "hall NULL", '"NULL" in line 3 of the column "room" (1 in all) is read as a text, not as a missing value'),
-    ("open", "true NA", '"NA" in line 3 of the column "open" (1 in all) is read as a text, not as a missing value'),
-    ("room", "007 12", '"007" in line 2 of the column "room" is read as a number, 7; call it room:text'),
-    ("v", '"21,5" "1,234"', '"21,5" in line 2 of the column "v" is read as a text; write numbers such as 1234.5'),
-    ("v", "5% 7%", '"5%" in line 2 of the column "v" is read as a text'), ("v", "\u22125 3,", None),
-])
+@pytest.mark.parametrize(
+    ("column", "cells", "told"),
+    [
+        (
+            "open",
+            "TRUE FALSE",
+            '"TRUE" in line 2 of the column "open" is read as a text; write true and false for truths',
+        ),
+        (
+            "room",
+            "hall NULL",
+            '"NULL" in line 3 of the column "room" (1 in all) is read as a text, not as a missing value',
+        ),
+        ("open", "true NA", '"NA" in line 3 of the column "open" (1 in all) is read as a text, not as a missing value'),
+        ("room", "007 12", '"007" in line 2 of the column "room" is read as a number, 7; call it room:text'),
+        ("v", '"21,5" "1,234"', '"21,5" in line 2 of the column "v" is read as a text; write numbers such as 1234.5'),
+        ("v", "5% 7%", '"5%" in line 2 of the column "v" is read as a text'),
+        ("v", "\u22125 3,", None),
+    ],
+)
 def test_cells_as_other_programs_write_them_are_told(tmp_path, column, cells, told):
     if told is None:  # a minus sign that is none of ASCII
-        assert any('"\u22125" in line 2 of the column "v" is read as a text' in note
-                   for note in notes(tmp_path, "time,host,v\n12,bob,\u22125\n"))
+        assert any(
+            '"\u22125" in line 2 of the column "v" is read as a text' in note
+            for note in notes(tmp_path, "time,host,v\n12,bob,\u22125\n")
+        )
         return
     first, second = cells.split(" ")
     [note] = notes(tmp_path, f"time,host,{column}\n12,bob,{first}\n13,cid,{second}\n")
     assert note.startswith(f"workload.log: {told}")
 
 
-@pytest.mark.parametrize(("log", "more", "told"), [
-    ("time,host,kind\n12,bob, temp\n", {},
-     'workload.log: " temp" in line 2 of the column "kind" (1 in all) is read as a text, with its blanks'),
-    ("time,host,kind\n12,bob,a\n12,bob,a\n", {},
-     "workload.log: 1 of its 2 rows is the same as another (line 3, like line 2)"),
-    ("time,host,kind\n12,bob,a\n30,cid,a\n9,bob,a\n", {},
-     "workload.log: line 4 has an earlier time than the row of its host before it"),
-    (PLAIN, {"run": "warm_up = 20"}, "workload.log: all of its rows are outside 20 to 50 s, so none is measured"),
-    (PLAIN, {"tail": EVERYTHING + CRASH},
-     'workload.log: 1 of its rows is due while host 1 ("bob") is down by [[faults]]'),
-    ("time,host,kind\n12,ann,a\n13,bob,a\n12,bob,b\n12,cid,a\n", {"tail": EVERYTHING},
-     "workload.log: 3 hosts publish at one time, 12 s"),
-    (PLAIN, {"tail": EVERYTHING.replace("*", "value > 0")},
-     "workload.log: 1 of its 2 rows matches no subscription (the first at 14 s)"),
-    (PLAIN, {"tail": EVERYTHING.replace("ann", "bob").replace("*", "value > 0")},
-     "workload.subscribe[0]: only its own host publishes what matches value > 0"),
-    (PLAIN, {"tail": EVERYTHING + "at = 10\n"},
-     "workload.subscribe[0]: every row of the log that matches * is published less than run.grace = 5 s"),
-])
+@pytest.mark.parametrize(
+    ("log", "more", "told"),
+    [
+        (
+            "time,host,kind\n12,bob, temp\n",
+            {},
+            'workload.log: " temp" in line 2 of the column "kind" (1 in all) is read as a text, with its blanks',
+        ),
+        (
+            "time,host,kind\n12,bob,a\n12,bob,a\n",
+            {},
+            "workload.log: 1 of its 2 rows is the same as another (line 3, like line 2)",
+        ),
+        (
+            "time,host,kind\n12,bob,a\n30,cid,a\n9,bob,a\n",
+            {},
+            "workload.log: line 4 has an earlier time than the row of its host before it",
+        ),
+        (PLAIN, {"run": "warm_up = 20"}, "workload.log: all of its rows are outside 20 to 50 s, so none is measured"),
+        (
+            PLAIN,
+            {"tail": EVERYTHING + CRASH},
+            'workload.log: 1 of its rows is due while host 1 ("bob") is down by [[faults]]',
+        ),
+        (
+            "time,host,kind\n12,ann,a\n13,bob,a\n12,bob,b\n12,cid,a\n",
+            {"tail": EVERYTHING},
+            "workload.log: 3 hosts publish at one time, 12 s",
+        ),
+        (
+            PLAIN,
+            {"tail": EVERYTHING.replace("*", "value > 0")},
+            "workload.log: 1 of its 2 rows matches no subscription (the first at 14 s)",
+        ),
+        (
+            PLAIN,
+            {"tail": EVERYTHING.replace("ann", "bob").replace("*", "value > 0")},
+            "workload.subscribe[0]: only its own host publishes what matches value > 0",
+        ),
+        (
+            PLAIN,
+            {"tail": EVERYTHING + "at = 10\n"},
+            "workload.subscribe[0]: every row of the log that matches * is published less than run.grace = 5 s",
+        ),
+    ],
+)
 def test_rows_that_count_for_nobody_are_told(tmp_path, log, more, told):
     assert any(note.startswith(told) for note in notes(tmp_path, log, **more))
 
@@ -75,8 +125,11 @@ def test_rows_that_count_for_nobody_are_told(tmp_path, log, more, told):
 def test_times_of_the_trace_in_a_log_are_told(tmp_path):
     (tmp_path / "t.movements").write_text("".join(f"0 0 {y} 200 90 {y}\n" for y in (0, 30, 60)))
     (tmp_path / "log.csv").write_text(PLAIN)
-    (tmp_path / "x.toml").write_text("[run]\nduration = 60\n[mobility]\ntrace = 't.movements'\nstart = 10\n"
-                                     "[workload]\nlog = 'log.csv'\n[hosts]\nnames = ['ann', 'bob', 'cid']\n"
-                                     + EVERYTHING)
-    assert ("mobility.start: all times of the scenario are relative to it: the first row of workload.log = 12 is 22 s "
-            "of the trace" in runner.notes(topologies.load(tmp_path / "x.toml")))
+    (tmp_path / "x.toml").write_text(
+        "[run]\nduration = 60\n[mobility]\ntrace = 't.movements'\nstart = 10\n"
+        "[workload]\nlog = 'log.csv'\n[hosts]\nnames = ['ann', 'bob', 'cid']\n" + EVERYTHING
+    )
+    assert (
+        "mobility.start: all times of the scenario are relative to it: the first row of workload.log = 12 is 22 s "
+        "of the trace" in runner.notes(topologies.load(tmp_path / "x.toml"))
+    )

@@ -13,7 +13,7 @@ from topologies.naming import Naming, NoHost
 
 NODES = (1, 2, 5)  # whose ids are 0, 1 and 2
 PLACES = {  # everywhere that a scenario names a host
-    "workload.publish[0].hosts[0]": '[[workload.publish]]\nhosts = [{}]\nevent = {{ a = 1 }}\n',
+    "workload.publish[0].hosts[0]": "[[workload.publish]]\nhosts = [{}]\nevent = {{ a = 1 }}\n",
     "workload.subscribe[0].hosts[0]": "[[workload.subscribe]]\nhosts = [{}]\nfilter = 'a exists'\n",
     "workload.roam[0]": "[workload]\nroam = [{}]\n",
     "faults[0].host": '[[faults]]\nat = 1\nhost = {}\naction = "crash"\n',
@@ -88,16 +88,19 @@ def test_beyond_the_last_host_a_number_is_no_riddle(tmp_path):
 
 def test_two_tables_for_one_host_and_a_host_twice_in_a_list_are_refused(tmp_path):
     with pytest.raises(topologies.ScenarioError, match=r"hosts\.1: found a second table for host 1"):
-        scenario(tmp_path, '[hosts.b]\nnode = true\n[hosts.1]\nnode = false\n', 'names = ["a", "b", "c"]',
-                 nodes=(0, 1, 2))
+        scenario(
+            tmp_path, "[hosts.b]\nnode = true\n[hosts.1]\nnode = false\n", 'names = ["a", "b", "c"]', nodes=(0, 1, 2)
+        )
     for table in ("publish]]\nevent = { a = 1 }", "subscribe]]\nfilter = 'a exists'"):
         with pytest.raises(topologies.ScenarioError, match=r'hosts: found host 0 \("a"\) twice; give each host once'):
             scenario(tmp_path, f'[[workload.{table}\nhosts = [0, "a"]\n', 'names = ["a", "b", "c"]', nodes=(0, 1, 2))
 
 
 def test_names_that_go_against_the_traces_own_are_refused(tmp_path):
-    with pytest.raises(topologies.ScenarioError,
-                       match='hosts.names: found "2" for the trace\'s host "1", but the trace has another host'):
+    with pytest.raises(
+        topologies.ScenarioError,
+        match='hosts.names: found "2" for the trace\'s host "1", but the trace has another host',
+    ):
         scenario(tmp_path, "", 'names = ["2", "1", "5"]')
     assert scenario(tmp_path, "", 'names = ["ann", "ben"]').names == ["ann", "ben"]
 
@@ -130,12 +133,19 @@ def test_a_number_at_the_end_of_another_hosts_name_is_refused_wherever_it_stands
     with pytest.raises(topologies.ScenarioError) as caught:
         scenario(tmp_path, tail.format(1), PIS, nodes=(0, 1, 2))
     [problem] = caught.value.problems
-    assert f'cars.toml: {place}: found 1, which is the id of host "pi2" and the number in the name of host "pi1"; ' \
+    assert (
+        f'cars.toml: {place}: found 1, which is the id of host "pi2" and the number in the name of host "pi1"; '
         in problem
+    )
     assert '"pi1" or "pi2", whichever is meant' in problem
     for name, host in (("pi1", 0), ("pi2", 1)):
-        assert meant(scenario(tmp_path, tail.format(name if place == "hosts.1" else f'"{name}"'), PIS, nodes=(0, 1, 2)),
-                     place) == host
+        assert (
+            meant(
+                scenario(tmp_path, tail.format(name if place == "hosts.1" else f'"{name}"'), PIS, nodes=(0, 1, 2)),
+                place,
+            )
+            == host
+        )
     found = scenario(tmp_path, tail.format(1), PIS + '\nnumbers = "ids"', nodes=(0, 1, 2))
     assert meant(found, place) == 1
     (tmp_path / "again.toml").write_text(found.to_toml())
@@ -168,9 +178,20 @@ def test_an_id_that_is_the_number_of_another_host(names, value, ways):
         Naming(names).host(value)
 
 
-@pytest.mark.parametrize("names", [["gate", "pi1", "pi2"], ["a0", "a1", "b0", "b1"], ["a", "b"], ["pi7", "pi8"],
-                                   ["0", "1"], ["x00", "x01"], ["0-north", "1-south"],
-                                   ["a-5ghz", "b-5ghz", "c", "d", "e", "f"], ["pi0.lan1", "pi1.lan1"]])
+@pytest.mark.parametrize(
+    "names",
+    [
+        ["gate", "pi1", "pi2"],
+        ["a0", "a1", "b0", "b1"],
+        ["a", "b"],
+        ["pi7", "pi8"],
+        ["0", "1"],
+        ["x00", "x01"],
+        ["0-north", "1-south"],
+        ["a-5ghz", "b-5ghz", "c", "d", "e", "f"],
+        ["pi0.lan1", "pi1.lan1"],
+    ],
+)
 def test_ids_that_nobody_takes_for_another_host_need_no_word(names):
     naming = Naming(names)
     assert not naming.muddled and [naming.host(host) for host in range(len(names))] == list(range(len(names)))
@@ -178,8 +199,10 @@ def test_ids_that_nobody_takes_for_another_host_need_no_word(names):
 
 def test_the_command_line_refuses_the_number_of_another_host_too(tmp_path, capsys):
     (tmp_path / "scenario.toml").write_text(scenario(tmp_path, "", PIS, nodes=(0, 1, 2)).to_toml())
-    with pytest.raises(UserError, match='found 1, which is the id of host "pi2" and the number in the name of host '
-                       '"pi1"; use "pi1" or "pi2"'):
+    with pytest.raises(
+        UserError,
+        match='found 1, which is the id of host "pi2" and the number in the name of host "pi1"; use "pi1" or "pi2"',
+    ):
         hosts.host_of(tmp_path, "1")
     assert hosts.host_of(tmp_path, "0") == hosts.host_of(tmp_path, "pi1") == 0
     assert 'this is of host 1 ("pi2")' in hosts.whose(tmp_path / "captures" / "1.pcap")

@@ -309,8 +309,9 @@ def test_nothing_is_told_of_links_between_hosts_in_range(tmp_path):
     assert notes(tmp_path, NEAR_LINK, mobility=FAR) == []
 
 
-@pytest.mark.parametrize("tail", ["", FLOW, "[workload]\nroam = [2]\n",
-                                  '[node]\nrecovery = "combined"\ngossip_interval = 2\n'])
+@pytest.mark.parametrize(
+    "tail", ["", FLOW, "[workload]\nroam = [2]\n", '[node]\nrecovery = "combined"\ngossip_interval = 2\n']
+)
 def test_nothing_is_told_of_what_is_plain(tmp_path, tail):
     assert notes(tmp_path, tail) == []
 
@@ -333,8 +334,10 @@ def test_many_events_at_one_instant_are_told_and_can_be_spread(tmp_path, tail, t
 
 
 def test_spread_hosts_begin_one_after_the_other_whoever_drives_them(tmp_path):
-    notes(tmp_path, WANT + "[[workload.publish]]\nhosts = [2, 0, 1]\nat = 10\nevery = 6\nspread = 6\nuntil = 20\nevent "
-          "= { a = 2 }")
+    notes(
+        tmp_path,
+        WANT + "[[workload.publish]]\nhosts = [2, 0, 1]\nat = 10\nevery = 6\nspread = 6\nuntil = 20\nevent = { a = 2 }",
+    )
     scenario = topologies.load(tmp_path / "odd.toml")
     for only in (None, [2], [0], [1]):
         clock, seen = Clock(), []
@@ -357,8 +360,10 @@ def test_spread_hosts_begin_one_after_the_other_whoever_drives_them(tmp_path):
 def test_a_trace_with_more_hosts_or_with_names_that_cannot_be_is_told(tmp_path):
     (tmp_path / "t.movements").write_text("0 1 1 90 20 20\n0 3 3 90 40 40\n0 3 3 90 50 40\n")
     trace = '[mobility]\ntrace = "t.movements"\n'
-    assert any(note.startswith("hosts: the first 2 of the 3 hosts of the trace")
-               for note in notes(tmp_path, hosts="count = 2", mobility=trace))
+    assert any(
+        note.startswith("hosts: the first 2 of the 3 hosts of the trace")
+        for note in notes(tmp_path, hosts="count = 2", mobility=trace)
+    )
     assert notes(tmp_path, mobility=trace) == []
 
 
@@ -366,8 +371,10 @@ def test_the_manifest_keeps_the_notes_for_the_report_as_far_as_there_is_room(tmp
     notes(tmp_path, "[node]\ngossip_interval = 2")
     out = runner.run(topologies.load(tmp_path / "odd.toml", {"run.duration": 12, "run.deadline": 2}), tmp_path / "run")
     [kept] = json.loads((out / "manifest.json").read_text())["notes"]
-    assert kept == "node.gossip_interval: has no effect without node.recovery = " \
-        "\"push\", \"subscriber_pull\", \"publisher_pull\" or \"combined\""
+    assert (
+        kept == "node.gossip_interval: has no effect without node.recovery = "
+        '"push", "subscriber_pull", "publisher_pull" or "combined"'
+    )
     from analysis import run as runs
 
     assert kept in runs.read(out).notes

@@ -80,9 +80,7 @@ def test_overrides_under_dotted_keys_and_as_tables(tmp_path):
     )
     assert (scenario.run.seed, scenario.radio.range, scenario.node.hello_interval) == (7, 80.0, 2.0)
     assert (scenario.mobility.start, scenario.mobility.area) == ("classic", (300.0, 200.0))
-    with pytest.raises(
-        topologies.ScenarioError, match=r"run\.sed: found an unknown key; did you mean \"seed\""
-    ):
+    with pytest.raises(topologies.ScenarioError, match=r"run\.sed: found an unknown key; did you mean \"seed\""):
         load(tmp_path, BASE, {"run.sed": 7})
 
 
@@ -121,18 +119,14 @@ event = { a = 1 }
 
 
 def test_static_places(tmp_path):
-    scenario = load(
-        tmp_path, '[run]\nduration = 20\n[mobility]\nmodel = "static"\npositions = [[0, 0], [5.5, 1]]\n'
-    )
+    scenario = load(tmp_path, '[run]\nduration = 20\n[mobility]\nmodel = "static"\npositions = [[0, 0], [5.5, 1]]\n')
     movement = scenario.movement()
     assert (len(movement), movement.duration) == (2, 20.0)
     assert movement.positions(13.0).tolist() == [[0, 0], [5.5, 1]]
 
 
 def test_random_waypoint_follows_the_seed(tmp_path):
-    one, same, other = (
-        load(tmp_path, BASE, {"run.seed": seed}).movement().positions(30.0) for seed in (1, 1, 2)
-    )
+    one, same, other = (load(tmp_path, BASE, {"run.seed": seed}).movement().positions(30.0) for seed in (1, 1, 2))
     assert (one == same).all() and (one != other).any()
 
 
@@ -151,13 +145,10 @@ def test_a_trace_is_cut_to_the_run(tmp_path):
 
 
 def test_all_hosts_of_a_trace_by_default_with_its_names(tmp_path):
-    (tmp_path / "x.scen").write_text(
-        '$node_(6) set X_ 1\n$node_(9) set X_ 7\n$ns_ at 0 "$node_(9) setdest 99 0 1"\n'
-    )
+    (tmp_path / "x.scen").write_text('$node_(6) set X_ 1\n$node_(9) set X_ 7\n$ns_ at 0 "$node_(9) setdest 99 0 1"\n')
     scenario = load(
         tmp_path,
-        '[run]\nduration = 60\n[mobility]\ntrace = "x.scen"\n'
-        '[[faults]]\nat = 1\nhost = "9"\naction = "stop"\n',
+        '[run]\nduration = 60\n[mobility]\ntrace = "x.scen"\n[[faults]]\nat = 1\nhost = "9"\naction = "stop"\n',
     )
     assert (scenario.names, scenario.mobility.format, scenario.faults[0].host) == (["6", "9"], "ns2", 1)
     assert scenario.movement().names == ["6", "9"]
@@ -173,17 +164,13 @@ def test_a_changed_trace_is_read_again(tmp_path):
 @pytest.mark.parametrize("start", [0, 17.3])
 def test_a_run_repeats_from_its_own_directory(tmp_path, start):
     """The copy of the movement and the resolved scenario give the same movement bit by bit."""
-    mobility.write(
-        mobility.random_waypoint(4, (90, 90), (1, 2), (0, 9), 90.7, seed=4), tmp_path / "t.ns_movements"
-    )
+    mobility.write(mobility.random_waypoint(4, (90, 90), (1, 2), (0, 9), 90.7, seed=4), tmp_path / "t.ns_movements")
     first = load(tmp_path, f'[run]\nduration = 60.1\n[mobility]\ntrace = "t.ns_movements"\nstart = {start}\n')
     out = tmp_path / "out"
     out.mkdir()
     mobility.write(first.movement(), out / "trace.movements.gz")
     again = load(out, first.to_toml("trace.movements.gz"), name="scenario.toml")
-    assert again.mobility == Trace(
-        trace=str((out / "trace.movements.gz").resolve()), format="bonnmotion", start=0.0
-    )
+    assert again.mobility == Trace(trace=str((out / "trace.movements.gz").resolve()), format="bonnmotion", start=0.0)
     assert again.model_copy(update={"mobility": first.mobility}) == first
     for one, other in zip(first.movement().trajectories, again.movement().trajectories):
         assert (one.times == other.times).all() and (one.points == other.points).all()
@@ -325,8 +312,9 @@ def test_notes_say_what_is_in_order_and_perhaps_not_meant(tmp_path):
     assert notes(far) == [reach.format(196)]
     told, warning = notes(far + "data_sensitivity = -80\n")
     assert told == reach.format(94)
-    assert warning.startswith("radio.data_sensitivity: -80 dBm with sensitivity = -88: beacons make neighbors "
-                              "between 94 ")
+    assert warning.startswith(
+        "radio.data_sensitivity: -80 dBm with sensitivity = -88: beacons make neighbors between 94 "
+    )
     assert notes(far + "reference_distance = 10\n")[0].startswith("radio: half")
     near = notes(far + "reference_distance = 50\n")[0]
     assert near.startswith("radio.reference_distance: 50 m: closer hosts are received no more strongly")
@@ -338,5 +326,7 @@ def test_notes_say_what_is_in_order_and_perhaps_not_meant(tmp_path):
     assert "nothing is published" in note
     [note] = notes("[workload]\npublish_interval = 0\n")
     assert "nothing is published" in note
-    assert notes("[[workload.subscribe]]\nfilter = 'a exists'\n[[workload.publish]]\nhosts = [0]\nevent = { a = "
-                 "1 }\n") == []
+    assert (
+        notes("[[workload.subscribe]]\nfilter = 'a exists'\n[[workload.publish]]\nhosts = [0]\nevent = { a = 1 }\n")
+        == []
+    )

@@ -5,6 +5,7 @@ node.py by what they are about, unlikely.py on workloads that are hardly meant, 
 reads. Notes that need the node's filter
 language are in emulation/workload.py. `emulation.runner.notes` has both, for `check`, the run and its report.
 """
+
 from __future__ import annotations
 
 from topologies import idle
@@ -19,5 +20,7 @@ __all__ = ["few", "notes"]
 def notes(scenario: Scenario) -> list[str]:
     """Sentences "key: what was found; what to do"; none of them stops the scenario from running."""
     kinds = [kind(scenario) for about in (radio, run, places, workload, unlikely, node) for kind in about.KINDS]
-    return [*map(one_line, trace.remarks(scenario)),
-            *(note for kind in (*kinds, idle.notes(scenario)) for note in few(kind))]
+    return [
+        *map(one_line, trace.remarks(scenario)),
+        *(note for kind in (*kinds, idle.notes(scenario)) for note in few(kind)),
+    ]

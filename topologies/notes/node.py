@@ -1,4 +1,5 @@
 """Notes on settings of nodes with which a part never does its work, and on faults."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -36,24 +37,36 @@ def _node(scenario: Scenario) -> Iterator[str]:
     node, duration = scenario.node, scenario.run.duration
     first = node.hello_interval * node.hello_up
     if duration / 2 <= first < duration and not scenario.run.is_short:
-        yield (f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s make a neighbor, but the "
-               f"run lasts {duration:g} s: there are no neighbors before {first:g} s")
+        yield (
+            f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s make a neighbor, but the "
+            f"run lasts {duration:g} s: there are no neighbors before {first:g} s"
+        )
     if node.hello_interval < MANY_NEIGHBORS * FRAME:
-        yield (f"node.hello_interval: {node.hello_interval:g} s, so the beacons of {MANY_NEIGHBORS} hosts in range of "
-               "each other fill the air")
+        yield (
+            f"node.hello_interval: {node.hello_interval:g} s, so the beacons of {MANY_NEIGHBORS} hosts in range of "
+            "each other fill the air"
+        )
     if node.tree != "none" and node.ack_delay >= node.rto_max:
-        yield (f"node.ack_delay: {node.ack_delay:g} s, but what is not acknowledged within rto_max = {node.rto_max:g} "
-               "s is retransmitted: everything is sent twice, or the link is given up")
+        yield (
+            f"node.ack_delay: {node.ack_delay:g} s, but what is not acknowledged within rto_max = {node.rto_max:g} "
+            "s is retransmitted: everything is sent twice, or the link is given up"
+        )
     if scenario.workload.roam and node.client_age < node.handoff_wait:
-        yield (f"node.client_age: {node.client_age:g} s, but a new broker waits handoff_wait = {node.handoff_wait:g} s "
-               "for old ones, so events are dropped meanwhile")
+        yield (
+            f"node.client_age: {node.client_age:g} s, but a new broker waits handoff_wait = {node.handoff_wait:g} s "
+            "for old ones, so events are dropped meanwhile"
+        )
     if first >= duration:
-        yield (f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s make a neighbor, but the "
-               f"run lasts {duration:g} s: "
-               "there are no neighbors")
+        yield (
+            f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s make a neighbor, but the "
+            f"run lasts {duration:g} s: "
+            "there are no neighbors"
+        )
     if node.tree != "none" and node.channel_give_up <= node.rto_initial:
-        yield (f"node.channel_give_up: {node.channel_give_up:g} s, but the first retransmission comes after "
-               f"rto_initial = {node.rto_initial:g} s, so a link ends at the first loss")
+        yield (
+            f"node.channel_give_up: {node.channel_give_up:g} s, but the first retransmission comes after "
+            f"rto_initial = {node.rto_initial:g} s, so a link ends at the first loss"
+        )
     idle_keys = set(idle.keys(scenario))
     for key, then in _NEVER.items():
         value = getattr(node, key)
@@ -61,9 +74,11 @@ def _node(scenario: Scenario) -> Iterator[str]:
             yield f"node.{key}: {value:g} s in a run of {duration:g} s: {then}"
     warm_up = scenario.run.warm_up
     if warm_up and not scenario.run.is_short and node.traffic_interval > (duration - warm_up) * MOST_COARSE:
-        yield (f"node.traffic_interval: {node.traffic_interval:g} s, but {duration - warm_up:g} s are measured: "
-               f"traffic counts at the end of such an interval, so part of the warm-up ({warm_up:g} s) counts as sent "
-               "after it")
+        yield (
+            f"node.traffic_interval: {node.traffic_interval:g} s, but {duration - warm_up:g} s are measured: "
+            f"traffic counts at the end of such an interval, so part of the warm-up ({warm_up:g} s) counts as sent "
+            "after it"
+        )
 
 
 def _recovery(scenario: Scenario) -> Iterator[str]:
@@ -72,15 +87,19 @@ def _recovery(scenario: Scenario) -> Iterator[str]:
     if node.recovery == "none":
         return
     if node.cache_lifetime < node.gossip_interval:
-        yield (f"node.cache_lifetime: {node.cache_lifetime:g} s is less than a round (gossip_interval = "
-               f"{node.gossip_interval:g} s), so most events "
-               "are gone before anybody asks for them")
+        yield (
+            f"node.cache_lifetime: {node.cache_lifetime:g} s is less than a round (gossip_interval = "
+            f"{node.gossip_interval:g} s), so most events "
+            "are gone before anybody asks for them"
+        )
     if node.gossip_interval >= duration:
         yield f"node.gossip_interval: {node.gossip_interval:g} s in a run of {duration:g} s, so no round takes place"
     elif node.lost_patience < node.gossip_interval:
-        yield (f"node.lost_patience: {node.lost_patience:g} s is less than a round (gossip_interval = "
-               f"{node.gossip_interval:g} s), so most "
-               "lost events are given up before anybody asks for them")
+        yield (
+            f"node.lost_patience: {node.lost_patience:g} s is less than a round (gossip_interval = "
+            f"{node.gossip_interval:g} s), so most "
+            "lost events are given up before anybody asks for them"
+        )
     if node.gossip_forward == 0 and node.recovery != "publisher_pull":
         yield "node.gossip_forward: 0, so gossip ends at the first broker"
 
@@ -92,23 +111,31 @@ def _faults(scenario: Scenario) -> Iterator[str]:
             first.setdefault(fault.host, fault)
     late = [host for host, fault in first.items() if fault.action == "start"]
     if late:
-        yield f"faults: {named(scenario, sorted(late))} {'is' if len(late) == 1 else 'are'} absent before the first " \
-            "\"start\""
+        yield (
+            f"faults: {named(scenario, sorted(late))} {'is' if len(late) == 1 else 'are'} absent before the first "
+            '"start"'
+        )
     twice = Counter((fault.host, fault.at) for fault in scenario.faults if isinstance(fault, HostFault))
     for (host, at), times in twice.items():
         if times > 1:
-            yield f"faults: {times} affect {scenario.naming.who(host)} at one time, " \
+            yield (
+                f"faults: {times} affect {scenario.naming.who(host)} at one time, "
                 f"{at:g} s; they apply in the order of the file"
+            )
     links = Counter((frozenset(fault.link), fault.at) for fault in scenario.faults if isinstance(fault, LinkFault))
     for (link, at), times in links.items():
         if times > 1:
-            yield f"faults: {times} affect the link between {named(scenario, sorted(link))} at one time, {at:g} s; " \
+            yield (
+                f"faults: {times} affect the link between {named(scenario, sorted(link))} at one time, {at:g} s; "
                 "they apply in the order of the file"
+            )
     cut = {(link.from_, link.to) for link in scenario.radio.links if link.loss >= 1}
     for k, fault in enumerate(scenario.faults):
         if isinstance(fault, LinkFault) and {fault.link, fault.link[::-1]} <= cut:
-            yield f"faults[{k}]: no frame passes between {named(scenario, fault.link)} " \
+            yield (
+                f"faults[{k}]: no frame passes between {named(scenario, fault.link)} "
                 "anyway, because of radio.links, so it has no effect; leave one of them out"
+            )
 
 
 KINDS = (_node, _recovery, _faults)

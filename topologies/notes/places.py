@@ -1,4 +1,5 @@
 """Notes on where hosts are, and on who is ever in range of whom."""
+
 from __future__ import annotations
 
 import math
@@ -31,12 +32,14 @@ def _places(scenario: Scenario) -> Iterator[str]:
     if isinstance(motion, RandomWaypoint) and len(scenario.names) > 1:
         disk = not isinstance(radio, LogDistanceRadio)
         reach = half_range(radio, radio.sensitivity) if isinstance(radio, LogDistanceRadio) else radio.range
-        near = (len(scenario.names) - 1) * math.pi * reach ** 2 / (motion.area[0] * motion.area[1])
+        near = (len(scenario.names) - 1) * math.pi * reach**2 / (motion.area[0] * motion.area[1])
         # which is told by itself
         mute = isinstance(radio, LogDistanceRadio) and radio.tx_power - radio.reference_loss < radio.sensitivity
         if near < FEWEST and not mute:
-            yield (f"{'radio.range' if disk else 'radio'}: {reach:.5g} m in an area of {motion.area[0]:g} m x "
-                   f"{motion.area[1]:g} m gives a host {near:.2g} neighbors on average")
+            yield (
+                f"{'radio.range' if disk else 'radio'}: {reach:.5g} m in an area of {motion.area[0]:g} m x "
+                f"{motion.area[1]:g} m gives a host {near:.2g} neighbors on average"
+            )
     if not isinstance(motion, Static):
         return
     same = Counter(motion.positions)
@@ -52,8 +55,10 @@ def _places(scenario: Scenario) -> Iterator[str]:
     most, said = farthest(radio)
     nearest = cKDTree(points).query(points, k=2)[0][:, 1]
     if len(alone := np.flatnonzero(nearest > most)):
-        yield (f"mobility.positions: {named(scenario, alone.tolist())} {'is' if len(alone) == 1 else 'are'} out of "
-               f"range of everybody ({said}, the nearest at {nearest[alone].min():g} m)")
+        yield (
+            f"mobility.positions: {named(scenario, alone.tolist())} {'is' if len(alone) == 1 else 'are'} out of "
+            f"range of everybody ({said}, the nearest at {nearest[alone].min():g} m)"
+        )
 
 
 def _model(scenario: Scenario) -> Iterator[str]:
@@ -80,13 +85,16 @@ def _trace(scenario: Scenario) -> Iterator[str]:
     absent = [host for host, way in enumerate(whole.trajectories[:count]) if not way.always_present]
     never = [host for host in absent if _never_there(whole.trajectories[host], start, end)]
     if never:
-        yield f"mobility.trace: {named(scenario, never)} {'is' if len(never) == 1 else 'are'} absent during the " \
-            "whole run"
+        yield (
+            f"mobility.trace: {named(scenario, never)} {'is' if len(never) == 1 else 'are'} absent during the whole run"
+        )
     for k, fault in enumerate(scenario.faults):
         for host in (fault.host,) if isinstance(fault, HostFault) else fault.link:
             if host in absent and host not in never and not whole.trajectories[host].present(start + fault.at):
-                yield f"faults[{k}]: affects {scenario.naming.who(host)} at {fault.at:g} " \
+                yield (
+                    f"faults[{k}]: affects {scenario.naming.who(host)} at {fault.at:g} "
                     "s, when it is absent in the trace"
+                )
 
 
 def _never_there(way: Trajectory, start: float, end: float) -> bool:
@@ -112,12 +120,16 @@ def _alone(scenario: Scenario, movement: Movement) -> Iterator[str]:
     key = "mobility.trace" if isinstance(scenario.mobility, Trace) else "mobility.name"
     met = movement.met(most, MOST_LOOKS)
     if met is None:
-        yield (f"{key}: {len(movement):,} hosts, so it would take too long to find out who is ever in range "
-               f"of whom ({said}); not "
-               "checked")
+        yield (
+            f"{key}: {len(movement):,} hosts, so it would take too long to find out who is ever in range "
+            f"of whom ({said}); not "
+            "checked"
+        )
     elif len(alone := np.flatnonzero(~met)):
-        yield (f"{key}: {named(scenario, alone.tolist())} {'is' if len(alone) == 1 else 'are'} out of range "
-               f"of everybody throughout the run ({said})")
+        yield (
+            f"{key}: {named(scenario, alone.tolist())} {'is' if len(alone) == 1 else 'are'} out of range "
+            f"of everybody throughout the run ({said})"
+        )
 
 
 def _apart(scenario: Scenario) -> Iterator[str]:
@@ -135,14 +147,18 @@ def _apart(scenario: Scenario) -> Iterator[str]:
         with suppress(TooDense):
             contacts = some.contacts(most, 0.0, duration)
     if contacts is None:
-        yield (f"radio.links: {len(hosts):,} hosts, so it would take too long to find out whether the ends of each "
-               "link are ever in range of each other; not checked")
+        yield (
+            f"radio.links: {len(hosts):,} hosts, so it would take too long to find out whether the ends of each "
+            "link are ever in range of each other; not checked"
+        )
         return
     pairs = {frozenset((hosts[i], hosts[j])) for i, j in zip(contacts.i.tolist(), contacts.j.tolist())}
     for key, (one, other) in links.items():
         if frozenset((one, other)) not in pairs:
-            yield (f"{key}: {named(scenario, (one, other))} are out of range of each other throughout the run "
-                   f"({said}), so it has no effect")
+            yield (
+                f"{key}: {named(scenario, (one, other))} are out of range of each other throughout the run "
+                f"({said}), so it has no effect"
+            )
 
 
 KINDS = (_places, _model, _trace, _meetings)

@@ -1,4 +1,5 @@
 """Notes on the radio: how far it reaches, and values of another unit."""
+
 from __future__ import annotations
 
 import math
@@ -37,19 +38,27 @@ def _reach(scenario: Scenario) -> Iterator[str]:
     if not isinstance(radio, LogDistanceRadio):
         return
     if radio.reference_distance > FAR_REFERENCE:
-        yield (f"radio.reference_distance: {radio.reference_distance:g} m: closer hosts are received no more "
-               "strongly than at that distance; give reference_loss at 1 m, unless you mean this")
+        yield (
+            f"radio.reference_distance: {radio.reference_distance:g} m: closer hosts are received no more "
+            "strongly than at that distance; give reference_loss at 1 m, unless you mean this"
+        )
     if radio.tx_power - radio.reference_loss < radio.sensitivity:
-        yield (f"radio.tx_power: {radio.tx_power:g} dBm less reference_loss = {radio.reference_loss:g} dB is below "
-               f"sensitivity = {radio.sensitivity:g} dBm: most broadcasts are lost at any distance")
+        yield (
+            f"radio.tx_power: {radio.tx_power:g} dBm less reference_loss = {radio.reference_loss:g} dB is below "
+            f"sensitivity = {radio.sensitivity:g} dBm: most broadcasts are lost at any distance"
+        )
         return
     base, data = half_range(radio, radio.sensitivity), half_range(radio, radio.data_sensitivity)
-    yield (f"radio: half of the broadcasts ({radio.base_rate / 1e6:g} Mbit/s) are received at {base:.0f} m, half of "
-           f"the unicasts ({radio.data_rate / 1e6:g} Mbit/s) at {data:.0f} m")
+    yield (
+        f"radio: half of the broadcasts ({radio.base_rate / 1e6:g} Mbit/s) are received at {base:.0f} m, half of "
+        f"the unicasts ({radio.data_rate / 1e6:g} Mbit/s) at {data:.0f} m"
+    )
     if data < base * (1.0 - MOST_APART):
-        yield (f"radio.data_sensitivity: {radio.data_sensitivity:g} dBm with sensitivity = {radio.sensitivity:g}: "
-               f"beacons make neighbors between {data:.0f} and {base:.0f} m whom few unicasts reach (a gray zone, "
-               "docs/worlds.md); leave it out, unless that is what you study")
+        yield (
+            f"radio.data_sensitivity: {radio.data_sensitivity:g} dBm with sensitivity = {radio.sensitivity:g}: "
+            f"beacons make neighbors between {data:.0f} and {base:.0f} m whom few unicasts reach (a gray zone, "
+            "docs/worlds.md); leave it out, unless that is what you study"
+        )
 
 
 def _wide(scenario: Scenario) -> Iterator[str]:
@@ -61,9 +70,11 @@ def _wide(scenario: Scenario) -> Iterator[str]:
     except TraceError:  # it was there when the scenario was checked; who starts the run will be told
         return
     if len(scenario.names) > 1 and size >= trace.SMALL and reach > WIDE * size:
-        yield (f"{'radio' if isinstance(radio, LogDistanceRadio) else 'radio.range'}: {reach:.5g} m, and no two hosts "
-               f"are ever more than {size:.4g} m apart: all "
-               "hear each other at all times; ranges and places are in m")
+        yield (
+            f"{'radio' if isinstance(radio, LogDistanceRadio) else 'radio.range'}: {reach:.5g} m, and no two hosts "
+            f"are ever more than {size:.4g} m apart: all "
+            "hear each other at all times; ranges and places are in m"
+        )
 
 
 def _radio(scenario: Scenario) -> Iterator[str]:
@@ -71,24 +82,32 @@ def _radio(scenario: Scenario) -> Iterator[str]:
     if radio.loss >= 1:
         yield "radio.loss: 1, so no frame is received except on radio.links with a lower loss; use a share below 1"
     if radio.delay >= scenario.run.deadline:
-        yield (f"radio.delay: {radio.delay:g} s with run.deadline = {scenario.run.deadline:g}, so no event is in "
-               "time; use a longer deadline or a shorter delay")
+        yield (
+            f"radio.delay: {radio.delay:g} s with run.deadline = {scenario.run.deadline:g}, so no event is in "
+            "time; use a longer deadline or a shorter delay"
+        )
     patience, key = min((getattr(scenario.node, key), key) for key in ("request_wait", "join_wait", "channel_give_up"))
     if scenario.node.tree != "none" and 2.0 * radio.delay >= patience:
-        yield (f"radio.delay: {radio.delay:g} s each way, but a host waits only node.{key} = {patience:g} s for an "
-               "answer, so a tree hardly grows; expected a delay in s")
+        yield (
+            f"radio.delay: {radio.delay:g} s each way, but a host waits only node.{key} = {patience:g} s for an "
+            "answer, so a tree hardly grows; expected a delay in s"
+        )
     for key in ("base_rate", "data_rate"):
         if getattr(radio, key) < SLOW_RATE:
-            yield f"radio.{key}: {getattr(radio, key):g} bit/s, so 100 bytes take " \
+            yield (
+                f"radio.{key}: {getattr(radio, key):g} bit/s, so 100 bytes take "
                 f"{800 / getattr(radio, key):.2g} s; expected a rate in bit/s"
+            )
     world = scenario.run.world
     for key in ("base_rate", "data_rate") if world == "hwsim" else ("base_rate",) if world == "mininet" else ():
         if (rate := getattr(radio, key)) not in OFDM:
             sent = max((known for known in OFDM if known <= rate), default=OFDM[0])
             yield f"radio.{key}: {rate:g} bit/s is not a rate of 802.11a; frames are sent at {sent:g} bit/s"
     if radio.data_rate < radio.base_rate:
-        yield (f"radio.data_rate: {radio.data_rate:g} bit/s, slower than base_rate = {radio.base_rate:g}; "
-               "radios send broadcasts at their lowest rate")
+        yield (
+            f"radio.data_rate: {radio.data_rate:g} bit/s, slower than base_rate = {radio.base_rate:g}; "
+            "radios send broadcasts at their lowest rate"
+        )
     for k, link in enumerate(radio.links):
         if link.loss == radio.loss:
             yield f"radio.links[{k}]: loss = {link.loss:g}, the same as radio.loss, so it has no effect; leave it out"

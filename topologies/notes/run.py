@@ -1,4 +1,5 @@
 """Notes on the run and on what runs at its hosts."""
+
 from __future__ import annotations
 
 import re
@@ -19,38 +20,54 @@ def _run(scenario: Scenario) -> Iterator[str]:
     run = scenario.run
     low, high = run.window
     if run.is_short:
-        yield (f"run.grace: an event is expected only if its subscriber subscribed {run.grace:g} s before it, and no "
-               f"event after {run.last_measured:g} s is measured, so nothing is expected in a run of {run.duration:g} "
-               "s; use a longer run.duration")
+        yield (
+            f"run.grace: an event is expected only if its subscriber subscribed {run.grace:g} s before it, and no "
+            f"event after {run.last_measured:g} s is measured, so nothing is expected in a run of {run.duration:g} "
+            "s; use a longer run.duration"
+        )
     if high > run.duration - run.deadline + 1e-9:
-        yield (f"run.window: events after {run.duration - run.deadline:g} s are not measured, although the window ends "
-               f"at {high:g} s: the run ends before their deadline of {run.deadline:g} s; use a longer run.duration")
+        yield (
+            f"run.window: events after {run.duration - run.deadline:g} s are not measured, although the window ends "
+            f"at {high:g} s: the run ends before their deadline of {run.deadline:g} s; use a longer run.duration"
+        )
     measurable = run.duration - run.deadline
     if not run.is_short and high < measurable - 1e-9 and high - low < (measurable - run.warm_up) / 2:
-        yield (f"run.window: [{low:g}, {high:g}] of a run of {run.duration:g} s, so less than half of what could be is "
-               "measured; leave it out to measure from warm_up on until a deadline before the end")
+        yield (
+            f"run.window: [{low:g}, {high:g}] of a run of {run.duration:g} s, so less than half of what could be is "
+            "measured; leave it out to measure from warm_up on until a deadline before the end"
+        )
     if low < run.warm_up:
-        yield f"run.window: it begins at {low:g} s, before warm_up = {run.warm_up:g} is " \
+        yield (
+            f"run.window: it begins at {low:g} s, before warm_up = {run.warm_up:g} is "
             "over, so part of the warm-up is measured"
+        )
     if run.duration > DAY:
         yield f"run.duration: {run.duration:g} s, which is {run.duration / 3600:.3g} h; expected s"
     for key in ("deadline", "grace"):
         if (given := getattr(run, key)) >= LONG:
             yield f"run.{key}: {given:g} s, which is {given / 60:.3g} min; expected s, not ms"
     if run.warm_up > run.duration / 2:
-        yield f"run.warm_up: {run.warm_up:g} s of a run of {run.duration:g} s, so less " \
+        yield (
+            f"run.warm_up: {run.warm_up:g} s of a run of {run.duration:g} s, so less "
             "than half of it is measured; expected s"
+        )
     if run.world != "sim":
-        for key, limit in (*((key, run.duration) for key in ("medium", "positions", "nodes", "host", "stall")),
-                           ("dropped", 1.0)):
+        for key, limit in (
+            *((key, run.duration) for key in ("medium", "positions", "nodes", "host", "stall")),
+            ("dropped", 1.0),
+        ):
             if (given := getattr(run.fidelity, key)) >= limit:
                 yield f"run.fidelity.{key}: {given:g}, a limit that no run exceeds, so no run is invalid by it"
             elif key != "dropped" and given >= run.deadline:
-                yield (f"run.fidelity.{key}: {given:g} s, as long as run.deadline = {run.deadline:g}: a run would be "
-                       "valid although all its events were late because of the machine; expected s")
+                yield (
+                    f"run.fidelity.{key}: {given:g} s, as long as run.deadline = {run.deadline:g}: a run would be "
+                    "valid although all its events were late because of the machine; expected s"
+                )
     if run.journal and scenario.workload.roam:
-        yield f"run.journal: none is kept for roaming clients ({named(scenario, scenario.workload.roam)}); only " \
+        yield (
+            f"run.journal: none is kept for roaming clients ({named(scenario, scenario.workload.roam)}); only "
             "brokers have one"
+        )
 
 
 def _hosts(scenario: Scenario) -> Iterator[str]:
@@ -62,8 +79,10 @@ def _hosts(scenario: Scenario) -> Iterator[str]:
         yield "hosts: with one host, nothing is sent by radio; use two or more"
     if naming.muddled:
         what = "are numbers" if naming.twofold else "contain numbers"
-        yield (f"hosts: names {what} that are not their hosts' ids: {naming.confusion()}; records, captures and the "
-               "files of the run directory use ids")
+        yield (
+            f"hosts: names {what} that are not their hosts' ids: {naming.confusion()}; records, captures and the "
+            "files of the run directory use ids"
+        )
     for key, own in hosts.each.items():
         if own == type(own)():
             yield f"hosts.{key}: has no effect on {scenario.naming.who(int(key))}; leave it out"
@@ -71,19 +90,27 @@ def _hosts(scenario: Scenario) -> Iterator[str]:
             yield f"hosts.{key}.interface: a run receives and sends frames on {own.interface} of this machine"
     for command in hosts.commands(count):
         if len(command) == 1 and re.search(r"\s", command[0]):
-            yield (f'hosts.command: {show(command[0])} is the name of a single program, spaces included; write '
-                   '["program", "argument"]')
+            yield (
+                f"hosts.command: {show(command[0])} is the name of a single program, spaces included; write "
+                '["program", "argument"]'
+            )
         elif any(re.search(r"[$|<>&*~`]", part) for part in command) and Path(command[0]).name not in SHELLS:
-            yield f'hosts.command: {show(list(command))}: no shell reads it, so $, ~, *, ' \
+            yield (
+                f"hosts.command: {show(list(command))}: no shell reads it, so $, ~, *, "
                 '| and so on are not expanded; use ["sh", "-c", ".."] to run one'
+            )
     without = [host for host in range(count) if not hosts.runs_node(host)]
     idle_ = [host for host in without if hosts.command_of(host) is None and hosts.interface_of(host) is None]
     if idle_:
-        yield f"hosts: {named(scenario, idle_)} {'runs' if len(idle_) == 1 else 'run'} " \
+        yield (
+            f"hosts: {named(scenario, idle_)} {'runs' if len(idle_) == 1 else 'run'} "
             "no node and no command, so nothing happens there"
+        )
     if without and _plans(scenario):
-        yield (f"workload: has no effect at {named(scenario, without)} without our node; only programs of your own "
-               "subscribe and publish there")
+        yield (
+            f"workload: has no effect at {named(scenario, without)} without our node; only programs of your own "
+            "subscribe and publish there"
+        )
 
 
 def _plans(scenario: Scenario) -> bool:

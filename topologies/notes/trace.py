@@ -1,4 +1,5 @@
 """Notes about a trace as a scenario takes it: what its reader assumed, and what may not be intended."""
+
 from __future__ import annotations
 
 import re
@@ -56,8 +57,10 @@ def _modelled(scenario: Scenario) -> Iterator[str]:
         return
     yield from whole.notes
     if whole.duration < scenario.run.duration:
-        yield (f"its movement lasts {whole.duration:.15g} s of the {scenario.run.duration:g} s of the run: hosts stay "
-               "at their last places then; expected times in s")
+        yield (
+            f"its movement lasts {whole.duration:.15g} s of the {scenario.run.duration:g} s of the run: hosts stay "
+            "at their last places then; expected times in s"
+        )
     if not scenario.run.is_short:
         yield from _times(whole, 0.0, scenario.run.duration)
     yield from (*_ways(moved), *_twins(moved))
@@ -66,12 +69,16 @@ def _modelled(scenario: Scenario) -> Iterator[str]:
 def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
     count, names = len(scenario.names), scenario.names
     if count < len(whole):
-        yield f"hosts: the first {count} of the {len(whole)} hosts of the trace take " \
+        yield (
+            f"hosts: the first {count} of the {len(whole)} hosts of the trace take "
             "part; leave hosts.count and names out for all"
+        )
     strange = [name for name in whole.names[:count] if not re.match(NAME, name)]
     if strange and names == [str(k) for k in range(count)]:
-        yield (f"hosts: the trace's names cannot be host names (the first: {one_line(show(strange[0]))}), "
-               f"so hosts are named 0 to {count - 1}, in its order")
+        yield (
+            f"hosts: the trace's names cannot be host names (the first: {one_line(show(strange[0]))}), "
+            f"so hosts are named 0 to {count - 1}, in its order"
+        )
 
 
 def _times(whole: Movement, start: float, end: float) -> Iterator[str]:
@@ -85,16 +92,22 @@ def _times(whole: Movement, start: float, end: float) -> Iterator[str]:
         return
     first, last = min(span[0] for span in moving), max(span[1] for span in moving)
     if first >= end:
-        yield (f"no host moves in this run: the first moves at {first:.15g} s of the trace; "
-               f"use mobility.start = {first:.15g} to begin there")
+        yield (
+            f"no host moves in this run: the first moves at {first:.15g} s of the trace; "
+            f"use mobility.start = {first:.15g} to begin there"
+        )
     elif last <= start:
         yield f"no host moves in this run: the last movement ends at {last:.15g} s of the trace, before mobility.start"
     elif last < (start + end) / 2:
-        yield f"no host moves after {last:.15g} s of it, so for {end - last:.15g} s of " \
+        yield (
+            f"no host moves after {last:.15g} s of it, so for {end - last:.15g} s of "
             f"the {end - start:.15g} s of the run"
+        )
     elif begin > start:
-        yield (f"it begins at {begin:.15g} s, and until then no host moves; use mobility.start = {begin:.15g} "
-               "to begin there")
+        yield (
+            f"it begins at {begin:.15g} s, and until then no host moves; use mobility.start = {begin:.15g} "
+            "to begin there"
+        )
 
 
 def _two_clocks(scenario: Scenario, start: float) -> Iterator[str]:
@@ -106,8 +119,10 @@ def _two_clocks(scenario: Scenario, start: float) -> Iterator[str]:
     times += [(row.time, "the first row of workload.log") for row in publications.of(scenario)[:1]]
     if start > 0 and times and min(times)[0] >= start:
         first, what = min(times)
-        yield (f"mobility.start: all times of the scenario are relative to it: {what} = {first:g} is "
-               f"{start + first:.15g} s of the trace")
+        yield (
+            f"mobility.start: all times of the scenario are relative to it: {what} = {first:g} is "
+            f"{start + first:.15g} s of the trace"
+        )
 
 
 def _moving(trajectory: Trajectory) -> tuple[float, float] | None:
@@ -124,8 +139,10 @@ def _at_the_start(names: list[str], whole: Movement, start: float) -> Iterator[s
         if len(of_then) > 1 and (of_then != of_then[-1]).any():
             two.append(name)
     if two:
-        yield (f"{len(two)} of {len(names)} hosts {'has' if len(two) == 1 else 'have'} two places at {start:.15g} s, "
-               f"when the run begins (the first: host {two[0]}): the last place is used")
+        yield (
+            f"{len(two)} of {len(names)} hosts {'has' if len(two) == 1 else 'have'} two places at {start:.15g} s, "
+            f"when the run begins (the first: host {two[0]}): the last place is used"
+        )
 
 
 def _twins(moved: Movement) -> Iterator[str]:
@@ -137,36 +154,48 @@ def _twins(moved: Movement) -> Iterator[str]:
         if same != name:
             twins.append((name, same))
     if twins:
-        yield (f"{len(twins)} of {len(moved)} hosts {'moves' if len(twins) == 1 else 'move'} exactly like another host "
-               f"(the first: host {twins[0][0]}, like host {twins[0][1]})")
+        yield (
+            f"{len(twins)} of {len(moved)} hosts {'moves' if len(twins) == 1 else 'move'} exactly like another host "
+            f"(the first: host {twins[0][0]}, like host {twins[0][1]})"
+        )
 
 
 def _ways(moved: Movement) -> Iterator[str]:
     """What the hosts do in the run; times of the run."""
     absent = [name for name, t in zip(moved.names, moved.trajectories) if not t.always_present]
     if absent:
-        yield (f"{len(absent)} of {len(moved)} hosts {'is' if len(absent) == 1 else 'are'} absent at times: an absent "
-               "host is out of range, but its programs run, and its events and subscriptions count")
+        yield (
+            f"{len(absent)} of {len(moved)} hosts {'is' if len(absent) == 1 else 'are'} absent at times: an absent "
+            "host is out of range, but its programs run, and its events and subscriptions count"
+        )
     legs = _legs(moved)
     at_once = np.flatnonzero((legs.took == 0) & (legs.way > 0))
     if len(at_once):
         first = at_once[np.lexsort((legs.host[at_once], legs.begin[at_once]))[0]]
-        yield (f"{len(at_once)} jump{'s' if len(at_once) > 1 else ''}, where a host has two places at one time (the "
-               f"first: host {moved.names[legs.host[first]]} at {legs.begin[first]:.6g} s)")
+        yield (
+            f"{len(at_once)} jump{'s' if len(at_once) > 1 else ''}, where a host has two places at one time (the "
+            f"first: host {moved.names[legs.host[first]]} at {legs.begin[first]:.6g} s)"
+        )
     speeds = np.divide(legs.way, legs.took, out=np.zeros_like(legs.way), where=legs.took > 0)
     fastest = int(np.argmax(speeds)) if len(speeds) else 0
     top = float(speeds[fastest]) if len(speeds) else 0.0
     if top > FASTEST:
-        yield (f"host {moved.names[legs.host[fastest]]} moves at {top:.3g} m/s at {legs.begin[fastest]:.6g} s; "
-               "expected times in s and places in m")
+        yield (
+            f"host {moved.names[legs.host[fastest]]} moves at {top:.3g} m/s at {legs.begin[fastest]:.6g} s; "
+            "expected times in s and places in m"
+        )
     elif 0 < top < SLOWEST:
-        yield f"no host is faster than {top:.3g} m/s (host {moved.names[legs.host[fastest]]}); expected times " \
-            "in s and " \
+        yield (
+            f"no host is faster than {top:.3g} m/s (host {moved.names[legs.host[fastest]]}); expected times "
+            "in s and "
             "places in m"
+        )
     elif top and not SLOW <= (typical := _typical(speeds, legs.way)) <= FAST:
-        yield (f"hosts cover half of their distance at {'more' if typical > FAST else 'less'} than {typical:.3g} m/s "
-               f"({3.6 * typical:.3g} km/h); expected times in s, not {'min' if typical > FAST else 'ms'}, and places "
-               f"in m, not {'cm' if typical > FAST else 'km'}")
+        yield (
+            f"hosts cover half of their distance at {'more' if typical > FAST else 'less'} than {typical:.3g} m/s "
+            f"({3.6 * typical:.3g} km/h); expected times in s, not {'min' if typical > FAST else 'ms'}, and places "
+            f"in m, not {'cm' if typical > FAST else 'km'}"
+        )
     low = np.min([t.points.min(axis=0)[:2] for t in moved.trajectories], axis=0)
     high = np.max([t.points.max(axis=0)[:2] for t in moved.trajectories], axis=0)
     yield from within(low, high)
@@ -219,8 +248,10 @@ def _legs(movement: Movement) -> _Legs:
     times = np.concatenate([t.times for t in movement.trajectories])
     points = np.zeros((len(times), movement.dimensions))
     for axis in range(movement.dimensions):
-        points[:, axis] = np.concatenate([t.points[:, axis] if axis < t.points.shape[1] else np.zeros(len(t.times))
-                                          for t in movement.trajectories])
+        points[:, axis] = np.concatenate(
+            [t.points[:, axis] if axis < t.points.shape[1] else np.zeros(len(t.times)) for t in movement.trajectories]
+        )
     own = host[1:] == host[:-1]  # the others lead from one host to the next
-    return _Legs(host[:-1][own], times[:-1][own], np.diff(times)[own],
-                 np.linalg.norm(np.diff(points, axis=0), axis=1)[own])
+    return _Legs(
+        host[:-1][own], times[:-1][own], np.diff(times)[own], np.linalg.norm(np.diff(points, axis=0), axis=1)[own]
+    )

@@ -36,15 +36,22 @@ def _values(key: str, event: dict[str, Value]) -> Iterator[str]:
     for name, value in event.items():
         if isinstance(value, Zipf | Choice) and not isinstance(value.values, range):
             kinds = {"truths": bool, "texts": str}
-            found = {next((word for word, kind in kinds.items() if isinstance(one, kind)), "numbers"): one
-                     for one in value.values}
+            found = {
+                next((word for word, kind in kinds.items() if isinstance(one, kind)), "numbers"): one
+                for one in value.values
+            }
             if len(found) > 1:
                 some = ", ".join(f"{word} such as {show(one)}" for word, one in found.items())
                 yield f"{key}.{name}: {some}: a filter for one kind never finds the other"
-        if isinstance(value, Uniform) and value.uniform == (0, 1) \
-                and all(isinstance(end, int) for end in value.uniform):
-            yield (f"{key}.{name}: uniform = [0, 1] draws 0 or 1, as both are whole numbers; write [0.0, 1.0] for all "
-                   "numbers between")
+        if (
+            isinstance(value, Uniform)
+            and value.uniform == (0, 1)
+            and all(isinstance(end, int) for end in value.uniform)
+        ):
+            yield (
+                f"{key}.{name}: uniform = [0, 1] draws 0 or 1, as both are whole numbers; write [0.0, 1.0] for all "
+                "numbers between"
+            )
 
 
 def _cut(key: str, row: Publish) -> Iterator[str]:
@@ -53,11 +60,15 @@ def _cut(key: str, row: Publish) -> Iterator[str]:
     amounts += [(name, span, "1 ms") for name in ("on", "off") if (span := getattr(row, name)) is not None]
     for name, amount, instead in amounts:
         if (share := below(amount, 0.0)) > MUCH:
-            yield (f"{key}.{name}: {share:.0%} of its draws are below 0 and count as {instead}, so the mean is not "
-                   f"{mean(amount):g}")
+            yield (
+                f"{key}.{name}: {share:.0%} of its draws are below 0 and count as {instead}, so the mean is not "
+                f"{mean(amount):g}"
+            )
     if (share := 1.0 - below(row.payload, MOST_PAYLOAD)) > MUCH:
-        yield (f"{key}.payload: {share:.0%} of its draws are above {MOST_PAYLOAD:,} bytes and count as so many, so "
-               f"the mean is not {mean(row.payload):g}")
+        yield (
+            f"{key}.payload: {share:.0%} of its draws are above {MOST_PAYLOAD:,} bytes and count as so many, so "
+            f"the mean is not {mean(row.payload):g}"
+        )
 
 
 def _day(key: str, row: Publish, duration: float) -> Iterator[str]:
@@ -68,9 +79,11 @@ def _day(key: str, row: Publish, duration: float) -> Iterator[str]:
     end = min(duration, math.inf if row.until is None else row.until)
     if row.day > end - row.at:
         share = (row.passed(end) - row.passed(row.at)) / max(end - row.at, 1e-9)
-        yield (f"{key}.day: {row.day:g} s, of which the run has {end - row.at:g} s: the mean rate there is "
-               f"{share:.2g} times that of `every`; shorten the day, "
-               "or set `noon`")
+        yield (
+            f"{key}.day: {row.day:g} s, of which the run has {end - row.at:g} s: the mean rate there is "
+            f"{share:.2g} times that of `every`; shorten the day, "
+            "or set `noon`"
+        )
 
 
 def _held(key: str, row: Subscribe, scenario: Scenario) -> Iterator[str]:
@@ -80,33 +93,45 @@ def _held(key: str, row: Subscribe, scenario: Scenario) -> Iterator[str]:
         return
     needed, left = run.grace + run.deadline, run.duration - row.at
     if not run.is_short and bounds(row.on)[1] >= needed and (share := 1.0 - below(row.on, needed)) < MUCH:
-        yield (f"{key}.on: {share:.1%} of its subscriptions last {needed:g} s, from run.grace = {run.grace:g} s "
-               "before an event until run.deadline = "
-               f"{run.deadline:g} s after it, so next to nothing is expected; expected s")
+        yield (
+            f"{key}.on: {share:.1%} of its subscriptions last {needed:g} s, from run.grace = {run.grace:g} s "
+            "before an event until run.deadline = "
+            f"{run.deadline:g} s after it, so next to nothing is expected; expected s"
+        )
     if bounds(row.on)[0] >= left:
-        yield (f"{key}.on: a subscription lasts at least {bounds(row.on)[0]:g} s, but the run ends at "
-               f"{run.duration:g} s, so it is never withdrawn")
+        yield (
+            f"{key}.on: a subscription lasts at least {bounds(row.on)[0]:g} s, but the run ends at "
+            f"{run.duration:g} s, so it is never withdrawn"
+        )
     elif bounds(row.off)[0] >= left:
-        yield (f"{key}.off: at least {bounds(row.off)[0]:g} s, but the run ends at {run.duration:g} s, so a "
-               "subscription does not come back")
+        yield (
+            f"{key}.off: at least {bounds(row.off)[0]:g} s, but the run ends at {run.duration:g} s, so a "
+            "subscription does not come back"
+        )
 
 
 def _generator(scenario: Scenario) -> Iterator[str]:
     workload, run = scenario.workload, scenario.run
     if "kind" in workload.event and workload.publish_interval:
-        yield ("workload.event.kind: replaces the kind of all the generator's events, so no subscription of the "
-               "generator matches them; use another name")
+        yield (
+            "workload.event.kind: replaces the kind of all the generator's events, so no subscription of the "
+            "generator matches them; use another name"
+        )
     if workload.until is not None and workload.until > run.duration:
         yield f"workload.until: {workload.until:g} s, but the run ends at {run.duration:g} s"
     first = max(run.window[0], workload.start + run.grace)
     if workload.until is not None and workload.publish_interval and not run.is_short and workload.until <= first:
-        yield (f"workload.until: the generator publishes no more at {workload.until:g} s, and events are expected from "
-               f"{first:g} s on, so nothing of it is expected")
+        yield (
+            f"workload.until: the generator publishes no more at {workload.until:g} s, and events are expected from "
+            f"{first:g} s on, so nothing of it is expected"
+        )
     alone = workload.hosts is not None and len(workload.hosts) == 1 and len(scenario.names) > 1
     explicit = workload.publish or workload.subscribe or workload.log is not None
     if alone and workload.subscriptions and workload.publish_interval and not explicit:
-        yield ("workload.hosts: one host alone publishes and subscribes, so all deliveries are local and do not "
-               "count; leave it out, or give more")
+        yield (
+            "workload.hosts: one host alone publishes and subscribes, so all deliveries are local and do not "
+            "count; leave it out, or give more"
+        )
 
 
 def below(amount: float | int | Draw, limit: float) -> float:

@@ -1,4 +1,5 @@
 """The words of notes: which hosts, and how many notes of one kind."""
+
 from __future__ import annotations
 
 import re

@@ -1,4 +1,5 @@
 """Notes on the workload: what is never expected, published or measured, and what comes too fast."""
+
 from __future__ import annotations
 
 import math
@@ -24,14 +25,20 @@ def _workload(scenario: Scenario) -> Iterator[str]:
     subscribed = bool(workload.subscribe) or generated and workload.subscriptions > 0
     published = bool(workload.publish) or logged or generated and workload.publish_interval > 0
     if published and not subscribed:
-        yield ("workload: events are published but nobody subscribes, so nothing is delivered; add "
-               "[[workload.subscribe]], or kinds for the generator")
+        yield (
+            "workload: events are published but nobody subscribes, so nothing is delivered; add "
+            "[[workload.subscribe]], or kinds for the generator"
+        )
     elif not subscribed and not published:
-        yield ("workload: nobody subscribes and nothing is published, so nothing is delivered; add "
-               "[[workload.subscribe]] and [[workload.publish]], or kinds for the generator")
+        yield (
+            "workload: nobody subscribes and nothing is published, so nothing is delivered; add "
+            "[[workload.subscribe]] and [[workload.publish]], or kinds for the generator"
+        )
     elif subscribed and not published:
-        yield ("workload: hosts subscribe but nothing is published, so nothing is delivered; add "
-               "[[workload.publish]], or kinds and publish_interval for the generator")
+        yield (
+            "workload: hosts subscribe but nothing is published, so nothing is delivered; add "
+            "[[workload.publish]], or kinds and publish_interval for the generator"
+        )
 
 
 def _generator(scenario: Scenario) -> Iterator[str]:
@@ -41,36 +48,56 @@ def _generator(scenario: Scenario) -> Iterator[str]:
     interval, left = workload.publish_interval, run.duration - workload.start
     short = run.is_short
     if interval > left and not short:
-        yield (f"workload.publish_interval: {interval:g} s, but the generator runs for {left:g} s, so about "
-               f"{1 - left / interval:.0%} of the hosts "
-               "publish nothing")
+        yield (
+            f"workload.publish_interval: {interval:g} s, but the generator runs for {left:g} s, so about "
+            f"{1 - left / interval:.0%} of the hosts "
+            "publish nothing"
+        )
     hosts, high = len(scenario.names if workload.hosts is None else workload.hosts), run.last_measured
     if workload.subscriptions and not short and workload.start + run.grace > high and workload.start < run.window[1]:
-        yield (f"run.grace: the generator subscribes at {workload.start:g} s, and events are expected from "
-               f"{run.grace:g} s later, after the last measured event ({high:g} s), so nothing is expected")
+        yield (
+            f"run.grace: the generator subscribes at {workload.start:g} s, and events are expected from "
+            f"{run.grace:g} s later, after the last measured event ({high:g} s), so nothing is expected"
+        )
     if interval and not short and (high - max(run.window[0], workload.start)) * hosts / interval < 1:
-        yield f"run.window: from {run.window[0]:g} to {high:g} s the generator publishes " \
+        yield (
+            f"run.window: from {run.window[0]:g} to {high:g} s the generator publishes "
             "hardly any events; use a longer window"
+        )
     if 0 < workload.subscriptions * hosts / workload.kinds < FEWEST:
-        yield (f"workload.kinds: {workload.kinds:,}, of which each host subscribes to {workload.subscriptions}: an "
-               f"event has {workload.subscriptions * hosts / workload.kinds:.2g} subscribers on average")
+        yield (
+            f"workload.kinds: {workload.kinds:,}, of which each host subscribes to {workload.subscriptions}: an "
+            f"event has {workload.subscriptions * hosts / workload.kinds:.2g} subscribers on average"
+        )
     if interval and (load := hosts / interval * (FRAME + workload.payload * 8 / scenario.radio.data_rate)) > 1:
-        yield (f"workload.publish_interval: {hosts} hosts with an event each every {interval:g} s need {load:.3g} "
-               "times the air's capacity if all hear each other, even if each event is sent once")
+        yield (
+            f"workload.publish_interval: {hosts} hosts with an event each every {interval:g} s need {load:.3g} "
+            "times the air's capacity if all hear each other, even if each event is sent once"
+        )
     if workload.payload and workload.publish:
-        yield (f"workload.payload: {workload.payload} bytes are added to the generator's events only; those of "
-               "workload.publish carry their attributes")
-    taken = {f'kind = "k{kind:02d}"' for kind in range(min(workload.kinds, MOST_INSTANTS))} \
-        if workload.subscriptions else set()
+        yield (
+            f"workload.payload: {workload.payload} bytes are added to the generator's events only; those of "
+            "workload.publish carry their attributes"
+        )
+    taken = (
+        {f'kind = "k{kind:02d}"' for kind in range(min(workload.kinds, MOST_INSTANTS))}
+        if workload.subscriptions
+        else set()
+    )
     for k, row in enumerate(workload.subscribe):
-        if (row.until is not None
-            or row.on is not None) and (same := next((text for text in row.all_filters if text in taken), None)):
-            yield (f"workload.subscribe[{k}].{'until' if row.on is None else 'on'}: hosts to which the generator gave "
-                   f"the same filter, {same}, lose it then "
-                   "too, because a client has a filter once")
+        if (row.until is not None or row.on is not None) and (
+            same := next((text for text in row.all_filters if text in taken), None)
+        ):
+            yield (
+                f"workload.subscribe[{k}].{'until' if row.on is None else 'on'}: hosts to which the generator gave "
+                f"the same filter, {same}, lose it then "
+                "too, because a client has a filter once"
+            )
     if workload.start >= run.window[1]:
-        yield f"workload.start: {workload.start:g} s, after the end of run.window at " \
+        yield (
+            f"workload.start: {workload.start:g} s, after the end of run.window at "
             f"{run.window[1]:g} s, so nothing is measured"
+        )
 
 
 def _subscriptions(scenario: Scenario) -> Iterator[str]:
@@ -83,16 +110,22 @@ def _subscriptions(scenario: Scenario) -> Iterator[str]:
         if run.is_short:
             continue
         if row.on is not None and bounds(row.on)[1] < run.grace + run.deadline:
-            yield (f"{key}.on: a subscription lasts at most {bounds(row.on)[1]:g} s, but an event is expected only by "
-                   f"who is subscribed from run.grace = {run.grace:g} s before it until run.deadline = "
-                   f"{run.deadline:g} s after it, so nothing is expected")
+            yield (
+                f"{key}.on: a subscription lasts at most {bounds(row.on)[1]:g} s, but an event is expected only by "
+                f"who is subscribed from run.grace = {run.grace:g} s before it until run.deadline = "
+                f"{run.deadline:g} s after it, so nothing is expected"
+            )
         if row.at + run.grace > high:
-            yield (f"{key}.at: {row.at:g} s, and events are expected from run.grace = {run.grace:g} s later, after "
-                   f"the last measured event ({high:g} s), so nothing is expected")
+            yield (
+                f"{key}.at: {row.at:g} s, and events are expected from run.grace = {run.grace:g} s later, after "
+                f"the last measured event ({high:g} s), so nothing is expected"
+            )
         elif row.until is not None and row.until - row.at < run.grace + run.deadline:
-            yield (f"{key}.until: it lasts {row.until - row.at:g} s, but an event is expected only by who is "
-                   f"subscribed from run.grace = {run.grace:g} s before it until run.deadline = {run.deadline:g} s "
-                   "after it, so nothing is expected")
+            yield (
+                f"{key}.until: it lasts {row.until - row.at:g} s, but an event is expected only by who is "
+                f"subscribed from run.grace = {run.grace:g} s before it until run.deadline = {run.deadline:g} s "
+                "after it, so nothing is expected"
+            )
 
 
 def _publications(scenario: Scenario) -> Iterator[str]:
@@ -106,13 +139,17 @@ def _publications(scenario: Scenario) -> Iterator[str]:
         if row.until is not None and row.until > run.duration:
             yield f"{key}.until: {row.until:g} s, but the run ends at {run.duration:g} s"
         if row.every is not None and row.is_exact and row.at + row.every >= end:
-            yield f"{key}.every: {row.every:g} s after {row.at:g} s is not before " \
+            yield (
+                f"{key}.every: {row.every:g} s after {row.at:g} s is not before "
                 f"{end:g} s, so there is one event per host"
+            )
         if row.spread and hosts == 1:
             yield f"{key}.spread: with one host there is nothing to spread; leave it out"
         if row.spread and row.at + row.spread * (hosts - 1) / hosts >= end:
-            yield f"{key}.spread: {row.spread:g} s from {row.at:g} s on goes beyond " \
+            yield (
+                f"{key}.spread: {row.spread:g} s from {row.at:g} s on goes beyond "
                 f"{end:g} s, so some hosts publish nothing"
+            )
         if not row.falls_into(low, high, run.duration):
             yield f"{key}: all of its events are outside {low:g} to {high:g} s, so none is measured; check run.window"
 
@@ -120,12 +157,16 @@ def _publications(scenario: Scenario) -> Iterator[str]:
 def _busy(scenario: Scenario) -> Iterator[str]:
     """Explicit events that come faster than the air takes them, beside those of the generator."""
     count = len(scenario.names)
-    rates = [((count if row.hosts is None else len(row.hosts)) * row.busiest(), max(mean(row.payload), 0.0))
-             for row in scenario.workload.publish]
+    rates = [
+        ((count if row.hosts is None else len(row.hosts)) * row.busiest(), max(mean(row.payload), 0.0))
+        for row in scenario.workload.publish
+    ]
     rate = sum(of for of, _ in rates)
     if (load := sum(of * (FRAME + payload * 8 / scenario.radio.data_rate) for of, payload in rates)) > 1:
-        yield (f"workload.publish: {rate:,.0f} events per second need {load:.3g} times the air's capacity if all hosts "
-               "hear each other, even if each event is sent once")
+        yield (
+            f"workload.publish: {rate:,.0f} events per second need {load:.3g} times the air's capacity if all hosts "
+            "hear each other, even if each event is sent once"
+        )
 
 
 def _instants(scenario: Scenario) -> Iterator[tuple[float, int, int]]:
@@ -151,13 +192,16 @@ def _bursts(scenario: Scenario) -> Iterator[str]:
         return
     worst = max(crowded, key=lambda time: (hosts[time], -time))
     rows = list(dict.fromkeys(k for time, k, _ in islice(_instants(scenario), MOST_INSTANTS) if time == worst))
-    keys = ", ".join(f"[{k}]" for k in rows[:MOST_NAMED]) + (f" and {len(rows) - MOST_NAMED} more"
-                                                             if len(rows) > MOST_NAMED else "")
+    keys = ", ".join(f"[{k}]" for k in rows[:MOST_NAMED]) + (
+        f" and {len(rows) - MOST_NAMED} more" if len(rows) > MOST_NAMED else ""
+    )
     spread = min((row.every for k in rows if (row := scenario.workload.publish[k]).every), default=1.0)
     others = f", and {MANY_AT_ONCE} or more at {len(crowded) - 1:,} other times" if len(crowded) > 1 else ""
-    yield (f"workload.publish{keys}: {hosts[worst]:,} events are published at one time, {worst:g} s{others}: they wait "
-           f"for each other on the air, which adds to their latency; use spread = {spread:g} to start the hosts of a "
-           "table one after the other, or give each its own `at`")
+    yield (
+        f"workload.publish{keys}: {hosts[worst]:,} events are published at one time, {worst:g} s{others}: they wait "
+        f"for each other on the air, which adds to their latency; use spread = {spread:g} to start the hosts of a "
+        "table one after the other, or give each its own `at`"
+    )
 
 
 def down(scenario: Scenario) -> dict[int, list[tuple[float, float]]]:
@@ -188,9 +232,11 @@ def _gone(scenario: Scenario) -> Iterator[str]:
     for k, row in enumerate(workload.subscribe):
         subscribers = hosts if row.hosts is None else row.hosts
         if all(ends.get(host, math.inf) <= max(first, row.at + run.grace) for host in subscribers):
-            yield (f"workload.subscribe[{k}]: {named(scenario, subscribers)} "
-                   f"{'is' if len(subscribers) == 1 else 'are'} down by [[faults]] before any "
-                   "event counts there, so nothing is expected")
+            yield (
+                f"workload.subscribe[{k}]: {named(scenario, subscribers)} "
+                f"{'is' if len(subscribers) == 1 else 'are'} down by [[faults]] before any "
+                "event counts there, so nothing is expected"
+            )
 
 
 def _absent(scenario: Scenario) -> Iterator[str]:
@@ -201,8 +247,10 @@ def _absent(scenario: Scenario) -> Iterator[str]:
         if any(begin <= time < end for begin, end in spans.get(host, ())):
             missed.setdefault(k, Counter())[host] += 1
     for k, hosts in missed.items():
-        yield (f"workload.publish[{k}]: {hosts.total():,} of its events are due while {named(scenario, sorted(hosts))} "
-               f"{'is' if len(hosts) == 1 else 'are'} down by [[faults]], so they are not published")
+        yield (
+            f"workload.publish[{k}]: {hosts.total():,} of its events are due while {named(scenario, sorted(hosts))} "
+            f"{'is' if len(hosts) == 1 else 'are'} down by [[faults]], so they are not published"
+        )
 
 
 KINDS = (_workload, _generator, _subscriptions, _publications, _busy, _bursts, _absent, _gone)

@@ -3,6 +3,7 @@
 cugola-frey-murphy-picco-dynamic-topology, section V-C.1. The cost is that of one reconfiguration: what was sent
 from the first reconfiguration on, over their number. Table II's weights are in analysis/weights.toml.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -32,7 +33,7 @@ def absolute(result: Result) -> float:
 
 def misrouted(result: Result) -> int:
     """Event messages that led to no dispatcher that wanted the event, from the first reconfiguration on."""
-    return sum(counts(result, "misrouted")[_bin(result, "first"):])
+    return sum(counts(result, "misrouted")[_bin(result, "first") :])
 
 
 def involved(result: Result) -> float:
@@ -49,14 +50,15 @@ def good(result: Result) -> int:
 
 def traffic(result: Result) -> int:
     """All messages from the first reconfiguration to the last (figure 26)."""
-    return sum(counts(result, "messages")[_bin(result, "first"):_bin(result, "last")])
+    return sum(counts(result, "messages")[_bin(result, "first") : _bin(result, "last")])
 
 
 def density(result: Result) -> tuple[int, int]:
     """Dispatchers that got events, and how many could have, while nothing changes: equation (2)."""
     span = slice(_bin(result, "settled"), _bin(result, "first"))
-    return sum(counts(result, "receivers")[span]), \
-        sum(counts(result, "published")[span]) * result["parameters"]["dispatchers"]
+    return sum(counts(result, "receivers")[span]), sum(counts(result, "published")[span]) * result["parameters"][
+        "dispatchers"
+    ]
 
 
 def _bin(result: Result, key: str) -> int:

@@ -1,4 +1,5 @@
 """How well the epidemic algorithms of costa-epidemic-reliability bring lost events back, and at what cost."""
+
 from __future__ import annotations
 
 import math
@@ -30,14 +31,23 @@ def expense(given: Given) -> float:
 
 
 LOOKS = {
-    "none": Look("#6b7280", "x", "No recovery"), "push": Look("#1d4ed8", "o", "Push"),
+    "none": Look("#6b7280", "x", "No recovery"),
+    "push": Look("#1d4ed8", "o", "Push"),
     "push, adaptive": Look("#60a5fa", "v", "Push, adaptive interval"),
     "subscriber_pull": Look("#d97706", "s", "Subscriber pull"),
     "publisher_pull": Look("#b91c1c", "D", "Publisher pull"),
-    "combined": Look("#047857", "^", "Combined pull"), "bound": Look("#111827", "", "Physical bound")}
+    "combined": Look("#047857", "^", "Combined pull"),
+    "bound": Look("#111827", "", "Physical bound"),
+}
 
 EPIDEMIC = Evaluation(
-    name="epidemic", title="Epidemic algorithms for reliable content-based publish-subscribe, evaluated",
-    place="the evaluation of recovery", panels=PANELS, quantities=QUANTITIES, claims=CLAIMS, looks=LOOKS,
+    name="epidemic",
+    title="Epidemic algorithms for reliable content-based publish-subscribe, evaluated",
+    place="the evaluation of recovery",
+    panels=PANELS,
+    quantities=QUANTITIES,
+    claims=CLAIMS,
+    looks=LOOKS,
     expense=expense,
-    plain=plain)
+    plain=plain,
+)

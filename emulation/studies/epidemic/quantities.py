@@ -2,6 +2,7 @@
 
 From the overlay (`roamcast reproduce overlay`) and from scenarios (`roamcast run --measure`), whose results differ.
 """
+
 from __future__ import annotations
 
 import math
@@ -38,7 +39,9 @@ def _said(result: Result) -> float:
 
 def _overhead(result: Result) -> float:
     """Bits of recovery's messages and of the tags in events, over those of the events themselves, from `first` on."""
-    return 100 * _bits(result) / (sum(counts(result, "events")[_span(result).start:]) * parameter(result, "event_bits"))
+    return (
+        100 * _bits(result) / (sum(counts(result, "events")[_span(result).start :]) * parameter(result, "event_bits"))
+    )
 
 
 def _round(result: Result) -> float:
@@ -60,7 +63,11 @@ def _messages(result: Result) -> float:
 
 
 SCALAR: dict[str, Callable[[Result], float]] = {
-    "delivery": _delivery, "overhead": _overhead, "messages": _messages, "round": _round, "said": _said,
+    "delivery": _delivery,
+    "overhead": _overhead,
+    "messages": _messages,
+    "round": _round,
+    "said": _said,
     "late": lambda r: r["late"][0] if r["late"] else math.nan,
     "bound": lambda r: 100 * _number(r, "bound"),
     "bytes": lambda r: _number(r, "bytes_per_host_second"),

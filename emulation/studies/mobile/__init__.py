@@ -5,6 +5,7 @@ random-waypoint model, `maodv` keeps the tree over simulated radios, every messa
 done by
 `roamcast run --measure`.
 """
+
 from __future__ import annotations
 
 import math
@@ -26,12 +27,21 @@ def plain(given: Given) -> Given:
     hosts, speed, protocol = given["hosts"], given["speed"], given["protocol"]
     side = round(SIDE * (hosts / HOSTS) ** 0.5, 1)
     node = {"node.tree": "none", "node.strategy": "flood"} if protocol == FLOOD else {"node.reconcile": protocol}
-    return {"run.duration": 35.0, "run.warm_up": 8.0, "run.deadline": 4.0, "run.capture": False,
-            "run.seed": given["run.seed"],
-            "hosts.count": hosts, "mobility.area": [side, side], "mobility.speed": [0.5 * speed, 1.5 * speed],
-            "mobility.pause": [0.0, 0.0], "workload.kinds": KINDS,
-            "workload.subscriptions": round(given["wanted"] * KINDS / 100),
-            "workload.publish_interval": 60.0 / given["publications"], **node}
+    return {
+        "run.duration": 35.0,
+        "run.warm_up": 8.0,
+        "run.deadline": 4.0,
+        "run.capture": False,
+        "run.seed": given["run.seed"],
+        "hosts.count": hosts,
+        "mobility.area": [side, side],
+        "mobility.speed": [0.5 * speed, 1.5 * speed],
+        "mobility.pause": [0.0, 0.0],
+        "workload.kinds": KINDS,
+        "workload.subscriptions": round(given["wanted"] * KINDS / 100),
+        "workload.publish_interval": 60.0 / given["publications"],
+        **node,
+    }
 
 
 def rival(given: Given) -> Given:
@@ -47,11 +57,25 @@ def expense(given: Given) -> float:
 
 
 LOOKS = {
-    "strawman": Look("#6b7280", "x", "Strawman"), "timed": Look("#d97706", "s", "Timed deferred unsubscription"),
+    "strawman": Look("#6b7280", "x", "Strawman"),
+    "timed": Look("#d97706", "s", "Timed deferred unsubscription"),
     "notified": Look("#b91c1c", "D", "Notified deferred unsubscription"),
-    "informed": Look("#1d4ed8", "o", "Informed link activation"), "path": Look("#047857", "^", "Reconfiguration path"),
-    FLOOD: Look("#7c3aed", "v", "Flooding, no tree"), "bound": Look("#111827", ".", "Physical bound")}
+    "informed": Look("#1d4ed8", "o", "Informed link activation"),
+    "path": Look("#047857", "^", "Reconfiguration path"),
+    FLOOD: Look("#7c3aed", "v", "Flooding, no tree"),
+    "bound": Look("#111827", ".", "Physical bound"),
+}
 
 MOBILE = Evaluation(
-    name="mobile", title="Reconciliation on a tree that radios repair", place="the study", panels=PANELS,
-    quantities=QUANTITIES, claims=CLAIMS, looks=LOOKS, expense=expense, rival=rival, plain=plain, readings={})
+    name="mobile",
+    title="Reconciliation on a tree that radios repair",
+    place="the study",
+    panels=PANELS,
+    quantities=QUANTITIES,
+    claims=CLAIMS,
+    looks=LOOKS,
+    expense=expense,
+    rival=rival,
+    plain=plain,
+    readings={},
+)

@@ -1,5 +1,6 @@
 """What the paper found with links replaced on a schedule, asked of a tree that radios repair; and that nothing went
 wrong."""
+
 from __future__ import annotations
 
 import math
@@ -18,8 +19,12 @@ FIGURES = (*SWEPT, "rate", "interest")
 
 def swept(tables: Tables, figures: tuple[str, ...], quantity: str, name: str) -> list[tuple[str, Swept, Point]]:
     """The points of a curve in those of the figures that were run: (figure, x, point)."""
-    found = [(figure, x, point) for figure in figures for x, point in tables.curve(f"{figure}-{quantity}", name)
-             if not math.isnan(point.mean)]
+    found = [
+        (figure, x, point)
+        for figure in figures
+        for x, point in tables.curve(f"{figure}-{quantity}", name)
+        if not math.isnan(point.mean)
+    ]
     if not found:
         raise Unmeasured(f"no runs for {name} in the figures {', '.join(figures)}")
     return found
@@ -27,9 +32,11 @@ def swept(tables: Tables, figures: tuple[str, ...], quantity: str, name: str) ->
 
 def up_to(names: tuple[str, ...], stated: float) -> Callable[[Tables], tuple[str, str]]:
     def check(tables: Tables) -> tuple[str, str]:
-        best = max((point.mean, name, figure, x) for name in names
-                   for figure, x, point in swept(tables, SWEPT, "gain", name))
+        best = max(
+            (point.mean, name, figure, x) for name in names for figure, x, point in swept(tables, SWEPT, "gain", name)
+        )
         return f"at most {best[0]:.1f} %, of {best[1]} in figure {best[2]} at {best[3]}", points(best[0], stated)
+
     return check
 
 
@@ -41,14 +48,19 @@ def all_beat_strawman(tables: Tables) -> tuple[str, str]:
 def fewer_involved(tables: Tables) -> tuple[str, str]:
     strawman = average(tables, "hosts-involved", ["strawman"])
     shares = {name: average(tables, "hosts-involved", [name]) / strawman for name in DEFERRED + CONFINED}
-    return (f"strawman {strawman:.1f} % of all, over all sizes; of those " + ", ".join(
-        f"{name} {100 * share:.0f} %" for name, share in shares.items()), holds(max(shares.values()) < 0.5))
+    return (
+        f"strawman {strawman:.1f} % of all, over all sizes; of those "
+        + ", ".join(f"{name} {100 * share:.0f} %" for name, share in shares.items()),
+        holds(max(shares.values()) < 0.5),
+    )
 
 
 def few_misrouted(tables: Tables) -> tuple[str, str]:
     most = {name: max(point.mean for *_, point in swept(tables, SWEPT, "misrouted", name)) for name in PROTOCOLS}
-    return ("of the event messages at most " + ", ".join(f"{name} {share:.1f} %" for name, share in most.items()),
-            holds(max(most.values()) < 5))
+    return (
+        "of the event messages at most " + ", ".join(f"{name} {share:.1f} %" for name, share in most.items()),
+        holds(max(most.values()) < 5),
+    )
 
 
 def none(quantity: str, names: tuple[str, ...]) -> Callable[[Tables], tuple[str, str]]:
@@ -59,8 +71,10 @@ def none(quantity: str, names: tuple[str, ...]) -> Callable[[Tables], tuple[str,
                 found[name] = sum(point.mean * point.runs for *_, point in swept(tables, FIGURES, quantity, name))
         if not found:
             raise Unmeasured("no runs")
-        return "in all runs: " + ", ".join(f"{name} {count:.0f}" for name, count in found.items()), \
-            holds(not any(found.values()))
+        return "in all runs: " + ", ".join(f"{name} {count:.0f}" for name, count in found.items()), holds(
+            not any(found.values())
+        )
+
     return check
 
 
@@ -71,5 +85,9 @@ CLAIMS: tuple[Claim, ...] = (
     ("figure 27", "less than half of strawman's dispatchers are involved", fewer_involved),
     ("figure 21", "misrouted events are negligible at a low rate of publications", few_misrouted),
     ("safety", "nothing is delivered twice, unpublished or unsubscribed", none("wrong", (*PROTOCOLS, FLOOD))),
-    ("tables", "no table differs from what its neighbor told it, so that the digest in beacons would heal it",
-     none("healed", PROTOCOLS)))
+    (
+        "tables",
+        "no table differs from what its neighbor told it, so that the digest in beacons would heal it",
+        none("healed", PROTOCOLS),
+    ),
+)

@@ -2,6 +2,7 @@
 
 What is paid is counted from the end of the warm-up on: the first subscriptions, which flood any tree, are not.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -17,6 +18,7 @@ def _of(key: str, factor: float = 1.0) -> Callable[[Result], float | None]:
     def value(result: Result) -> float | None:
         found = result["numbers"][key]
         return None if found is None else factor * found
+
     return value
 
 
@@ -38,13 +40,19 @@ def _involved(result: Result) -> float | None:
 
 
 SCALAR: dict[str, Callable[[Result], float | None]] = {
-    "delivered": _of("ratio", 100), "bound": _of("bound", 100), "bytes": _of("paid_bytes_per_host_second"),
-    "price": _of("paid_bytes_per_delivery"), "airtime": _airtime, "cost": _cost,
+    "delivered": _of("ratio", 100),
+    "bound": _of("bound", 100),
+    "bytes": _of("paid_bytes_per_host_second"),
+    "price": _of("paid_bytes_per_delivery"),
+    "airtime": _airtime,
+    "cost": _cost,
     "misrouted": _of("paid_misrouted_share", 100),
-    "involved": _involved, "losses": lambda result: result["numbers"]["paid_losses"] / _minutes(result),
+    "involved": _involved,
+    "losses": lambda result: result["numbers"]["paid_losses"] / _minutes(result),
     "healed": _of("healed"),
     "wrong": lambda result: sum(result["numbers"][key] for key in ("twice", "unpublished", "unsubscribed")),
 }
 
-QUANTITIES = Quantities(scalar=lambda name, result: SCALAR[name](result), names=tuple(SCALAR),
-                        relative={"gain": "cost", "saved": "bytes"})
+QUANTITIES = Quantities(
+    scalar=lambda name, result: SCALAR[name](result), names=tuple(SCALAR), relative={"gain": "cost", "saved": "bytes"}
+)

@@ -3,6 +3,7 @@
 cugola-frey-murphy-picco-dynamic-topology, section V-A: clients are not modeled, a dispatcher that subscribes
 has one of its own. This core gives these parts their surroundings, as node/broker.py does.
 """
+
 from __future__ import annotations
 
 import math
@@ -89,8 +90,16 @@ class OutOfBand:
 class Dispatcher:
     """Both the station and the channels of its parts (`node.seams`)."""
 
-    def __init__(self, node: NodeId, config: NodeConfig, network: Network, records: dict[str, int],
-                 peers: list[Dispatcher], chance: random.Random, reading: Reading = AS_THE_NODE) -> None:
+    def __init__(
+        self,
+        node: NodeId,
+        config: NodeConfig,
+        network: Network,
+        records: dict[str, int],
+        peers: list[Dispatcher],
+        chance: random.Random,
+        reading: Reading = AS_THE_NODE,
+    ) -> None:
         self.me = Peer(node, 1)
         self.config = config
         self.env = Env(network, records, chance)
@@ -103,10 +112,12 @@ class Dispatcher:
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](recovery.Surroundings(self, self, courier, table, seen, self))
         self.routing = (reading.routing or STRATEGIES[config.strategy])(
-            Surroundings(self, self, self, self, table, seen, self.recovery, quiet=True))
+            Surroundings(self, self, self, self, table, seen, self.recovery, quiet=True)
+        )
         if isinstance(self.routing, SubscriptionForwarding):
             self.reconciler: Reconciler = (reading.reconciler or RECONCILERS[config.reconcile])(
-                reconcile.Surroundings(self, self, courier, self.routing, table))
+                reconcile.Surroundings(self, self, courier, self.routing, table)
+            )
         else:
             self.reconciler = Strawman(reconcile.Surroundings(self, self, courier, self.routing, table))
         self.since: dict[bytes, float] = {}  # what the client wants -> s, from when on

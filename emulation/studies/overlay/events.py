@@ -5,6 +5,7 @@ character, and an event matches the patterns whose character it holds. As a filt
 contains "x"`. With one filter a character, matching is to look up the event's characters; the table that does
 so takes the place of the general index, which gives the same answer (a test compares them) ten times slower.
 """
+
 from __future__ import annotations
 
 import random

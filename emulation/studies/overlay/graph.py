@@ -4,6 +4,7 @@ cugola-frey-murphy-picco-dynamic-topology, section V-A. While links are missing,
 the missing links together are a tree again. So the parts at the two ends of a missing link are never the
 same part, and any link between them keeps the graph without cycles, however many are missing.
 """
+
 from __future__ import annotations
 
 import math
@@ -70,7 +71,7 @@ def _balancing(count: int, degree: int) -> float:
     low, high = 0.0, 64.0
     for _ in range(40):
         middle = (low + high) / 2
-        weights = [middle ** k / math.factorial(k) for k in range(degree)]
+        weights = [middle**k / math.factorial(k) for k in range(degree)]
         mean = sum(k * weight for k, weight in enumerate(weights)) / sum(weights)
         low, high = (middle, high) if mean < (count - 2) / count else (low, middle)
     return high

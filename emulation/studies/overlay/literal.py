@@ -14,6 +14,7 @@ a new end too.
 
 `flush = "none"`: informed link activation (figure 9) on its two timers alone.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
@@ -83,8 +84,9 @@ class Literal(SubscriptionForwarding):
         self.flush()
 
     # ---- what a change of the table makes of it: a message, whatever was told before --------------------
-    def more_wanted(self, link: LinkId, state: Told, key: FilterHash, wanted: Filter,
-                    since: float | None = None) -> None:
+    def more_wanted(
+        self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
+    ) -> None:
         if not self._silent(link):
             state.to_sub[key] = wanted
             self.unsent[link] = state

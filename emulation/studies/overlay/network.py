@@ -8,6 +8,7 @@ go as over a link of their own. Of recovery nothing is repeated, so what links l
 Every action has a cause, the reconfiguration that it comes from or -1: it is inherited by the messages that
 are sent and the timers that are set meanwhile, so overlapping reconfigurations can be told apart.
 """
+
 from __future__ import annotations
 
 import random
@@ -77,8 +78,16 @@ Entry = tuple[float, int, End | None, Any, int]  # time, order, end or None, mes
 class Network:
     """Time, the heap, and what was counted."""
 
-    def __init__(self, bandwidth: float, pattern_bits: float, event_bits: float, control_bits: float,
-                 number_bits: float = 32.0, loss: float = 0.0, chance: random.Random | None = None) -> None:
+    def __init__(
+        self,
+        bandwidth: float,
+        pattern_bits: float,
+        event_bits: float,
+        control_bits: float,
+        number_bits: float = 32.0,
+        loss: float = 0.0,
+        chance: random.Random | None = None,
+    ) -> None:
         self.time = 0.0
         self.loss = loss  # rate at which a link loses what is not repeated until it arrives
         self.cause = -1

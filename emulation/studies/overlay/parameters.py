@@ -3,6 +3,7 @@
 cugola-frey-murphy-picco-dynamic-topology, section V-A. The defaults are Table I's; `events` is off by
 default (publish = 0), as in the paper's figures on subscription tables.
 """
+
 from __future__ import annotations
 
 import dataclasses
@@ -17,16 +18,20 @@ from node.schema.keys import Keys
 NODE = Keys()  # with its defaults
 PROTOCOLS = tuple(config.keys()["reconcile"].choices)
 STRATEGIES = ("subscription", "event")  # the others need a root, or a radio
-TREES = {"balanced": "as flat as its degree allows",
-         "random": "the older name of recursive: each dispatcher joins one of those before it that have room",
-         "recursive": "each dispatcher joins one of those before it that have room",
-         "labelled": "any tree of numbered dispatchers is equally likely (Pruefer's code, none above the degree)",
-         "kruskal": "two dispatchers of different parts, equally likely among those with room, join until all are one"}
-REPLACEMENTS = {"uniform": "any link that reconnects, equally likely",
-                "shared": "any link that shares an old end with it, equally likely",
-                "seeker": "one that an old end, equally likely, finds on the other side",
-                "any_two": "any link between any two parts that there are, equally likely",
-                "end_any": "one that an old end, equally likely, finds in any other part that there is"}
+TREES = {
+    "balanced": "as flat as its degree allows",
+    "random": "the older name of recursive: each dispatcher joins one of those before it that have room",
+    "recursive": "each dispatcher joins one of those before it that have room",
+    "labelled": "any tree of numbered dispatchers is equally likely (Pruefer's code, none above the degree)",
+    "kruskal": "two dispatchers of different parts, equally likely among those with room, join until all are one",
+}
+REPLACEMENTS = {
+    "uniform": "any link that reconnects, equally likely",
+    "shared": "any link that shares an old end with it, equally likely",
+    "seeker": "one that an old end, equally likely, finds on the other side",
+    "any_two": "any link between any two parts that there are, equally likely",
+    "end_any": "one that an old end, equally likely, finds in any other part that there is",
+}
 MEMORIES = ("told", "none")
 ENTRIES = ("taken", "kept")
 NUMBERINGS = ("chance", "root", "leaves")
@@ -94,65 +99,104 @@ class Parameters:
     number_bits: float = 32.0  # of a number in recovery's messages and tags: sizes.numbers
 
     def __post_init__(self) -> None:
-        for key, choices in (("protocol", PROTOCOLS), ("strategy", STRATEGIES), ("flush", FLUSHES),
-                             ("recovery", config.keys()["recovery"].choices),
-                             ("cache_eviction", config.keys()["cache_eviction"].choices), ("tree", TREES),
-                             ("replacement", REPLACEMENTS),
-                             ("numbering", NUMBERINGS), ("memory", MEMORIES), ("entries", ENTRIES)):
+        for key, choices in (
+            ("protocol", PROTOCOLS),
+            ("strategy", STRATEGIES),
+            ("flush", FLUSHES),
+            ("recovery", config.keys()["recovery"].choices),
+            ("cache_eviction", config.keys()["cache_eviction"].choices),
+            ("tree", TREES),
+            ("replacement", REPLACEMENTS),
+            ("numbering", NUMBERINGS),
+            ("memory", MEMORIES),
+            ("entries", ENTRIES),
+        ):
             if getattr(self, key) not in choices:
                 raise OverlayError(f"{key}: found {getattr(self, key)!r}; one of {', '.join(choices)}")
         for key, least, most in (
-                ("seed", 0, 2**32 - 1), ("dispatchers", 4, 5000), ("degree", 3, 64), ("available", 1, 4096),
-                ("patterns", 1, self.available), ("letters", 1, 64), ("subscribers", 0, 1), ("publish", 0, 1000),
-                ("loss", 0, 1),
-                ("rate", 0, 1000), ("repair", 0.001, 10), ("unsubscription_timer", 0, 60),
-                ("subscription_timer", 0, 60), ("duration", 0.5, 600), ("first", 0, self.duration),
-                ("last", self.first, self.duration), ("settled", 0, self.first), ("core", 0, 1),
-                ("bandwidth", 1e3, 1e12), ("churn", 0, 1000), ("pattern_bits", 1, 1e6), ("event_bits", 1, 1e6),
-                ("control_bits", 1, 1e6), ("number_bits", 1, 1e6)):
+            ("seed", 0, 2**32 - 1),
+            ("dispatchers", 4, 5000),
+            ("degree", 3, 64),
+            ("available", 1, 4096),
+            ("patterns", 1, self.available),
+            ("letters", 1, 64),
+            ("subscribers", 0, 1),
+            ("publish", 0, 1000),
+            ("loss", 0, 1),
+            ("rate", 0, 1000),
+            ("repair", 0.001, 10),
+            ("unsubscription_timer", 0, 60),
+            ("subscription_timer", 0, 60),
+            ("duration", 0.5, 600),
+            ("first", 0, self.duration),
+            ("last", self.first, self.duration),
+            ("settled", 0, self.first),
+            ("core", 0, 1),
+            ("bandwidth", 1e3, 1e12),
+            ("churn", 0, 1000),
+            ("pattern_bits", 1, 1e6),
+            ("event_bits", 1, 1e6),
+            ("control_bits", 1, 1e6),
+            ("number_bits", 1, 1e6),
+        ):
             found = getattr(self, key)
             if not least <= found <= most:  # nor is nan
                 raise OverlayError(f"{key}: found {_shown(found)}; from {_shown(least)} to {_shown(most)}")
         for key in RECOVERY:
             if (bounds := config.keys()[key].range) and not bounds[0] <= getattr(self, key) <= bounds[1]:
-                raise OverlayError(f"{key}: found {_shown(getattr(self, key))}; from {_shown(bounds[0])} to "
-                                   f"{_shown(bounds[1])}")
+                raise OverlayError(
+                    f"{key}: found {_shown(getattr(self, key))}; from {_shown(bounds[0])} to {_shown(bounds[1])}"
+                )
         self._bounded()
-        for key, what, cure in config.mismatches(config.defaults() | {"strategy": self.strategy,
-                                                                      "recovery": self.recovery}):
+        for key, what, cure in config.mismatches(
+            config.defaults() | {"strategy": self.strategy, "recovery": self.recovery}
+        ):
             raise OverlayError(f"{key}: found {what}; {cure}".replace("node.", ""))
         self._literal()
         if self.strategy != "subscription" and self.protocol != "strawman":
-            raise OverlayError(f"protocol: found {self.protocol!r} with strategy {self.strategy!r}, which has no "
-                               "subscription tables to reconcile; leave protocol at strawman")
+            raise OverlayError(
+                f"protocol: found {self.protocol!r} with strategy {self.strategy!r}, which has no "
+                "subscription tables to reconcile; leave protocol at strawman"
+            )
 
     def _literal(self) -> None:
         """Readings of the figures that shut each other out, or would change nothing."""
         if self.flush == "none" and self.protocol != "informed":
-            raise OverlayError(f"flush: found 'none' with protocol {self.protocol!r}; informed alone has timers for "
-                               "all that FLUSH does, and notified without FLUSH is timed")
+            raise OverlayError(
+                f"flush: found 'none' with protocol {self.protocol!r}; informed alone has timers for "
+                "all that FLUSH does, and notified without FLUSH is timed"
+            )
         if self.memory == "none" and (self.protocol == "path" or self.strategy != "subscription"):
-            what = "protocol 'path', whose figure 11 says itself what is remembered" if self.protocol == "path" else (
-                f"strategy {self.strategy!r}, which tells nobody of subscriptions")
+            what = (
+                "protocol 'path', whose figure 11 says itself what is remembered"
+                if self.protocol == "path"
+                else (f"strategy {self.strategy!r}, which tells nobody of subscriptions")
+            )
             raise OverlayError(f"memory: found 'none' with {what}; leave memory at told")
         if self.entries == "kept" and (self.memory != "none" or self.protocol == "strawman" or self.recovery != "none"):
-            raise OverlayError(f"entries: found 'kept' with protocol {self.protocol!r}, memory {self.memory!r}, "
-                               f"recovery {self.recovery!r}; it goes with timed, notified or informed, memory none and "
-                               "no recovery")
+            raise OverlayError(
+                f"entries: found 'kept' with protocol {self.protocol!r}, memory {self.memory!r}, "
+                f"recovery {self.recovery!r}; it goes with timed, notified or informed, memory none and "
+                "no recovery"
+            )
 
     def _bounded(self) -> None:
         """Each key in its bounds may still make a run that takes days, or all memory, before its first message."""
         changes = self.rate * (self.last - self.first)
         if changes * self.dispatchers > MOST_CHANGES:
-            raise OverlayError(f"rate: found {_shown(self.rate)}, so {changes:,.0f} reconfigurations among "
-                               f"{self.dispatchers} dispatchers; at most {MOST_CHANGES / self.dispatchers:,.0f}: a "
-                               "lower rate, or last nearer to first")
+            raise OverlayError(
+                f"rate: found {_shown(self.rate)}, so {changes:,.0f} reconfigurations among "
+                f"{self.dispatchers} dispatchers; at most {MOST_CHANGES / self.dispatchers:,.0f}: a "
+                "lower rate, or last nearer to first"
+            )
         subscribers = self.subscribers * self.dispatchers
         drawn = subscribers * (self.patterns + (1 - self.core) * self.churn * self.duration)
         if drawn > MOST_SUBSCRIPTIONS:
-            raise OverlayError(f"patterns: found {self.patterns}, with churn {_shown(self.churn)} {drawn:,.0f} "
-                               f"subscriptions; at most {MOST_SUBSCRIPTIONS:,.0f}: fewer patterns, subscribers or "
-                               "dispatchers, or less churn")
+            raise OverlayError(
+                f"patterns: found {self.patterns}, with churn {_shown(self.churn)} {drawn:,.0f} "
+                f"subscriptions; at most {MOST_SUBSCRIPTIONS:,.0f}: fewer patterns, subscribers or "
+                "dispatchers, or less churn"
+            )
 
     @classmethod
     def of(cls, values: Mapping[str, object]) -> Parameters:

@@ -3,6 +3,7 @@
 cugola-frey-murphy-picco-dynamic-topology, section V. The overhead is what is sent from the first
 reconfiguration on; with all dispatchers in the stable core that is what reconfigurations cause.
 """
+
 from __future__ import annotations
 
 import gc
@@ -45,26 +46,38 @@ def run(parameters: Parameters) -> dict[str, Any]:
 class Run:
     def __init__(self, parameters: Parameters, script: Script) -> None:
         self.parameters, self.script = parameters, script
-        self.network = Network(parameters.bandwidth, parameters.pattern_bits, parameters.event_bits,
-                               parameters.control_bits, parameters.number_bits, parameters.loss,
-                               stream(parameters, "losses of recovery"))
+        self.network = Network(
+            parameters.bandwidth,
+            parameters.pattern_bits,
+            parameters.event_bits,
+            parameters.control_bits,
+            parameters.number_bits,
+            parameters.loss,
+            stream(parameters, "losses of recovery"),
+        )
         self.records: dict[str, int] = {}
         self.dispatchers: list[Dispatcher] = []
         self.texts: list[Text] = []
         self._rids: dict[Reconfiguration, LinkId] = {}  # of those under way
         self._core = sum(1 << node for node in script.core)
         self._wanted: dict[bytes, int] = {}  # filter -> bits of the core's subscribers
-        config = NodeConfig(reconcile=parameters.protocol, strategy=parameters.strategy,
-                            flush="broadcast" if parameters.flush == "none" else parameters.flush, digest=False,
-                            activate_wait=WAIT, path_wait=WAIT,
-                            unsubscription_timer=parameters.unsubscription_timer,
-                            subscription_timer=parameters.subscription_timer, replay_window=0,
-                            retransmission=not parameters.loss, **{key: getattr(parameters, key) for key in RECOVERY})
+        config = NodeConfig(
+            reconcile=parameters.protocol,
+            strategy=parameters.strategy,
+            flush="broadcast" if parameters.flush == "none" else parameters.flush,
+            digest=False,
+            activate_wait=WAIT,
+            path_wait=WAIT,
+            unsubscription_timer=parameters.unsubscription_timer,
+            subscription_timer=parameters.subscription_timer,
+            replay_window=0,
+            retransmission=not parameters.loss,
+            **{key: getattr(parameters, key) for key in RECOVERY},
+        )
         how = reading(parameters)
         for node in range(parameters.dispatchers):
             chance = stream(parameters, "node", node)
-            self.dispatchers.append(
-                Dispatcher(node, config, self.network, self.records, self.dispatchers, chance, how))
+            self.dispatchers.append(Dispatcher(node, config, self.network, self.records, self.dispatchers, chance, how))
         for dispatcher in self.dispatchers:
             if dispatcher.recovery is not None:
                 dispatcher.recovery.start()
@@ -77,7 +90,7 @@ class Run:
     def _schedule(self) -> None:
         call_at = self.network.call_at
         for number, change in enumerate(self.script.reconfigurations):
-            self.network.involved[number] = {*change.lost, *change.path[change.turn:change.turn + 2]}
+            self.network.involved[number] = {*change.lost, *change.path[change.turn : change.turn + 2]}
             call_at(change.at, partial(self._break, change), number)
             call_at(change.replaced, partial(self._replace, change), number)
         for wish in self.script.subscriptions:
@@ -93,7 +106,8 @@ class Run:
         if notice == "gained" and link not in self.dispatchers[node].ends:
             for sender, receiver in (link[:2], link[1::-1]):
                 self.dispatchers[sender].ends[link] = self.network.connect(
-                    link, sender, receiver, self.dispatchers[receiver].handlers)
+                    link, sender, receiver, self.dispatchers[receiver].handlers
+                )
         elif notice == "lost":
             for end in link[:2]:
                 gone = self.dispatchers[end].ends.pop(link, None)
@@ -110,7 +124,7 @@ class Run:
     def _replace(self, change: Reconfiguration) -> None:
         path, turn = change.path, change.turn
         rid, named = self._rids.pop(change), change.reconnects
-        old = path[::len(path) - 1] if named else change.lost
+        old = path[:: len(path) - 1] if named else change.lost
         self.tree.replace(rid, (old[0], path[turn]), (old[1], path[turn + 1]), named)
 
     def _subscribe(self, change: Subscription) -> None:
@@ -153,8 +167,9 @@ class Run:
         messages, events = [], []
         for number in range(bins):
             if number == start:
-                before, recovery = ({name: list(counts) for name, counts in sent.items()}
-                                    for sent in (network.sent, network.recovery))
+                before, recovery = (
+                    {name: list(counts) for name, counts in sent.items()} for sent in (network.sent, network.recovery)
+                )
             told = network.messages, network.events
             network.run(parameters.duration if number + 1 == bins else (number + 1) * BIN)
             messages.append(network.messages - told[0])
@@ -164,12 +179,20 @@ class Run:
         return {
             "parameters": parameters.as_dict(),
             "reconfigurations": len(self.script.reconfigurations),
-            "sent": since(before, network.sent, "patterns"), "recovery": since(recovery, network.recovery, "bits"),
-            "late": quantiles(network.late), "bin": BIN, "messages": messages, "events": events, **self._delivery(bins),
-            "distances": self._distances(), "involved": [len(found) for found in network.involved.values()],
+            "sent": since(before, network.sent, "patterns"),
+            "recovery": since(recovery, network.recovery, "bits"),
+            "late": quantiles(network.late),
+            "bin": BIN,
+            "messages": messages,
+            "events": events,
+            **self._delivery(bins),
+            "distances": self._distances(),
+            "involved": [len(found) for found in network.involved.values()],
             "path": [len(change.path) for change in self.script.reconfigurations],
-            "records": dict(sorted(self.records.items())), "wrong": self.wrong(),
-            "link_messages": whole, "actions": network.order,
+            "records": dict(sorted(self.records.items())),
+            "wrong": self.wrong(),
+            "link_messages": whole,
+            "actions": network.order,
             "cpu": round(time.process_time() - began, 3),
         }
 
@@ -185,8 +208,14 @@ class Run:
             made[number] += (text.wanted & text.got).bit_count()
             recovered[number] += (text.wanted & text.recovered).bit_count()
             misrouted[number] += len(text.trail) - useful(text, self.network.ends)
-        return {"published": published, "receivers": receivers, "due": due, "made": made, "recovered": recovered,
-                "misrouted": misrouted}
+        return {
+            "published": published,
+            "receivers": receivers,
+            "due": due,
+            "made": made,
+            "recovered": recovered,
+            "misrouted": misrouted,
+        }
 
     def _distances(self) -> list[int]:
         """How many deliveries were due at 0, 1, 2, ... links from the publisher, of the events published from `first`

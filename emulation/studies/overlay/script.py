@@ -7,6 +7,7 @@ a sweep over T_u sees the same reconfigurations, one over epsilon the same subsc
 How the evaluation picks the replacing link is not said, nor which end of a broken one has the lower number; both
 are parameters.
 """
+
 from __future__ import annotations
 
 import random
@@ -90,7 +91,7 @@ def _subscriptions(parameters: Parameters) -> tuple[list[int], list[Subscription
     core, others = nodes[:inside], nodes[inside:]
     found = []
     for group in (core, others):
-        for node in group[:round(parameters.subscribers * len(group))]:
+        for node in group[: round(parameters.subscribers * len(group))]:
             own = stream(parameters, "patterns", node)
             held = own.sample(range(parameters.available), parameters.patterns)
             found += [Subscription(own.uniform(0.0, parameters.settled), node, pattern, True) for pattern in held]

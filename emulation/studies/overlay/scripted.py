@@ -6,6 +6,7 @@ gives each node the notices of the contract (node/trees/__init__.py), in that or
 reconfiguration path because it sees all. A `Scripted` is the tree of one node. How the paper picks the
 replacing link is not said; `choices` are all that the degree allows.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator

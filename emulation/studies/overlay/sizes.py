@@ -4,6 +4,7 @@ cugola-frey-murphy-picco-dynamic-topology, section V-A and Table II: what carrie
 as much as `control_bits`. costa-epidemic-reliability gives no sizes; what recovery adds is counted in numbers, of
 `number_bits` each: an id, an epoch, a sequence number is one, a filter's hash two.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable

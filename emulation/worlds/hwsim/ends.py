@@ -5,6 +5,7 @@ tries it took, at which rate, and whether it was acknowledged. What the 802.11 s
 retries, is thus the radio model's. Captures are what each radio saw: 802.11 frames behind a radiotap header with the
 rate and, where the frame was received, the signal.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -26,8 +27,9 @@ class RadioFrame(Frame):
 
     __slots__ = ("content", "rate", "sent", "signals")
 
-    def __init__(self, sender: int, destination: int | None, data: bytes, rate: int,
-                 sent: frames.Sent | None = None) -> None:
+    def __init__(
+        self, sender: int, destination: int | None, data: bytes, rate: int, sent: frames.Sent | None = None
+    ) -> None:
         """`sent`: as hwsim told of it, for the report; None for a frame of a real device."""
         super().__init__(sender, destination, data)
         self.sent = sent
@@ -59,8 +61,9 @@ class RadioCaptures:
 
     def sent(self, frame: Frame, time: float) -> None:
         assert isinstance(frame, RadioFrame)
-        self._files.note(frame.sender, time,
-                         radiotap.header(frames.RATES[frame.rate], frames.FREQUENCY) + frame.payload)
+        self._files.note(
+            frame.sender, time, radiotap.header(frames.RATES[frame.rate], frames.FREQUENCY) + frame.payload
+        )
 
     def received(self, frame: Frame, hosts: list[int], time: float) -> None:
         assert isinstance(frame, RadioFrame)
@@ -112,8 +115,12 @@ class Radios:
         if frame.sent is None:
             return
         signal = round(self._power(to, sender)) if frame.acknowledged and to is not None else 0
-        self._write(sender, frames.report(self._family, self._radios[sender], frame.sent, frame.rate, frame.tries,
-                                          frame.acknowledged, signal))
+        self._write(
+            sender,
+            frames.report(
+                self._family, self._radios[sender], frame.sent, frame.rate, frame.tries, frame.acknowledged, signal
+            ),
+        )
 
     def captures(self, folder: Path, most: int | None) -> RadioCaptures:
         return RadioCaptures(folder, len(self._ends), self._power, most)

@@ -3,6 +3,7 @@
 drivers/net/wireless/mac80211_hwsim.h: HWSIM_CMD_FRAME is a frame that a radio sends (to us) or receives (from us),
 HWSIM_CMD_TX_INFO_FRAME tells a sender what became of one: which rates were tried how often, and the acknowledgement.
 """
+
 from __future__ import annotations
 
 import struct
@@ -60,7 +61,7 @@ def read(message_: bytes) -> Sent | Refused | None:
     if kind == NLMSG_ERROR:
         if len(message_) < 2 * HEADER.size + 4:
             raise ValueError("a refusal that is cut off")
-        code, = struct.unpack_from("=i", message_, HEADER.size)
+        (code,) = struct.unpack_from("=i", message_, HEADER.size)
         return Refused(HEADER.unpack_from(message_, HEADER.size + 4)[3]) if code else None
     if message_[HEADER.size] != FRAME:
         return None
@@ -87,9 +88,9 @@ def to_ethernet(data: bytes) -> bytes | None:
     if len(data) < HEADER_BYTES:
         return None
     body = HEADER_BYTES + (2 if data[0] & 0x80 else 0)  # with quality of service
-    if data[0] & 0x4C != DATA_FRAME or data[1] & 3 or data[body:body + len(SNAP)] != SNAP:
+    if data[0] & 0x4C != DATA_FRAME or data[1] & 3 or data[body : body + len(SNAP)] != SNAP:
         return None
-    return data[4:16] + data[body + len(SNAP):]
+    return data[4:16] + data[body + len(SNAP) :]
 
 
 def content(data: bytes, rate: int) -> bytes:
@@ -99,16 +100,22 @@ def content(data: bytes, rate: int) -> bytes:
 
 def arrival(family: int, receiver: bytes, signal: int, content: bytes) -> bytes:
     """The message by which a radio receives a frame; `signal` in dBm."""
-    return message(family, FRAME, attribute(RECEIVER, receiver) + _u32(SIGNAL, signal & 0xFFFFFFFF) + content,
-                   sequence=ARRIVAL)
+    return message(
+        family, FRAME, attribute(RECEIVER, receiver) + _u32(SIGNAL, signal & 0xFFFFFFFF) + content, sequence=ARRIVAL
+    )
 
 
 def report(family: int, sender: bytes, sent: Sent, rate: int, tries: int, acknowledged: bool, signal: int) -> bytes:
     """The message that tells a radio what became of its frame; `signal` of the acknowledgement in dBm."""
     tried = struct.pack("=bB", rate, min(tries, 255)) + _UNTRIED * (_RATES_TRIED - 1)
     flags = sent.flags & ~ACKNOWLEDGED | (ACKNOWLEDGED if acknowledged else 0)
-    body = (attribute(TRANSMITTER, sender) + _u32(FLAGS, flags) + attribute(COOKIE, sent.cookie)
-            + _u32(SIGNAL, signal & 0xFFFFFFFF) + attribute(TX_INFO, tried))
+    body = (
+        attribute(TRANSMITTER, sender)
+        + _u32(FLAGS, flags)
+        + attribute(COOKIE, sent.cookie)
+        + _u32(SIGNAL, signal & 0xFFFFFFFF)
+        + attribute(TX_INFO, tried)
+    )
     return message(family, TX_INFO_FRAME, body, sequence=REPORT)
 
 

@@ -4,6 +4,7 @@ Each radio has hwsim's port of its own namespace for itself, so that radios of r
 kernel takes the radio away with the namespace. Commands as in drivers/net/wireless/mac80211_hwsim.h and
 include/uapi/linux/nl80211.h of the kernel.
 """
+
 from __future__ import annotations
 
 import ctypes
@@ -29,8 +30,17 @@ HWSIM, NL80211 = "MAC80211_HWSIM", "nl80211"  # families of generic netlink
 REGISTER, NEW_RADIO = 1, 4
 CHANNELS, CUSTOM_REGULATION, PERMANENT_ADDRESS = 9, 12, 22
 SET_INTERFACE, JOIN_IBSS = 6, 43
-IFINDEX, IFTYPE, MAC, BEACON_INTERVAL, BASIC_RATES, FREQUENCY, SSID, FIXED, GROUP_RATE = 3, 5, 6, 12, 36, \
-    38, 52, 60, 107
+IFINDEX, IFTYPE, MAC, BEACON_INTERVAL, BASIC_RATES, FREQUENCY, SSID, FIXED, GROUP_RATE = (
+    3,
+    5,
+    6,
+    12,
+    36,
+    38,
+    52,
+    60,
+    107,
+)
 ADHOC = 1
 NETWORK = b"roamcast"
 BEACONS = 1000  # units of 1.024 ms: in ad hoc mode each radio of hwsim sends all of its own
@@ -81,8 +91,10 @@ def attach() -> socket.socket:
         genetlink.ask(port, kind, REGISTER)
     except OSError as error:
         if error.errno == errno.EOPNOTSUPP:
-            raise kernel.Unsupported(f"{MODULE} has radios with several channels and then takes no medium; reload it "
-                                     f"as root (modprobe -r {MODULE}; modprobe {MODULE} radios=0)") from None
+            raise kernel.Unsupported(
+                f"{MODULE} has radios with several channels and then takes no medium; reload it "
+                f"as root (modprobe -r {MODULE}; modprobe {MODULE} radios=0)"
+            ) from None
         raise kernel.Unsupported(f"{MODULE} cannot create a radio ({error.strerror}); use --world netns") from None
     try:
         port.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER)
@@ -95,9 +107,16 @@ def joining(index: int, radio: UnitDiskRadio | LogDistanceRadio) -> bytes:
     """The attributes of JOIN_IBSS for the interface of that index and the scenario's table [radio]."""
     base, data = (frames.RATES[frames.rate_index(rate)] for rate in (radio.base_rate, radio.data_rate))
     basic = bytes(rate // 500_000 for rate in sorted({base, data}))
-    return (_u32(IFINDEX, index) + attribute(SSID, NETWORK) + _u32(FREQUENCY, frames.FREQUENCY) + attribute(FIXED, b"")
-            + attribute(MAC, frames.CELL) + _u32(BEACON_INTERVAL, BEACONS) + attribute(BASIC_RATES, basic)
-            + _u32(GROUP_RATE, base // 100_000))
+    return (
+        _u32(IFINDEX, index)
+        + attribute(SSID, NETWORK)
+        + _u32(FREQUENCY, frames.FREQUENCY)
+        + attribute(FIXED, b"")
+        + attribute(MAC, frames.CELL)
+        + _u32(BEACON_INTERVAL, BEACONS)
+        + attribute(BASIC_RATES, basic)
+        + _u32(GROUP_RATE, base // 100_000)
+    )
 
 
 def await_carrier(interface: str, patience: float) -> None:
@@ -109,8 +128,10 @@ def await_carrier(interface: str, patience: float) -> None:
             if struct.unpack_from("=H", answer, 16)[0] & IFF_RUNNING:
                 return
             if time.monotonic() > deadline:
-                raise NotJoined(f"its radio {interface} did not join the ad hoc network in {patience:g} s; the "
-                                "kernel's log (dmesg) may tell why, and --world netns does without radios")
+                raise NotJoined(
+                    f"its radio {interface} did not join the ad hoc network in {patience:g} s; the "
+                    "kernel's log (dmesg) may tell why, and --world netns does without radios"
+                )
             time.sleep(LOOK)
 
 
@@ -121,13 +142,15 @@ def dropped(interface: str) -> int:
     """
     ask = bytearray(struct.pack("=IIQI", GSSET_INFO, 0, 1 << STATISTICS, 0))
     _ethtool(interface, ask)
-    count, = struct.unpack_from("=I", ask, 16)
+    (count,) = struct.unpack_from("=I", ask, 16)
     names = bytearray(struct.pack("=III", GSTRINGS, STATISTICS, count) + bytes(count * NAME_BYTES))
     values = bytearray(struct.pack("=II", GSTATS, count) + bytes(8 * count))
     _ethtool(interface, names)
     _ethtool(interface, values)
-    found: dict[str, int] = {names[12 + k * NAME_BYTES:][:NAME_BYTES].rstrip(b"\0").decode(): value
-             for k, (value,) in enumerate(struct.iter_unpack("=Q", values[8:]))}
+    found: dict[str, int] = {
+        names[12 + k * NAME_BYTES :][:NAME_BYTES].rstrip(b"\0").decode(): value
+        for k, (value,) in enumerate(struct.iter_unpack("=Q", values[8:]))
+    }
     return found.get("d_tx_dropped", 0) + found.get("d_tx_failed", 0)
 
 
@@ -161,16 +184,20 @@ def _load() -> None:
     """Without radios of its own: each host makes one."""
     release = os.uname().release
     if os.geteuid() != 0:
-        raise kernel.Unsupported(f"{MODULE} is not loaded; as root: modprobe {MODULE} radios=0; where the kernel "
-                                 f"({release}) has no such module, use --world netns")
+        raise kernel.Unsupported(
+            f"{MODULE} is not loaded; as root: modprobe {MODULE} radios=0; where the kernel "
+            f"({release}) has no such module, use --world netns"
+        )
     if (modprobe := shutil.which("modprobe", path=f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin")) is None:
         raise kernel.Unsupported(f"{MODULE} is not loaded and there is no modprobe; install kmod, or use --world netns")
     done = subprocess.run([modprobe, MODULE, "radios=0"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if done.returncode:
         said = (done.stderr.strip().splitlines() or ["it said nothing"])[-1].removeprefix("modprobe: ")
         where = "" if Path(f"/lib/modules/{release}").exists() else f"; there is no /lib/modules/{release}"
-        raise kernel.Unsupported(f"this kernel ({release}) has no {MODULE} ({said}{where}): boot one that has it, such "
-                                 "as Debian's linux-image-amd64, or use --world netns")
+        raise kernel.Unsupported(
+            f"this kernel ({release}) has no {MODULE} ({said}{where}): boot one that has it, such "
+            "as Debian's linux-image-amd64, or use --world netns"
+        )
 
 
 def _u32(kind: int, value: int) -> bytes:

@@ -1,4 +1,5 @@
 """The world itself: a host's device is a radio of mac80211_hwsim, and the radio model carries its frames."""
+
 from __future__ import annotations
 
 from emulation.realtime.caller import RealTimeWorld

@@ -5,6 +5,7 @@ positions. How late wmediumd is with its frames nobody can ask it; what it lost,
 radios have counted. Who is in range of whom is written down as in the other worlds, from the trace and the scenario's
 range.
 """
+
 from __future__ import annotations
 
 import os
@@ -45,13 +46,21 @@ class NetworkEnded(kernel.Unsupported):
 class Truth:
     """What a medium of ours knows: who is in range of whom, whose radio is on. It carries nothing."""
 
-    def __init__(self, scheduler: Scheduler, plan: Plan, record: Callable[..., None],
-                 switch: Callable[[int, bool], None]) -> None:
+    def __init__(
+        self, scheduler: Scheduler, plan: Plan, record: Callable[..., None], switch: Callable[[int, bool], None]
+    ) -> None:
         """`switch(host, on)` is told of the radios of hosts."""
         scenario = plan.scenario
         propagation = propagation_of(scenario.radio, plan.movement, scenario.run.seed)
-        self.neighborhood = Neighborhood(scheduler, plan.movement, propagation, lambda sender, receiver: 0.0, record,
-                                         scenario.run.duration, plan.late())
+        self.neighborhood = Neighborhood(
+            scheduler,
+            plan.movement,
+            propagation,
+            lambda sender, receiver: 0.0,
+            record,
+            scenario.run.duration,
+            plan.late(),
+        )
         self.receptions = 0
         self._scheduler = scheduler
         self._switch = switch
@@ -138,11 +147,14 @@ class Watcher:
         self._captured: list[AppendOnly] = []
         if plan.scenario.run.capture:
             head = file_header(ETHERNET)
-            self._captured = [AppendOnly(plan.path / "captures" / f"{host}.pcap", head, plan.scenario.run.capture_most)
-                              for host in range(plan.hosts)]
+            self._captured = [
+                AppendOnly(plan.path / "captures" / f"{host}.pcap", head, plan.scenario.run.capture_most)
+                for host in range(plan.hosts)
+            ]
         self._hosts = {descriptor: host for host, descriptor in enumerate(setting.ends)}
-        self._rings = {descriptor: Ring(socket.socket(fileno=descriptor), station.BLOCKS)
-                       for descriptor in setting.ends}
+        self._rings = {
+            descriptor: Ring(socket.socket(fileno=descriptor), station.BLOCKS) for descriptor in setting.ends
+        }
         self._behind: dict[int, int] = {}  # the descriptor of a port -> its host
         self._ports: dict[int, int] = {}
         for host, interface in plan.ports.items():

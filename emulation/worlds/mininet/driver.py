@@ -7,6 +7,7 @@ This file is run by the Python that Mininet-WiFi is installed for, which need no
 {"radio": [number, on]} switches a radio. Each of these is answered when it is done, by {"done": ..}, or by
 {"failed": sentence}, which is the last.
 """
+
 from __future__ import annotations
 
 import json
@@ -33,9 +34,11 @@ def build(order: dict[str, Any]) -> list[tuple[Any, Any]]:
         from mn_wifi.net import Mininet_wifi
         from mn_wifi.wmediumdConnector import interference
     except ImportError as error:
-        raise Failed(f"Mininet-WiFi is installed but cannot be loaded ({error}); install what it lacks for "
-                     f"{sys.executable} "
-                     "(docs/worlds.md)") from None
+        raise Failed(
+            f"Mininet-WiFi is installed but cannot be loaded ({error}); install what it lacks for "
+            f"{sys.executable} "
+            "(docs/worlds.md)"
+        ) from None
     lg.propagate = False  # it says all on its own already
     net = Mininet_wifi(link=wmediumd, wmediumd_mode=interference, noise_th=order["noise"], mode="g", channel=1)
     net.setPropagationModel(model="logDistance", exp=order["exponent"])
@@ -47,9 +50,12 @@ def build(order: dict[str, Any]) -> list[tuple[Any, Any]]:
     net.configureNodes()
     # its arguments are those of `iw dev wlan0 ibss join`, in that order
     cell = f"{order['cell']} beacon-interval {order['beacons']} mcast-rate {order['rate']:g}"
-    links = [net.addLink(station, cls=adhoc, intf=INTERFACE, ssid=order["ssid"], mode="g", channel=1,
-                         ht_cap="fixed-freq",
-                         ibss=cell) for station in stations]
+    links = [
+        net.addLink(
+            station, cls=adhoc, intf=INTERFACE, ssid=order["ssid"], mode="g", channel=1, ht_cap="fixed-freq", ibss=cell
+        )
+        for station in stations
+    ]
     net.autoAssociation = False  # which sleeps more than a second a station, and is for access points
     net.build()
     for number in order["ports"]:

@@ -4,6 +4,7 @@ The kernel moves wired interfaces by rtnetlink and radios, with all of their int
 network when it moves. When the namespace ends the kernel gives back what is hardware; a virtual interface would end
 with it.
 """
+
 from __future__ import annotations
 
 import socket
@@ -24,13 +25,19 @@ def move(host: int, interface: str, space: int) -> None:
     try:
         if (phy := Path("/sys/class/net", interface, "phy80211", "index")).exists():
             with genetlink.open_socket() as control:
-                genetlink.ask(control, genetlink.family(control, NL80211), SET_WIPHY_NETNS,
-                              attribute(WIPHY, struct.pack("=I", int(phy.read_text()))) + attribute(NETNS_FD, target))
+                genetlink.ask(
+                    control,
+                    genetlink.family(control, NL80211),
+                    SET_WIPHY_NETNS,
+                    attribute(WIPHY, struct.pack("=I", int(phy.read_text()))) + attribute(NETNS_FD, target),
+                )
         else:
             netlink.change(socket.if_nametoindex(interface), attribute(IFLA_NET_NS_FD, target))
     except OSError as error:
-        raise Failed(f"host {host}: {interface} cannot be moved into its station ({error.strerror}); give an "
-                     "interface of a device of its own (ip link); a bridge or a part of one cannot be moved") from None
+        raise Failed(
+            f"host {host}: {interface} cannot be moved into its station ({error.strerror}); give an "
+            "interface of a device of its own (ip link); a bridge or a part of one cannot be moved"
+        ) from None
 
 
 def back(interface: str, home: int) -> None:

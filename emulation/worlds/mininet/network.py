@@ -4,6 +4,7 @@ Its process is a child of the supervisor, in a network namespace of its own, whe
 of its own: its /proc is the run's, its /run is empty. So neither radios nor programs of the machine are touched,
 wmediumd serves this run alone, and the kernel takes everything away with the supervisor, whatever that dies of.
 """
+
 from __future__ import annotations
 
 import fcntl
@@ -26,8 +27,10 @@ from topologies.radio import UnitDiskRadio
 
 PROGRAMS = {"wmediumd": "-l", "hwsim_mgmt": "-W", "mnexec": "-n", "iw": "-W"}  # and what of its install.sh brings them
 PYTHONS = ("/usr/bin/python3", "/usr/local/bin/python3")  # besides ours: where its install.sh installs for
-LOOK = ("import importlib.util as u, sys; sys.path[:1] = []; "
-        "sys.exit(not (u.find_spec('mn_wifi') and u.find_spec('mininet')))")
+LOOK = (
+    "import importlib.util as u, sys; sys.path[:1] = []; "
+    "sys.exit(not (u.find_spec('mn_wifi') and u.find_spec('mininet')))"
+)
 OTHERS = "--world hwsim and --world netns need no Mininet-WiFi"
 LOCK = Path("/run/lock/roamcast-mininet")
 DRIVER = Path(__file__).with_name("driver.py")
@@ -45,8 +48,10 @@ def check() -> None:
         raise kernel.Unsupported("Mininet-WiFi needs root; run this as root (sudo), or use --world netns")
     for program, part in PROGRAMS.items():
         if shutil.which(program, path=os.pathsep.join(SEARCHED)) is None:
-            raise kernel.Unsupported(f"Mininet-WiFi is installed, but its program {program} is not; in its folder: "
-                                     f"sudo util/install.sh {part} (docs/worlds.md); {OTHERS}")
+            raise kernel.Unsupported(
+                f"Mininet-WiFi is installed, but its program {program} is not; in its folder: "
+                f"sudo util/install.sh {part} (docs/worlds.md); {OTHERS}"
+            )
     radio.check()
 
 
@@ -57,9 +62,11 @@ def python() -> str:
     for other in PYTHONS:
         if os.path.exists(other) and subprocess.run([other, "-c", LOOK], capture_output=True, cwd="/").returncode == 0:
             return other
-    raise kernel.Unsupported(f"Mininet-WiFi is installed neither for {sys.executable} nor for {PYTHONS[0]}: its own "
-                             "install.sh gets it, and this project's Vagrantfile a machine that has it (vagrant up; "
-                             f"docs/worlds.md); {OTHERS}")
+    raise kernel.Unsupported(
+        f"Mininet-WiFi is installed neither for {sys.executable} nor for {PYTHONS[0]}: its own "
+        "install.sh gets it, and this project's Vagrantfile a machine that has it (vagrant up; "
+        f"docs/worlds.md); {OTHERS}"
+    )
 
 
 def begin(plan: Plan) -> None:
@@ -73,9 +80,14 @@ def begin(plan: Plan) -> None:
     for host in range(plan.hosts):
         answer = plan.network.receive(patience)
         if not answer or "station" not in answer:
-            raise Failed((answer or {}).get("failed") or (
-                f"Mininet-WiFi did not create the stations in {patience:g} s; see hosts.log" if answer == {} else
-                "Mininet-WiFi's process ended; see hosts.log"))
+            raise Failed(
+                (answer or {}).get("failed")
+                or (
+                    f"Mininet-WiFi did not create the stations in {patience:g} s; see hosts.log"
+                    if answer == {}
+                    else "Mininet-WiFi's process ended; see hosts.log"
+                )
+            )
         plan.stations += plan.network.descriptors
     for host, interface in plan.ports.items():
         loop.move(host, interface, plan.stations[host])
@@ -88,8 +100,10 @@ def _alone() -> None:
     try:
         fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        raise Failed("another run in world mininet is active here, and Mininet-WiFi serves one at a time: wait "
-                     "until it ends, or use --world hwsim") from None
+        raise Failed(
+            "another run in world mininet is active here, and Mininet-WiFi serves one at a time: wait "
+            "until it ends, or use --world hwsim"
+        ) from None
 
 
 def _order(plan: Plan) -> dict[str, object]:
@@ -97,10 +111,20 @@ def _order(plan: Plan) -> dict[str, object]:
     scenario = plan.scenario.radio
     assert isinstance(scenario, UnitDiskRadio)  # as topologies.check has seen to
     exponent, noise = path_loss(scenario.range)
-    stations = [[addresses.mac(host).hex(":"), f"{addresses.ipv4(host)}/{addresses.IPV4_PREFIX}", place]
-                for host, *place in Moves(plan.movement).moved(0.0)]
-    return {"stations": stations, "ports": list(plan.ports), "exponent": exponent, "noise": noise, "ssid": "roamcast",
-            "cell": CELL, "beacons": BEACONS, "rate": broadcast_rate(scenario.base_rate)}
+    stations = [
+        [addresses.mac(host).hex(":"), f"{addresses.ipv4(host)}/{addresses.IPV4_PREFIX}", place]
+        for host, *place in Moves(plan.movement).moved(0.0)
+    ]
+    return {
+        "stations": stations,
+        "ports": list(plan.ports),
+        "exponent": exponent,
+        "noise": noise,
+        "ssid": "roamcast",
+        "cell": CELL,
+        "beacons": BEACONS,
+        "rate": broadcast_rate(scenario.base_rate),
+    }
 
 
 def _become(interpreter: str, channel: Channel) -> None:
@@ -111,6 +135,11 @@ def _become(interpreter: str, channel: Channel) -> None:
         kernel.mount(kind, at, kind)
     os.chdir("/run")
     os.set_inheritable(channel.fileno(), True)
-    environment = {"PATH": os.pathsep.join(SEARCHED), "TMPDIR": "/run", "HOME": "/run", "LC_ALL": "C.UTF-8",
-                   "MPLBACKEND": "Agg"}
+    environment = {
+        "PATH": os.pathsep.join(SEARCHED),
+        "TMPDIR": "/run",
+        "HOME": "/run",
+        "LC_ALL": "C.UTF-8",
+        "MPLBACKEND": "Agg",
+    }
     os.execve(interpreter, [interpreter, "-c", DRIVER.read_text(), str(channel.fileno())], environment)

@@ -1,4 +1,5 @@
 """A host of the world mininet: the process that enters a station's namespace, once its radio has joined the network."""
+
 from __future__ import annotations
 
 import socket

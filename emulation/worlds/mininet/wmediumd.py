@@ -3,6 +3,7 @@
 Positions are those of the trace at a time of the run, between its waypoints too, whenever they are asked for: nothing
 adds up, so that a run that falls behind is late and does not drift.
 """
+
 from __future__ import annotations
 
 import math
@@ -33,7 +34,7 @@ class Moves:
         """(host, x, y, z) in m at `t` s, of each host that is not where it was told to be."""
         now = np.zeros_like(self._told)
         at = places(self._movement, t)
-        now[:, :at.shape[1]] = at
+        now[:, : at.shape[1]] = at
         far = np.abs(now - self._told).max(axis=1) > MOVED
         self._told[far] = now[far]
         return [(host, *now[host].tolist()) for host in np.flatnonzero(far).tolist()]

@@ -1,4 +1,5 @@
 """The world itself: hosts are Mininet-WiFi's stations, and wmediumd carries their frames."""
+
 from __future__ import annotations
 
 from emulation.realtime.caller import RealTimeWorld

@@ -1,5 +1,6 @@
 """The hosts' devices in the world netns: TAPs, whose other ends give and take Ethernet frames; and real devices'
 ports."""
+
 from __future__ import annotations
 
 from os import write
@@ -73,5 +74,9 @@ def carrier(setting: Setting) -> RadioModel:
 
 def _is_ours(frame: bytes, cut: int) -> bool:
     """Whether an Ethernet frame holds a datagram of our nodes; `cut`: what tells of a fragment that is none."""
-    return (frame[36:38] == _OUR_PORT and frame[12:14] == b"\x08\x00" and frame[23] == _UDP
-            and not int.from_bytes(frame[20:22]) & cut)
+    return (
+        frame[36:38] == _OUR_PORT
+        and frame[12:14] == b"\x08\x00"
+        and frame[23] == _UDP
+        and not int.from_bytes(frame[20:22]) & cut
+    )

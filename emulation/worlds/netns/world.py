@@ -1,4 +1,5 @@
 """The world itself: a host's device is a TAP, whose other end the medium reads and writes."""
+
 from __future__ import annotations
 
 from emulation import addresses

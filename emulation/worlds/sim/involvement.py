@@ -6,6 +6,7 @@ none. What a broker sends and the timers it sets meanwhile inherit it, so overla
 in the overlay (emulation/studies/overlay/network.py). Nothing of it is on the wire: a message in a channel is known by
 the position that both of its ends count, and what is relayed off the tree names its reconfiguration itself.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -39,8 +40,9 @@ class Involvement:
 
     def lost(self, since: float) -> list[int]:
         """How many brokers each link involved that was lost from `since` s on."""
-        return [len(brokers) for cause, brokers in self.changes.items()
-                if cause[0] == "lost" and self.began[cause] >= since]
+        return [
+            len(brokers) for cause, brokers in self.changes.items() if cause[0] == "lost" and self.began[cause] >= since
+        ]
 
     def under(self, cause: Cause | None, action: Callable[[], None]) -> None:
         """Do it in the name of `cause`."""
@@ -106,8 +108,9 @@ class _Channels(Links):
 class _Watched(Broker):
     channels = _Channels
 
-    def __init__(self, watch: Involvement, node: NodeId, epoch: int, config: NodeConfig, env: Environment,
-                 decode: Decode) -> None:
+    def __init__(
+        self, watch: Involvement, node: NodeId, epoch: int, config: NodeConfig, env: Environment, decode: Decode
+    ) -> None:
         super().__init__(node, epoch, config, _Port(watch, env), decode)
         self._watch = watch
         if isinstance(self.links, _Channels):

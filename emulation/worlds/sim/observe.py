@@ -3,6 +3,7 @@
 For sweeps of many runs, where run directories would be written only to be read once. What happens is what
 happens in a run with a directory: the records are the same, in the same order (tests/emulation/test_observe.py).
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable

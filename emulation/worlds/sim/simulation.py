@@ -5,6 +5,7 @@ port. Same scenario, same seed: the same records and captures, byte for byte; no
 for the clock, for the order of a set or for the hash of a text. Actions of one instant run in
 the order in which they were asked for.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -45,11 +46,20 @@ class Port:
 class Simulation:
     """The hosts of one run in virtual time. Brokers of hosts that are up: `brokers[host]`, else None."""
 
-    def __init__(self, movement: Movement, radio: UnitDiskRadio | LogDistanceRadio, config: NodeConfig,
-                 seed: int, end: float,
-                 recorders: list[Callable[..., None]], world_record: Callable[..., None],
-                 capture: Capture | None = None, clock: Clock | None = None,
-                 make_broker: Callable[..., Any] = Broker, off: Iterable[int] = ()) -> None:
+    def __init__(
+        self,
+        movement: Movement,
+        radio: UnitDiskRadio | LogDistanceRadio,
+        config: NodeConfig,
+        seed: int,
+        end: float,
+        recorders: list[Callable[..., None]],
+        world_record: Callable[..., None],
+        capture: Capture | None = None,
+        clock: Clock | None = None,
+        make_broker: Callable[..., Any] = Broker,
+        off: Iterable[int] = (),
+    ) -> None:
         """`recorders[host](kind, **fields)` takes a node's records, `world_record` the world's;
         `make_broker(host, epoch, config, environment, decode)` begins a life; hosts of
         `off` have their radios off until they start."""
@@ -64,8 +74,9 @@ class Simulation:
         self._ports: list[Port | None] = [None] * len(movement.names)
         self._epochs = [0] * len(movement.names)
         self.started: list[Callable[[int, Broker], None]] = []  # told of every start of a node
-        self.medium = Medium(self.clock, movement, radio, seed, self._deliver, world_record, end=end,
-                             capture=capture, off=off)
+        self.medium = Medium(
+            self.clock, movement, radio, seed, self._deliver, world_record, end=end, capture=capture, off=off
+        )
 
     def start(self, host: int) -> None:
         """Begin a life of a host's node, with a boot epoch one above the last; no-op when it lives."""

@@ -1,4 +1,5 @@
 """A run in virtual time: the simulation, its workload and its faults, wired together, and how fast it went."""
+
 from __future__ import annotations
 
 import gc
@@ -41,9 +42,16 @@ class Recorders(Protocol):
 class Simulated:
     """Everything that a run in `sim` is made of, wired together and set to begin at time 0."""
 
-    def __init__(self, scenario: Scenario, movement: mobility.Movement, recorders: Recorders, clock: Clock,
-                 progress: Report | None = None, make_broker: Callable[..., Broker] = Broker,
-                 captures: Captures | None = None) -> None:
+    def __init__(
+        self,
+        scenario: Scenario,
+        movement: mobility.Movement,
+        recorders: Recorders,
+        clock: Clock,
+        progress: Report | None = None,
+        make_broker: Callable[..., Broker] = Broker,
+        captures: Captures | None = None,
+    ) -> None:
         hosts = len(movement)
         self._clock = clock
         self._recorders = recorders
@@ -51,12 +59,27 @@ class Simulated:
         self._progress = progress
         late, roaming = joining_late(scenario.faults), frozenset(scenario.workload.roam)
         self.simulation = Simulation(
-            movement, scenario.radio, NodeConfig(**scenario.node.model_dump()), scenario.run.seed,
-            self._duration, [recorders.node_records(host) for host in range(hosts)],
-            recorders.world_records(), capture=captures, clock=clock,
-            make_broker=devices.maker(scenario.run.seed, roaming, make_broker), off=late)
-        self.workload = Workload(clock, scenario.workload, hosts, scenario.run.seed, self._duration,
-                                 self.simulation.brokers.__getitem__, log=publications.of(scenario))
+            movement,
+            scenario.radio,
+            NodeConfig(**scenario.node.model_dump()),
+            scenario.run.seed,
+            self._duration,
+            [recorders.node_records(host) for host in range(hosts)],
+            recorders.world_records(),
+            capture=captures,
+            clock=clock,
+            make_broker=devices.maker(scenario.run.seed, roaming, make_broker),
+            off=late,
+        )
+        self.workload = Workload(
+            clock,
+            scenario.workload,
+            hosts,
+            scenario.run.seed,
+            self._duration,
+            self.simulation.brokers.__getitem__,
+            log=publications.of(scenario),
+        )
         self.simulation.started.append(self.workload.started)
         for host in range(hosts):
             if host not in late:
@@ -79,8 +102,9 @@ class Simulated:
             if round(now) % FLUSH == 0:
                 self._recorders.flush()
         if self._progress is not None:
-            self._progress(Progress(now, self._duration, self.workload.counts.published,
-                                    self.workload.counts.delivered))
+            self._progress(
+                Progress(now, self._duration, self.workload.counts.published, self.workload.counts.delivered)
+            )
         self._clock.call_at(now + TICK, self._tick)
 
 
@@ -117,22 +141,33 @@ class SimRun:
 
     def _made(self, directory: RunDirectory) -> Simulated:
         scenario, hosts = self._scenario, len(self._movement)
-        captures = directory.captures(hosts, wire.PORT, EPOCH,
-                                      scenario.run.capture_most) if scenario.run.capture else None
+        captures = (
+            directory.captures(hosts, wire.PORT, EPOCH, scenario.run.capture_most) if scenario.run.capture else None
+        )
         make_broker: Callable[..., Broker] = Broker
         if scenario.run.journal:
-            make_broker = _journaling({host: directory.journal(host) for host in range(hosts)
-                                       if host not in scenario.workload.roam})
+            make_broker = _journaling(
+                {host: directory.journal(host) for host in range(hosts) if host not in scenario.workload.roam}
+            )
         return Simulated(scenario, self._movement, directory, self._clock, self._progress, make_broker, captures)
 
     def told(self) -> dict[str, object]:
         """Virtual time is never late; what there is to tell is how fast it went."""
         seconds, made = time.perf_counter() - self._began, self._simulated
-        fidelity = {"real_time": False, "speed": round(self._clock.time / seconds, 2), "run_seconds": round(seconds, 3),
-                    "actions": self._clock.actions, "receptions": made.simulation.medium.receptions if made else 0}
-        return {"fidelity": fidelity, "epoch": EPOCH,
-                "workload": {"published": made.workload.counts.published, "delivered": made.workload.counts.delivered}
-                if made else {}}
+        fidelity = {
+            "real_time": False,
+            "speed": round(self._clock.time / seconds, 2),
+            "run_seconds": round(seconds, 3),
+            "actions": self._clock.actions,
+            "receptions": made.simulation.medium.receptions if made else 0,
+        }
+        return {
+            "fidelity": fidelity,
+            "epoch": EPOCH,
+            "workload": {"published": made.workload.counts.published, "delivered": made.workload.counts.delivered}
+            if made
+            else {},
+        }
 
 
 class Sim:
