@@ -78,6 +78,16 @@ class Published(NamedTuple):
     filters: list[str]  # hashes of those that it matches
 
 
+class Arrival(NamedTuple):
+    """The first delivery of a pair, before its deadline."""
+
+    published: float  # s
+    bound: float  # s: the earliest arrival that the radio allowed
+    at: float  # s
+    hops: int
+    recovered: bool
+
+
 class Tally:
     """Give it every record of a run as it is made, then ask for `numbers`."""
 
@@ -103,20 +113,27 @@ class Tally:
             self._changes.append((kind, (t, node, fields)))
 
     def numbers(self, known: Known | None = None) -> dict[str, float]:
-        """Metrics by key, those of the overhead from the warm-up on too (`paid_`), `losses` of tree links and tables
-        `healed`; nan where there is nothing to divide. `known` saves the bound's computation in runs with the same
-        movement."""
+        """Metrics by key; nan where there is nothing to divide. `known` caches the bound between runs.
+
+        Beyond the metrics: the overhead after the warm-up (`paid_`), `losses` of tree links, tables `healed`, and the
+        95th percentiles (s) of a latency's two parts: until a radio path existed (`unavoidable_p95`), and from then
+        on (`added_p95`).
+        """
         spans = self._intervals()
         due = list(self._expected(spans))
         whole, paid = self._overhead(-1.0, spans), self._overhead(self.warm_up, spans)
+        bounds = (known or Known()).bounds(due, spans.radio_links, self.hosts, self.deadline)
+        arrivals = list(self._arrivals(due, bounds))
         return {
             **metrics.numbers(
-                self._delivered(due, spans, known or Known()),
+                _delivered(bounds, arrivals),
                 self._breaches(spans),
                 *whole,
                 *([] if self.treeless else [Repairs(self._repairs())]),
                 unknown=(Repairs,),
             ),
+            "unavoidable_p95": _p95([one.bound - one.published for one in arrivals if one.bound < np.inf]),
+            "added_p95": _p95([one.at - one.bound for one in arrivals if one.bound < np.inf]),
             "losses": whole[1].lost_links,
             "healed": self.counts["table_healed"],
             "paid_losses": paid[1].lost_links,
@@ -188,31 +205,16 @@ class Tally:
             found.setdefault(fields["event"], Published(t, node, judged[text]))
         return found
 
-    def _delivered(self, due: list[Pair], spans: Intervals, known: Known) -> Delivered:
+    def _arrivals(self, due: list[Pair], bounds: list[float]) -> Iterator[Arrival]:
         first: dict[tuple[str, int, str], tuple[float, int, bool]] = {}
         for t, node, fields in self._of["delivered"]:
             first.setdefault(
                 (fields["event"], node, fields["client"]), (t, fields["hops"], bool(fields.get("recovered")))
             )
-        bounds = known.bounds(due, spans.radio_links, self.hosts, self.deadline)
-        latencies, hops, reachable, beyond, recovered = [], [], 0, 0, 0
         for pair, bound in zip(due, bounds, strict=True):
-            reachable += bound < np.inf
             got = first.get((pair.event, pair.node, pair.client))
             if got is not None and got[0] <= pair.published + self.deadline:
-                latencies.append(got[0] - pair.published)
-                hops.append(got[1])
-                beyond += bool(got[0] < bound - RECORDED)
-                recovered += got[2]
-        return Delivered(
-            len(due),
-            len(latencies),
-            reachable,
-            beyond,
-            np.percentile(latencies, PERCENTS) if latencies else None,
-            sum(hops),
-            recovered,
-        )
+                yield Arrival(pair.published, bound, *got)
 
     def _breaches(self, spans: Intervals) -> Breaches:
         """correctness.py for one run."""
@@ -331,6 +333,22 @@ class Known:
         if asked != self._of:
             self._of, self._bounds = asked, list(_bounds(due, graph, deadline))
         return self._bounds
+
+
+def _delivered(bounds: list[float], arrivals: list[Arrival]) -> Delivered:
+    return Delivered(
+        len(bounds),
+        len(arrivals),
+        sum(bound < np.inf for bound in bounds),
+        sum(one.at < one.bound - RECORDED for one in arrivals),
+        np.percentile([one.at - one.published for one in arrivals], PERCENTS) if arrivals else None,
+        sum(one.hops for one in arrivals),
+        sum(one.recovered for one in arrivals),
+    )
+
+
+def _p95(values: list[float]) -> float:
+    return float(np.percentile(values, 95)) if values else np.nan
 
 
 def _bounds(due: list[Pair], graph: ContactGraph, deadline: float) -> Iterator[float]:

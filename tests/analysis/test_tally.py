@@ -87,6 +87,25 @@ def test_numbers_are_those_of_the_analysis(study, tmp_path, given):
         assert {"lost_handoff", "lost_partitioned", "roam_moves", "roam_away"} <= without  # docs/analysis.md says so
 
 
+def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
+    scenario = topologies.build(
+        {
+            "run": {"duration": 40, "warm_up": 8},
+            "mobility": {"model": "static", "positions": [[0, 0], [100, 0]]},
+            "faults": [{"at": 15, "link": [0, 1], "action": "cut"}, {"at": 23, "link": [0, 1], "action": "restore"}],
+            "workload": {
+                "subscribe": [{"hosts": [1], "filter": "a = 1"}],
+                "publish": [{"hosts": [0], "at": 20, "event": {"a": 1}}],
+            },
+        }
+    )
+    tally = Tally(scenario)
+    observe(scenario, tally.record)
+    numbers = tally.numbers()
+    assert numbers["delivered"] == 1 and numbers["unavoidable_p95"] == pytest.approx(3)
+    assert 0 < numbers["added_p95"] == pytest.approx(numbers["latency_p95"] - 3)
+
+
 def test_a_bound_is_kept_for_the_same_movement_only(monkeypatch):
     known, asked = Known(), []
     for name, changed in (("strawman", {}), ("timed", {}), ("timed", {"run.seed": 4})):
