@@ -8,9 +8,12 @@ more over the links that the world recorded; what may pass beside those is in do
 
 from __future__ import annotations
 
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 import numpy as np
+
+from analysis.timeline import Timeline
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -34,13 +37,18 @@ class ContactGraph:
             links["tail"].to_numpy(), links["head"].to_numpy(), links["up"].to_numpy(), links["down"].to_numpy(), hosts
         )
 
+    @cached_property
+    def _timeline(self) -> Timeline:
+        return Timeline(self.up, self.down)
+
     def joined(self, tail: int, head: int, at: float) -> bool:
         """Whether `head` could receive what `tail` sent at `at` (s)."""
-        return bool(((self.tail == tail) & (self.head == head) & (self.up <= at) & (self.down >= at)).any())
+        rows = self._timeline.rows(at, at)
+        return bool(((self.tail[rows] == tail) & (self.head[rows] == head)).any())
 
     def between(self, start: float, end: float) -> Slice:
         """The contacts of which some part lies in [start, end] (s), ordered by head."""
-        kept = np.flatnonzero((self.up <= end) & (self.down >= start))
+        kept = self._timeline.rows(start, end)
         kept = kept[np.argsort(self.head[kept], kind="stable")]
         return Slice(self.tail[kept], self.head[kept], self.up[kept], self.down[kept], self.hosts)
 
@@ -50,7 +58,7 @@ class Slice(ContactGraph):
 
     def __init__(self, tail: np.ndarray, head: np.ndarray, up: np.ndarray, down: np.ndarray, hosts: int) -> None:
         super().__init__(tail, head, up, down, hosts)
-        self.firsts = np.flatnonzero(np.diff(self.head, prepend=-1))
+        self.firsts = (self.head != np.concatenate(([-1], self.head[:-1]))).nonzero()[0]
         self.heads = self.head[self.firsts]
 
     def earliest(self, source: int, start: float, end: float) -> np.ndarray:
@@ -64,10 +72,11 @@ class Slice(ContactGraph):
         if not len(self.tail):
             return arrival
         limit = np.minimum(self.down, end)
+        before = arrival[self.heads]
         while True:
             reached = np.maximum(arrival[self.tail], self.up)
             reached[reached > limit] = np.inf
-            best = np.minimum(np.minimum.reduceat(reached, self.firsts), arrival[self.heads])
-            if (best == arrival[self.heads]).all():
+            best = np.minimum(np.minimum.reduceat(reached, self.firsts), before)
+            if best.tobytes() == before.tobytes():
                 return arrival
-            arrival[self.heads] = best
+            arrival[self.heads] = before = best

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 PERCENTS = np.arange(101)
 RECORDED = 2e-6  # s that two times in records may be off each other
-_SETS = {
+WAYS = {
     "whole": [],
     "bin": ["bin"],
     "reason": ["reason", "detail"],
@@ -78,7 +78,7 @@ def count(outcomes: pa.Table, window: tuple[float, float]) -> dict[str, pa.Table
         }
     )
     found = {}
-    for way, by in _SETS.items():
+    for way, by in WAYS.items():
         keys = ["class", *by]
         rows = pairs if way == "whole" else pairs.filter(pc.equal(pairs["class"], "counted"))
         spread = [("latency", "list")] if way in _SPREAD else []
@@ -90,9 +90,8 @@ def count(outcomes: pa.Table, window: tuple[float, float]) -> dict[str, pa.Table
     return found
 
 
-def breakdown(parts: Sequence[dict[str, pa.Table]], window: tuple[float, float]) -> Breakdown:
-    """What `count` found for all parts of the outcomes, put together."""
-    whole = {way: _together([part[way] for part in parts], ["class", *by], way) for way, by in _SETS.items()}
+def breakdown(whole: dict[str, pd.DataFrame], window: tuple[float, float]) -> Breakdown:
+    """whole: way -> the result of `together`."""
     return Breakdown(
         whole["whole"],
         whole["bin"],
@@ -105,8 +104,9 @@ def breakdown(parts: Sequence[dict[str, pa.Table]], window: tuple[float, float])
     )
 
 
-def _together(parts: list[pa.Table], keys: list[str], way: str) -> pd.DataFrame:
-    table = pa.concat_tables(parts)
+def together(way: str, parts: Sequence[pa.Table]) -> pd.DataFrame:
+    """Add up one way's counts of all parts of the outcomes, and reduce their latencies to percentiles."""
+    table, keys = pa.concat_tables(parts), ["class", *WAYS[way]]
     counts = table.select([name for name in table.column_names if name != "latency"]).to_pandas()
     rows = counts.groupby(keys, dropna=False)
     found = rows.sum(min_count=1).reset_index()

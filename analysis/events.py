@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
+from typing import Any
+from zlib import crc32
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+from analysis import breakdown
 from analysis.event import TOLD, events, named
 from analysis.judge import Found, Judge, Known
 from analysis.local import Context
@@ -18,12 +21,18 @@ TOGETHER = 200_000  # records that name events, for a task that judges; it holds
 ROWS = 50_000  # of a table that are read at once
 
 Told = tuple[str, pa.Table]  # a kind and some of its records, as event.named has them
+FOUND = "found"
+RESULTS = (FOUND, *breakdown.WAYS)
+Result = tuple[str, Any]  # one of these names, with a Found or a table of breakdown.count
 
 
-def judge(context: Context, known: Known, counts: dict[str, int], folder: Path) -> list[Found]:
-    """Judge all events of the tables in `folder` and write `outcomes.parquet` there; what each task found.
+def judge(
+    context: Context, known: Known, counts: dict[str, int], folder: Path
+) -> tuple[list[Found], breakdown.Breakdown]:
+    """Judge all events of the tables in `folder` and write `outcomes.parquet` there.
 
-    `counts`: records by kind. Every task has the whole of its events and a copy of `known`.
+    Returns what each task found, and the counted outcomes. `counts`: records by kind.
+    Every task has the whole of its events and a copy of `known`.
     """
     kinds = [kind for kind in TOLD if counts.get(kind)]
     files = [(kind, str(path)) for kind in kinds for path in sorted((folder.resolve() / f"{kind}.parquet").iterdir())]
@@ -32,23 +41,35 @@ def judge(context: Context, known: Known, counts: dict[str, int], folder: Path) 
     shared = context.broadcast(known)
     tasks = -(-sum(counts[kind] for kind in kinds) // TOGETHER)
 
-    def judged(part: int, told: Iterable[Told]) -> list[Found]:
+    def judged(part: int, told: Iterable[Told]) -> list[Result]:
         verdict = Judge(shared.value).judge(events(told))
         pq.write_table(verdict.outcomes, out / f"part-{part}.parquet")
-        return [verdict.found]
+        return [(FOUND, verdict.found), *breakdown.count(verdict.outcomes, shared.value.rules.window).items()]
 
     if tasks <= 1:  # nothing to bring together
         told = context.parallelize([files], 1).flatMap(lambda few: (one for file in few for one in _read(*file)))
+        whole = dict(_summed(0, told.mapPartitionsWithIndex(judged).collect()))
     else:
-        told = (
+        whole = dict(
             context.parallelize(files, min(len(files), 4 * context.defaultParallelism))
             .flatMap(lambda file: _scattered(*file, tasks))
             .partitionBy(tasks, int)
             .values()
+            .mapPartitionsWithIndex(judged)
+            .partitionBy(min(len(RESULTS), context.defaultParallelism), RESULTS.index)
+            .mapPartitionsWithIndex(_summed)  # in tasks, because exact percentiles need every latency
+            .collect()
         )
-    found = told.mapPartitionsWithIndex(judged).collect()
     shared.unpersist()
-    return found
+    return whole.pop(FOUND), breakdown.breakdown(whole, known.rules.window)
+
+
+def _summed(_: int, results: Iterable[Result]) -> list[Result]:
+    """The results of all tasks by name: a list of Found, and one frame for each way to count."""
+    parts: dict[str, list[Any]] = {}
+    for name, part in results:
+        parts.setdefault(name, []).append(part)
+    return [(name, own if name == FOUND else breakdown.together(name, own)) for name, own in parts.items()]
 
 
 def _read(kind: str, path: str) -> Iterator[Told]:
@@ -60,18 +81,16 @@ def _read(kind: str, path: str) -> Iterator[Told]:
 def _scattered(kind: str, path: str, tasks: int) -> Iterator[tuple[int, Told]]:
     """The records of a file by the task that judges their events."""
     for _, table in _read(kind, path):
-        parts = table["event"].combine_chunks().dictionary_encode()
-        to = np.array([_task(name, tasks) for name in parts.dictionary.to_pylist()], dtype=np.int64)[
-            parts.indices.to_numpy()
-        ]
-        for task in np.unique(to):
-            yield int(task), (kind, table.filter(pa.array(to == task)))
+        names = table["event"].combine_chunks().dictionary_encode()
+        to = np.array([_task(name, tasks) for name in names.dictionary.to_pylist()], dtype=np.int64)
+        to = to[names.indices.to_numpy()]
+        shares = np.split(np.argsort(to, kind="stable"), np.cumsum(np.bincount(to))[:-1])
+        yield from ((task, (kind, table.take(rows))) for task, rows in enumerate(shares) if len(rows))
 
 
 def _task(event: str, tasks: int) -> int:
     """Which task judges an event; every process finds the same."""
-    source, epoch, number = map(int, event.split("."))
-    return (31 * source + epoch + number) % tasks
+    return crc32(event.encode()) % tasks
 
 
 def added(

@@ -8,7 +8,10 @@ measurement window is expected at a client that was subscribed to any matching f
 
 from __future__ import annotations
 
+import math
+from bisect import bisect_right
 from collections.abc import Iterable
+from itertools import accumulate
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -32,13 +35,11 @@ class Wishes:
     def __init__(self, wants: pd.DataFrame, held: pd.DataFrame, lives: pd.DataFrame) -> None:
         """The frames of intervals.Intervals."""
         self._wants, self._held = _by_hash(wants), _by_hash(held)
-        self._lives: dict[int, list[Span]] = {}
-        for node, up, down in lives[["node", "up", "down"]].itertuples(index=False):
-            self._lives.setdefault(node, []).append((up, down))
+        self._lives = {node: _Reach(zip(own["up"], own["down"], strict=True)) for node, own in lives.groupby("node")}
 
     def lived(self, node: int, start: float, end: float) -> bool:
         """Whether the host was up throughout, which is to say in one life."""
-        return any(up <= start and down >= end for up, down in self._lives.get(node, ()))
+        return node in self._lives and self._lives[node].after(start) >= end
 
     def expected(self, filters: Iterable[str], start: float, end: float) -> list[Pair]:
         """Clients that asked for one of the filters from `start` to `end` (s) without a gap."""
@@ -52,36 +53,42 @@ class Wishes:
 
     def held(self, node: int, client: str, filters: Iterable[str], at: float) -> bool:
         """Whether the node knew at that moment that the client wants what one of the filters matches."""
-        return any(
-            up <= at <= down for hash_ in filters for up, down in self._held.get(hash_, {}).get((node, client), ())
-        )
+        found = (self._held.get(hash_, {}).get((node, client)) for hash_ in filters)
+        return any(own is not None and own.after(at) >= at for own in found)
 
 
-def _by_hash(spans: pd.DataFrame) -> dict[str, dict[Client, list[Span]]]:
+class _Reach:
+    """Intervals, which may overlap, sorted for bisection."""
+
+    def __init__(self, spans: Iterable[Span]) -> None:
+        self._ups, downs = zip(*sorted(spans), strict=True)
+        self._downs: list[float] = list(accumulate(downs, max, initial=-math.inf))
+
+    def after(self, at: float) -> float:
+        """The latest end (s) of those that have begun by `at`; -inf if none has."""
+        return self._downs[bisect_right(self._ups, at)]
+
+
+def _by_hash(spans: pd.DataFrame) -> dict[str, dict[Client, _Reach]]:
     found: dict[str, dict[Client, list[Span]]] = {}
     for node, client, hash_, up, down in spans[["node", "client", "hash", "up", "down"]].itertuples(index=False):
         found.setdefault(hash_, {}).setdefault((node, client), []).append((up, down))
-    return found
+    return {hash_: {client: _Reach(own) for client, own in clients.items()} for hash_, clients in found.items()}
 
 
-def _covering(
-    spans: dict[str, dict[Client, list[Span]]], filters: Iterable[str], start: float, end: float
-) -> set[Client]:
+def _covering(spans: dict[str, dict[Client, _Reach]], filters: Iterable[str], start: float, end: float) -> set[Client]:
     """Clients some of whose intervals follow on one another from `start` to `end`."""
-    asked: dict[Client, list[Span]] = {}
+    asked: dict[Client, list[_Reach]] = {}
     for hash_ in filters:
         for client, own in spans.get(hash_, {}).items():
-            for up, down in own:
-                if up <= end and down >= start:
-                    asked.setdefault(client, []).append((up, down))
+            asked.setdefault(client, []).append(own)
     return {client for client, own in asked.items() if _covers(own, start, end)}
 
 
-def _covers(spans: list[Span], start: float, end: float) -> bool:
-    """Whether intervals, in order, each begin before those ahead of it have ended, and last until `end`."""
-    reached = start
-    for up, down in sorted(spans):
-        if up > reached:
+def _covers(spans: list[_Reach], start: float, end: float) -> bool:
+    """Whether the intervals together leave no gap in [start, end]."""
+    while (reached := max([own.after(start) for own in spans])) < end:
+        if reached <= start:
             return False
-        reached = max(reached, down)
-    return reached >= end
+        start = reached
+    return True

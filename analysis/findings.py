@@ -32,7 +32,7 @@ from analysis import (
     unrecorded,
 )
 from analysis.bound import ContactGraph
-from analysis.breakdown import Breakdown, breakdown
+from analysis.breakdown import Breakdown
 from analysis.constraints import OPERATORS, Filters, fits
 from analysis.correctness import Ends
 from analysis.devices import Attached
@@ -126,7 +126,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         )
         shape = tree.over_time(living, contacts, spans.tree_links, run.ended, hosts)
         waits = outages.outages(spans.tree_links, contacts, living, end)
-        judged = judging.result()
+        judged, counted = judging.result()
     sums, named, came = events.added(judged)
     sent = overhead.by_type(found.sums)
     sent["cost"] = overhead.normalized(sent, sums["misrouted"])
@@ -135,7 +135,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
     whole = Findings(
         run=run,
         ingest=found,
-        parts=breakdown([one.parts for one in judged], run.window),
+        parts=counted,
         violations=correctness.violations(one.breaches for one in judged),
         sent=sent,
         misrouted={"sent": sums["sent"], "misrouted": sums["misrouted"]},

@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from analysis.timeline import Timeline
+
 if TYPE_CHECKING:
     import pandas as pd
 
@@ -106,14 +108,14 @@ class _Spans:
 
     def __init__(self, frame: pd.DataFrame, near: str, far: str) -> None:
         self._names = frame["link"].to_numpy(dtype=object)
-        self._near, self._far = frame[near].to_numpy(), frame[far].to_numpy()
-        self._up, self._down = frame["up"].to_numpy(dtype=float), frame["down"].to_numpy(dtype=float)
+        self._near, self._far = frame[near].to_numpy(np.int64), frame[far].to_numpy(np.int64)
+        self._down = frame["down"].to_numpy(dtype=float)
+        self._timeline = Timeline(frame["up"].to_numpy(dtype=float), self._down)
 
     def at(self, t: float) -> list[Hop]:
-        return [
-            Hop(int(self._near[row]), int(self._far[row]), self._names[row])
-            for row in np.flatnonzero((self._up <= t) & (self._down > t))
-        ]
+        rows = self._timeline.rows(t, t)
+        rows = rows[self._down[rows] > t]
+        return list(map(Hop, self._near[rows].tolist(), self._far[rows].tolist(), self._names[rows]))
 
     def beside(self, t: float) -> Beside:
         found: Beside = {}

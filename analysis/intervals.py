@@ -11,6 +11,8 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
+from analysis.timeline import overlapping
+
 _KEY = ["family", "a", "b", "name", "hash"]
 
 
@@ -111,13 +113,13 @@ def _paired(changes: pd.DataFrame, end: float) -> pd.DataFrame:
 def _contacts(directed: pd.DataFrame) -> pd.DataFrame:
     there = directed[directed["tail"] < directed["head"]].rename(columns={"tail": "i", "head": "j"})
     back = directed[directed["tail"] > directed["head"]].rename(columns={"tail": "j", "head": "i"})
-    return meet(there.merge(back, on=["i", "j"], suffixes=("", "2")), "up2", "down2")
+    return meet(overlapping(there, back, ["i", "j"]))
 
 
 def _tree_links(ends: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
     low = ends[ends["i"] < ends["j"]]
     high = ends[ends["i"] > ends["j"]][["link", "up", "down"]]
-    both = meet(low.merge(high, on="link", suffixes=("", "2")), "up2", "down2")
+    both = meet(overlapping(low, high, ["link"]))
     return _lived(_lived(both[both["up"] < both["down"]], "i", lives), "j", lives)[["link", "i", "j", "up", "down"]]
 
 
@@ -144,28 +146,23 @@ def _ends(ends: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
 def _held(told: pd.DataFrame, wants: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
     """A want, in each life of the host in which it was told to the node."""
     key = ["node", "client", "hash"]
-    at = told[[*key, "up"]].drop_duplicates().rename(columns={"up": "at"})
-    at = at.merge(wants, on=key)
-    at = at[at["at"].between(at["up"], at["down"])].rename(columns={"down": "until"}).drop(columns="up")
-    at = at.merge(lives, on="node")
-    at = at[at["at"].between(at["up"], at["down"])]
-    return at[key].assign(up=at["at"], down=np.minimum(at["down"], at["until"])).reset_index(drop=True)
+    wanted = overlapping(told[[*key, "up", "down"]].drop_duplicates(), wants, key)
+    at = overlapping(wanted.drop(columns="up2").rename(columns={"down2": "until"}), lives, ["node"])
+    return at[[*key, "up"]].assign(down=np.minimum(at["down2"], at["until"]))
 
 
-def meet(links: pd.DataFrame, up: str, down: str) -> pd.DataFrame:
-    """The parts of the intervals that lie in [`up`, `down`] too; these two columns go."""
-    both = links.assign(up=np.maximum(links["up"], links[up]), down=np.minimum(links["down"], links[down]))
-    return both[both["up"] <= both["down"]].drop(columns=[up, down])
+def meet(pairs: pd.DataFrame) -> pd.DataFrame:
+    """The common part of each pair of intervals that `overlapping` found."""
+    both = pairs.assign(up=np.maximum(pairs["up"], pairs["up2"]), down=np.minimum(pairs["down"], pairs["down2"]))
+    return both.drop(columns=["up2", "down2"])
 
 
 def _lived(links: pd.DataFrame, host: str, lives: pd.DataFrame) -> pd.DataFrame:
-    """The intervals as far as the life of `host` went in which they began: with it goes what it held."""
-    lived = lives.rename(columns={"node": host, "up": "born", "down": "died"})
-    both = links.merge(lived, on=host)
-    return meet(both[both["up"].between(both["born"], both["died"])], "born", "died").reset_index(drop=True)
+    """The intervals, cut at the end of the life of `host` in which they began: a host that stops loses its links."""
+    both = overlapping(links, lives.rename(columns={"node": host}), [host])
+    return meet(both[both["up"] >= both["up2"]]).reset_index(drop=True)
 
 
 def _within(links: pd.DataFrame, host: str, lives: pd.DataFrame) -> pd.DataFrame:
     """The parts of the intervals in which `host` was up."""
-    lived = lives.rename(columns={"node": host, "up": "born", "down": "died"})
-    return meet(links.merge(lived, on=host), "born", "died").reset_index(drop=True)
+    return meet(overlapping(links, lives.rename(columns={"node": host}), [host]))

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 import pyarrow as pa
 
-from analysis import breakdown, misrouted
+from analysis import misrouted
 from analysis.bound import ContactGraph
 from analysis.constraints import Filters
 from analysis.correctness import Breach, Ends, Safety
@@ -81,7 +81,6 @@ class Verdict(NamedTuple):
 class Found(NamedTuple):
     """What is told of some events beside their outcomes; it adds up."""
 
-    parts: dict[str, pa.Table]  # breakdown.count
     breaches: dict[str, tuple[int, list[Breach]]]  # Safety.found
     # `sent`, `misrouted` messages; `remote`, `local` deliveries; events published `twice`, `foreign`, `doubled`
     sums: Counter[str]
@@ -121,12 +120,7 @@ class Judge:
         outcomes = pa.table(
             [pa.array(column, field.type) for column, field in zip(columns, OUTCOMES, strict=True)], schema=OUTCOMES
         )
-        return Verdict(
-            outcomes,
-            Found(
-                breakdown.count(outcomes, known.rules.window), self._safety.found, self._sums, self._lives, self._came
-            ),
-        )
+        return Verdict(outcomes, Found(self._safety.found, self._sums, self._lives, self._came))
 
     def _expect(self, event: Published, filters: list[str]) -> None:
         """The rows of an event in the window."""

@@ -10,6 +10,7 @@ misrouted, nor are those that led to it.
 from __future__ import annotations
 
 from collections import deque
+from functools import lru_cache
 
 from analysis.devices import Attached
 from analysis.event import Event
@@ -67,6 +68,7 @@ def count(source: int, ways: list[Step]) -> tuple[int, int]:
     return len(sent), len(sent - useful)
 
 
+@lru_cache(maxsize=4096)  # events that are close in time take the same links
 def _far(link: str, near: int) -> int:
     """The other end of a link, written `low-high.nonce`."""
     low, high = map(int, link.partition(".")[0].split("-"))

@@ -16,6 +16,7 @@ import pandas as pd
 
 from analysis.facts import Waits
 from analysis.intervals import meet
+from analysis.timeline import overlapping
 
 WAITED = ["joined", "parted", "ended"]  # outcomes of outages whose ends the radio still connected
 PROMPT = 2.0  # s within which a repair is meant to be over
@@ -34,7 +35,7 @@ def outages(tree_links: pd.DataFrame, contacts: pd.DataFrame, lives: pd.DataFram
     """
     breaks = _breaks(tree_links, contacts, lives, end)
     watch = _Watch(breaks[breaks["outcome"] == ""])
-    carried = meet(tree_links.merge(contacts, on=["i", "j"], suffixes=("", "2")), "up2", "down2")
+    carried = meet(overlapping(tree_links, contacts, ["i", "j"]))
     for seconds, outcome in watch.follow(contacts, carried, end):
         breaks.loc[seconds.keys(), "seconds"] = list(seconds.values())
         breaks.loc[seconds.keys(), "outcome"] = outcome
@@ -44,9 +45,9 @@ def outages(tree_links: pd.DataFrame, contacts: pd.DataFrame, lives: pd.DataFram
 def _breaks(tree_links: pd.DataFrame, contacts: pd.DataFrame, lives: pd.DataFrame, end: float) -> pd.DataFrame:
     """Where a tree link outlived its radio: the outages, those that the radio itself ended with their outcome."""
     spans = contacts.sort_values(["i", "j", "up"])
-    spans = spans.assign(back=spans.groupby(["i", "j"])["up"].shift(-1)).rename(columns={"up": "began", "down": "lost"})
-    found = tree_links.merge(spans, on=["i", "j"])
-    found = found[(found["lost"] >= found["up"]) & (found["lost"] < np.minimum(found["down"], end))]
+    spans = spans.assign(back=spans.groupby(["i", "j"])["up"].shift(-1))
+    found = overlapping(tree_links, spans, ["i", "j"]).rename(columns={"down2": "lost"})
+    found = found[found["lost"] < np.minimum(found["down"], end)]
     for host in ("i", "j"):  # a host that stopped took its radio with it
         stops = lives.rename(columns={"node": host, "down": "lost"})[[host, "lost"]].drop_duplicates()
         found = found.merge(stops, on=[host, "lost"], how="left", indicator="stopped")

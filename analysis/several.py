@@ -208,7 +208,10 @@ def _parts(entry: Entry) -> breakdown.Breakdown | None:
         counts = [breakdown.count(pq.read_table(file), tuple(window)) for file in files]
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise AnalysisError(f"{entry.folder}: its tables cannot be read ({error}); analyse it again") from None
-    return breakdown.breakdown(counts, tuple(window)) if counts else None
+    if not counts:
+        return None
+    whole = {way: breakdown.together(way, [part[way] for part in counts]) for way in breakdown.WAYS}
+    return breakdown.breakdown(whole, tuple(window))
 
 
 def _link(entry: Entry, folder: Path) -> str:
