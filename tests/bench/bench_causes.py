@@ -1,8 +1,8 @@
 """Each cause of loss injected alone, and the share that the analysis names rightly; in `sim`, or another world.
 
-Run by name: python tests/bench/bench_causes.py [--write] [--world netns] [--seeds N] [INJECTION ...]      (default:
-all, in sim) The injections and what counts as right are those of tests/analysis/test_causes.py. With --write the table
-takes its place in docs/lab/losses.md; netns is real time, a minute and a half each.
+Run by name: python tests/bench/bench_causes.py [--write] [--world netns] [--seeds N] [INJECTION ...]
+The default is all injections in sim; tests/analysis/test_causes.py defines the right answers. --write puts the world's
+table into docs/lab/losses.md. netns runs in real time, up to a minute and a half for each injection and seed.
 """
 
 from __future__ import annotations
@@ -53,12 +53,13 @@ def main() -> None:
     parser.add_argument("names", nargs="*", default=[])
     args = parser.parse_args()
     names = args.names or [name for name, one in INJECTIONS.items() if one.real or args.world == "sim"]
-    lines = [HEAD]
+    lines = [measured.stamp(load=args.world != "sim"), HEAD]
     for name in names:
         lines.append(line(name, args.world, args.seeds))
         print(lines[-1], flush=True)
     if args.write:
-        measured.write(PAGE, COMMAND, f"{measured.stamp(load=False)}\n" + "\n".join(lines) + "\n")
+        command = COMMAND if args.world == "sim" else f"{COMMAND} --world {args.world} --seeds {args.seeds}"
+        measured.write(PAGE, command, "\n".join(lines) + "\n")
 
 
 if __name__ == "__main__":
