@@ -35,7 +35,7 @@ def host_of(run: Path, text: str) -> int:
     if not 0 <= host < naming.count:
         raise UserError(f"{text}: no host of {run}; there are {naming.count}, ids 0 to {naming.count - 1}")
     if naming.twofold:
-        say(f"{text} is {naming.who(host)}: names go before ids")
+        say(f"{text} is {naming.who(host)}: names take precedence over ids")
     return host
 
 
@@ -45,7 +45,7 @@ def whose(file: Path) -> str:
     naming = _naming(file.parent.parent)
     if naming is None or not naming.muddled or not file.stem.isdecimal() or int(file.stem) >= naming.count:
         return ""
-    return f"{file}: files go by ids: this is of {naming.who(int(file.stem))}"
+    return f"{file}: files are named by id: this one belongs to {naming.who(int(file.stem))}"
 
 
 def _naming(run: Path) -> Naming | None:
@@ -80,7 +80,11 @@ def add_node(parser: argparse.ArgumentParser) -> None:
         help=f"control socket of the node (default: ${VARIABLE}, or else {DEFAULT})",
     )
     where.add_argument(
-        "--run", type=Path, metavar="RUN", dest="live", help="instead: directory of a live run, with --host"
+        "--run",
+        type=Path,
+        metavar="RUN",
+        dest="live",
+        help="directory of a live run; use with --host instead of --control",
     )
     parser.add_argument("--host", metavar="HOST", help="host of that run, by id or name")
 

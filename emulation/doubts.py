@@ -75,7 +75,7 @@ def _at_once(rows: Sequence[Publication]) -> Iterator[str]:
         worst = max(crowded, key=lambda time: (len(hosts[time]), -time))
         others = f", and {MANY_AT_ONCE} or more at {len(crowded) - 1:,} other times" if len(crowded) > 1 else ""
         yield (
-            f"workload.log: {len(hosts[worst]):,} hosts publish at one time, {worst:g} s{others}: they wait for "
+            f"workload.log: {len(hosts[worst]):,} hosts publish at the same time, {worst:g} s{others}: they wait for "
             "each other on the air, which adds to their latency; give times as exactly as they are known"
         )
 
@@ -95,7 +95,7 @@ def only_of_log(scenario: Scenario, row: Subscribe, found: Filter) -> str:
         )
     subscribers = set(range(len(scenario.names)) if row.hosts is None else row.hosts)
     if len(subscribers | {one.host for one in rows}) == 1:
-        return f"only its own host publishes what matches {found}: such deliveries are local and do not count"
+        return f"only its own host publishes events that match {found}: such deliveries are local and do not count"
     return ""
 
 
@@ -120,7 +120,7 @@ def at_random(scenario: Scenario) -> Iterator[str]:
 
 
 def _down(scenario: Scenario, missed: Counter[int]) -> str:
-    return f"{named(scenario, sorted(missed))} {_is(len(missed))} down by [[faults]]"
+    return f"{named(scenario, sorted(missed))} {_is(len(missed))} down because of [[faults]]"
 
 
 def _is(count: int) -> str:

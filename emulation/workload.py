@@ -228,7 +228,8 @@ def _unmet(scenario: Scenario) -> Iterator[str]:
             )
         elif events and not any(_elsewhere(scenario, row, event) for event in events):
             yield (
-                f"{place}: only its own host publishes what matches {found}: such deliveries are local and do not count"
+                f"{place}: only its own host publishes events that match {found}: such deliveries are local and do "
+                "not count"
             )
     for k in range(len(workload.publish)):
         if not wanted[k] and (filters or drawn) and not any(event.get("kind") in drawn for event in published[k]):

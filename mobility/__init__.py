@@ -1,4 +1,4 @@
-"""Where hosts are and when: models of movement, trace files, positions, contacts."""
+"""Host movement: mobility models, trace files, positions and contacts."""
 
 from mobility.contacts import CONTACT, TooDense
 from mobility.movement import Movement

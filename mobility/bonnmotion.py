@@ -481,8 +481,7 @@ def _there_already(nodes: list[np.ndarray]) -> Iterator[str]:
     if idle:
         yield (
             f"found status 1 (is back) of a host that had not left, {len(idle)} in all (the first: host "
-            f"{min(idle)[1]} at {min(idle)[0]:.15g} s): "
-            "the host is present all along"
+            f"{min(idle)[1]} at {min(idle)[0]:.15g} s): the host is present throughout"
         )
 
 

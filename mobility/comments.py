@@ -32,7 +32,7 @@ def doubts(comments: Sequence[tuple[int, str]], width: int, status: bool = False
     for number, text in comments:
         if found := _OTHER_UNIT.search(text[:_LONGEST]):
             unit = next(group for group in found.groups() if group)
-            yield f"its comment in line {number} speaks of {unit}: times are read in s and places in m all the same"
+            yield f"its comment in line {number} mentions {unit}: times are read in s and places in m all the same"
             return
         words = _columns(text[:_LONGEST])
         read = [*_READ[: width - status], *["other"] * status]
@@ -57,8 +57,8 @@ def labels(comments: Sequence[tuple[int, str]], hosts: Sequence[int]) -> Iterato
     numbers = [re.findall(r"\d+", text)[-1:] for text in before]
     if numbers != [[str(host)] for host in range(len(before))]:
         yield (
-            f"a comment stands before each host, as its name could (line {hosts[0] - 1}): it is not read, and hosts "
-            "are called 0, 1, 2, .. in the order of their lines"
+            f"a comment precedes each host and may be its name (line {hosts[0] - 1}): it is not read, and hosts are "
+            "called 0, 1, 2, .. in the order of their lines"
         )
 
 

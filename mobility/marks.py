@@ -46,8 +46,8 @@ def places(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         if total - count >= _OTHERS and _beyond(np.array(place), others) and _comes_and_goes(list(at.values()), place):
             yield (
                 f"{count} of {total} places are {place[0]:.15g}, {place[1]:.15g}, "
-                f"{'far from' if any(place) else 'below'} all others: they are read "
-                "as places in m, not as absence or a missing fix, which DisasterArea's dialect can say"
+                f"{'far from' if any(place) else 'below'} all others: they are read as places in m, not as absence "
+                "or a missing fix, which DisasterArea's dialect can express"
             )
             return
 
@@ -106,16 +106,16 @@ def other_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         and sorted(first) == [min(first) + k for k in range(len(first))]
     ):
         yield (
-            f"the fourth numbers of its waypoints are one for each host, {min(first):.15g} to {max(first):.15g}, as "
-            "ids are: they are read as z in m"
+            f"the fourth numbers of its waypoints are constant for each host, {min(first):.15g} to "
+            f"{max(first):.15g}, as ids are: they are read as z in m"
         )
         return
     along = sum(float(np.hypot(*np.diff(t.points[:, :2], axis=0).T).sum()) for t in trajectories)
     up = sum(float(np.abs(np.diff(z)).sum()) for z in heights)
     if up > along > 0:
         yield (
-            f"its hosts go up and down {up:.4g} m on {along:.4g} m of way: the fourth numbers of its waypoints are "
-            "read as z in m; leave them out if they are headings, accuracies or the like"
+            f"its hosts go up and down {up:.4g} m over a distance of {along:.4g} m: the fourth numbers of its "
+            "waypoints are read as z in m; leave them out if they are headings, accuracies or the like"
         )
 
 
@@ -134,7 +134,6 @@ def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     ):
         return
     yield (
-        f"its times could be those of a clock, hours, minutes and seconds in one number ({times[0]:.15g} to "
-        f"{times[-1]:.15g}): they are read "
-        "in s, with a pause behind each minute"
+        f"its times could be clock times, with hours, minutes and seconds in one number ({times[0]:.15g} to "
+        f"{times[-1]:.15g}): they are read in s, with a pause after each minute"
     )

@@ -1,4 +1,4 @@
-"""Where all hosts of a run are and when: named trajectories of one common length of time."""
+"""The movement of all hosts in a run: named trajectories with a common duration."""
 
 from __future__ import annotations
 

@@ -351,9 +351,8 @@ def _beyond(script: _Script, beside: nsparams.Parameters) -> Iterator[str]:
     last = max((leg[0] for node in script.nodes.values() for leg in node.legs), default=0.0)
     if beside.duration is not None and last > beside.duration:
         yield (
-            f"its last setdest is at {last:.15g} s, and {beside.path.name} beside it says that it lasts "
-            f"{beside.duration:.15g} s: is it of the "
-            "same run?"
+            f"its last setdest is at {last:.15g} s, and {beside.path.name} next to it says that it lasts "
+            f"{beside.duration:.15g} s: is it from the same run?"
         )
 
 

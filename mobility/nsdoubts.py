@@ -33,7 +33,7 @@ def order(legs: Mapping[str, Sequence[Written]]) -> Iterator[str]:
         yield (
             f"{len(hosts)} host{'s' if len(hosts) > 1 else ''} with setdest that step back in time (the first: host "
             f"{name}, from {before:.15g} to {time:.15g} s in line {line}): they are carried out in the order of "
-            "their times, as in ns-2; two files in one, or times of a clock that passed midnight, mix then"
+            "their times, as in ns-2; this interleaves concatenated files, or clock times that pass midnight"
         )
 
 
@@ -43,8 +43,8 @@ def unfinished(left: Sequence[float], legs: int) -> Iterator[str]:
     if len(left) >= _FEW and 2 * len(left) > legs and float(np.mean(left)) > _BEHIND:
         yield (
             f"{len(left)} of {legs} setdest are replaced before the node arrives, {float(np.mean(left)):.4g} m away "
-            "on average: nodes fall behind the places in the file, as in ns-2; expected speeds in m/s, with which "
-            "they arrive"
+            "on average: nodes fall behind the places in the file, as in ns-2; expected speeds in m/s, high enough "
+            "to arrive"
         )
 
 

@@ -1,5 +1,7 @@
-"""Models of movement and metrics that come from outside the checkout. node/schema/outside.py finds them, by entry point
-or by file, as it finds the parts of a node."""
+"""Mobility models and metrics from outside the checkout.
+
+node/schema/outside.py finds them by entry point or by file, just as it finds node parts.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,7 @@ METRICS: Kind = ("roamcast.metrics", "ROAMCAST_METRICS", "METRICS")
 
 
 def models() -> dict[str, Part]:
-    """The models of movement by name. Raises OutsideError."""
+    """The mobility models by name. Raises OutsideError."""
     found: dict[str, Part] = {}
     for part in parts(MODELS):
         given = part.value if isinstance(part.value, dict) else {part.name: part.value}

@@ -82,21 +82,21 @@ class Message(tuple[Any, ...]):
 CLASSES: Mapping[str, type[Message]]
 
 class _Hello(NamedTuple):
-    sequence: int  # grows by one a beacon
-    interval: int  # ms: to the next beacon, before jitter
-    heard: tuple[tuple[NodeId, Epoch], ...]  # neighbors heard, their epoch
-    hearing: int  # neighbors heard in all; when more than listed, the list rotates from beacon to beacon
+    sequence: int  # increases by one per beacon
+    interval: int  # ms: time to the next beacon, before jitter
+    heard: tuple[tuple[NodeId, Epoch], ...]  # neighbors heard, with their epochs
+    hearing: int  # total number of neighbors heard; if they do not all fit, the list rotates from beacon to beacon
     leader: NodeId  # leader of the sender's tree; an orphan fragment names its root
     depth: int  # hops from the leader along the tree
     seeking: bool  # the fragment has no leader at present
-    digests: tuple[tuple[NodeId, int, int, bytes], ...]  # tree neighbor, nonce of the link, position in its channel, digest of what was told up to there
+    digests: tuple[tuple[NodeId, int, int, bytes], ...]  # tree neighbor, link nonce, channel position, digest of the filters sent up to that position
 
 class Hello(_Hello, Message):
-    """Beacon of a node: whom it hears, and where it stands in its tree."""
+    """A node's beacon: the neighbors that it hears and its position in its tree."""
 
 class _Data(NamedTuple):
     addressees: tuple[tuple[NodeId, int, int], ...]  # neighbor, nonce of the link, sequence number in its channel
-    message: Message  # what the channel carries
+    message: Message  # the message carried
 
 class Data(_Data, Message):
     """One message in the reliable channels of one or several tree links, unicast or broadcast."""
@@ -107,80 +107,80 @@ class _Fragment(NamedTuple):
     piece: bytes  # a piece of the encoded message
 
 class Fragment(_Fragment, Message):
-    """A piece of a message too large for one datagram; takes a sequence number of its own."""
+    """A piece of a message too large for one datagram; each piece has its own sequence number."""
 
 class _Ack(NamedTuple):
     to: NodeId  # far end of the link
-    nonce: int  # of the link
-    expected: int  # next sequence number wanted; all below have come
-    beyond: int  # bit i: expected + 1 + i has come too (a sender keeps at most 64 in flight)
+    nonce: int  # nonce of the link
+    expected: int  # next sequence number expected; all lower ones have arrived
+    beyond: int  # bit i: expected + 1 + i has also arrived (a sender keeps at most 64 in flight)
 
 class Ack(_Ack, Message):
-    """Cumulative and selective acknowledgement of one channel; may ride in a broadcast, so it names its addressee."""
+    """Cumulative and selective acknowledgement for one channel. It names its addressee because it may be piggybacked on a broadcast."""
 
 class _Reset(NamedTuple):
-    nonce: int  # of the link that is dead
+    nonce: int  # nonce of the dead link
 
 class Reset(_Reset, Message):
-    """The link of this nonce does not exist here; answers a message of a dead incarnation."""
+    """The sender has no link with this nonce; the reply to a message from a dead incarnation."""
 
 class _Beat(NamedTuple):
-    sequence: int  # of the beacon, modulo 16
-    check: int  # first two bytes of the BLAKE2s of a HELLO of sequence 0 that says all this
+    sequence: int  # beacon sequence number, modulo 16
+    check: int  # first two bytes of the BLAKE2s hash of the equivalent HELLO with sequence 0
 
 class Beat(_Beat, Message):
-    """Beacon of a node that says what its last one said."""
+    """A beacon that reports no change since the previous one."""
 
 class _News(NamedTuple):
     sequence: int  # as in BEAT
-    heard: tuple[tuple[NodeId, Epoch], ...] | None  # as in HELLO, all of them
-    standing: tuple[NodeId, int, bool] | None  # leader, depth and seeking of HELLO
+    heard: tuple[tuple[NodeId, Epoch], ...] | None  # as in HELLO; the complete list
+    standing: tuple[NodeId, int, bool] | None  # leader, depth and seeking, as in HELLO
     digests: tuple[tuple[NodeId, int, int, bytes], ...] | None  # as in HELLO
     check: int  # as in BEAT
 
 class News(_News, Message):
-    """Beacon of a node that says what is new; what is null is as in its last one."""
+    """A beacon that carries only changes; a null field is unchanged since the previous beacon."""
 
 class _Missed(NamedTuple):
-    nodes: tuple[NodeId, ...]  # whose beacons do not fit what is known of them
+    nodes: tuple[NodeId, ...]  # neighbors whose beacons do not match their known state
 
 class Missed(_Missed, Message):
-    """Rides with a beacon: the sender missed what these neighbors say; their next beacon is a HELLO."""
+    """Piggybacked on a beacon: the sender missed updates from these neighbors, so their next beacon is a HELLO."""
 
 class _Sub(NamedTuple):
-    filters: tuple[Filter, ...]  # each a filter newly told
-    since: int | None  # 10 ms: ago: matching events since then are wanted too, they may have been missed; null: only those to come
+    filters: tuple[Filter, ...]  # the new filters
+    since: int | None  # 10 ms: how far back to replay matching events that may have been missed; null: future events only
 
 class Sub(_Sub, Message):
-    """Events that match these filters are wanted over this link."""
+    """Subscribes, over this link, to events that match these filters."""
 
 class _Unsub(NamedTuple):
-    filters: tuple[bytes, ...]  # hashes of filters told before
+    filters: tuple[bytes, ...]  # hashes of filters sent earlier
 
 class Unsub(_Unsub, Message):
-    """Events that match these filters are no longer wanted over this link."""
+    """Withdraws the subscriptions to these filters over this link."""
 
 class _Event(NamedTuple):
     source: NodeId  # the publisher's broker
     epoch: Epoch  # its boot epoch
     sequence: int  # counts the events of (source, epoch)
-    published: float  # s: by the source's clock
+    published: float  # s: publication time by the source's clock
     hops: int  # links crossed so far
-    attributes: Mapping[str, Value]  # what filters look at
-    payload: bytes  # what nobody looks at
+    attributes: Mapping[str, Value]  # the values that filters match against
+    payload: bytes  # opaque application data
 
 class Event(_Event, Message):
     """A published event on its way along the tree."""
 
 class _Late(NamedTuple):
-    age: int  # ms: since it was published, about
+    age: int  # ms: approximate time since publication
     event: Message  # EVENT or TAGGED_EVENT
 
 class Late(_Late, Message):
-    """An event that was published a while ago, for who may have missed it while the tree changed."""
+    """An earlier event, replayed for subscribers that may have missed it while the tree changed."""
 
 class _Resync(NamedTuple):
-    position: int  # of the channel at which the two were compared; void if filters were told behind it
+    position: int  # channel position of the comparison; the request is void if filters were sent after it
 
 class Resync(_Resync, Message):
     """The digest in a HELLO disagrees with the filters held for this link: answer with SNAPSHOT."""
@@ -191,92 +191,92 @@ class _Snapshot(NamedTuple):
     filters: tuple[Filter, ...]  # in the order of their hashes
 
 class Snapshot(_Snapshot, Message):
-    """A part of all filters told over this link; the whole replaces what the receiver holds for it."""
+    """One part of the full set of filters sent over this link; the complete set replaces the receiver's copy."""
 
 class _Relay(NamedTuple):
-    number: int  # counts what the sender relays to this neighbor
-    message: Message  # what is relayed
+    number: int  # counts the messages that the sender relays to this neighbor
+    message: Message  # the relayed message
 
 class Relay(_Relay, Message):
-    """One hop of a multi-hop message; repeated until RELAY_ACK comes or patience ends."""
+    """One hop of a multi-hop message; retransmitted until RELAY_ACK arrives or the sender gives up."""
 
 class _RelayAck(NamedTuple):
-    number: int  # of the RELAY
+    number: int  # number of the RELAY
 
 class RelayAck(_RelayAck, Message):
-    """The RELAY of this number has come."""
+    """Acknowledges the RELAY with this number."""
 
 class _Leader(NamedTuple):
-    leader: NodeId  # root of the tree; of an orphan fragment while seeking
+    leader: NodeId  # root of the tree, or of the orphan fragment while seeking
     epoch: Epoch  # the leader's boot epoch
-    sequence: int  # grows by one a beacon of (leader, epoch)
-    depth: int  # of the sender
-    seeking: bool  # the root is an orphan that looks for a new link
+    sequence: int  # increases by one per beacon from (leader, epoch)
+    depth: int  # depth of the sender
+    seeking: bool  # the root is an orphan looking for a new link
     path: tuple[NodeId, ...]  # root path: the sender, its parent and so on
 
 class Leader(_Leader, Message):
-    """Where the sender stands, told to its children: the leader's beacon on its way down the tree."""
+    """The leader's beacon on its way down the tree: each node sends its position to its children."""
 
 class _Rreq(NamedTuple):
     rid: tuple[NodeId, NodeId, int] | None  # the lost link: lower id, higher id, nonce
-    request: int  # counts the requests of the seeker, who is the first of `hops`
-    attempt: int  # of this repair, from 1; the depth rule holds for the first
-    depth: int  # of the seeker before the loss
+    request: int  # request number at the seeker, which is first in `hops`
+    attempt: int  # attempt number within this repair, from 1; the depth rule applies to the first
+    depth: int  # depth of the seeker before the loss
     former: tuple[NodeId, ...]  # root path of the seeker before the loss, itself first, then the far old end
-    hops: tuple[NodeId, ...]  # so far, the seeker first and the sender last
+    hops: tuple[NodeId, ...]  # nodes visited so far, the seeker first and the sender last
     crossing: int | None  # index in `hops` of the node after the non-tree link
 
 class Rreq(_Rreq, Message):
-    """Route request of an orphan: broadcast in its fragment and once across a non-tree link, then relayed up."""
+    """An orphan's route request: broadcast within its fragment and once across a non-tree link, then relayed up the tree."""
 
 class _Rrep(NamedTuple):
-    request: int  # of the seeker, who is the first of `hops`
-    hops: tuple[NodeId, ...]  # of the request, up to the replier
+    request: int  # request number at the seeker, which is first in `hops`
+    hops: tuple[NodeId, ...]  # hops of the request, up to the replier
     crossing: int  # index in `hops` of the node after the non-tree link
-    depth: int  # of the replier
+    depth: int  # depth of the replier
     path: tuple[NodeId, ...]  # root path of the replier, itself first, up to where it meets the seeker's former one
     seeking: bool  # the replier's fragment has no leader either
 
 class Rrep(_Rrep, Message):
-    """Route reply, back along the hops of its request."""
+    """Route reply; retraces the hops of its request."""
 
 class _Join(NamedTuple):
-    request: int  # counts the joins of the root, who is the first of `route`
+    request: int  # join number at the root, which is first in `route`
     rid: tuple[NodeId, NodeId, int] | None  # the lost link, when this is a repair
     path: tuple[NodeId, ...]  # reconfiguration path, near old end first, for the far new end; empty: unknown
     route: tuple[NodeId, ...]  # the root, ..., near new end, far new end
-    walk: tuple[NodeId, ...]  # nodes met from the far new end upward
+    walk: tuple[NodeId, ...]  # nodes visited from the far new end upward
 
 class Join(_Join, Message):
-    """Request of a root to open a link: along `route`, over its last hop, then up parent by parent to a root."""
+    """A root's request to open a link. It follows `route`, crosses its last hop, then climbs from parent to parent to a root."""
 
 class _Grant(NamedTuple):
-    request: int  # of the JOIN
-    route: tuple[NodeId, ...]  # of the JOIN
-    walk: tuple[NodeId, ...]  # of the JOIN, complete
-    nonce: int  # of the link to open; the far new end sets it, 0 before
+    request: int  # request number of the JOIN
+    route: tuple[NodeId, ...]  # route of the JOIN
+    walk: tuple[NodeId, ...]  # walk of the JOIN, complete
+    nonce: int  # nonce of the link to open; 0 until the far new end sets it
 
 class Grant(_Grant, Message):
-    """The root at the end of the walk lets the other root join; back along walk and route."""
+    """The root at the end of the walk lets the other root join. Returns along the walk and the route."""
 
 class _Refuse(NamedTuple):
-    request: int  # of the JOIN
-    route: tuple[NodeId, ...]  # of the JOIN
-    walk: tuple[NodeId, ...]  # of the JOIN, as far as it came
+    request: int  # request number of the JOIN
+    route: tuple[NodeId, ...]  # route of the JOIN
+    walk: tuple[NodeId, ...]  # walk of the JOIN, as far as it got
     reason: str  # busy, met, gone, far
 
 class Refuse(_Refuse, Message):
-    """The JOIN went no further; back along walk and route."""
+    """The JOIN was refused. Returns along the walk and the route."""
 
 class _Activate(NamedTuple):
     rid: tuple[NodeId, NodeId, int] | None  # the lost link, when this is a repair
     path: tuple[NodeId, ...]  # reconfiguration path, near old end first; empty: unknown
-    route: tuple[NodeId, ...]  # of the JOIN
-    nonce: int  # of the link to open
-    over: int  # nonce of the tree link that this hop travels; of the new one at last
+    route: tuple[NodeId, ...]  # route of the JOIN
+    nonce: int  # nonce of the link to open
+    over: int  # nonce of the tree link used for this hop; on the last hop, the new link
 
 class Activate(_Activate, Message):
-    """The root has joined: along the route each node turns its parent pointer, and the last two open the link."""
+    """The root has joined: each node on the route reverses its parent pointer, and the last two open the link."""
 
 class _Replaced(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link
@@ -284,35 +284,35 @@ class _Replaced(NamedTuple):
     path: tuple[NodeId, ...]  # reconfiguration path, near old end first
 
 class Replaced(_Replaced, Message):
-    """A link was replaced: from the far new end along the reconfiguration path to the far old end."""
+    """A link was replaced. Travels from the far new end along the reconfiguration path to the far old end."""
 
 class _Offer(NamedTuple):
-    leader: NodeId  # of the other tree
-    depth: int  # of the neighbor in the other tree
+    leader: NodeId  # leader of the other tree
+    depth: int  # depth of the neighbor in the other tree
     far: NodeId  # the neighbor in the other tree
-    hops: tuple[NodeId, ...]  # the node that met it first, the sender last
+    hops: tuple[NodeId, ...]  # nodes visited, from the one that found the other tree to the sender
 
 class Offer(_Offer, Message):
-    """A node met another tree whose leader comes first; up to its own leader."""
+    """A node found another tree whose leader takes precedence. Travels up to the node's own leader."""
 
 class _Leave(NamedTuple):
-    nonce: int  # of the link
+    nonce: int  # nonce of the link
 
 class Leave(_Leave, Message):
-    """The sender has given up the tree link of this nonce to the receiver."""
+    """The sender has closed its tree link to the receiver that has this nonce."""
 
 class _Probe(NamedTuple):
-    nonce: int  # of the link
+    nonce: int  # nonce of the link
 
 class Probe(_Probe, Message):
-    """Nothing was heard over the tree link of this nonce for a while: the RELAY_ACK says that it is alive, LEAVE that it is not open there."""
+    """Tests a tree link that has been silent for a while. RELAY_ACK means that it is alive; LEAVE, that it is not open at the far end."""
 
 class _Flush(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link
-    path: tuple[NodeId, ...]  # reconfiguration path that it is confined to; empty: to all of the tree
+    path: tuple[NodeId, ...]  # reconfiguration path that it is confined to; empty: the whole tree
 
 class Flush(_Flush, Message):
-    """Behind the subscriptions that a new link brought: an old end that receives it knows that they have come."""
+    """Follows the subscriptions from a new link, so an old end that receives it knows that they have arrived."""
 
 class _SubFlush(NamedTuple):
     filters: tuple[Filter, ...]  # as in SUB
@@ -320,23 +320,23 @@ class _SubFlush(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # as in FLUSH
 
 class SubFlush(_SubFlush, Message):
-    """A SUB with a FLUSH on its back."""
+    """A SUB with a piggybacked FLUSH."""
 
 class _Routed(NamedTuple):
     route: tuple[NodeId, ...]  # the sender first
-    message: Message  # for the last of the route
+    message: Message  # the message for the last node on the route
 
 class Routed(_Routed, Message):
-    """A message off the tree, relayed along a list of ids to the last of them."""
+    """A message sent outside the tree, relayed along a list of node ids to the last one."""
 
 class _InformedActivate(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link
     part: int  # counts from 0
-    parts: int  # messages that make up the whole
-    filters: tuple[bytes, ...]  # hashes of filters that were wanted over the lost link only
+    parts: int  # total number of parts
+    filters: tuple[bytes, ...]  # hashes of filters that were subscribed to only over the lost link
 
 class InformedActivate(_InformedActivate, Message):
-    """An old end's word to the new end of its side: do not tell the new link these filters yet (the paper's ACTIVATE)."""
+    """An old end asks the new end on its side to hold these filters back from the new link (the paper's ACTIVATE)."""
 
 class _Reserve(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link
@@ -344,41 +344,41 @@ class _Reserve(NamedTuple):
     path: tuple[NodeId, ...]  # reconfiguration path, the initiator first
 
 class Reserve(_Reserve, Message):
-    """Along the reconfiguration path: each of its brokers takes part in this reconfiguration and no other."""
+    """Reserves each broker on the reconfiguration path for this reconfiguration alone."""
 
 class _Reserved(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link
-    refused: str  # empty: all are reserved; else why not: busy, gone, unknown
+    refused: str  # empty if all brokers are reserved; otherwise the reason: busy, gone, unknown
 
 class Reserved(_Reserved, Message):
     """The answer to RESERVE, back along the path."""
 
 class _Rec(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link
-    add: tuple[Filter, ...]  # now routed by the sender to the receiver
+    add: tuple[Filter, ...]  # filters that the sender now routes to the receiver
     remove: tuple[bytes, ...]  # hashes of filters that the sender no longer wants
 
 class Rec(_Rec, Message):
-    """One step of a reconfiguration along its path; the receiver counts as having told its sender `add`."""
+    """One step of a reconfiguration along its path; the receiver treats `add` as already sent to the sender."""
 
 class _RecAck(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link
 
 class RecAck(_RecAck, Message):
-    """REC has come; what follows in this channel was sent with it in mind."""
+    """Acknowledges REC; later messages in this channel take it into account."""
 
 class _Broken(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link
     begun: bool  # REC has passed: the links of the path exchange snapshots
 
 class Broken(_Broken, Message):
-    """The reconfiguration path broke: its brokers give it up."""
+    """The reconfiguration path broke, and its brokers abandon it."""
 
 class _PathRefused(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link
 
 class PathRefused(_PathRefused, Message):
-    """From the initiator to the far old end: this path could not be reserved, go on by informed link activation."""
+    """From the initiator to the far old end: the path could not be reserved, so fall back to informed link activation."""
 
 class _Flood(NamedTuple):
     event: Message  # EVENT
@@ -390,18 +390,18 @@ class _TaggedEvent(NamedTuple):
     source: NodeId  # the publisher's broker
     epoch: Epoch  # its boot epoch
     sequence: int  # counts the events of (source, epoch)
-    published: float  # s: by the source's clock
+    published: float  # s: publication time by the source's clock
     hops: int  # links crossed so far
-    attributes: Mapping[str, Value]  # what filters look at
-    payload: bytes  # what nobody looks at
-    counters: tuple[tuple[bytes, int], ...]  # hash of a filter that it matches, number among the source's events that match it
-    route: tuple[NodeId, ...]  # brokers that it met, the source first and the sender last; empty: not recorded
+    attributes: Mapping[str, Value]  # the values that filters match against
+    payload: bytes  # opaque application data
+    counters: tuple[tuple[bytes, int], ...]  # hash of a matching filter, and the event's number among the source's events that match it
+    route: tuple[NodeId, ...]  # brokers visited, the source first and the sender last; empty: not recorded
 
 class TaggedEvent(_TaggedEvent, Message):
-    """An EVENT with what a pull needs to notice losses and to find the way back: the first fields are those of EVENT."""
+    """An EVENT with extra fields that let pull recovery detect losses and find the route back. The first fields are those of EVENT."""
 
 class _PushGossip(NamedTuple):
-    route: tuple[NodeId, ...]  # brokers that it met, the initiator first and the sender last
+    route: tuple[NodeId, ...]  # brokers visited, the initiator first and the sender last
     pattern: bytes  # hash of the filter
     digest: tuple[tuple[NodeId, Epoch, tuple[int, ...]], ...]  # source, its epoch, sequence numbers of its events
 
@@ -412,17 +412,17 @@ class _GossipRequest(NamedTuple):
     digest: tuple[tuple[NodeId, Epoch, tuple[int, ...]], ...]  # as in PUSH_GOSSIP
 
 class GossipRequest(_GossipRequest, Message):
-    """Push: to the initiator, events of its digest that the sender has not received (figure 2's reqMsg)."""
+    """Push: asks the initiator for the events in its digest that the sender has not received (figure 2's reqMsg)."""
 
 class _GossipAnswer(NamedTuple):
-    age: int  # ms: since it was published, about
+    age: int  # ms: approximate time since publication
     event: Message  # EVENT or TAGGED_EVENT
 
 class GossipAnswer(_GossipAnswer, Message):
-    """An event from a cache, to whoever asked for it."""
+    """A cached event, sent to the node that requested it."""
 
 class _SubscriberPull(NamedTuple):
-    route: tuple[NodeId, ...]  # brokers that it met, the initiator first and the sender last
+    route: tuple[NodeId, ...]  # brokers visited, the initiator first and the sender last
     pattern: bytes  # hash of the filter
     lost: tuple[tuple[NodeId, Epoch, tuple[int, ...]], ...]  # source, its epoch, the numbers of its events for this filter
 
@@ -435,110 +435,110 @@ class _PublisherPull(NamedTuple):
     lost: tuple[tuple[bytes, tuple[int, ...]], ...]  # hash of a filter, the numbers of the source's events for it
 
 class PublisherPull(_PublisherPull, Message):
-    """Publisher pull: events of one source that the initiator has lost, on the way back to it (figure 3, right, gossipMsg)."""
+    """Publisher pull: events from one source that the initiator has lost; travels back towards that source (figure 3, right, gossipMsg)."""
 
 class _Counters(NamedTuple):
     latest: tuple[tuple[bytes, tuple[tuple[NodeId, Epoch, int], ...]], ...]  # hash of a filter; source, its epoch, the number of its last event for the filter
 
 class Counters(_Counters, Message):
-    """Pull: the latest numbers of events that the receiver wants, so that the last loss is noticed too."""
+    """Pull: the latest event numbers for the receiver's subscriptions, so that it can also detect the loss of the last event."""
 
 class _Part(NamedTuple):
-    number: int  # of the message; counted by the first of the route
+    number: int  # message number, assigned by the first node on the route
     part: int  # counts from 0
-    parts: int  # that make up the whole
-    piece: bytes  # of the encoded message
+    parts: int  # total number of parts
+    piece: bytes  # piece of the encoded message
 
 class Part(_Part, Message):
-    """A part of a message off the tree that is larger than a datagram, in ROUTED."""
+    """One part of an off-tree message that is too large for a datagram; carried in ROUTED."""
 
 class _Once(NamedTuple):
     addressees: tuple[tuple[NodeId, int], ...]  # neighbor, nonce of the link
-    message: Message  # what is sent
+    message: Message  # the message carried
 
 class Once(_Once, Message):
-    """A message over one or several tree links beside their channels: sent once, not acknowledged, in no order."""
+    """A message over one or more tree links that bypasses their channels: sent once, unacknowledged and unordered."""
 
 class _Attach(NamedTuple):
-    nonce: int  # of the channel to open between the two
-    turn: int  # grows by one an attachment of (device, epoch)
-    key: bytes  # chosen at the first attachment; who does not know it is another device
-    holders: tuple[tuple[NodeId, int, int], ...]  # brokers that may hold events for the device, earliest first: id, session, serial of the last event that it had from it
-    paths: tuple[tuple[NodeId, ...], ...]  # of each of these, the path that it told last; empty: none
+    nonce: int  # nonce of the channel to open between the two
+    turn: int  # increases by one per attachment of (device, epoch)
+    key: bytes  # chosen at the first attachment; a sender without this key is a different device
+    holders: tuple[tuple[NodeId, int, int], ...]  # brokers that may hold events for the device, earliest first: id, session, serial of the last event received from that broker
+    paths: tuple[tuple[NodeId, ...], ...]  # the last path that each holder reported; empty: none
 
 class Attach(_Attach, Message):
-    """A device, which is no broker, wants this broker to serve it: moveIn begins. Repeated until ATTACHED comes."""
+    """A device (a host without a broker) asks this broker to serve it, which starts moveIn. Repeated until ATTACHED arrives."""
 
 class _Attached(NamedTuple):
-    nonce: int  # of the ATTACH
-    session: int  # names what this broker holds for the device; 0 when it is refused
-    refused: str  # empty: the channel is open; else why not: identity, full, moved, too_often
+    nonce: int  # nonce of the ATTACH
+    session: int  # identifies the device's session at this broker; 0 if refused
+    refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, too_often
     path: tuple[NodeId, ...]  # the broker, its parent in the tree and so on: how the next broker finds it
 
 class Attached(_Attached, Message):
     """The answer to ATTACH."""
 
 class _Alive(NamedTuple):
-    nonce: int  # of the channel
+    nonce: int  # nonce of the channel
 
 class Alive(_Alive, Message):
-    """A device is still there, and asks whether its broker is: SERVED says so; a broker that does not know the channel answers with RESET."""
+    """A device's keepalive. Its broker replies with SERVED, or with RESET if it does not know the channel."""
 
 class _Served(NamedTuple):
-    nonce: int  # of the channel
+    nonce: int  # nonce of the channel
     path: tuple[NodeId, ...]  # as in ATTACHED
 
 class Served(_Served, Message):
     """The answer to ALIVE: the channel is open here."""
 
 class _MoveOut(NamedTuple):
-    nonce: int  # of the channel, which ends
-    leave: bool  # it does not come back: forget it
+    nonce: int  # nonce of the channel to close
+    leave: bool  # the device will not return, so the broker can forget it
 
 class MoveOut(_MoveOut, Message):
-    """A device moves away: keep what comes for it. Repeated a few times until MOVED_OUT comes."""
+    """A device is moving away and asks the broker to buffer its events. Repeated a few times until MOVED_OUT arrives."""
 
 class _MovedOut(NamedTuple):
-    nonce: int  # of the channel that has ended
+    nonce: int  # nonce of the channel that has ended
 
 class MovedOut(_MovedOut, Message):
     """The answer to MOVE_OUT."""
 
 class _Want(NamedTuple):
-    filters: tuple[Filter, ...]  # each wanted from now on
+    filters: tuple[Filter, ...]  # the new filters
 
 class Want(_Want, Message):
-    """Filters of a device."""
+    """A device subscribes to these filters."""
 
 class _Unwant(NamedTuple):
     filters: tuple[bytes, ...]  # their hashes
 
 class Unwant(_Unwant, Message):
-    """Filters that a device takes back."""
+    """A device unsubscribes from these filters."""
 
 class _MoveIn(NamedTuple):
     filters: int  # how many the device has
 
 class MoveIn(_MoveIn, Message):
-    """All filters of the device have been told: the new broker may stop the old ones and fetch."""
+    """The device has sent all its filters: the new broker may stop the former brokers and fetch their events."""
 
 class _Ready(NamedTuple):
-    waited: bool  # an old broker did not hand over in time; what it holds comes later, if it does
+    waited: bool  # a former broker did not hand over in time; its events arrive later, if at all
 
 class Ready(_Ready, Message):
-    """The handoff is over, or has been waited for long enough: the device may publish."""
+    """The handoff has finished or timed out: the device may publish."""
 
 class _Settled(NamedTuple):
-    holder: NodeId  # one of those that ATTACH named
-    session: int  # likewise
+    holder: NodeId  # one of the holders listed in ATTACH
+    session: int  # that holder's session, as listed in ATTACH
 
 class Settled(_Settled, Message):
-    """Nothing more is to be expected of this holder: the device forgets it."""
+    """No more events will come from this holder, so the device forgets it."""
 
 class _HandOut(NamedTuple):
     serial: int  # counts the events of the session
-    late: bool  # handed over after READY: later events of its publisher may have come before
-    event: Message  # EVENT, or LATE where the device must know whether it wanted the event then
+    late: bool  # handed over after READY, so later events from its publisher may already have arrived
+    event: Message  # EVENT, or LATE if the device must check whether it was subscribed at the time
 
 class HandOut(_HandOut, Message):
     """An event for a device."""
@@ -547,40 +547,40 @@ class _Publish(NamedTuple):
     event: Message  # EVENT
 
 class Publish(_Publish, Message):
-    """An event of a device, whose id names the device as its source."""
+    """An event published by a device; the event id names the device as its source."""
 
 class _Stop(NamedTuple):
     device: NodeId  # the device
     epoch: Epoch  # its boot epoch
-    turn: int  # of its ATTACH
-    request: int  # names this question; each repetition has one of its own
-    holders: tuple[tuple[NodeId, int, int], ...]  # of the ATTACH
-    proof: bytes  # BLAKE2s of the fields before under the device's key, new broker included
+    turn: int  # turn of its ATTACH
+    request: int  # identifies this request; each retry has a new number
+    holders: tuple[tuple[NodeId, int, int], ...]  # holders of the ATTACH
+    proof: bytes  # BLAKE2s of the preceding fields and the new broker, keyed with the device's key
     route: tuple[NodeId, ...]  # brokers so far, the new one first
-    way: tuple[NodeId, ...]  # the path in the tree from the new broker to a former one; empty: to all of the tree
+    way: tuple[NodeId, ...]  # the tree path from the new broker to a former one; empty: the whole tree
 
 class Stop(_Stop, Message):
-    """A device has moved in: along the tree to a former broker, or through all of it, behind the subscriptions that it brought. Its former brokers hold no subscriptions for it any more and hand over what they have."""
+    """A device has moved in. Follows the device's subscriptions along the tree to a former broker, or through the whole tree. Former brokers drop the device's subscriptions and hand over its events."""
 
 class _Handed(NamedTuple):
     device: NodeId  # the device
-    request: int  # of the STOP
-    status: str  # events; unknown: it holds nothing for the device; refused: the device is another one here; astray: the way of the STOP goes no further
-    serial: int  # place of the first of these events in what it holds
-    last: bool  # nothing comes behind these
-    events: tuple[Message, ...]  # EVENT or LATE each
-    proof: bytes  # BLAKE2s of the fields before under the device's key, both brokers included; empty where that is not known
+    request: int  # request number of the STOP
+    status: str  # events; unknown: the broker holds nothing for the device; refused: it knows a different device by this id; astray: the STOP's path is a dead end
+    serial: int  # buffer position of the first of these events
+    last: bool  # no more events follow
+    events: tuple[Message, ...]  # each an EVENT or a LATE
+    proof: bytes  # BLAKE2s of the preceding fields and both brokers, keyed with the device's key; empty if the key is unknown
     route: tuple[NodeId, ...]  # the former broker first, the new one last
 
 class Handed(_Handed, Message):
-    """A former broker's answer to STOP and FETCH, back along the route: a part of what it holds."""
+    """A former broker's reply to STOP and FETCH: a batch of buffered events, sent back along the route."""
 
 class _Fetch(NamedTuple):
     device: NodeId  # the device
-    request: int  # of the STOP
-    serial: int  # place of the next event
-    proof: bytes  # BLAKE2s of the fields before under the device's key, both brokers included
+    request: int  # request number of the STOP
+    serial: int  # buffer position of the next event
+    proof: bytes  # BLAKE2s of the preceding fields and both brokers, keyed with the device's key
     route: tuple[NodeId, ...]  # the new broker first, the former one last
 
 class Fetch(_Fetch, Message):
-    """The new broker has all events below `serial` and asks for those from there on. Behind the last one it has taken them over: the former broker forgets the device."""
+    """The new broker has all events below `serial` and requests the rest. A `serial` past the last event completes the handoff, and the former broker forgets the device."""

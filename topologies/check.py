@@ -252,7 +252,7 @@ def _parts(scenario: Scenario) -> Iterator[Finding]:
     known = {name: choice for key in config.OPEN for name, choice in config.keys()[key].choices.items()}
     for name, digest in scenario.parts.items():
         part = known[name].outside if name in known else None
-        cure = f"name the copy in the run's folder parts, or that file, in {PARTS[1]}"
+        cure = f"name the copy in the run's parts folder, or that file, in {PARTS[1]}"
         if name in known and part is None:
             yield f"parts.{name}", "a part of the checkout", "leave it out; it is for parts from outside"
         elif part is None:

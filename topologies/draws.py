@@ -100,7 +100,7 @@ class Zipf(Section):
 class Choice(Section):
     choice: Annotated[tuple[Plain, ...], AsTuple] = Field(description="values")
     weights: Annotated[tuple[Annotated[float, Field(ge=0)], ...], AsTuple] = Field(
-        (), description="of the values, in any unit; by default all alike"
+        (), description="weights of the values, in any unit; equal by default"
     )
 
     @property

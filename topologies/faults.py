@@ -13,7 +13,7 @@ class HostFault(Section):
     at: NotNegative = Field(description="s: time of the fault")
     host: Host = Field(description="by id or name")
     action: Literal["stop", "crash", "start", "freeze", "thaw"] = Field(
-        description="end in order, end at once, begin again; halt and continue (not in sim)"
+        description="shut down cleanly, crash, restart; suspend and resume (not in sim)"
     )
 
 

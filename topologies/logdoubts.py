@@ -38,7 +38,7 @@ def of_column(name: str, kind: str, cells: Cells) -> str | None:
             return f"{_cell(name, odd[0])} ({len(odd):,} in all) is read as a text, {what}"
     given = [(line, cell) for line, cell in cells if cell]
     if given and all(cell.casefold() in _TRUTHS for _, cell in given):
-        return f"{_cell(name, given[0])} is read as a text; write true and false for truths, or call it {name}:text"
+        return f"{_cell(name, given[0])} is read as a text; write true and false for booleans, or call it {name}:text"
     # no address, no version
     if given and all(_LIKE_A_NUMBER.fullmatch(cell) and cell.count(".") < 2 for _, cell in given):
         return f"{_cell(name, given[0])} is read as a text; write numbers such as 1234.5, or call it {name}:text"
@@ -62,8 +62,8 @@ def of_rows(table: Sequence[tuple[int, list[str]]], times: Sequence[float], host
     for (line, _), time, host in zip(table, times, hosts):
         if time < last.get(host, 0.0):
             yield (
-                f"line {line} has an earlier time than the row of its host before it: rows are published in the "
-                "order of their times"
+                f"line {line} has an earlier time than its host's previous row: rows are published in the order of "
+                "their times"
             )
             return
         last[host] = time

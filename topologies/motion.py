@@ -38,7 +38,7 @@ class Outside(Section):
         description="a model from outside the checkout ([extending.md](extending.md#from-outside-the-checkout))",
     )
     name: str = Field(min_length=1, max_length=64, description="the model's name")
-    parameters: dict[str, Any] = Field(default={}, description="what the model takes")
+    parameters: dict[str, Any] = Field(default={}, description="the model's parameters")
 
     def moved(self, hosts: int, duration: float, seed: int) -> Movement:
         """What the model says. Raises TraceError for a model that is not there or does not work."""

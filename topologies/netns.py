@@ -24,6 +24,6 @@ class Fidelity(Section):
     positions: Positive = Field(0.1, description="s: the same for changes of who is in range")
     nodes: Positive = Field(0.05, description="s: the same for the nodes' timers and the workload")
     host: Positive = Field(0.25, description="s: the same for each host by itself")
-    stall: Positive = Field(1.0, description="s: longest time that the medium, a node or the supervisor stood still")
+    stall: Positive = Field(1.0, description="s: longest time that the medium, a node or the supervisor stalled")
     dropped: Share = Field(0.001, description="share of frames that kernels dropped because they were not read in time")
     records_lost: NotNegative = Field(0, description="records that could not be written")

@@ -17,9 +17,8 @@ def doubts(places: Places) -> Iterator[str]:
     if away and others and min(min(place[:2]) for place in others) >= 0:
         who = f"{', '.join(map(str, away[:8]))}{' and more' if len(away) > 8 else ''}"
         yield (
-            f"host{'s' if len(away) > 1 else ''} {who} at -1, -1, and nobody else below 0: it "
-            "is read as a place in m, not as absence; leave out who is not "
-            "there"
+            f"host{'s' if len(away) > 1 else ''} {who} at -1, -1, and nobody else below 0: it is read as a place in "
+            "m, not as absence; leave out absent hosts"
         )
 
 

@@ -158,7 +158,7 @@ def _columns(header: list[str]) -> list[tuple[str, str | None]]:
         if colon and kind not in TYPES:
             raise LogError(
                 f"the column {show(word)}",
-                f"expected one of {', '.join(f':{kind}' for kind in TYPES)} behind the name, or nothing",
+                f"expected one of {', '.join(f':{kind}' for kind in TYPES)} after the name, or nothing",
             )
         if not name:
             raise LogError("a column without a name", "name every column in the first line")

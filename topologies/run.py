@@ -32,7 +32,7 @@ class Run(Section):
     journal: bool = Field(False, description="keep every node's inputs, for `roamcast replay`")
     capture: bool = Field(True, description="write a pcap of what every radio saw")
     capture_most: Annotated[int, Field(ge=1024)] | None = Field(
-        None, description="bytes: where each radio's pcap ends; by default it has no end"
+        None, description="bytes: size limit for each radio's pcap; unlimited by default"
     )
     fidelity: Fidelity = Field(default_factory=Fidelity, description="the table [run.fidelity]")
 

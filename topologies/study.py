@@ -3,8 +3,7 @@
 base = "park-12.toml"                   # the scenario, relative to the study's file
 seeds = "1-10"
 
-[grid]                                  # every combination of these values; or a table [[settings]] for each
-                                        setting
+[grid]                                  # every combination of these values; or one [[settings]] table per setting
 node.hello_interval = [0.5, 1.0, 2.0, 4.0]
 
 [stop]                                  # no more seeds once the interval of a metric is narrow in every setting
@@ -48,7 +47,7 @@ class Stop(Section):
 
     metric: str = Field(min_length=1, max_length=64, description="key of the metric whose interval decides")
     half_width: float = Field(gt=0, description="half the width of its 95 % interval, in the metric's unit, at most")
-    least: int = Field(5, ge=3, le=1_000_000, description="seeds of each setting before the first look")
+    least: int = Field(5, ge=3, le=1_000_000, description="seeds to run per setting before the first check")
 
 
 class Written(Section):
@@ -237,8 +236,8 @@ def _checked(path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]
         if alike != label:
             raise ScenarioError(
                 [
-                    f"{path}: found two settings alike, {show(alike)} and {show(label)}: they make the "
-                    "same scenario; leave one out"
+                    f"{path}: found two equivalent settings, {show(alike)} and {show(label)}: they make the same "
+                    "scenario; leave one out"
                 ]
             )
         yield Setting(label, values, scenario)

@@ -184,8 +184,8 @@ class Workload(Section):
     )
     payload: int = Field(0, ge=0, le=MOST_PAYLOAD, description="bytes added to each event of the generator")
     start: NotNegative = Field(0.0, description="s: when the generator begins")
-    until: Positive | None = Field(None, description="s: when the generator publishes no more; by default never")
-    hosts: Hosts | None = Field(None, description="by id or name: whom the generator drives; by default all")
+    until: Positive | None = Field(None, description="s: when the generator stops publishing; by default never")
+    hosts: Hosts | None = Field(None, description="by id or name: the hosts that the generator drives; by default all")
     event: dict[str, Value] = Field(
         default={}, max_length=63, description="further attributes of the generator's events: values or distributions"
     )

@@ -114,7 +114,7 @@ def test_what_may_part_nodes_of_disaster_area_and_does_not_is_said(tmp_path, bet
     text = "# node 0\n0\n1\n1\n0\n12\n6\n6\n0\n" + between + f"{second}\n2\n2\n0\n20\n3\n3\n0\n\n"
     movement = _read(tmp_path, text, "x.movements")
     assert len(movement) == hosts
-    assert [note for note in movement.notes if "no new node begins there" in note or "speaks of" in note] == (
+    assert [note for note in movement.notes if "no new node begins there" in note or "mentions" in note] == (
         ["found a blank line or a node's comment where no time decreases (line 10, 1 in all): no new node begins there"]
         if told
         else []

@@ -75,7 +75,7 @@ def test_random_walks_are_not_doubted(tmp_path, seed):
     assert not any(
         word in note
         for note in mobility.read(tmp_path / "x.movements").notes
-        for word in ("all others", "of a clock", "columns")
+        for word in ("all others", "clock times", "columns")
     )
 
 
@@ -107,7 +107,7 @@ def test_speeds_that_stand_as_heights_are_told(tmp_path, of, told):
     [
         (
             lambda host, walk: np.full(len(walk), (2.0, 0.0, 1.0, 3.0)[host]),
-            "the fourth numbers of its waypoints are one for each host, 0 to 3, as ids are",
+            "the fourth numbers of its waypoints are constant for each host, 0 to 3, as ids are",
         ),
         (lambda host, walk: np.arange(len(walk)) * 90.0 % 360 * 5, "its hosts go up and down "),  # a heading
         (lambda host, walk: np.full(len(walk), 1.5), None),
@@ -133,7 +133,7 @@ def test_times_of_a_clock_are_told(tmp_path):
     for begin, step in ((115_800, 10), (0, 10), (20_000, 100), (20_000, 50), (40_000, 7), (1_700_000_000, 10)):
         for walk in walks:
             walk[:, 0] = begin + step * np.arange(20)
-        assert not any("of a clock" in note for note in _notes(tmp_path, _text(walks))), (begin, step)
+        assert not any("clock times" in note for note in _notes(tmp_path, _text(walks))), (begin, step)
 
 
 @pytest.mark.parametrize(
@@ -161,10 +161,10 @@ def test_a_first_line_of_names_of_columns_is_told(tmp_path, columns, told):
         ("# node trajectories: t x y", ""),
         ("# x and y of each host, by time", ""),
         ("# made on x86 in 2024", ""),
-        ("# time[ms] x[cm] y[cm]", "speaks of ms: times are read in s"),
-        ("# t x_km y_km", "speaks of km"),
-        ("# places in degrees", "speaks of degrees"),
-        ("# t x y (ft)", "speaks of ft"),
+        ("# time[ms] x[cm] y[cm]", "mentions ms: times are read in s"),
+        ("# t x_km y_km", "mentions km"),
+        ("# places in degrees", "mentions degrees"),
+        ("# t x y (ft)", "mentions ft"),
         ("# in a min. area", ""),
         ("# duration 900", "about duration is ignored"),
     ],
@@ -205,6 +205,6 @@ def test_the_columns_of_disaster_area_are_its_own(tmp_path):
 def test_comments_that_could_be_names_of_hosts_are_told(tmp_path, labels, told):
     text = "".join(f"# {label}\n{_text([walk])}" for label, walk in zip(labels, _walks()))
     assert (
-        any("a comment stands before each host, as its name could (line 1)" in note for note in _notes(tmp_path, text))
+        any("a comment precedes each host and may be its name (line 1)" in note for note in _notes(tmp_path, text))
         == told
     )

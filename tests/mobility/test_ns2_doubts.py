@@ -54,7 +54,7 @@ def test_legs_behind_the_end_that_the_parameters_declare_are_told(tmp_path, last
     assert (
         notes
         == [
-            f"its last setdest is at {last} s, and x.ns_params beside it says that it lasts 100 s: is it of "
+            f"its last setdest is at {last} s, and x.ns_params next to it says that it lasts 100 s: is it from "
             "the same run?"
         ]
         * told
@@ -129,9 +129,7 @@ def test_times_of_a_clock_are_told(tmp_path):
     seconds = range(11 * 3600 + 59 * 60, 12 * 3600 + 120, 7)
     clock = [s // 3600 * 10000 + s // 60 % 60 * 100 + s % 60 for s in seconds]
     walks = {node: [(float(t), 100.0 + 3 * k, 100.0 + 20 * node) for k, t in enumerate(clock)] for node in range(2)}
-    assert any(
-        note.startswith("its times could be those of a clock") for note in _notes(tmp_path, _steps(walks), "x.tcl")
-    )
+    assert any(note.startswith("its times could be clock times") for note in _notes(tmp_path, _steps(walks), "x.tcl"))
 
 
 @pytest.mark.parametrize("sign", [":", " ="])

@@ -147,7 +147,7 @@ ONE_PROBLEM = [
     ),
     (
         {"tail": "[[faults]]\nat = 1\nhost = 1\n"},
-        'faults[0].action: found nothing; add it ("stop", "crash", "start", "freeze" or "thaw": end in order,',
+        'faults[0].action: found nothing; add it ("stop", "crash", "start", "freeze" or "thaw": shut down cleanly,',
     ),
     # values out of range
     ({"run": "duration = 0"}, "run.duration: found 0; expected above 0"),
@@ -280,7 +280,7 @@ ONE_PROBLEM = [
     ),
     (
         {"node": 'strategy = "event"\nforwarding = "covering"'},
-        'node.forwarding: found "covering" with node.strategy = "event", which tells nobody of subscriptions; '
+        'node.forwarding: found "covering" with node.strategy = "event", which does not forward subscriptions; '
         'use node.strategy = "subscription" or "hierarchical", or node.forwarding = "identity"',
     ),
     (

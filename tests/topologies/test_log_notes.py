@@ -46,7 +46,7 @@ def test_nothing_is_told_of_a_plain_log(tmp_path, log):
         (
             "open",
             "TRUE FALSE",
-            '"TRUE" in line 2 of the column "open" is read as a text; write true and false for truths',
+            '"TRUE" in line 2 of the column "open" is read as a text; write true and false for booleans',
         ),
         (
             "room",
@@ -88,18 +88,18 @@ def test_cells_as_other_programs_write_them_are_told(tmp_path, column, cells, to
         (
             "time,host,kind\n12,bob,a\n30,cid,a\n9,bob,a\n",
             {},
-            "workload.log: line 4 has an earlier time than the row of its host before it",
+            "workload.log: line 4 has an earlier time than its host's previous row",
         ),
         (PLAIN, {"run": "warm_up = 20"}, "workload.log: all of its rows are outside 20 to 50 s, so none is measured"),
         (
             PLAIN,
             {"tail": EVERYTHING + CRASH},
-            'workload.log: 1 of its rows is due while host 1 ("bob") is down by [[faults]]',
+            'workload.log: 1 of its rows is due while host 1 ("bob") is down because of [[faults]]',
         ),
         (
             "time,host,kind\n12,ann,a\n13,bob,a\n12,bob,b\n12,cid,a\n",
             {"tail": EVERYTHING},
-            "workload.log: 3 hosts publish at one time, 12 s",
+            "workload.log: 3 hosts publish at the same time, 12 s",
         ),
         (
             PLAIN,
@@ -109,7 +109,7 @@ def test_cells_as_other_programs_write_them_are_told(tmp_path, column, cells, to
         (
             PLAIN,
             {"tail": EVERYTHING.replace("ann", "bob").replace("*", "value > 0")},
-            "workload.subscribe[0]: only its own host publishes what matches value > 0",
+            "workload.subscribe[0]: only its own host publishes events that match value > 0",
         ),
         (
             PLAIN,

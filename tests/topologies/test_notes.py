@@ -47,7 +47,7 @@ ODD = [  # what is odd about it, the key that the note begins with
     ({"run": "grace = 60"}, "run.grace: an event is expected only if its subscriber subscribed 60 s before it, and no "
      "event after 50 s is measured"),
     ({"run": "duration = 600\nwindow = [0, 290]"},
-     "run.window: [0, 290] of a run of 600 s, so less than half of what could be"),
+     "run.window: [0, 290] of a run of 600 s, so less than half of the usable time"),
     ({"run": "capture = false\ncapture_most = 5000"}, "run.capture_most: has no effect without captures"),
     ({"run": 'world = "netns"\n[run.fidelity]\nstall = 20'}, "run.fidelity.stall: 20 s, as long as run.deadline = 10"),
     ({"run": 'world = "netns"\n[run.fidelity]\npositions = 20'},
@@ -79,8 +79,8 @@ ODD = [  # what is odd about it, the key that the note begins with
      "workload.event.kind: replaces the kind of all the generator's events"),
     ({"tail": "[workload]\nuntil = 70"}, "workload.until: 70 s, but the run ends at 60 s"),
     ({"tail": "[workload]\nuntil = 4"},
-     "workload.until: the generator publishes no more at 4 s, and events are expected from 5 s on"),
-    ({"tail": "[workload]\nhosts = [1]"}, "workload.hosts: one host alone publishes and subscribes"),
+     "workload.until: the generator stops publishing at 4 s, and events are expected from 5 s on"),
+    ({"tail": "[workload]\nhosts = [1]"}, "workload.hosts: only one host publishes and subscribes"),
     ({"tail": '[node]\ntree = "none"\nstrategy = "flood"\n[workload]\npayload = 3000'},
      "node.strategy: a flood carries events of at most 1150 bytes"),
     ({"tail": "[radio]\nbase_rate = 1e6\ndata_rate = 1e6\n" + WANT
@@ -88,7 +88,7 @@ ODD = [  # what is odd about it, the key that the note begins with
      "workload.publish: 10 events per second need 1.6 times the air's capacity"),
     ({"tail": WANT + '[[workload.publish]]\nhosts = [0]\nevery = 5\nprocess = "poisson"\nevent = { a = 2 }\n'
       + fault(10, 0, "crash")},
-     "workload.publish[0]: 8 of its events are due while host 0 is down by [[faults]]"),
+     "workload.publish[0]: 8 of its events are due while host 0 is down because of [[faults]]"),
     ({"tail": "[workload]\nstart = 48"},
      "run.grace: the generator subscribes at 48 s, and events are expected from 5 s"),
     ({"run": "[run.fidelity]\nnodes = 1"}, "run.fidelity.nodes: has no effect"),
@@ -229,10 +229,10 @@ ODD = [  # what is odd about it, the key that the note begins with
     ({"tail": FLOW + WANT + "until = 30"},
      "workload.subscribe[0] and [1]: host 0 subscribes to a > 1 twice at the same time; it counts once, and both end"),
     ({"tail": fault(5, 1, "start")}, 'faults: host 1 is absent before the first "start"'),
-    ({"tail": fault(5, 1, "crash") + fault(5, 1, "start")}, "faults: 2 affect host 1 at one time"),
+    ({"tail": fault(5, 1, "crash") + fault(5, 1, "start")}, "faults: 2 affect host 1 at the same time"),
     ({"tail": "[[faults]]\nat = 5\nlink = [0, 1]\naction = 'cut'\n[[faults]]\nat = 5\nlink = [1, 0]\naction = "
       "'restore'\n"},
-     "faults: 2 affect the link between hosts 0, 1 at one time"),
+     "faults: 2 affect the link between hosts 0, 1 at the same time"),
     ({"mobility": "[mobility]\npositions = [[0, 0], [90, 0], [5000, 0]]", "tail": LOG},
      "mobility.positions: host 2 is out of range of everybody"),
     ({"mobility": "[mobility]\narea = [90000, 90000]", "tail": LOG}, "radio: 195.88 m in an area of 90000 m"),
@@ -249,11 +249,12 @@ ODD = [  # what is odd about it, the key that the note begins with
      "mobility.positions: the third number of each place looks like its"),
     ({"mobility": "[mobility]\npositions = [[50.1, 8.6], [52.5, 13.4], [48.1, 11.5]]"},
      "mobility.positions: all hosts stay within 4.8 m, far from 0, 0"),
-    ({"tail": "[node]\nhello_interval = 15"}, "node.hello_interval: 3 beacons at 15 s make a neighbor, but the run "
+    ({"tail": "[node]\nhello_interval = 15"},
+     "node.hello_interval: 3 beacons at 15 s are needed to accept a neighbor, but the run "
      "lasts 60 s: there are no neighbors before 45 s"),
     ({"tail": "[node]\nhello_interval = 0.001"}, "node.hello_interval: 0.001 s, so the beacons of 10 hosts"),
     ({"tail": "[node]\nack_delay = 1"},
-     "node.ack_delay: 1 s, but what is not acknowledged within rto_max = 0.5 s is retransmitted"),
+     "node.ack_delay: 1 s, but anything not acknowledged within rto_max = 0.5 s is retransmitted"),
     ({"tail": "[workload]\nroam = [2]\n[node]\nclient_age = 0.001"},
      "node.client_age: 0.001 s, but a new broker waits handoff_wait = 2 s"),
     ({"run": 'world = "netns"\n[run.fidelity]\nnodes = 20'}, "run.fidelity.nodes: 20 s, as long as run.deadline = 10"),
@@ -268,7 +269,7 @@ ODD = [  # what is odd about it, the key that the note begins with
      "faults: all hosts are down from 1 s on, but events are measured until 50 s"),
     ({"tail": FLOW.replace("'a > 1'", "'a > 1'\nhosts = [1]").replace("every = 5", "at = 20\nevery = 5")
       + fault(5, 1, "crash")},
-     "workload.subscribe[0]: host 1 is down by [[faults]] before any event counts there"),
+     "workload.subscribe[0]: host 1 is down because of [[faults]] before any event counts there"),
     ({"tail": "[node]\nleader_interval = 60"}, "node.leader_interval: 60 s in a run of 60 s"),
     ({"run": "warm_up = 20", "tail": "[node]\ntraffic_interval = 30"},
      "node.traffic_interval: 30 s, but 40 s are measured"),
@@ -318,14 +319,14 @@ def test_nothing_is_told_of_what_is_plain(tmp_path, tail):
 
 @pytest.mark.parametrize(("tail", "told"), [
     (WANT + ROW.format("every = 5\nspread = 0"),
-     "[0]: 3 events are published at one time, 0 s, and 3 or more at 11 other times"),
-    (WANT + ROW.format("at = 20"), "[0]: 3 events are published at one time, 20 s: they"),
+     "[0]: 3 events are published at the same time, 0 s, and 3 or more at 11 other times"),
+    (WANT + ROW.format("at = 20"), "[0]: 3 events are published at the same time, 20 s: they"),
     (WANT + "".join(f"[[workload.publish]]\nhosts = [{k}]\nat = {10 + 5 * k}\nevery = 5\nevent = {{ a = 2 }}\n"
                     for k in range(3)),
-     "[0], [1], [2]: 3 events are published at one time, 20 s"),
+     "[0], [1], [2]: 3 events are published at the same time, 20 s"),
     (WANT + "".join(f"[[workload.publish]]\nhosts = [{k}]\nat = 10\nevery = {5 * k + 5}\nevent = {{ a = 2 }}\n"
                     for k in range(3)),
-     "[0], [1], [2]: 3 events are published at one time, 10 s"),
+     "[0], [1], [2]: 3 events are published at the same time, 10 s"),
 ])  # fmt: skip
 def test_many_events_at_one_instant_are_told_and_can_be_spread(tmp_path, tail, told):
     assert any(note.startswith(f"workload.publish{told}") and "spread = " in note for note in notes(tmp_path, tail))

@@ -102,11 +102,11 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
         ),
         (
             'seeds = "1-3"\n[grid]\nradio.loss = [0, 0.0]',
-            'mine.toml: found two settings alike, "loss=0" and "loss=0.0": they make the same',
+            'mine.toml: found two equivalent settings, "loss=0" and "loss=0.0": they make the same',
         ),
         (
             'seeds = "1-3"\n[[settings]]\nlabel = "a"\n[[settings]]\nlabel = "b"\nnode.replay_window = 10',
-            'mine.toml: found two settings alike, "a" and "b": they make the same scenario; leave one out',
+            'mine.toml: found two equivalent settings, "a" and "b": they make the same scenario; leave one out',
         ),
         (
             'seeds = "1-3"\n[[settings]]\nlabel = "a"\n[[settings]]\nlabel = "a"\nradio.loss = 0.1',

@@ -1,9 +1,9 @@
-"""Notes about a valid scenario that may not say what its author meant.
+"""Notes about a valid scenario that may not do what its author intended.
 
-They report what a scenario leaves open and what has no effect: radio.py, run.py, places.py, trace.py, workload.py and
-node.py by what they are about, unlikely.py on workloads that are hardly meant, topologies/idle.py on keys that nothing
-reads. Notes that need the node's filter
-language are in emulation/workload.py. `emulation.runner.notes` has both, for `check`, the run and its report.
+They report omissions and settings that have no effect. radio.py, run.py, places.py, trace.py, workload.py and node.py
+each cover one topic; unlikely.py covers implausible workloads, and topologies/idle.py covers unused keys. Notes that
+need the node's filter language are in emulation/workload.py. `emulation.runner.notes` combines both sets for `check`,
+the run and its report.
 """
 
 from __future__ import annotations

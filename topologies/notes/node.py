@@ -19,11 +19,11 @@ _NEVER = {  # what does not come to pass where a timer of [node] is as long as t
     "join_wait": "an unanswered join is never retried",
     "merge_wait": "trees that meet never merge",
     "rto_min": "nothing lost on a link is retransmitted",
-    "rto_max": "what is lost several times on a link is hardly retransmitted",
+    "rto_max": "messages lost several times on a link are rarely retransmitted",
     "rto_initial": "nothing lost on a new link is retransmitted",
     "channel_give_up": "no link is ever given up for missing acknowledgements",
     "unsubscription_timer": "subscriptions of a lost link are never withdrawn",
-    "subscription_timer": "what `informed` holds back is never sent",
+    "subscription_timer": "subscriptions that `informed` holds back are never sent",
     "activate_wait": "the end of a new link never stops waiting",
     "path_wait": "an interrupted reconfiguration is never given up",
     "handoff_wait": "a new broker waits for old ones until the end",
@@ -38,8 +38,8 @@ def _node(scenario: Scenario) -> Iterator[str]:
     first = node.hello_interval * node.hello_up
     if duration / 2 <= first < duration and not scenario.run.is_short:
         yield (
-            f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s make a neighbor, but the "
-            f"run lasts {duration:g} s: there are no neighbors before {first:g} s"
+            f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s are needed to accept a "
+            f"neighbor, but the run lasts {duration:g} s: there are no neighbors before {first:g} s"
         )
     if node.hello_interval < MANY_NEIGHBORS * FRAME:
         yield (
@@ -48,7 +48,7 @@ def _node(scenario: Scenario) -> Iterator[str]:
         )
     if node.tree != "none" and node.ack_delay >= node.rto_max:
         yield (
-            f"node.ack_delay: {node.ack_delay:g} s, but what is not acknowledged within rto_max = {node.rto_max:g} "
+            f"node.ack_delay: {node.ack_delay:g} s, but anything not acknowledged within rto_max = {node.rto_max:g} "
             "s is retransmitted: everything is sent twice, or the link is given up"
         )
     if scenario.workload.roam and node.client_age < node.handoff_wait:
@@ -58,9 +58,8 @@ def _node(scenario: Scenario) -> Iterator[str]:
         )
     if first >= duration:
         yield (
-            f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s make a neighbor, but the "
-            f"run lasts {duration:g} s: "
-            "there are no neighbors"
+            f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s are needed to accept a "
+            f"neighbor, but the run lasts {duration:g} s: there are no neighbors"
         )
     if node.tree != "none" and node.channel_give_up <= node.rto_initial:
         yield (
@@ -119,15 +118,15 @@ def _faults(scenario: Scenario) -> Iterator[str]:
     for (host, at), times in twice.items():
         if times > 1:
             yield (
-                f"faults: {times} affect {scenario.naming.who(host)} at one time, "
-                f"{at:g} s; they apply in the order of the file"
+                f"faults: {times} affect {scenario.naming.who(host)} at the same time, {at:g} s; they apply in the "
+                "order of the file"
             )
     links = Counter((frozenset(fault.link), fault.at) for fault in scenario.faults if isinstance(fault, LinkFault))
     for (link, at), times in links.items():
         if times > 1:
             yield (
-                f"faults: {times} affect the link between {named(scenario, sorted(link))} at one time, {at:g} s; "
-                "they apply in the order of the file"
+                f"faults: {times} affect the link between {named(scenario, sorted(link))} at the same time, {at:g} "
+                "s; they apply in the order of the file"
             )
     cut = {(link.from_, link.to) for link in scenario.radio.links if link.loss >= 1}
     for k, fault in enumerate(scenario.faults):

@@ -33,8 +33,8 @@ def _run(scenario: Scenario) -> Iterator[str]:
     measurable = run.duration - run.deadline
     if not run.is_short and high < measurable - 1e-9 and high - low < (measurable - run.warm_up) / 2:
         yield (
-            f"run.window: [{low:g}, {high:g}] of a run of {run.duration:g} s, so less than half of what could be is "
-            "measured; leave it out to measure from warm_up on until a deadline before the end"
+            f"run.window: [{low:g}, {high:g}] of a run of {run.duration:g} s, so less than half of the usable time "
+            "is measured; leave it out to measure from warm_up on until a deadline before the end"
         )
     if low < run.warm_up:
         yield (
@@ -57,7 +57,7 @@ def _run(scenario: Scenario) -> Iterator[str]:
             ("dropped", 1.0),
         ):
             if (given := getattr(run.fidelity, key)) >= limit:
-                yield f"run.fidelity.{key}: {given:g}, a limit that no run exceeds, so no run is invalid by it"
+                yield f"run.fidelity.{key}: {given:g}, a limit that no run exceeds, so it never invalidates a run"
             elif key != "dropped" and given >= run.deadline:
                 yield (
                     f"run.fidelity.{key}: {given:g} s, as long as run.deadline = {run.deadline:g}: a run would be "
@@ -108,7 +108,7 @@ def _hosts(scenario: Scenario) -> Iterator[str]:
         )
     if without and _plans(scenario):
         yield (
-            f"workload: has no effect at {named(scenario, without)} without our node; only programs of your own "
+            f"workload: has no effect at {named(scenario, without)} without our node; only your own programs "
             "subscribe and publish there"
         )
 

@@ -66,8 +66,8 @@ def _cut(key: str, row: Publish) -> Iterator[str]:
             )
     if (share := 1.0 - below(row.payload, MOST_PAYLOAD)) > MUCH:
         yield (
-            f"{key}.payload: {share:.0%} of its draws are above {MOST_PAYLOAD:,} bytes and count as so many, so "
-            f"the mean is not {mean(row.payload):g}"
+            f"{key}.payload: {share:.0%} of its draws are above {MOST_PAYLOAD:,} bytes and are capped at that size, "
+            f"so the mean is not {mean(row.payload):g}"
         )
 
 
@@ -122,15 +122,15 @@ def _generator(scenario: Scenario) -> Iterator[str]:
     first = max(run.window[0], workload.start + run.grace)
     if workload.until is not None and workload.publish_interval and not run.is_short and workload.until <= first:
         yield (
-            f"workload.until: the generator publishes no more at {workload.until:g} s, and events are expected from "
-            f"{first:g} s on, so nothing of it is expected"
+            f"workload.until: the generator stops publishing at {workload.until:g} s, and events are expected from "
+            f"{first:g} s on, so none of its events is expected"
         )
     alone = workload.hosts is not None and len(workload.hosts) == 1 and len(scenario.names) > 1
     explicit = workload.publish or workload.subscribe or workload.log is not None
     if alone and workload.subscriptions and workload.publish_interval and not explicit:
         yield (
-            "workload.hosts: one host alone publishes and subscribes, so all deliveries are local and do not "
-            "count; leave it out, or give more"
+            "workload.hosts: only one host publishes and subscribes, so all deliveries are local and do not count; "
+            "leave it out, or give more"
         )
 
 

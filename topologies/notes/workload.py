@@ -111,8 +111,8 @@ def _subscriptions(scenario: Scenario) -> Iterator[str]:
             continue
         if row.on is not None and bounds(row.on)[1] < run.grace + run.deadline:
             yield (
-                f"{key}.on: a subscription lasts at most {bounds(row.on)[1]:g} s, but an event is expected only by "
-                f"who is subscribed from run.grace = {run.grace:g} s before it until run.deadline = "
+                f"{key}.on: a subscription lasts at most {bounds(row.on)[1]:g} s, but an event is expected only at "
+                f"clients subscribed from run.grace = {run.grace:g} s before it until run.deadline = "
                 f"{run.deadline:g} s after it, so nothing is expected"
             )
         if row.at + run.grace > high:
@@ -122,7 +122,7 @@ def _subscriptions(scenario: Scenario) -> Iterator[str]:
             )
         elif row.until is not None and row.until - row.at < run.grace + run.deadline:
             yield (
-                f"{key}.until: it lasts {row.until - row.at:g} s, but an event is expected only by who is "
+                f"{key}.until: it lasts {row.until - row.at:g} s, but an event is expected only at clients "
                 f"subscribed from run.grace = {run.grace:g} s before it until run.deadline = {run.deadline:g} s "
                 "after it, so nothing is expected"
             )
@@ -198,9 +198,9 @@ def _bursts(scenario: Scenario) -> Iterator[str]:
     spread = min((row.every for k in rows if (row := scenario.workload.publish[k]).every), default=1.0)
     others = f", and {MANY_AT_ONCE} or more at {len(crowded) - 1:,} other times" if len(crowded) > 1 else ""
     yield (
-        f"workload.publish{keys}: {hosts[worst]:,} events are published at one time, {worst:g} s{others}: they wait "
-        f"for each other on the air, which adds to their latency; use spread = {spread:g} to start the hosts of a "
-        "table one after the other, or give each its own `at`"
+        f"workload.publish{keys}: {hosts[worst]:,} events are published at the same time, {worst:g} s{others}: they "
+        f"wait for each other on the air, which adds to their latency; use spread = {spread:g} to start the hosts of "
+        "a table one after the other, or give each its own `at`"
     )
 
 
@@ -233,9 +233,8 @@ def _gone(scenario: Scenario) -> Iterator[str]:
         subscribers = hosts if row.hosts is None else row.hosts
         if all(ends.get(host, math.inf) <= max(first, row.at + run.grace) for host in subscribers):
             yield (
-                f"workload.subscribe[{k}]: {named(scenario, subscribers)} "
-                f"{'is' if len(subscribers) == 1 else 'are'} down by [[faults]] before any "
-                "event counts there, so nothing is expected"
+                f"workload.subscribe[{k}]: {named(scenario, subscribers)} {'is' if len(subscribers) == 1 else 'are'} "
+                "down because of [[faults]] before any event counts there, so nothing is expected"
             )
 
 
@@ -249,7 +248,7 @@ def _absent(scenario: Scenario) -> Iterator[str]:
     for k, hosts in missed.items():
         yield (
             f"workload.publish[{k}]: {hosts.total():,} of its events are due while {named(scenario, sorted(hosts))} "
-            f"{'is' if len(hosts) == 1 else 'are'} down by [[faults]], so they are not published"
+            f"{'is' if len(hosts) == 1 else 'are'} down because of [[faults]], so they are not published"
         )
 
 
