@@ -1,4 +1,4 @@
-"""What a program of your own imports: `from roamcast import Client`. Everything else is ours and may change.
+"""The public API: `from roamcast import Client`. Everything else is internal and may change.
 
     with Client("/run/roamcast/control.sock") as client:
         client.subscribe('kind = "temp" and value > 30')
@@ -6,8 +6,9 @@
         for event in client:
             print(event.id, event.attributes)
 
-A client of a node on this host needs the standard library alone. RoamingClient is its own device and needs what a node
-needs, so it is loaded when it is asked for. Installed, this file is `roamcast/__init__.py` (setup.py).
+Client connects to a node on this host and needs only the standard library. RoamingClient runs its own device and has
+the same dependencies as a node, so it is loaded on demand. Once installed, this file is `roamcast/__init__.py`
+(setup.py).
 """
 
 from __future__ import annotations

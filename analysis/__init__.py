@@ -1,7 +1,7 @@
-"""From run directories to tables, figures and a report, on Spark.
+"""Turn run directories into tables, figures and a report, using Spark.
 
-`analyse` reads what a run recorded, whatever world it ran in, and answers: was what should have
-been delivered delivered, when, and if not, why; was the run correct; what did it cost.
+`analyse` reads a run's records, from any world. It reports which expected events were delivered and when, why the
+others were lost, whether the run was correct, and how much traffic it cost.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ def analyse(
 ) -> Summary:
     """Analyse one run, or several runs of one scenario (other seeds), and return their Summary.
 
-    Writes into each run directory `tables/*.parquet`, `summary.json` and `report.html`. `master` is any
-    Spark master URL; without one, Spark runs embedded. `say` is called when the work begins, after every check that can
-    refuse it. Of runs with one seed the first counts. Raises AnalysisError, in one line, also when the scenarios differ
-    in more than their seed.
+    Writes into each run directory `tables/*.parquet`, `summary.json` and `report.html`. `master` is any Spark master
+    URL; without one, Spark runs embedded. `say` is called when the work begins, after every check that can refuse it.
+    If several runs share a seed, only the first is used. Raises AnalysisError with a one-line message, for example if
+    the scenarios differ in more than their seed.
     """
     paths = [run_dirs] if isinstance(run_dirs, str | Path) else list(run_dirs)
     if not paths:
@@ -104,7 +104,7 @@ def _may_write(path: Path) -> None:
 
 
 def title(run: Run) -> str:
-    """One line: which run this is and what counts in it."""
+    """One line that identifies the run and its measurement settings."""
     from analysis.setting import hosts, lasted
 
     return (

@@ -33,11 +33,11 @@ def _interval(*ends: Column) -> tuple[Column, ...]:
     return (
         *ends,
         Column("up", "double", "s", "when it began"),
-        Column("down", "double", "s", "when it ended, or the run did"),
+        Column("down", "double", "s", "when it ended, or the end of the run"),
     )
 
 
-_I, _J = Column("i", "int64", "", "one host, of the lower id"), Column("j", "int64", "", "the other host")
+_I, _J = Column("i", "int64", "", "the host with the lower id"), Column("j", "int64", "", "the other host")
 _LINK = Column("link", "string", "", "the tree link, `low-high.nonce`")
 DERIVED = {
     "outcomes": Table(
@@ -45,52 +45,55 @@ DERIVED = {
         (
             Column("event", "string", "", "`source.epoch.sequence`"),
             Column("node", "int64", "", "the subscriber's host"),
-            Column("client", "string", "", "the subscriber's name there"),
+            Column("client", "string", "", "the subscriber's client name on that host"),
             Column("source", "int64", "", "the publisher's host"),
             Column("published", "double", "s", "when it was published"),
-            Column("kind", "string", "", "the event's attribute `kind`; null where it has none"),
-            Column("local", "bool", "", "the client sits at the publisher's host: not in the ratio"),
-            Column("node_down", "bool", "", "the subscriber's host was not up throughout: not in the ratio"),
+            Column("kind", "string", "", "the event's `kind` attribute; null if it has none"),
+            Column("local", "bool", "", "the client is on the publisher's host; excluded from the delivery ratio"),
+            Column(
+                "node_down", "bool", "", "the subscriber's host was not up throughout; excluded from the delivery ratio"
+            ),
             Column("source_down", "bool", "", "the publisher's host went down before the deadline"),
             Column("delivered", "double", "s", "time of the first delivery, even a late one; null: never"),
-            Column("hops", "int64", "", "tree links that the first delivery took; null: none"),
+            Column("hops", "int64", "", "tree links crossed by the first delivery; null: never delivered"),
             Column(
                 "recovered",
                 "bool",
                 "",
-                "it arrived out of its publisher's order: from a recovery, or handed over after its client was let in",
+                "the event arrived out of publication order: it was recovered, or handed over after its client was "
+                "let in",
             ),
             Column("times", "int64", "", "number of deliveries"),
             Column(
                 "bound",
                 "double",
                 "s",
-                "the earliest possible arrival; null: none by the deadline, or the radio is not known",
+                "the earliest possible arrival; null: none by the deadline, or the radio links are unknown",
             ),
-            Column("connected", "bool", "", "the radio led from source to subscriber at publication"),
+            Column("connected", "bool", "", "a radio path led from source to subscriber at publication"),
             Column("in_time", "bool", "", "delivered by the deadline"),
             Column(
                 "latency",
                 "double",
                 "s",
-                "`delivered - published` of deliveries in time; null where the clocks may "
-                "differ by more ([field.md](field.md#clocks))",
+                "`delivered - published` for deliveries in time; null if the clocks may differ by more than that "
+                "([field.md](field.md#clocks))",
             ),
             Column(
                 "clocks_apart",
                 "double",
                 "s",
-                "how far the clocks of the two hosts may differ at most; null where one clock has both times",
+                "maximum offset between the two hosts' clocks; null if both times come from one clock",
             ),
             Column("reason", "string", "", "why it was lost; null if delivered in time or with `node_down`"),
             Column("detail", "string", "", "the evidence in the records"),
-            Column("near", "int64", "", "the hop where it was lost: its near host"),
-            Column("far", "int64", "", "its far host"),
+            Column("near", "int64", "", "the near host of the hop where the event was lost"),
+            Column("far", "int64", "", "the far host of that hop"),
         ),
     ),
     "lives": Table("when each host's node was up", _interval(Column("node", "int64", "", "the host"))),
     "radio_links": Table(
-        "one-way radio links between living hosts",
+        "one-way radio links between running hosts",
         _interval(
             Column("tail", "int64", "", "the host that sends"),
             Column("head", "int64", "", "the host that could receive from it"),
@@ -102,36 +105,36 @@ DERIVED = {
     ),
     "tree_links": Table("tree links that both ends held", _interval(_LINK, _I, _J)),
     "outages": Table(
-        "one row per tree link that lost its radio",
+        "one row per tree link that lost radio contact",
         (
             _LINK,
             _I,
             _J,
-            Column("lost", "double", "s", "when the radio was lost"),
+            Column("lost", "double", "s", "when radio contact was lost"),
             Column("noticed", "double", "s", "when the first end closed the link; null: never"),
             Column(
                 "seconds",
                 "double",
                 "s",
-                "from the loss until the ends were in one tree again, or the wait ended otherwise",
+                "time from the loss until the ends were in one tree again, or the wait ended for another reason",
             ),
-            Column("outcome", "string", "", "how it ended: as the numbers `outage_...` count it"),
+            Column("outcome", "string", "", "how the outage ended, as counted by the `outage_...` metrics"),
         ),
     ),
     "moves": Table(
-        "one row per attachment of a client that roams; only where clients roam",
+        "one row per attachment of a roaming client; only in runs with roaming clients",
         (
             Column("device", "int64", "", "the client's host"),
-            Column("broker", "int64", "", "to which it attached"),
-            Column("at", "double", "s", "when"),
-            Column("moved", "bool", "", "from another broker"),
-            Column("away", "double", "s", "since it was attached last; null at first"),
-            Column("speed", "double", "m/s", "of the client then; null where it is not known"),
-            Column("let_in", "double", "s", "until the handoff was over"),
+            Column("broker", "int64", "", "the broker that it attached to"),
+            Column("at", "double", "s", "time of the attachment"),
+            Column("moved", "bool", "", "the client came from another broker"),
+            Column("away", "double", "s", "time since it was last attached; null for the first attachment"),
+            Column("speed", "double", "m/s", "the client's speed at that time; null if unknown"),
+            Column("let_in", "double", "s", "time until the handoff finished"),
             Column("waited", "bool", "", "a former broker did not hand over in time"),
-            Column("first", "double", "s", "until the first event; infinite: none"),
+            Column("first", "double", "s", "time until the first event; infinite if none arrived"),
             Column("fetched", "int64", "", "events from former brokers"),
-            Column("duplicates", "int64", "", "events that came again"),
+            Column("duplicates", "int64", "", "events that arrived more than once"),
         ),
     ),
     "signals": Table(
@@ -140,27 +143,27 @@ DERIVED = {
         "`roamcast capture --monitor`, whose file goes to "
         "`captures/N.pcap`; also `N.pcapng`, `N.cap`, each also with `.gz`)",
         (
-            Column("receiver", "int64", "", "the host whose radio it was"),
-            Column("sender", "int64", "", "the host that sent it"),
-            Column("t", "double", "s", "when"),
-            Column("signal", "int64", "dBm", "as the radio told"),
-            Column("rate", "double", "bit/s", "null where the header has none"),
-            Column("bytes", "int64", "B", "of the 802.11 frame with its check sequence"),
+            Column("receiver", "int64", "", "the receiving host"),
+            Column("sender", "int64", "", "the sending host"),
+            Column("t", "double", "s", "timestamp"),
+            Column("signal", "int64", "dBm", "signal strength reported by the radio"),
+            Column("rate", "double", "bit/s", "data rate; null if the header has none"),
+            Column("bytes", "int64", "B", "size of the 802.11 frame, including its check sequence"),
         ),
     ),
     "ingested": Table(
-        "what the tasks handed over that read the records; nothing for people",
+        "intermediate results from the tasks that read the records; for internal use",
         (
             Column("part", "int64", "", "the task"),
-            Column("name", "string", "", "what it is"),
-            Column("table", "large_binary", "", "as an Arrow stream"),
+            Column("name", "string", "", "name of the result"),
+            Column("table", "large_binary", "", "the result, as an Arrow stream"),
         ),
     ),
 }
 HEAD = (
-    Column("t", "double", "s", "when"),
-    Column("node", "int64", "", "whose record it is; -1: the world's"),
-    Column("line", "struct<block: int64, row: int64>", "", "its place in the file"),
+    Column("t", "double", "s", "timestamp"),
+    Column("node", "int64", "", "the node that wrote the record; -1: the world"),
+    Column("line", "struct<block: int64, row: int64>", "", "the record's position in the file"),
 )
 UNITS = {("clock", "wall"): "s since 1970"}  # of fields that the rule does not tell
 PAGE = Path(__file__).resolve().parent.parent / "docs" / "analysis.md"  # of a checkout
@@ -194,7 +197,7 @@ def _derived() -> Iterator[str]:
 
 
 def _kinds() -> Iterator[str]:
-    yield from ("| kind of record | what it says | columns beside `t`, `node`, `line` |", "|---|---|---|")
+    yield from ("| kind of record | meaning | columns besides `t`, `node`, `line` |", "|---|---|---|")
     for kind, record in schema.records().items():
         told = ", ".join(f"`{column.name}` {_inside(column)}" for column in of_records(kind)[len(HEAD) :])
         yield f"| `{kind}` | {record.doc} | {told} |"

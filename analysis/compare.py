@@ -152,7 +152,7 @@ def _notes(left: Side, right: Side) -> list[str]:
             name = f"{side.label}, seed {member.seed} ({member.path.name})"
             if member.invalid_because:
                 notes.append(
-                    f"{name} IS NOT VALID, its numbers are about the machine: {'; '.join(member.invalid_because)}"
+                    f"{name} IS NOT VALID, its numbers reflect the machine: {'; '.join(member.invalid_because)}"
                 )
             if not member.correct:
                 notes.append(
@@ -160,7 +160,9 @@ def _notes(left: Side, right: Side) -> list[str]:
                     f"{'the columns ' + ', '.join(SAFETY) if member.swept else 'its report'}"
                 )
             if not member.swept and not (member.path / TRACE).is_file():
-                notes.append(f"{name} has no {TRACE}: nothing shows whether its hosts moved as the others did")
+                notes.append(
+                    f"{name} has no {TRACE}: there is no way to check that its hosts moved as in the other runs"
+                )
             notes += [f"{name}: {note}" for note in member.notes]
     return notes
 
@@ -182,7 +184,7 @@ def _versions(left: Side, right: Side) -> list[str]:
         f"{version}: {', '.join(runs[:3])}{f' and {len(runs) - 3} more' if len(runs) > 3 else ''}"
         for version, runs in made.items()
     )
-    return [f"these runs are from different versions of Roamcast, which may explain what differs ({some})"]
+    return [f"these runs are from different versions of Roamcast, which may explain differences ({some})"]
 
 
 # --- the printed table -------------------------------------------------------------------------------------------
@@ -250,19 +252,19 @@ def reading(found: Comparison) -> list[str]:
     shared = sorted(set(found.left.seeds) & set(found.right.seeds))
     if not found.paired and len(shared) > 1:
         lines.append(
-            f"Both sides have the seeds {', '.join(map(str, shared))}: compare only these, and the test "
-            "is paired and sharper."
+            f"Both sides have the seeds {', '.join(map(str, shared))}: compare only these for a more sensitive, "
+            "paired test."
         )
     for verdict, words in (
         (DIFFERS, "Not noise"),
-        (UNCLEAR, "Unclear, below 5% alone but not among so many"),
+        (UNCLEAR, "Unclear, below 5% only before the correction"),
         (CONSTANT, "The same difference in every run, so there is nothing to test"),
     ):
         some = [row.metric.name for row in found.rows if row.verdict == verdict]
         if some or verdict == DIFFERS:
             lines.append(f"{words}: {'; '.join(some) or 'nothing'}.")
     noise, equal = (sum(row.verdict == verdict for row in found.rows) for verdict in (NOISE, EQUAL))
-    return [*lines, f"Noise, as far as these runs tell: {noise} numbers. Equal in every run: {equal}."]
+    return [*lines, f"Noise, as far as these runs show: {noise} numbers. Equal in every run: {equal}."]
 
 
 def _cells(row: Row, runs: int) -> list[str]:

@@ -1,7 +1,7 @@
-"""What is counted of a run, in the groups from which metrics.py computes: by the analysis, and by tally.py without
-Spark.
+"""The facts counted for a run, in the groups that metrics.py uses.
 
-A run that cannot give a group (no client roams, nobody knows the radio) has none of that type.
+The analysis produces them, and so does tally.py without Spark. A group is absent if the run has no data for it (no
+roaming clients, no recorded radio links).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Delivered(NamedTuple):
-    """Expected (event, client) pairs: the client at another host than the publisher, its host up throughout."""
+    """Expected (event, client) pairs: the client is not on the publisher's host, and its host stayed up."""
 
     expected: int
     delivered: int  # in time
@@ -29,7 +29,7 @@ class Delivered(NamedTuple):
 
 
 class Beside(NamedTuple):
-    """What does not count as expected."""
+    """Pairs and publications that do not count as expected."""
 
     local_expected: int  # pairs at the publisher's own host
     local_delivered: int
@@ -50,7 +50,7 @@ class Breaches(NamedTuple):
 
 
 class Sent(NamedTuple):
-    """What nodes sent, of all types or of one; nan where no record tells."""
+    """The traffic that nodes sent, of all types or of one; nan if it was not recorded."""
 
     deliveries: float  # at other hosts than the publisher's, of the whole run
     messages: float
@@ -64,7 +64,7 @@ class Families(NamedTuple):
 
 
 class Cost(NamedTuple):
-    """What else the deliveries cost."""
+    """Other costs of the deliveries."""
 
     normalized: float  # overhead.cost; nan where there is no tree
     lost_links: int
@@ -80,7 +80,7 @@ class Signals(NamedTuple):
 
 
 class Roaming(NamedTuple):
-    """Of clients that roam."""
+    """Facts about roaming clients."""
 
     attachments: pd.DataFrame  # roaming.moves; not empty
     control: int  # messages of all brokers and devices
@@ -93,7 +93,7 @@ class Roaming(NamedTuple):
 
 
 class Recovery(NamedTuple):
-    """Of lost events that came back."""
+    """Facts about recovered events."""
 
     found: pd.DataFrame  # recovery.recoveries
     spent: int  # bytes of gossip, requests, answers and counters
@@ -112,8 +112,8 @@ class Tree(NamedTuple):
 
 
 class Waits(NamedTuple):
-    """Of the outages whose ends the radio still connected. Seconds; nan where there are none, `median` and `p95`
-    also where too many were cut short to tell."""
+    """Outages whose ends were still connected by radio. Times are in seconds, or nan if there were no outages; `median`
+    and `p95` are also nan if too many waits were cut short."""
 
     counted: int
     median: float
@@ -127,7 +127,7 @@ class Waits(NamedTuple):
 
 
 class Shape(NamedTuple):
-    """Pairs of hosts, sampled over the run: arrays of one length."""
+    """Counts of host pairs, sampled over the run, as arrays of equal length."""
 
     radio_pairs: np.ndarray  # connected by radio
     tree_pairs: np.ndarray  # and in one tree

@@ -170,7 +170,7 @@ def delivery_of_runs(runs: Sequence[tuple[str, str, pd.DataFrame]], width: float
 
     return _chart(
         draw,
-        "Delivery ratio by time of publication, of each run",
+        "Delivery ratio by time of publication, for each run",
         {"published_from_s": ratios.index, **{name: ratios[name].to_numpy() for name in ratios}},
     )
 
@@ -196,13 +196,13 @@ def losses_of_runs(runs: Sequence[tuple[str, str, pd.Series]]) -> Chart:
                 markeredgewidth=2.5,
                 label=side or "mean",
             )
-        axes.set(xlabel="pairs not delivered in time, a dot a run", xlim=(0, None), ylim=(-0.6, len(counts) - 0.4))
+        axes.set(xlabel="pairs not delivered in time, one dot per run", xlim=(0, None), ylim=(-0.6, len(counts) - 0.4))
         axes.set_yticks(np.arange(len(counts)), [str(name).replace("_", " ") for name in counts.index])
         _legend(axes)
 
     return _chart(
         draw,
-        "Pairs not delivered in time, by reason, of each run",
+        "Pairs not delivered in time, by reason, for each run",
         {"reason": counts.index, **{name: counts[name].to_numpy() for name in counts}},
     )
 

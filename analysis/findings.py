@@ -318,7 +318,7 @@ def _withheld(run: Run, withheld: int, delivered: int) -> str:
     if len(known) > 1:
         why.append(f"two clocks may differ by up to {1000 * sum(sorted(known)[-2:]):.1f} ms")
     rest = (
-        "latencies are those of the others, which are the longer ones, so short delays are missing there"
+        "latencies cover only the other, slower deliveries, so short delays are missing"
         if withheld < delivered
         else "there are no latencies"
     )
@@ -338,7 +338,7 @@ def _about_logs(run: Run, found: Ingest) -> list[str]:
     if found.odd:
         told = [f"{what} ({n})" for what, n in sorted(found.odd.items())]
         notes.append(
-            f"records with unknown or missing fields, as from another version, count by their known fields: "
+            "records with unknown or missing fields, as from another version, are read using their known fields: "
             f"{some(told)}"
         )
     if found.astray:
@@ -346,20 +346,20 @@ def _about_logs(run: Run, found: Ingest) -> list[str]:
             f"{file} of {'the world' if nodes == [-1] else f'nodes {some(nodes)}'}"
             for file, nodes in sorted(found.astray.items())
         ]
-        notes.append(f"{found.strayed} lines are in the file of another node and were left out: {some(told)}")
+        notes.append(f"{found.strayed} lines are in another node's file and were left out: {some(told)}")
     if found.back:
         told = [f"{file} ({times} times)" for file, times in sorted(found.back.items())]
         notes.append(
-            f"times step back by more than {portion.STEP:g} s within {some(told)}: these may be two logs in "
-            "one file, and what both record counts twice"
+            f"times step back by more than {portion.STEP:g} s within {some(told)}: these may be two logs in one "
+            "file, and anything recorded in both counts twice"
         )
     if run.in_order and found.last > run.ended + 1:
-        notes.append(f"records go on until {found.last:g} s, past the run's end at {run.ended:g} s")
+        notes.append(f"records continue until {found.last:g} s, past the run's end at {run.ended:g} s")
     quiet = found.untold.get("traffic", [])
     if quiet and found.counts:
         notes.append(
-            f"{len(quiet)} hosts that left records did not report their traffic ({some(quiet)}): the overhead "
-            "leaves out what they sent"
+            f"{len(quiet)} hosts that left records did not report their traffic ({some(quiet)}): the overhead leaves "
+            "out their traffic"
         )
     return notes
 
@@ -369,12 +369,12 @@ def _contradictions(whole: Findings) -> list[str]:
     lifeless = sorted(set(whole.ingest.nodes) - set(map(int, whole.lives["node"])))
     if lifeless:
         notes.append(
-            f"{len(lifeless)} hosts left records but none of a start ({some(lifeless)}): they count as down throughout"
+            f"{len(lifeless)} hosts left records but no start record ({some(lifeless)}): they count as down throughout"
         )
     if headless := sorted(set(whole.ingest.untold.get("node_started", ())) - set(lifeless)):
         notes.append(
-            f"records of {len(headless)} hosts begin behind the start of their life ({some(headless)}): what "
-            "they did before is unknown, and counts as lost or as never sent"
+            f"records of {len(headless)} hosts begin after the start of their life ({some(headless)}): their earlier "
+            "activity is unknown, and counts as lost or as never sent"
         )
     notes += _apart(whole)
     if odd["twice"]:
@@ -383,18 +383,21 @@ def _contradictions(whole: Findings) -> list[str]:
             "id or in duplicate records; the first counts"
         )
     if odd["foreign"]:
-        notes.append(f"{odd['foreign']:,} events were published at another host than their names say; that host counts")
+        notes.append(
+            f"{odd['foreign']:,} events were published at a host other than the one in their id; the publishing "
+            "host counts"
+        )
     if odd["doubled"]:
         notes.append(f"{odd['doubled']:,} events have an attribute more than once: each of its values counts")
     if odd["links"]:
         notes.append(
-            f"{odd['links']:,} changes of tree links name a link between other hosts than the two that they "
-            "are about: the link counts as between those two"
+            f"{odd['links']:,} tree link changes have a link id that does not match the two hosts involved: the link "
+            "counts as between those two"
         )
     if odd["misfits"]:
         notes.append(
-            f"{odd['misfits']:,} filter constraints have values of the wrong type for their operator, too "
-            "few or too many: a value of the wrong type satisfies nothing, and of too many the first counts"
+            f"{odd['misfits']:,} filter constraints have values of the wrong type for their operator, too few or too "
+            "many: a value of the wrong type matches nothing, and if there are too many, the first is used"
         )
     if odd["operators"]:
         notes.append(f"filters have unknown operators ({some(odd['operators'])}): nothing satisfies these")

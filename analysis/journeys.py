@@ -39,8 +39,7 @@ _LOST = ["event", "node", "client", "source", "published", "delivered", "reason"
 def journeys(whole: Findings) -> dict[str, Any]:
     """The data for templates/losses.js and map.js. Times in TICK, those of an event's hops since its publication.
 
-    `reasons`: name, meaning, how many pairs, most first. `lost`, `published`: how many pairs and events there are in
-    all.
+    `reasons`: name, meaning, how many pairs, most first. `lost`, `published`: total numbers of pairs and events.
     `losses`: rows of t, event (row of `events`), node, client, reason (row of `reasons`), detail (row of `details`),
     near, far (-1: none), path (hosts, or null), latency of what came late (-1: never). `events`: rows of t, source,
     name, hops (flat: depart, near, far, arrive or -1), deliveries (flat: t, node).
@@ -85,8 +84,8 @@ def left_out(data: dict[str, Any]) -> list[str]:
     notes = []
     if len(data["losses"]) < data["lost"]:
         notes.append(
-            f"the time line marks {len(data['losses']):,} of {data['lost']:,} losses, spread evenly over the "
-            "run; all are in tables/outcomes.parquet"
+            f"the timeline marks {len(data['losses']):,} of {data['lost']:,} losses, spread evenly over the run; all "
+            "are in tables/outcomes.parquet"
         )
     if len(data["events"]) < data["published"]:
         notes.append(

@@ -97,8 +97,8 @@ def unheard(run: Run, found: Ingest, lives: pd.DataFrame, cut: pd.DataFrame) -> 
     lost = world is not None and reports and world < run.ended - WORLD_QUIET
     missing = (
         [
-            f"the world's records end at {world:.1f} s of {run.ended:.1f} s: what the radio and the hosts did later "
-            "is unknown, and what was up counts as up to the end"
+            f"the world's records end at {world:.1f} s of {run.ended:.1f} s: later changes to radio links and hosts "
+            "are unknown, so those that were up count as up until the end"
         ]
         if lost
         else []
@@ -111,8 +111,8 @@ def unheard(run: Run, found: Ingest, lives: pd.DataFrame, cut: pd.DataFrame) -> 
         for host, last in broken_off(run, found, lives, cut).items()
     ]
     notes = missing + [
-        f"records of hosts that lived on break off ({len(told)}): {some(told)}; what they received and "
-        "sent later is unknown, and counts as lost or as never sent"
+        f"records of hosts that kept running end early ({len(told)}): {some(told)}; their later traffic is unknown, "
+        "and counts as lost or as never sent"
     ] * bool(told)
     reporting = _reporting(run, found)
     holes = [
@@ -122,8 +122,8 @@ def unheard(run: Run, found: Ingest, lives: pd.DataFrame, cut: pd.DataFrame) -> 
     ]
     if holes:
         notes.append(
-            f"hosts stopped reporting their traffic for a while: {some(holes)}; they stood still, "
-            "or some of their records are missing, and what they did then is unknown"
+            f"hosts stopped reporting their traffic for a while: {some(holes)}; they stalled, or some of their "
+            "records are missing, and their activity in that time is unknown"
         )
     return notes
 

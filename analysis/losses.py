@@ -21,17 +21,18 @@ from analysis.run import Rules
 
 REASONS = {  # what each says; docs/analysis.md has the rules
     "partitioned": "no path over space and time led from publisher to subscriber before the deadline",
-    "apart": "the radio did not connect the two at publication, and later only a host that carried the event",
-    "link_broke": "the tree looked whole, and a link on the way broke with the event or before it got there",
-    "seeking": "it met a tree in pieces, in which a fragment was looking for a new parent",
-    "unmerged": "the radio connected the two, but they were in two trees that had not merged",
+    "apart": "no radio path connected the two at publication; only a host carrying the event could have delivered it "
+    "later",
+    "link_broke": "the tree looked intact, but a link on the route broke before or while the event crossed it",
+    "seeking": "the tree was split, and a fragment was looking for a new parent",
+    "unmerged": "a radio path connected the two, but their trees had not merged",
     "stale_route": "a node on the way did not know where to send the event",
     "overflow": "a queue on the way was full, or the client read too slowly",
     "radio": "sent over a link and not received",
-    "node_down": "the event's host went down with it, or the next one on its way was down",
+    "node_down": "the host holding the event went down, or the next host on its route was down",
     "late": "delivered after the deadline",
-    "handoff": "a client that roams had no broker, or moved too soon",
-    "unknown": "the records do not tell",
+    "handoff": "a roaming client had no broker, or moved too soon",
+    "unknown": "the records do not show the cause",
 }
 # The node's word when it gives an event up on its way over a link, in `event_dropped`.
 DROPS = {

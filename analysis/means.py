@@ -22,7 +22,7 @@ PAGE = ".html"  # several.py writes it
 def check_name(path: Path, formats: Sequence[str] = FORMATS) -> None:
     """Whether a file's name says a known format, it has a folder, and may be written there. Raises AnalysisError."""
     if path.suffix not in formats:
-        raise AnalysisError(f"{path}: its name names no known format; end it with {' or '.join(formats)}")
+        raise AnalysisError(f"{path}: unknown file format; end the name with {' or '.join(formats)}")
     if not path.parent.is_dir():
         raise AnalysisError(f"{path}: there is no folder {path.parent}; make it, or choose another")
     try:

@@ -1,4 +1,4 @@
-"""Every metric, in one table: its name, its unit, what it says, which way is better, and how it is computed.
+"""Every metric, in one table: its name, unit and meaning, which direction is better, and how it is computed.
 
 `roamcast analyse`, `compare` and `run --measure`, the report, the files of `--out` and the table of
 docs/analysis.md (`python -m analysis.metrics` writes it) all read it. To add a metric, add a row here
@@ -47,7 +47,7 @@ NEITHER: Better = ""
 
 
 class Form(NamedTuple):
-    """How a number is written: times `factor`, with `unit` and so many `digits`; `of_mean`: of a mean."""
+    """A number format: scaled by `factor`, with `unit` and `digits` decimals (`of_mean` decimals for a mean)."""
 
     factor: float
     unit: str
@@ -67,7 +67,7 @@ FORMS = {
 
 
 class Computed(NamedTuple):
-    """How: from which group of facts."""
+    """How a metric is computed, and from which group of facts."""
 
     facts: type
     by: Callable[[Any], float]
@@ -93,7 +93,7 @@ class Metric:
 
     @property
     def name(self) -> str:
-        """What to call it where its section does not stand beside it."""
+        """The name to show when the metric appears without its section."""
         if self.section == "Latency" and self.form == "seconds":
             return f"{self.label} latency"
         return f"lost, {self.label}" if self.section == "Lost" else self.label.rstrip(".")
@@ -125,7 +125,7 @@ def _of_family(family: str, what: str, form: str, by: Callable[[Sent], float]) -
         form,
         LOWER,
         of(Families, lambda f: by(f.sent[family])),
-        f"per delivery, {what} of the family {family}",
+        f"{what} per delivery for the {family} family",
         shown="never",
         compared=True,
     )
@@ -145,46 +145,48 @@ def _level(signals: Signals, place: int) -> float:
 
 METRICS: list[Metric] = [
     Metric("expected", "Delivery", "expected", "count", NEITHER, of(Delivered, lambda f: f.expected),
-           "event-subscriber pairs, hosts up throughout", compared=True),
+           "event-subscriber pairs whose hosts stayed up", compared=True),
     Metric("delivered", "Delivery", "delivered in time", "count", HIGHER,
-           of(Delivered, lambda f: f.delivered), "expected pairs whose client had the event by the deadline",
+           of(Delivered, lambda f: f.delivered), "expected pairs whose client received the event by the deadline",
            plain=True),
     Metric("ratio", "Delivery", "delivery ratio", "share", HIGHER,
            of(Delivered, lambda f: share(f.delivered, f.expected)),
-           "delivered in time, of the expected pairs", compared=True, by_seed=True, plain=True),
+           "share of expected pairs delivered in time", compared=True, by_seed=True, plain=True),
     Metric("bound", "Delivery", "physical bound", "share", NEITHER,
            of(Delivered, lambda f: share(f.reachable, f.expected)), "a path over space and time existed",
            compared=True, by_seed=True),
     Metric("ratio_to_bound", "Delivery", "ratio to the bound", "share", HIGHER,
            of(Delivered, lambda f: share(f.delivered, f.reachable)),
-           "delivered in time, divided by the pairs that the bound allows", compared=True, by_seed=True,
+           "pairs delivered in time, divided by the pairs within the physical bound", compared=True, by_seed=True,
            plain=True),
     Metric("beyond_bound", "Delivery", "beyond the bound", "count", LOWER, of(Delivered, lambda f: f.beyond),
            "deliveries that no recorded radio link explains", shown="some"),
     Metric("recovered_in_time", "Delivery", "recovered or replayed", "count", NEITHER,
            of(Delivered, lambda f: f.recovered),
-           "of those delivered in time", shown="some"),
+           "included in those delivered in time", shown="some"),
     Metric("local_ratio", "Delivery", "local, delivered", "share", HIGHER,
            of(Beside, lambda f: share(f.local_delivered, f.local_expected)),
            "clients at the publisher's own host, not counted above"),
     Metric("node_down", "Delivery", "not counted: host down", "count", NEITHER,
            of(Beside, lambda f: f.node_down), "pairs whose subscriber's host was down"),
     Metric("unrecorded", "Delivery", "not counted: no record", "count", NEITHER,
-           of(Beside, lambda f: f.unrecorded), "publications known only by their numbers", shown="some"),
+           of(Beside, lambda f: f.unrecorded), "publications known only by their sequence numbers", shown="some"),
 
     Metric("latency_median", "Latency", "median", "seconds", LOWER,
            of(Delivered, lambda f: percentile(f.latency, 50)),
-           "from publication to delivery, of what was delivered in time", compared=True, by_seed=True,
+           "time from publication to delivery, for deliveries in time", compared=True, by_seed=True,
            plain=True),
     Metric("latency_p95", "Latency", "95th percentile", "seconds", LOWER,
-           of(Delivered, lambda f: percentile(f.latency, 95)), "of the same", compared=True, plain=True),
+           of(Delivered, lambda f: percentile(f.latency, 95)), "the same time, at this percentile", compared=True,
+           plain=True),
     Metric("latency_p99", "Latency", "99th percentile", "seconds", LOWER,
-           of(Delivered, lambda f: percentile(f.latency, 99)), "of the same", compared=True, plain=True),
+           of(Delivered, lambda f: percentile(f.latency, 99)), "the same time, at this percentile", compared=True,
+           plain=True),
     Metric("latency_withheld", "Latency", "withheld", "count", LOWER, of(Delivered, lambda f: f.withheld),
-           "deliveries in time whose two clocks may differ by more than the delay: not in the latencies above",
+           "deliveries in time whose clock error may exceed the delay; excluded from the latencies above",
            shown="some"),
     Metric("hops_mean", "Latency", "hops, mean", "number", LOWER,
-           of(Delivered, lambda f: share(f.hops, f.delivered)), "tree links that a delivery in time took",
+           of(Delivered, lambda f: share(f.hops, f.delivered)), "tree links crossed per delivery in time",
            compared=True, plain=True),
 
     *(_lost(reason, says) for reason, says in REASONS.items()),
@@ -200,11 +202,11 @@ METRICS: list[Metric] = [
 
     Metric("messages_per_delivery", "Overhead", "messages per delivery", "number", LOWER,
            of(Sent, _messages_per_delivery),
-           "messages sent in the whole run, per delivery at another host than the publisher's", compared=True,
+           "messages sent in the whole run, per delivery to a host other than the publisher's", compared=True,
            plain=True),
     Metric("bytes_per_delivery", "Overhead", "bytes per delivery", "bytes", LOWER,
            of(Sent, _bytes_per_delivery),
-           "bytes sent in the whole run, per delivery at another host than the publisher's", compared=True,
+           "bytes sent in the whole run, per delivery to a host other than the publisher's", compared=True,
            plain=True),
     *(_of_family(family, "messages", "number", _messages_per_delivery) for family in FAMILIES),
     *(_of_family(family, "bytes", "bytes", _bytes_per_delivery) for family in FAMILIES),
@@ -212,45 +214,45 @@ METRICS: list[Metric] = [
            of(Cost, lambda f: f.normalized), "table II: subscriptions, reconciliation, misrouted events",
            shown="known"),
     Metric("cost_per_loss", "Overhead", "normalized cost per lost link", "number", LOWER,
-           of(Cost, lambda f: share(f.normalized, f.lost_links)), "of the whole run, by tree links lost",
+           of(Cost, lambda f: share(f.normalized, f.lost_links)), "cost of the whole run, divided by tree links lost",
            shown="known"),
     Metric("misrouted_share", "Overhead", "events misrouted", "share", LOWER,
            of(Cost, lambda f: share(f.misrouted, f.event_messages)),
-           "of event messages over tree links: they led to no delivery", shown="known"),
+           "event messages over tree links that led to no delivery", shown="known"),
     Metric("bytes_per_host_second", "Overhead", "bytes sent per host", "rate", LOWER,
-           of(Sent, lambda f: share(f.bytes, f.hosts * f.seconds)), "bytes sent, per host and second",
+           of(Sent, lambda f: share(f.bytes, f.hosts * f.seconds)), "bytes sent per host per second",
            plain=True),
     Metric("duplicates", "Overhead", "duplicates on arrival", "count", LOWER,
-           of(Cost, lambda f: f.duplicates), "events that arrived again and were stopped"),
+           of(Cost, lambda f: f.duplicates), "events that arrived again and were discarded"),
     Metric("airtime_share", "Overhead", "radio busy", "share", LOWER,
-           of(Cost, lambda f: share(f.airtime, f.seconds)), "airtime of all transmissions, by duration",
+           of(Cost, lambda f: share(f.airtime, f.seconds)), "total airtime, divided by the run's duration",
            compared=True),
 
     Metric("signal_median", "Radio", "signal, median", "power", HIGHER, of(Signals, lambda f: _level(f, 50)),
-           "of received frames, where captures have it", shown="known"),
+           "strength of received frames, if captures record it", shown="known"),
     Metric("signal_weak", "Radio", "signal, weakest 5 %", "power", HIGHER,
-           of(Signals, lambda f: _level(f, 5)), "the 5th percentile of the same", shown="known", plain=True),
+           of(Signals, lambda f: _level(f, 5)), "5th percentile of the signal strength", shown="known", plain=True),
 
     Metric("roam_attachments", "Roaming", "attachments", "count", NEITHER,
-           of(Roaming, lambda f: len(f.attachments)), "of clients without a broker of their own",
+           of(Roaming, lambda f: len(f.attachments)), "times a roaming client attached to a broker",
            shown="known"),
     Metric("roam_moves", "Roaming", "moves", "count", NEITHER, of(Roaming, lambda f: len(f.moves)),
-           "of them, from another broker", shown="known"),
+           "attachments that came from a different broker", shown="known"),
     Metric("roam_away", "Roaming", "without a broker, median", "seconds", LOWER,
            of(Roaming, lambda f: float(f.attachments["away"].median())),
-           "before each attachment but the first", shown="known"),
+           "time detached before each attachment except the first", shown="known"),
     Metric("roam_let_in", "Roaming", "let in, median", "seconds", LOWER,
            of(Roaming, lambda f: float(f.moves["let_in"].median())),
-           "from a move until its former brokers have handed over", shown="known"),
+           "time from a move until the former brokers have handed over", shown="known"),
     Metric("roam_waited", "Roaming", "waited in vain", "count", LOWER,
            of(Roaming, lambda f: int(f.attachments["waited"].sum())),
            "a former broker did not hand over within handoff_wait", shown="known"),
     Metric("roam_first", "Roaming", "first event, median", "seconds", LOWER,
-           of(Roaming, lambda f: float(f.moves["first"].median())), "from the attachment, after a move",
-           shown="known"),
+           of(Roaming, lambda f: float(f.moves["first"].median())),
+           "time from attachment to the first event, after a move", shown="known"),
     Metric("roam_first_p95", "Roaming", "first event, 95th perc.", "seconds", LOWER,
-           of(Roaming, lambda f: float(f.moves["first"].quantile(0.95))), "the 95th percentile of the same",
-           shown="known", plain=True),
+           of(Roaming, lambda f: float(f.moves["first"].quantile(0.95))),
+           "95th percentile of the time to the first event", shown="known", plain=True),
     Metric("roam_fetched", "Roaming", "events fetched", "number", NEITHER,
            of(Roaming, lambda f: float(f.moves["fetched"].mean())), "from former brokers, per move",
            shown="known"),
@@ -260,73 +262,73 @@ METRICS: list[Metric] = [
            of(Roaming, lambda f: share(f.control, len(f.attachments))),
            "per attachment, all brokers together", shown="known"),
     Metric("roam_dropped", "Roaming", "events given up", "count", LOWER, of(Roaming, lambda f: f.dropped),
-           "by full or expired buffers of brokers and clients", shown="known"),
+           "dropped from full or expired broker and client buffers", shown="known"),
 
     Metric("recovered_events", "Recovery", "events recovered", "count", NEITHER,
-           of(Recovery, lambda f: len(f.found)), "from the cache of another host, in the whole run",
+           of(Recovery, lambda f: len(f.found)), "from another host's cache, in the whole run",
            shown="known"),
     Metric("recovered_from_source", "Recovery", "from the publisher itself", "share", NEITHER,
            of(Recovery, lambda f: float((f.found["giver"] == f.found["source"]).mean())),
-           "events recovered from the cache of their publisher", shown="known", plain=True),
+           "share of recovered events that came from the publisher's cache", shown="known", plain=True),
     Metric("recovered_rounds", "Recovery", "gossip rounds, mean", "number", LOWER,
-           of(Recovery, lambda f: float(f.found["rounds"].mean())), "until an event was recovered",
+           of(Recovery, lambda f: float(f.found["rounds"].mean())), "rounds needed to recover an event",
            shown="known", plain=True),
     Metric("recovered_median", "Recovery", "noticed to recovered, median", "seconds", LOWER,
            of(Recovery, lambda f: float(f.found["seconds"].median())),
-           "from noticing that an event is missing until it came", shown="known", plain=True),
+           "time from noticing a missing event to receiving it", shown="known", plain=True),
     Metric("recovered_p95", "Recovery", "95th percentile", "seconds", LOWER,
-           of(Recovery, lambda f: float(f.found["seconds"].quantile(0.95))), "of the same", shown="known",
-           plain=True),
+           of(Recovery, lambda f: float(f.found["seconds"].quantile(0.95))), "the same time, at this percentile",
+           shown="known", plain=True),
     Metric("recovery_share", "Recovery", "share of all bytes", "share", LOWER,
            of(Recovery, lambda f: share(f.spent, f.bytes) if f.spent else 0.0),
-           "gossip, requests, answers, counters; without the tags of events", shown="known"),
+           "gossip, requests, answers and counters; excludes event tags", shown="known"),
 
     Metric("repairs", "Tree", "repairs", "count", NEITHER, of(Repairs, lambda f: f.joined),
-           "of lost links, ended by joining", shown="known", compared=True),
+           "repairs of lost links that ended in a join", shown="known", compared=True),
     Metric("seeking_median", "Tree", "seeking, median", "seconds", LOWER,
-           of(Tree, lambda f: percentile(f.seeking, 50)), "from noticing the loss to joining", shown="known",
+           of(Tree, lambda f: percentile(f.seeking, 50)), "time from noticing the loss to joining", shown="known",
            compared=True),
     Metric("seeking_p95", "Tree", "seeking, 95th percentile", "seconds", LOWER,
-           of(Tree, lambda f: percentile(f.seeking, 95)), "of the same", shown="known", compared=True,
-           plain=True),
+           of(Tree, lambda f: percentile(f.seeking, 95)), "the same time, at this percentile", shown="known",
+           compared=True, plain=True),
     Metric("outage_count", "Tree", "radio losses of tree links", "count", NEITHER,
-           of(Waits, lambda f: f.counted), "whose ends the radio still connected some other way",
+           of(Waits, lambda f: f.counted), "losses where another radio path still connected the ends",
            shown="known", compared=True),
     Metric("outage_noticed", "Tree", "noticed, median", "seconds", LOWER, of(Waits, lambda f: f.noticed),
-           "from the radio loss until an end closed the link", shown="known", compared=True),
+           "time from the radio loss until an end closed the link", shown="known", compared=True),
     Metric("outage_median", "Tree", "one tree again, median", "seconds", LOWER, of(Waits, lambda f: f.median),
-           "from the radio loss", shown="known", compared=True),
+           "time from the radio loss until the ends share a tree", shown="known", compared=True),
     Metric("outage_p95", "Tree", "one tree again, 95th perc.", "seconds", LOWER, of(Waits, lambda f: f.p95),
-           "the 95th percentile of the same", shown="known", compared=True, plain=True),
+           "95th percentile of the time until the ends share a tree", shown="known", compared=True, plain=True),
     Metric("outage_worst", "Tree", "one tree again, worst", "seconds", LOWER, of(Waits, lambda f: f.worst),
            "including waits that were cut short", shown="known"),
     Metric("outage_prompt", "Tree", "one tree again within 2 s", "share", HIGHER,
-           of(Waits, lambda f: f.prompt), "of the radio losses of tree links", shown="known", compared=True,
-           plain=True),
+           of(Waits, lambda f: f.prompt), "share of tree link radio losses repaired within 2 s", shown="known",
+           compared=True, plain=True),
     Metric("outage_cut_short", "Tree", "waits cut short", "count", NEITHER, of(Waits, lambda f: f.cut_short),
-           "the radio parted the ends meanwhile, or the run ended", shown="some"),
+           "the ends lost their last radio path, or the run ended", shown="some"),
     Metric("outage_apart", "Tree", "losses that parted the ends", "count", NEITHER,
-           of(Waits, lambda f: f.apart), "no other radio path: not in the waits", shown="some"),
+           of(Waits, lambda f: f.apart), "no other radio path existed; excluded from the waits", shown="some"),
     Metric("outage_returned", "Tree", "losses that went by", "count", NEITHER,
-           of(Waits, lambda f: f.returned), "the radio was back before an end closed the link", shown="some"),
+           of(Waits, lambda f: f.returned), "radio contact returned before an end closed the link", shown="some"),
     Metric("merges", "Tree", "merges", "count", NEITHER, of(Tree, lambda f: f.merges),
-           "of two trees into one", shown="known", compared=True, plain=True),
+           "times two trees merged into one", shown="known", compared=True, plain=True),
     Metric("elections", "Tree", "elections", "count", NEITHER, of(Tree, lambda f: f.elections),
-           "of a leader", shown="known", compared=True, plain=True),
+           "leader elections", shown="known", compared=True, plain=True),
     Metric("links_gained", "Tree", "links opened", "count", NEITHER, of(Tree, lambda f: f.gained),
-           "tree links, each incarnation", shown="known", compared=True, plain=True),
+           "tree links opened, counting each incarnation", shown="known", compared=True, plain=True),
     Metric("tree_share", "Tree", "connected pairs in one tree", "share", HIGHER,
            of(Shape, lambda f: share(f.tree_pairs.sum(), f.radio_pairs.sum())),
-           "of host pairs connected by radio", shown="known", compared=True),
+           "share of the host pairs connected by radio", shown="known", compared=True),
     Metric("whole_share", "Tree", "one tree per partition", "share", HIGHER,
            of(Shape, lambda f: share((f.tree_pairs == f.radio_pairs).sum(), len(f.radio_pairs))),
-           "of the time", shown="known"),
+           "share of the time", shown="known"),
 
     Metric("local_expected", "Totals", "local expected", "count", NEITHER,
            of(Beside, lambda f: f.local_expected), "event-subscriber pairs at the publisher's own host",
            shown="never"),
     Metric("deliveries", "Totals", "deliveries", "count", NEITHER, of(Sent, lambda f: f.deliveries),
-           "at other hosts than the publisher's, in the whole run", shown="never"),
+           "deliveries to hosts other than the publisher's, in the whole run", shown="never"),
     Metric("messages", "Totals", "messages", "count", LOWER, of(Sent, lambda f: f.messages),
            "sent in the whole run", shown="never"),
     Metric("bytes", "Totals", "bytes", "count", LOWER, of(Sent, lambda f: f.bytes), "sent in the whole run",
@@ -346,8 +348,8 @@ def _from_outside() -> list[Metric]:
                 )
             if metric.form not in FORMS or metric.key in (known.key for known in (*OURS, *found)):
                 raise outside.OutsideError(
-                    f"{part.source}: {metric.key}: found a form that is not known, or a key "
-                    f"that is taken; use a form of {', '.join(FORMS)} and another key"
+                    f"{part.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
+                    f"forms {', '.join(FORMS)} and another key"
                 )
             found.append(replace(metric, says=f"{metric.says} (from {part.source}, sha256 {part.sha256[:12]})"))
     return found
@@ -372,7 +374,7 @@ def numbers(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:
 
 
 def page() -> str:
-    """What docs/analysis.md has to say."""
+    """The up-to-date text of docs/analysis.md."""
     text = PAGE.read_text(encoding="utf-8")
     head, _, rest = text.partition(BEGIN)
     return head + BEGIN + "\n".join(["", *_rows(), "", END]) + rest.partition(END)[2]

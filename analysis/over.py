@@ -53,7 +53,7 @@ def charts(paths: Sequence[Path], over: str, keys: Sequence[str]) -> list[plot.C
     """A chart for each metric, a line for each setting. Raises AnalysisError."""
     for key in keys:
         if key not in METRICS:
-            raise AnalysisError(f"{key}: no metric of a group of pairs; give one of {', '.join(METRICS)}")
+            raise AnalysisError(f"{key}: not a metric for groups of pairs; give one of {', '.join(METRICS)}")
     found = {label: {run.seed: numbers(run, over) for run in runs} for label, runs in _lines(paths).items()}
     names = _ordered([list(of) for by_seed in found.values() for of in by_seed.values()])
     return [_chart(found, names, over, key) for key in keys]
@@ -70,7 +70,7 @@ def _chart(
         }
         lines[label] = [plot.mean(float(at), values[name]) for at, name in enumerate(names) if values[name]]
     if not any(lines.values()):
-        raise AnalysisError(f"{key}: no run has a value of it; choose another metric")
+        raise AnalysisError(f"{key}: no run has a value for it; choose another metric")
     missing = [name for at, name in enumerate(names) if not any(point.x == at for of in lines.values() for point in of)]
     return plot.Chart(
         BY_KEY[key],
@@ -126,7 +126,7 @@ def _pairs(run: Run) -> pd.DataFrame:
         )
     except (OSError, ValueError) as error:
         raise AnalysisError(
-            f"{run.path}: has no table outcomes that can be read ({error}); analyse it: roamcast analyse {run.path}"
+            f"{run.path}: has no readable outcomes table ({error}); analyse it: roamcast analyse {run.path}"
         ) from None
     return pairs[~pairs["local"] & ~pairs["node_down"]].sort_values(["published", "source", "node"], ignore_index=True)
 
@@ -169,7 +169,7 @@ def _speed(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
     try:
         ways = mobility.read(run.path / "trace.movements.gz", "bonnmotion").trajectories
     except (OSError, mobility.TraceError) as error:
-        raise AnalysisError(f"{run.path}: nobody knows how fast hosts were: {error}; choose another --over") from None
+        raise AnalysisError(f"{run.path}: host speeds are unknown: {error}; choose another --over") from None
     speeds = [
         float(np.linalg.norm(ways[node].velocity(t))) if node < len(ways) else math.nan
         for node, t in zip(pairs["node"], pairs["published"], strict=True)

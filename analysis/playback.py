@@ -71,9 +71,9 @@ def _ways(whole: Findings) -> tuple[list[list[int]], list[list[int] | None], str
         return (
             [],
             [],
-            "No record says where the hosts were, so there is no map."
+            "Host positions were not recorded, so there is no map."
             if whole.run.world == "field"
-            else f"The run directory has no {path.name}, so there is no map: nothing says where the hosts were.",
+            else f"The run directory has no {path.name}, so there is no map: host positions are unknown.",
         )
     try:
         movement = mobility.read(path, "bonnmotion")

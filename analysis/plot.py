@@ -86,8 +86,8 @@ def chart(table: Table, metric: str, x: str | None = None, against: str | None =
     known = BY_KEY.get(metric)
     if known is None:
         raise AnalysisError(
-            f"{metric}: no metric; columns.csv of the study lists them, such as ratio, latency_median "
-            "or bytes_per_delivery"
+            f"{metric}: unknown metric; the study's columns.csv lists them, such as ratio, latency_median or "
+            "bytes_per_delivery"
         )
     axis = _axis(table, x)
     lines, places = _lines(table, axis), table.settings
@@ -107,7 +107,7 @@ def chart(table: Table, metric: str, x: str | None = None, against: str | None =
         points = _differences(table, metric, lines, against)
     found = {name: [point for point in of if not math.isnan(point.mean)] for name, of in points.items()}
     if not any(found.values()):
-        raise AnalysisError(f"{metric}: no run has a value of it; choose another metric")
+        raise AnalysisError(f"{metric}: no run has a value for it; choose another metric")
     missing = [
         setting
         for name, of in lines.items()
@@ -146,7 +146,7 @@ def _axis(table: Table, x: str | None) -> str:
     named = [key for key in numeric if x in (key, key.rpartition(".")[2])]
     if len(named) != 1:
         raise AnalysisError(
-            f"--x {x}: no key with several numbers in this study; "
+            f"--x {x}: not a key with several numeric values in this study; "
             f"{'give one of ' + ', '.join(numeric) if numeric else 'none has'}"
         )
     return named[0]
@@ -208,8 +208,8 @@ def _differences(
     if against not in table.settings:
         known = [*(lines if len(lines) > 1 else ()), *table.settings]
         raise AnalysisError(
-            f"--against {against}: no line and no setting of this study; give one of "
-            f"{'; '.join(known[:12])}" + (f" and {len(known) - 12} more" if len(known) > 12 else "")
+            f"--against {against}: neither a line nor a setting in this study; give one of {'; '.join(known[:12])}"
+            + (f" and {len(known) - 12} more" if len(known) > 12 else "")
         )
     return {name: [pair(x, setting, against) for x, setting in of if setting != against] for name, of in lines.items()}
 

@@ -19,11 +19,11 @@ from analysis.summary import Summary, one
 
 _SCRIPTS = ("player.js", "map.js", "losses.js", "charts.js")
 _OUTCOMES = {
-    "complete": "The run came to its end.",
+    "complete": "The run completed.",
     "interrupted": "The run was interrupted; the analysis covers what it had recorded by then.",
     "disk_full": "The disk filled up and the run stopped; records of the last seconds may be missing.",
     "failed": "The run failed; the analysis covers what it had recorded by then.",
-    "running": "The run did not record its end: it was killed, or it is still going on.",
+    "running": "The run did not record its end: it was killed, or it is still running.",
 }
 
 
@@ -105,7 +105,7 @@ def _outcome(whole: Findings) -> tuple[str, str]:
     reason = whole.run.manifest.get("reason")
     because = whole.run.invalid_because
     if because and name != "failed":  # a run in real time that did not keep to it
-        said = f"This run is not valid, its numbers are about the machine: {'; '.join(because)}. {said}"
+        said = f"This run is not valid, its numbers reflect the machine: {'; '.join(because)}. {said}"
     good = name == "complete" and not because
     return ("good" if good else "bad"), said + (f" ({reason})" if reason else "")
 

@@ -215,7 +215,7 @@ def _radio_notes(run: Run) -> list[str]:
     """Why there is no physical bound, and of a field what is known of clocks. Raises AnalysisError."""
     if run.world == "field":
         return [
-            "a field run: no record says which radio links existed, so there is no physical bound",
+            "a field run: radio links were not recorded, so there is no physical bound",
             *_clocks(run.path, run.manifest),
         ]
     if run.radio_known:
@@ -232,9 +232,9 @@ def _manifest_notes(run: Run) -> list[str]:
     outcome = manifest.get("outcome")
     if manifest and outcome not in ("complete", "interrupted"):
         why = (
-            "the run is still going on, or was killed"
+            "the run is still in progress, or was killed"
             if outcome in (None, "running")
-            else f"the run did not end in order ({outcome}: {str(manifest.get('reason'))[:200]})"
+            else f"the run did not end cleanly ({outcome}: {str(manifest.get('reason'))[:200]})"
         )
         notes.append(f"according to manifest.json {why}: its last records may be missing")
     for said in (manifest.get("notes"), manifest.get("fidelity", {}).get("notes")):  # before the run, and in it
@@ -296,14 +296,14 @@ def _with_logs(run: Run, notes: list[str]) -> Run:
     silent = sorted(hosts.keys() - found.keys())
     if silent:
         notes.append(
-            f"no records of {len(silent)} of {len(hosts)} hosts ({some([hosts[host] for host in silent])}): "
-            "what they sent and received is unknown"
+            f"no records of {len(silent)} of {len(hosts)} hosts ({some([hosts[host] for host in silent])}): their "
+            "traffic is unknown"
         )
     empty = [host for host, file in sorted(found.items()) if file.is_file() and not file.stat().st_size]
     if empty:
         notes.append(
             f"the record files of {len(empty)} of {len(hosts)} hosts are empty "
-            f"({some([hosts[host] for host in empty])}): what they did is unknown"
+            f"({some([hosts[host] for host in empty])}): their activity is unknown"
         )
     if strange:
         notes.append(
@@ -340,7 +340,7 @@ def _run(path: Path, scenario: dict[str, Any], manifest: dict[str, Any], notes: 
     notes += _doubts(scenario, manifest)
     hosts, roam = _hosts(scenario, notes), scenario.get("workload", {}).get("roam", [])
     if not isinstance(roam, list) or any(type(host) is not int or host not in hosts for host in roam):
-        raise ValueError(f"workload.roam: found {str(roam)[:40]}; it is a list of the numbers of hosts")
+        raise ValueError(f"workload.roam: found {str(roam)[:40]}; expected a list of host ids")
     seed = table.get("seed")
     return Run(
         path,
@@ -388,7 +388,7 @@ def _window(table: dict[str, Any], otherwise: tuple[float, float], notes: list[s
     first, last = table.get("window") or otherwise
     for value in (first, last):
         if isinstance(value, bool) or not isinstance(value, int | float):
-            raise ValueError(f"run.window: found {value!r}; it is two numbers")
+            raise ValueError(f"run.window: found {value!r}; expected two numbers")
     if not -LONGEST <= first <= last <= LONGEST:
         raise ValueError(f"run.window is {first:g} to {last:g}")
     return float(first), float(last)
@@ -407,8 +407,8 @@ def _doubts(scenario: dict[str, Any], manifest: dict[str, Any]) -> list[str]:
         notes.append("scenario.toml has no run.world: using sim")
     elif table["world"] not in WORLDS:
         notes.append(
-            f"the world {table['world'][:40]!r} of scenario.toml is none of {', '.join(WORLDS)}: it counts as "
-            "one that records its radio"
+            f"the world {table['world'][:40]!r} of scenario.toml is none of {', '.join(WORLDS)}: it is assumed to "
+            "record its radio links"
         )
     elif manifest.get("world") not in (None, table["world"]):
         notes.append(
@@ -449,7 +449,9 @@ def _clocks(path: Path, manifest: dict[str, Any]) -> list[str]:
     loose = _nodes(c for c in placed if c.get("by") != "one way" and c.get("wrong") is None)
     notes = []
     if len(wrong) > 1:
-        notes.append(f"the nodes' clocks agree to {1000 * max(wrong):.1f} ms or better; latencies are no more exact")
+        notes.append(
+            f"the nodes' clocks agree to {1000 * max(wrong):.1f} ms or better; latencies are only that accurate"
+        )
     if late:
         notes.append(
             f"the clocks of nodes {late} were aligned by one-way traffic only: they are late by its "
@@ -503,13 +505,13 @@ def _manifest(path: Path, notes: list[str]) -> dict[str, Any]:
         # half of a surrogate pair is JSON, and no text that could be written again
         found = json.loads(json.dumps(found, ensure_ascii=False).encode(errors="replace"))
     except FileNotFoundError:
-        notes.append("manifest.json is missing: the run did not end in order")
+        notes.append("manifest.json is missing: the run did not end cleanly")
         return {}
     except (OSError, ValueError, RecursionError) as error:
-        notes.append(f"manifest.json cannot be read ({error}): the run did not end in order")
+        notes.append(f"manifest.json cannot be read ({error}): the run did not end cleanly")
         return {}
     if not isinstance(found, dict):
-        notes.append("manifest.json is not in the form that a run writes: the run did not end in order")
+        notes.append("manifest.json is not in the form that a run writes: the run did not end cleanly")
         return {}
     fidelity = found.get("fidelity")
     if fidelity is not None and not isinstance(fidelity, dict):
@@ -534,14 +536,14 @@ def _ended(manifest: dict[str, Any]) -> float:
 def _hosts(scenario: dict[str, Any], notes: list[str]) -> dict[int, str]:
     names, count = scenario.get("hosts", {}).get("names", []), scenario.get("hosts", {}).get("count", 0)
     if not isinstance(names, list):
-        raise ValueError(f"hosts.names: found {str(names)[:40]!r}; it is a list")
+        raise ValueError(f"hosts.names: found {str(names)[:40]!r}; expected a list")
     if type(count) is not int or not 0 <= count <= MOST_HOSTS:
         raise ValueError(f"hosts.count is {count}")
     if names:
         if count not in (0, len(names)):
             notes.append(f"scenario.toml has hosts.count = {count} and {len(names)} hosts.names: the names count")
         if len(set(map(str, names))) < len(names):
-            notes.append("scenario.toml gives several hosts one name: the report cannot tell them apart")
+            notes.append("scenario.toml gives several hosts the same name: the report cannot tell them apart")
         return dict(enumerate(map(str, names)))
     return {i: str(i) for i in range(count)}
 

@@ -57,15 +57,14 @@ class Listed(NamedTuple):
 def server(folder: Path, port: int) -> Server:
     """A server that listens; `serve_forever()` answers. Port 0 means any that is free. Raises AnalysisError."""
     if not folder.is_dir():
-        raise AnalysisError(f"{folder}: no such folder; give the one that your runs lie in")
+        raise AnalysisError(f"{folder}: no such folder; give the one that contains your runs")
     if (folder / "scenario.toml").is_file():
-        raise AnalysisError(f"{folder}: is one run; give the folder that it lies in, {folder.absolute().parent}")
+        raise AnalysisError(f"{folder}: is a single run; give its parent folder, {folder.absolute().parent}")
     try:
         return Server(folder, port)
     except OSError as error:
         raise AnalysisError(
-            f"{HOST}:{port}: cannot be listened on ({error.strerror}); give another with --port, or "
-            "0 for any that is free"
+            f"{HOST}:{port}: cannot listen there ({error.strerror}); give another with --port, or 0 for any free port"
         ) from None
 
 
@@ -133,7 +132,7 @@ class _Handler(BaseHTTPRequestHandler):
         if self.server.port == 80:
             names += [HOST, "localhost"]
         if self.headers.get_all("Host", []) not in [[name] for name in names]:
-            self._refuse(HTTPStatus.FORBIDDEN, f"this is only for http://{names[0]}/")
+            self._refuse(HTTPStatus.FORBIDDEN, f"this server only answers at http://{names[0]}/")
             return False
         return True
 
@@ -162,9 +161,7 @@ class _Handler(BaseHTTPRequestHandler):
         """Of a method that there is no do_... for, or a request that is none."""
         self._refuse(
             HTTPStatus.METHOD_NOT_ALLOWED if code == HTTPStatus.NOT_IMPLEMENTED else HTTPStatus(code),
-            "only GET and HEAD are answered"
-            if code == HTTPStatus.NOT_IMPLEMENTED
-            else "not a request that is understood",
+            "only GET and HEAD are answered" if code == HTTPStatus.NOT_IMPLEMENTED else "malformed request",
         )
 
     def end_headers(self) -> None:
@@ -232,7 +229,7 @@ def _state(manifest: dict[str, Any], summary: dict[str, Any], there: bool) -> tu
     if summary.get("rules") != RULES:
         return False, "counted by another version; analyse it again"
     if outcome != "complete":
-        return False, f"ended early: {outcome}" if isinstance(outcome, str) else "nothing says how it ended"
+        return False, f"ended early: {outcome}" if isinstance(outcome, str) else "no record of how it ended"
     return True, "valid"
 
 

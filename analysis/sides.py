@@ -32,7 +32,7 @@ COMPARED = (*SETTINGS, *FREE, "run.name")  # keys by which the sides may differ
 TRACE, LOG = "trace.movements.gz", "publications.csv"
 REPLAYED = {
     TRACE: "the hosts move differently from those in",  # file of a run -> what to say of two that differ
-    LOG: "the log of publications is another than that in",
+    LOG: "the publication log differs from the one in",
 }
 ONE_SCENARIO = "only runs of one scenario can be compared"
 _NOTHING = object()
@@ -142,7 +142,7 @@ def _of_study(folder: Path) -> list[Side]:
                     else []
                 ),
                 *(
-                    [f"{setting}: {noted[setting]} of {len(members)} runs have notes, in the column notes of the table"]
+                    [f"{setting}: {noted[setting]} of {len(members)} runs have notes, in the table's notes column"]
                     if noted[setting]
                     else []
                 ),
@@ -332,7 +332,7 @@ def _summary_of(run: Run, needed: Sequence[str], say: Callable[[str], None]) -> 
 
     found = _summary(run, needed)
     if found is None:
-        say(f"{run.path} has no analysis by this version of what is there now: analysing it first")
+        say(f"{run.path} has no up-to-date analysis by this version: analysing it first")
         analyse(run.path)
         found = _summary(run, needed)
         if found is None:

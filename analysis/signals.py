@@ -64,7 +64,7 @@ def captured(run: Run) -> tuple[dict[int, Path], list[str]]:
                 why = "its frames have no radiotap headers, which hold the signal"
             else:
                 continue
-        notes.append(f"captures/{path.name} has no part in the signals: {why}")
+        notes.append(f"captures/{path.name} is excluded from the signals: {why}")
     if found and run.began is None:
         notes.append(
             "the manifest has neither an epoch nor a start with a time zone: times in the table signals are "
@@ -135,8 +135,8 @@ def signals(context: Context, run: Run, captures: dict[int, Path], out: Path) ->
 def broken_off(found: Heard, ended: float = math.inf) -> list[str]:
     """Notes on captures that are damaged, hold no signals after all, or were made at another time than the run."""
     notes = [
-        f"the capture of host {host} is damaged or cut in {count:,} place{'s' if count > 1 else ''}: what can be "
-        "read counts"
+        f"the capture of host {host} is damaged or cut in {count:,} place{'s' if count > 1 else ''}: the readable "
+        "parts are used"
         for host, count in sorted(found.damaged.items())
     ]
     notes += [

@@ -85,7 +85,7 @@ class Summary(Mapping[str, float]):
         verdict = "holds" if self.correct else "VIOLATED, see the report"
         lines.append(f"{'Verdict':<12} safety (nothing twice, unpublished, unsubscribed) {verdict}")
         lines += [
-            f"{head:<12} NOT VALID, the numbers are about the machine: {reason}"
+            f"{head:<12} NOT VALID, the numbers reflect the machine: {reason}"
             for head, reason in zip(["Validity", *[""] * len(self.invalid)], self.invalid, strict=False)
         ]
         lines += self._by_seed()

@@ -27,7 +27,7 @@ from mobility.wholefile import write_whole
 
 NAME = "runs.parquet"
 SETTING, SEED, FAILED, NOTES = "setting", "seed", "failed", "notes"
-EDITED = "runs.csv was changed after the sweep, and runs.parquet, which counts, was not"
+EDITED = "runs.csv was changed after the sweep, but the numbers come from runs.parquet, which was not"
 
 
 class Column(NamedTuple):
@@ -77,8 +77,8 @@ def write(folder: Path, table: Table) -> None:
             Column(metric.key, UNITS[metric.form], metric.better, f"{metric.section}: {metric.label}: {metric.says}")
             for metric in METRICS
         ),
-        Column(FAILED, "", "", "why the run failed; empty where it did not"),
-        Column(NOTES, "", "", "what the analysis of the run notes, a line each"),
+        Column(FAILED, "", "", "why the run failed; empty if it did not"),
+        Column(NOTES, "", "", "notes from the run's analysis, one per line"),
     ]
     cells: dict[str, list[Any]] = {SETTING: [row.setting for row in table.rows]}
     for key in table.keys:

@@ -1,1 +1,1 @@
-"""The command `roamcast`: one thin file a subcommand, heavy imports inside."""
+"""The `roamcast` command: one thin module per subcommand, with heavy imports deferred."""

@@ -15,8 +15,8 @@ FAILED = 1  # exit code: some runs of the batch failed
 
 def batch_help(example: str) -> str:
     return (
-        f"do the runs that FILE lists (- for standard input), a line {example} each, "
-        "and write their numbers; needs --out"
+        f"execute the runs listed in FILE (- for standard input), one line {example} per run, and write their "
+        "metrics; needs --out"
     )
 
 

@@ -103,8 +103,8 @@ def _reason(error: OSError) -> str:
         return "the disk is full; free some space and start again"
     if error.errno in (1, 13, 30):
         return (
-            f"cannot write {error.filename or ROOT} ({error.strerror}); "
-            f"copy the checkout to a folder of your own and start there"
+            f"cannot write {error.filename or ROOT} ({error.strerror}); copy the checkout to a writable folder and "
+            "start there"
         )
     return f"{error.filename or ROOT}: {error.strerror or error}"
 
@@ -156,7 +156,7 @@ def _make_environment() -> None:
 def _fill(venv: Path) -> None:
     """A complete environment at `venv`, made to stand at VENV; the copy of the lock file comes last."""
     if importlib.util.find_spec("venv") is None:
-        raise Failed(f"{sys.executable} lacks its module venv; on Debian, as root: apt-get install python3-venv")
+        raise Failed(f"{sys.executable} lacks the venv module; on Debian, as root: apt-get install python3-venv")
     real = os.path.realpath(sys.executable)  # not a link that a later Python takes over
     _run("an empty environment", [real, "-I", "-m", "venv", "--without-pip", str(venv)], dict(os.environ))
     with tempfile.TemporaryDirectory(prefix="setup-", dir=venv) as scratch:

@@ -60,7 +60,7 @@ def run(args: Arguments) -> int:
         raise UserError(f"{args.out}: {error.strerror}; choose another with --out") from None
     times = "once" if sniffer.interruptions == 1 else f"{sniffer.interruptions:,} times"
     away = (
-        f"; {name} was down or away {times}, and the capture lacks what passed meanwhile"
+        f"; {name} was down or missing {times}, and the capture lacks the frames from that time"
         if sniffer.interruptions
         else ""
     )

@@ -28,7 +28,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "source",
         type=Path,
         nargs="+",
-        help="record files of nodes, their older pieces NAME.1, ... next to them, or folders that hold such files",
+        help="nodes' record files, or folders that hold them; rotated pieces (NAME.1, ...) next to them are read too",
     )
     parser.add_argument("--out", type=Path, required=True, metavar="DIR", help="run directory to create")
     parser.add_argument(
@@ -41,9 +41,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--walk",
         type=int,
         metavar="NUMBER",
-        help="take this walk if the records hold several; they are numbered in the order in which "
-        "they began, and listed at the end (default: the walk with the most nodes; of several such, "
-        "the longest)",
+        help="walk to use if the records hold several; walks are numbered by start time and listed at the end "
+        "(default: the walk with the most nodes, or the longest of those)",
     )
     add_talk(parser)
 
@@ -85,6 +84,7 @@ def _tell(found: Collected) -> None:
 _HOW = {
     "reference": "is the reference",
     "datagrams": "is aligned by datagrams, {wrong:.1f} ms off at most",
-    "one way": "is aligned by datagrams that came one way only: late by the fastest of them, some milliseconds",
-    "wall clock": "is aligned by its wall clock, as good as that was set: it exchanged no datagram with the others",
+    "one way": "is aligned by datagrams that came one way only: it lags by their shortest delay, a few milliseconds",
+    "wall clock": "is aligned by its wall clock, and only as accurate as that clock: it exchanged no datagram with "
+    "the others",
 }

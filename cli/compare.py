@@ -9,7 +9,7 @@ from cli.errors import UserError, visible
 from cli.progress import say
 from cli.run import INVALID
 
-HELP = "compare runs of one scenario and tell differences from noise"
+HELP = "compare runs of one scenario and separate real differences from noise"
 
 
 class Arguments(argparse.Namespace):
@@ -24,9 +24,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=Path,
         nargs="+",
         metavar="RUN",
-        help="run directories of one scenario: two make one side each, more are divided by their "
-        "world and node settings, and each setting is compared with the first; or the folder of "
-        "one study",
+        help="run directories of one scenario, or a study's folder; two runs are compared directly; more are grouped "
+        "by world and node settings, and each group is compared with the first",
     )
     parser.add_argument(
         "--with",
@@ -35,7 +34,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         nargs="+",
         default=[],
         metavar="RUN",
-        help="the runs of the right side, where settings do not differ",
+        help="runs for the right-hand side, if both sides have the same settings",
     )
     parser.add_argument(
         "--out",

@@ -20,8 +20,8 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = (
-        "A run whose files have not changed since (by size and time of change) is not read again. "
-        "`analyse` and `frames` use what is there."
+        "A run is not read again unless the size or modification time of its files has changed. `analyse` and "
+        "`frames` reuse the tables."
     )
     parser.add_argument("runs", type=Path, nargs="+", metavar="RUN", help="run directory, with or without captures")
     add_master(parser)

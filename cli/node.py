@@ -35,13 +35,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--config",
         type=Path,
         metavar="FILE",
-        help="read all of this from FILE (node.toml), and from its table [node] the network's "
-        "settings, on which all nodes must agree; flags override it",
+        help="read these options from FILE (node.toml), and the network settings, which must match on all nodes, "
+        "from its [node] table; flags override the file",
     )
     parser.add_argument("--id", type=int, help="id of this node, unique in the network")
     where = parser.add_mutually_exclusive_group()
-    where.add_argument("--interface", metavar="NAME", help="interface of the radio; the node uses its addresses")
-    where.add_argument("--bind", metavar="ADDRESS", help="instead: the interface that has this IPv4 address")
+    where.add_argument("--interface", metavar="NAME", help="radio interface; the node uses its addresses")
+    where.add_argument("--bind", metavar="ADDRESS", help="select the interface by its IPv4 address instead")
     parser.add_argument("--family", choices=("ipv4", "ipv6"), help="address family (default: ipv4)")
     parser.add_argument("--broadcast", metavar="ADDRESS", help="broadcast address (default: the interface's)")
     parser.add_argument("--port", type=int, help="UDP port (default: 4710)")
@@ -59,7 +59,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--disk",
         type=int,
         metavar="MB",
-        help="keep records and journal together below MB; the oldest go first (default: no limit)",
+        help="limit records and journal to MB in total; the oldest data is removed first (default: no limit)",
     )
     parser.add_argument(
         "--state",
@@ -68,7 +68,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="keep the boot epoch in FILE (default: node-ID.json in /var/lib/roamcast or ~/.local/state)",
     )
     parser.add_argument(
-        "--began", type=float, metavar="UNIXTIME", help="count the time of records from here (default: now)"
+        "--began", type=float, metavar="UNIXTIME", help="Unix time from which record timestamps count (default: now)"
     )
     parser.add_argument("--unit", action="store_true", help="print a systemd unit for this --config and start nothing")
 
@@ -124,7 +124,7 @@ def _settings(args: Arguments, file: File | None) -> Settings:
         key = {"address": "bind"}.get(wrong[0], wrong[0])
         raise UserError(f"--{key} {wrong[1]}: it takes {wrong[2]}")
     if args.began is not None and not abs(time.time() - args.began) <= LIFE:
-        raise UserError(f"--began {args.began:g}: it takes a unix time within three years of what the clock says now")
+        raise UserError(f"--began {args.began:g}: it takes a Unix time within three years of now")
     keys: dict[str, Any] = {} if file is None else dict(file.keys)  # each was checked where it was read
     if "interface" in flags or "address" in flags:
         keys = {key: value for key, value in keys.items() if key not in ("interface", "address")}
@@ -132,11 +132,11 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     where = args.config or "roamcast node"
     if "node" not in keys:
         raise UserError(
-            f"{where}: id: not found; say `id = 1` in node.toml or give --id 1, a different one for each node"
+            f"{where}: id: not found; set `id = 1` in node.toml or give --id 1, a different one for each node"
         )
     if "interface" not in keys and "address" not in keys:
         raise UserError(
-            f'{where}: interface: not found; say `interface = "wlan0"` in node.toml or give --interface wlan0'
+            f'{where}: interface: not found; set `interface = "wlan0"` in node.toml or give --interface wlan0'
         )
     together: dict[str, Any] = {key: keys[key] for key in ("family", "address", "broadcast") if key in keys}
     if (wrong := fault(together)) is not None:
@@ -144,7 +144,7 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     if (wrong := clash(keys)) is not None:
         raise UserError(f"{where}: {wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
     if file is not None and file.scenario:
-        say(f"{args.config}: this is a scenario; only its table [node] counts here")
+        say(f"{args.config}: this is a scenario; only its [node] table is used")
     return Settings(**keys) if file is None else Settings(**keys, config=file.config)
 
 

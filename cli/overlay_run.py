@@ -51,13 +51,13 @@ def run(parameters: list[str], as_json: bool, batch: str | None, out: Path | Non
             raise UserError("--batch FILE goes with --out DIR, and with nothing else")
         return run_batch(batch, out, "overlay")
     if out is not None:
-        raise UserError("--out DIR goes with --batch FILE; one run is printed, with --json all of it")
+        raise UserError("--out DIR goes with --batch FILE; a single run is printed (in full with --json)")
     try:
         return _single(parameters, as_json)
     except OverlayError as error:
         raise UserError(str(error)) from None
     except Storm as error:
-        raise UserError(f"{error}; a shorter duration, fewer dispatchers or a lower publish would do") from None
+        raise UserError(f"{error}; use a shorter duration, fewer dispatchers or a lower publish") from None
 
 
 def _single(parameters: list[str], as_json: bool) -> int:
@@ -69,7 +69,7 @@ def _single(parameters: list[str], as_json: bool) -> int:
     for given in parameters:
         key, equals, value = given.partition("=")
         if not key or not equals:
-            raise UserError(f"{given}: no parameter; write KEY=VALUE, such as protocol=informed")
+            raise UserError(f"{given}: not a parameter; write KEY=VALUE, such as protocol=informed")
         if key in values:
             raise UserError(f"{key}: found twice, as {values[key]!r} and {value!r}; give it once")
         values[key] = value

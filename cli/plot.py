@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cli.errors import UserError
 
-HELP = "draw a study, or runs over time, speed, distance: means with 95 % intervals"
+HELP = "plot a study, or runs by time, speed or distance: means with 95 % intervals"
 OVER = ("time", "speed", "distance", "change")
 
 
@@ -32,18 +32,18 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--over",
         choices=OVER,
-        help="draw what these runs delivered over the time of publication, the subscriber's speed, the "
-        "radio hops between the two, or the time since the last reconfiguration (change); needs --out",
+        help="plot these runs' deliveries against publication time, subscriber speed, radio hops from publisher to "
+        "subscriber, or time since the last reconfiguration (change); needs --out",
     )
     parser.add_argument(
         "--metric",
         action="append",
         default=[],
         metavar="KEY",
-        help="what to draw, a metric of the study's columns.csv; may be repeated, a figure each (default: ratio)",
+        help="metric to plot, from the study's columns.csv; repeat for more figures (default: ratio)",
     )
-    parser.add_argument("--x", metavar="KEY", help="key on the x axis (default: the one with most numbers)")
-    parser.add_argument("--against", metavar="NAME", help="draw differences, seed by seed, from this line or setting")
+    parser.add_argument("--x", metavar="KEY", help="key on the x axis (default: the one with the most numeric values)")
+    parser.add_argument("--against", metavar="NAME", help="plot per-seed differences from this line or setting")
     parser.add_argument("--out", type=Path, metavar="DIR", help="folder for the figures (default: the study's)")
 
 
@@ -64,7 +64,7 @@ def _over(args: Arguments, what: str) -> int:
 
     for option, given in (("--x", args.x), ("--against", args.against)):
         if given is not None:
-            raise UserError(f"{option}: found together with --over, which draws runs and no study; leave it out")
+            raise UserError(f"{option}: found together with --over, which plots runs, not a study; leave it out")
     if args.out is None or not args.out.is_dir():
         raise UserError(
             f"--over: found {'no --out' if args.out is None else f'--out {args.out}, which is no folder'}; "
@@ -80,9 +80,9 @@ def _over(args: Arguments, what: str) -> int:
                 f"intervals over seeds: {', '.join(map(str, paths))}"
             )
             if chart.missing:
-                print(f"note: not drawn, for want of a value: {'; '.join(chart.missing)}")
+                print(f"note: not drawn because there is no value: {'; '.join(chart.missing)}")
             if seeds[0] == 1:
-                print("note: points of one seed have no interval")
+                print("note: points with one seed have no interval")
     except AnalysisError as error:
         raise UserError(str(error)) from None
     return 0
@@ -111,13 +111,13 @@ def _study(args: Arguments, study: Path) -> int:
                 f"each, bars are 95 % intervals: {', '.join(map(str, paths))}"
             )
             if chart.missing:
-                print(f"note: not drawn, for want of a value: {'; '.join(chart.missing)}")
+                print(f"note: not drawn because there is no value: {'; '.join(chart.missing)}")
             if runs[0] == 1:
-                print(f"note: points of one {'pair' if args.against else 'run'} have no interval")
+                print(f"note: points with one {'pair' if args.against else 'run'} have no interval")
     except AnalysisError as error:
         raise UserError(str(error)) from None
     if found.edited:
         print(f"note: {table.EDITED}")
     if failed := sum(bool(row.failed) for row in found.rows):
-        print(f"{failed} failed runs are not in it; the column failed of runs.csv says why")
+        print(f"{failed} failed runs are excluded; see the column failed in runs.csv for the reasons")
     return 0

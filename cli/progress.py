@@ -29,11 +29,9 @@ def add_talk(parser: argparse.ArgumentParser) -> None:
         "-q",
         "--quiet",
         action="store_true",
-        help="print results and errors alone, and notes that change what a number means",
+        help="print only results, errors, and notes that affect how to read a number",
     )
-    one.add_argument(
-        "-v", "--verbose", action="store_true", help="also say which stages the work had, and the seconds of each"
-    )
+    one.add_argument("-v", "--verbose", action="store_true", help="also print each stage and how long it took")
 
 
 @contextmanager

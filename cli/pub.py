@@ -34,8 +34,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "-l",
         dest="lines",
         action="store_true",
-        help="publish an event for each line of standard input: attributes as here, or a JSON object; "
-        "those given here are added to each",
+        help="publish one event per line of standard input, written as attributes or as a JSON object; attributes on "
+        "the command line are added to each event",
     )
     parser.add_argument(
         "--json", dest="as_json", action="store_true", help='print {"event": ID, "recorded": true} instead of the id'
@@ -47,8 +47,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help='attributes of the event: kind=temp value:=31 open:=false note="two words"',
     )
     parser.epilog = (
-        "Exit codes: 0 published, 2 not published (an attribute, the node); "
-        "with -l, 2 at the first bad line, which it names."
+        "Exit codes: 0 published; 2 not published (a bad attribute, or a problem with the node). With -l, the first "
+        "bad line is reported and the exit code is 2."
     )
 
 
@@ -94,7 +94,7 @@ def events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
             try:
                 own = _object(line) if line.lstrip().startswith("{") else parse_attributes(_words(line))
                 if twice := common.keys() & own.keys():
-                    raise UserError(f"{min(twice)}: given twice; an event has one value a name")
+                    raise UserError(f"{min(twice)}: given twice; an event has one value per name")
             except UserError as error:
                 raise UserError(f"line {number}: {error}; the lines before it are published") from None
             yield common | own
@@ -124,11 +124,11 @@ def _object(line: str) -> Attributes:
     try:
         found = json.loads(line, parse_float=lambda number: _held(line.strip(), number), object_pairs_hook=once)
     except Twice:
-        raise UserError(f"{_shown(line.strip())}: a name twice; an event has one value a name") from None
+        raise UserError(f"{_shown(line.strip())}: a name appears twice; an event has one value per name") from None
     except (ValueError, RecursionError):
         raise UserError(f'{_shown(line.strip())}: not a JSON object; write {{"kind": "temp", "value": 31}}') from None
     if not isinstance(found, dict) or not found:
-        raise UserError(f"{_shown(line.strip())}: no attributes; an event has one at least")
+        raise UserError(f"{_shown(line.strip())}: no attributes; an event needs at least one")
     for name, value in found.items():
         if not isinstance(value, str | int | float) or isinstance(value, float) and not math.isfinite(value):
             raise UserError(
@@ -143,7 +143,7 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
 
     for name, value in attributes.items():
         if name != name.strip():
-            yield f"the name {json.dumps(name)} has blanks at an end; write {name.strip()}=... in one word"
+            yield f"the name {json.dumps(name)} has leading or trailing spaces; write {name.strip()}=... in one word"
         if not isinstance(value, str) or len(value) > LONGEST_SHOWN:
             continue
         if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
@@ -190,7 +190,7 @@ def parse_attributes(words: list[str]) -> Attributes:
             meant = _shown(word.strip("=:") if not name else word) or "name"
             raise UserError(f"{_shown(word)}: not an attribute; write {meant}=TEXT or {meant}:=NUMBER")
         if name in attributes:
-            raise UserError(f"{name}: given twice; an event has one value a name")
+            raise UserError(f"{name}: given twice; an event has one value per name")
         attributes[name] = _value(word, name, text) if typed else text
     return attributes
 
@@ -208,7 +208,9 @@ def _value(word: str, name: str, text: str) -> int | float | bool:
     except (ValueError, RecursionError):
         pass  # neither a number nor a truth
     if isinstance(value, float) and not math.isfinite(value):
-        raise UserError(f"{_shown(word)}: a number is finite; give another, or text as {_shown(name)}={_shown(text)}")
+        raise UserError(
+            f"{_shown(word)}: a number must be finite; give another, or text as {_shown(name)}={_shown(text)}"
+        )
     if not isinstance(value, int | float):
         raise UserError(
             f"{_shown(word)}: := takes a number, true or false; for text write {_shown(name)}={_shown(text)}"

@@ -39,9 +39,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "what", choices=("up", "down"), help="join the network, or leave it and go back to managed mode"
     )
-    parser.add_argument(
-        "interface", nargs="?", help="interface of the radio, such as wlan0 (default: that of --config)"
-    )
+    parser.add_argument("interface", nargs="?", help="radio interface, such as wlan0 (default: the one in --config)")
     network = parser.add_mutually_exclusive_group()
     network.add_argument("--ibss", metavar="NAME", help="join or start this ad hoc network")
     network.add_argument("--mesh", metavar="NAME", help="join or start this 802.11s mesh; the mesh does not forward")
@@ -58,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--country", help="set this regulatory domain first, such as DE")
     parser.add_argument(
-        "--config", type=Path, metavar="FILE", help="read all of this from the table [radio] of FILE (node.toml)"
+        "--config", type=Path, metavar="FILE", help="read these options from the [radio] table in FILE (node.toml)"
     )
     parser.add_argument(
         "--wait",
@@ -164,7 +162,7 @@ def _interface(args: Arguments, name: str) -> Interface:
     for program in ("iw", "ip"):
         if shutil.which(program) is None:
             raise UserError(
-                f"{program} is not installed here; `apt install {'iw' if program == 'iw' else 'iproute2'}` brings it"
+                f"{program} is not installed here; `apt install {'iw' if program == 'iw' else 'iproute2'}` installs it"
             )
     found = wireless.interfaces(_ask("iw", "dev")[1])
     interface = wireless.choose(found, name, [other for _, other in socket.if_nameindex()])
@@ -226,10 +224,9 @@ def _join(name: str, network: Network, wait: float) -> None:
     while not wireless.joined(network.mode, *(_ask("iw", "dev", name, what)[1] for what in ("link", "info"))):
         if time.monotonic() >= end:
             raise UserError(
-                f"{name} has not joined {network.name} on channel {network.channel} in {wait:g} s; see what "
-                "the kernel says "
-                "(`dmesg | tail`): another program that scans, a driver without ad hoc mode, a blocked radio "
-                "(`rfkill`)"
+                f"{name} has not joined {network.name} on channel {network.channel} in {wait:g} s; check the kernel "
+                "log (`dmesg | tail`); possible causes: another program that scans, a driver without ad hoc mode, a "
+                "blocked radio (`rfkill`)"
             )
         time.sleep(0.2)
     addresses = [line.split()[3] for line in _ask("ip", "-o", "address", "show", "dev", name)[1].splitlines()]

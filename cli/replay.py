@@ -15,8 +15,8 @@ from cli.progress import say
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
 JOURNALS = (
-    "a journal holds all inputs of a node, so that it can run again; "
-    "`roamcast run --journal` keeps journals/N.journal for each node, `roamcast node --journal FILE` its own"
+    "a journal holds all of a node's inputs, so the node can be run again; `roamcast run --journal` writes "
+    "journals/N.journal for each node, and `roamcast node --journal FILE` writes one for a field node"
 )
 
 
@@ -28,7 +28,7 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("journal", type=Path, help="journal: journals/N.journal of a run, or a field node's")
-    parser.add_argument("--until", type=float, metavar="T", help="stop at T seconds of the run")
+    parser.add_argument("--until", type=float, metavar="T", help="stop at T seconds into the run")
     parser.add_argument(
         "--check",
         type=Path,

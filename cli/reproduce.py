@@ -27,7 +27,7 @@ PAPERS = {  # name -> what it is, its figures
         "loss, interval, buffer, gossip, patterns, subscribers, radio, once",
     ),
     "mobile": (
-        "the reconciliation protocols on a tree that radios repair, beside flooding",
+        "the reconciliation protocols on a tree repaired over radio, compared with flooding",
         "hosts, speed, rate, interest",
     ),
 }
@@ -35,15 +35,15 @@ READINGS = {  # option -> the evaluations that leave it open, its choices, its h
     "replacement": (
         ("dynamic-topology", "epidemic"),
         ("uniform", "shared", "seeker", "any_two", "end_any"),
-        "which link replaces a broken one, which the paper does not say: any that reconnects; any that "
-        "shares an old end; what a random old end finds; where several are missing, any between any two "
-        "parts, or what an old end finds in any part (default: seeker)",
+        "how a broken link is replaced, which the paper leaves open. In order: any link that reconnects; any that "
+        "shares an old end; one found by a random old end; and, if several links are missing, any link between any "
+        "two parts, or one that an old end finds into any part (default: seeker)",
     ),
     "memory": (
         ("dynamic-topology",),
         ("none", "told"),
-        "who remembers what neighbors were told: nobody, as in the paper's figures, or everybody, as "
-        "our nodes do (default: none)",
+        "whether dispatchers remember the subscriptions sent to neighbors: none, as in the paper's figures, or told, "
+        "as our nodes do (default: none)",
     ),
 }
 
@@ -80,7 +80,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             "--out",
             type=Path,
             metavar="DIR",
-            help=f"folder of results, drawings and page; runs that are there are not repeated (default: "
+            help="folder for the results, figures and page; existing runs are not repeated (default: "
             f"reproduction/{name})",
         )
         add_talk(paper)
@@ -93,7 +93,8 @@ def run(args: Arguments) -> int:
         return overlay_run.run(args.parameters, args.json, args.batch, args.out)
     if args.memory and args.what != "dynamic-topology":
         raise UserError(
-            f"--memory {args.memory}: in {args.what} dispatchers remember what they told, as nodes do; leave it out."
+            f"--memory {args.memory}: in {args.what} dispatchers remember the subscriptions they sent, as nodes do; "
+            "leave it out."
         )
     if args.replacement and args.what == "mobile":
         raise UserError(
@@ -140,8 +141,8 @@ def _tell(found: Outcome, evaluation: Evaluation, seconds: float) -> None:
     )
     if other := found.tables.other_code:
         print(
-            f"note: {other:,} of {found.tables.runs:,} results were made by other code than this; remove the folder "
-            "results to do them again"
+            f"note: {other:,} of {found.tables.runs:,} results come from a different version of the code; remove the "
+            "results folder to rerun them"
         )
     for figure, says, measured, verdict in found.verdicts:
         place = f"figure {figure}" if figure in map(str, evaluation.figures) else figure

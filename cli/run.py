@@ -75,14 +75,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--seed", type=int, metavar="N", help="seed of all random streams (default: the scenario's)")
     parser.add_argument(
-        "--seeds", metavar="LIST", help="several runs, such as 1-30 or 1,4,10-12: a run directory each, and their means"
+        "--seeds",
+        metavar="LIST",
+        help="run several seeds, such as 1-30 or 1,4,10-12; writes one run directory per seed and prints the means",
     )
     parser.add_argument(
         "-j",
         dest="at_once",
         type=whole(1, 4096, "runs at once"),
         metavar="N",
-        help="with --seeds or --batch: runs at once, in sim (default: one for each processor)",
+        help="with --seeds or --batch: number of parallel runs, in sim (default: one per processor)",
     )
     parser.add_argument(
         "--set",
@@ -90,22 +92,24 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="KEY=VALUE",
-        help="a value in place of the scenario's, such as node.reconcile=path or mobility.speed=[1,2]; may be repeated",
+        help="override a scenario value, such as node.reconcile=path or mobility.speed=[1,2]; may be repeated",
     )
     parser.add_argument("--journal", action="store_true", help="keep the inputs of every node, for `roamcast replay`")
     parser.add_argument(
-        "--no-capture", action="store_true", help="write no pcap, about three quarters of a run directory"
+        "--no-capture",
+        action="store_true",
+        help="skip the pcap files, which make up about three quarters of a run directory",
     )
     parser.add_argument(
         "--capture-most",
         type=whole(1024, 10**15, "bytes"),
         metavar="BYTES",
-        help="end each radio's pcap there; the run's notes say so",
+        help="limit each radio's pcap to this size; the run's notes report any that reach it",
     )
     parser.add_argument(
         "--allow-commands",
         action="store_true",
-        help="start the commands that the scenario gives its hosts, with your rights; `roamcast check` lists them",
+        help="run the scenario's host commands with your privileges; `roamcast check` lists them",
     )
     parser.add_argument(
         "--out",
@@ -204,9 +208,8 @@ def _overrides(args: Arguments) -> dict[str, object]:
             found[key] = value_of(value.strip())
         except ValueError:
             raise UserError(
-                f"--set {key}: found {json.dumps(value)}; give a value as it stands in a scenario: 3, "
-                "true, [1, 2], a word, "
-                "or a text in quotes ('\"a text\"')"
+                f"--set {key}: found {json.dumps(value)}; give a value as written in a scenario: 3, true, [1, 2], a "
+                "word, or a text in quotes ('\"a text\"')"
             ) from None
     return found
 
@@ -235,13 +238,13 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
     scenario = load(file, _overrides(args) | {"run.seed": seeds[0]})
     if scenario.run.world != "sim":
         raise UserError(
-            f"--seeds: found together with world {scenario.run.world}, which has the machine to itself; "
-            "start its runs one after the other, with --seed"
+            f"--seeds: found together with world {scenario.run.world}, which needs the machine to itself; start its "
+            "runs one after the other, with --seed"
         )
     if len(seeds) > several.MOST:
         raise UserError(
-            f"--seeds: found {len(seeds):,} runs; a run directory each, at most {several.MOST:,}: "
-            "`roamcast sweep` keeps numbers alone"
+            f"--seeds: found {len(seeds):,} runs; each needs a run directory, so give at most {several.MOST:,}, or "
+            "use `roamcast sweep`, which keeps only metrics"
         )
     for sentence in runner.notes(scenario):
         note(sentence)
@@ -272,7 +275,7 @@ def _run(args: Arguments, file: Path) -> int:
         cure = "read them, and add --allow-commands if you trust them; nothing was started"
         raise UserError("\n".join([*(f"{file}: {line}" for line in told), f"{file}: hosts.command: {cure}"]))
     if args.watch and args.quiet:
-        raise UserError("--watch: found together with -q, which shows nothing of a run; use one of the two")
+        raise UserError("--watch: found together with -q, which hides progress; use one of the two")
     if args.watch and scenario.run.world == "sim":
         raise UserError("--watch: the simulator ends before you could look; use it for runs in real time")
     for sentence in runner.notes(scenario):
@@ -307,7 +310,7 @@ def load(path: Path, overrides: dict[str, object]) -> Scenario:
 
     try:
         if path.is_file() and study.is_study(path):
-            raise UserError(f"{path}: a study, no scenario; `roamcast sweep {path}` checks and runs it")
+            raise UserError(f"{path}: a study, not a scenario; `roamcast sweep {path}` checks and runs it")
         scenario = topologies.load(path, overrides)
         runner.check(scenario)
     except topologies.ScenarioError as error:
@@ -375,13 +378,11 @@ def _told(path: Path, manifest: Manifest) -> str:
     """One line on how the run went and where it lies."""
     took = f"{manifest['ended']:g} s in {manifest['seconds']:.1f} s"
     if manifest["outcome"] == "disk_full":
-        return (
-            f"The disk is full ({manifest['reason']}): the run stopped after {took}; what was written is kept in {path}"
-        )
+        return f"The disk is full ({manifest['reason']}): the run stopped after {took}; its output is kept in {path}"
     if manifest["outcome"] == "interrupted":
-        return f"Interrupted: the run stopped after {took}; what was recorded is in {path}"
+        return f"Interrupted: the run stopped after {took}; its records are in {path}"
     if manifest["outcome"] == "failed":
-        return f"The run failed after {took}: {manifest['reason']}; what was recorded is in {path}"
+        return f"The run failed after {took}: {manifest['reason']}; its records are in {path}"
     return f"Ran {took}; recorded in {path}"
 
 
@@ -394,7 +395,7 @@ def _judged(manifest: Manifest) -> str:
     return "\n".join(
         [
             bar,
-            "THIS RUN IS NOT VALID: its numbers are about the machine, not about the network.",
+            "THIS RUN IS NOT VALID: its numbers reflect the machine, not the network.",
             *(f"  - {reason}" for reason in because),
             bar,
             "",
@@ -440,5 +441,5 @@ def analyse(paths: list[Path], master: str | None, out: Path | None = None) -> b
     for report in summary.reports:
         print(f"Report: {report}")
     if out is not None and out.suffix == means.PAGE:
-        print(f"Report of all: {out}")
+        print(f"Combined report: {out}")
     return not summary.invalid

@@ -57,9 +57,8 @@ class Found:
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = (
-        "exit codes: 0 done; 1 not confirmed, or something could not be removed; 2 no such run. Only "
-        "folders with a manifest.json of ours count; symbolic links are passed over; a run that goes on "
-        "is never removed"
+        "exit codes: 0 done; 1 not confirmed, or something could not be removed; 2 no such run. Only folders with a "
+        "Roamcast manifest.json count; symbolic links are skipped; a run in progress is never removed"
     )
     parser.add_argument(
         "what",
@@ -74,7 +73,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         nargs="*",
         type=Path,
         metavar="RUN",
-        help="run directories (default: all of the folder; for remove, those of the rules)",
+        help="run directories (default: all in the folder; for remove, those that the options select)",
     )
     parser.add_argument(
         "--folder", type=Path, default=Path("runs"), metavar="DIR", help="folder of run directories (default: runs)"
@@ -84,11 +83,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--invalid", action="store_true", help="only runs that are not valid, failed or were cut short")
     parser.add_argument(
-        "--keep", type=whole(0, 10**6, "runs"), metavar="N", help="for remove: not the latest N of those"
+        "--keep", type=whole(0, 10**6, "runs"), metavar="N", help="for remove: keep the latest N of the selected runs"
     )
-    parser.add_argument("--captures", action="store_true", help="for remove: only their captures")
-    parser.add_argument("--yes", action="store_true", help="for remove: do not ask")
-    parser.add_argument("--json", dest="as_json", action="store_true", help="for list, show and size: JSON")
+    parser.add_argument("--captures", action="store_true", help="for remove: delete only the captures")
+    parser.add_argument("--yes", action="store_true", help="for remove: do not ask for confirmation")
+    parser.add_argument("--json", dest="as_json", action="store_true", help="for list, show and size: print JSON")
 
 
 def run(args: Arguments) -> int:
@@ -112,7 +111,7 @@ def run(args: Arguments) -> int:
     elif args.what == "size":
         print("\n".join(_sizes(found)))
     else:
-        print("\n".join(_lines(found)) if found else f"{args.folder}: no run directory that fits")
+        print("\n".join(_lines(found)) if found else f"{args.folder}: no matching run directory")
     return 0
 
 
@@ -185,12 +184,12 @@ def _remove(args: Arguments) -> int:
     from cli.errors import FAILED, UserError
 
     if not args.runs and args.older is None and not args.invalid and args.keep is None:
-        raise UserError("found nothing that says which runs to remove; give runs, --older DAYS, --invalid or --keep N")
+        raise UserError("no runs selected for removal; give runs, --older DAYS, --invalid or --keep N")
     found = _chosen(args)
     if args.keep is not None:
         found = found[: max(len(found) - args.keep, 0)]
     for one in (one for one in found if one.state == "running"):
-        say(f"{one.path}: goes on, or was killed; not removed (if nothing runs there, remove it by hand)")
+        say(f"{one.path}: still running, or was killed; not removed (if nothing runs there, remove it by hand)")
     found = [one for one in found if one.state != "running" and (not args.captures or one.parts["captures"])]
     if not found:
         print("no run to remove")
@@ -205,7 +204,7 @@ def _remove(args: Arguments) -> int:
         return FAILED
     left = [str(one.path) for one in found if not _gone(one.path / "captures" if args.captures else one.path)]
     for path in left:
-        say(f"{path}: could not be removed whole")
+        say(f"{path}: could not be removed completely")
     print(f"removed {what}" if not left else f"removed {len(found) - len(left)} of {len(found)}")
     return FAILED if left else 0
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from cli.arguments import whole
 from cli.errors import UserError
 
-HELP = "show a folder of runs in the browser of this machine"
+HELP = "show a folder of runs in a local browser"
 PORT = 8470
 
 
@@ -25,14 +25,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         nargs="?",
         default=Path("runs"),
         metavar="DIR",
-        help="the folder that the runs lie in (default: runs)",
+        help="folder that contains the runs (default: runs)",
     )
     parser.add_argument(
         "--port",
         type=whole(0, 65535, "a port"),
         default=PORT,
         metavar="N",
-        help=f"port on 127.0.0.1; 0 for any that is free (default: {PORT})",
+        help=f"port on 127.0.0.1; 0 for any free port (default: {PORT})",
     )
 
 
@@ -48,7 +48,7 @@ def run(args: Arguments) -> int:
     with serving:
         try:
             print(
-                f"{len(listed(args.folder)[0])} runs in {args.folder}: http://{HOST}:{serving.port}/ (Ctrl-C ends)",
+                f"{len(listed(args.folder)[0])} runs in {args.folder}: http://{HOST}:{serving.port}/ (Ctrl-C to stop)",
                 flush=True,
             )
             serving.serve_forever()

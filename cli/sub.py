@@ -25,13 +25,13 @@ class Arguments(AtNode):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_node(parser)
-    parser.add_argument("-C", dest="count", type=whole(1, 10**9, "events"), metavar="N", help="end after N events")
+    parser.add_argument("-C", dest="count", type=whole(1, 10**9, "events"), metavar="N", help="exit after N events")
     parser.add_argument(
         "-W",
         dest="seconds",
         type=number(0.001, 1e7, "seconds"),
         metavar="S",
-        help="end S seconds after the subscription",
+        help="exit S seconds after subscribing",
     )
     parser.epilog = (
         "Exit codes: 0 ended by Ctrl-C, by -C, or by -W after an event if there is no -C; 1 ended by -W "

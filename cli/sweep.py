@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from emulation.studies.study import Outcome
     from topologies.study import Study
 
-HELP = "run a study: settings times seeds in parallel, one table of all metrics"
+HELP = "run a study: every setting with every seed, into one table of metrics"
 SHORT = 1  # exit code: some runs failed
 MOST_AT_ONCE = 4096
 MOST_TOLD = 5  # failed runs, and notes
@@ -43,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--out",
         type=Path,
         metavar="DIR",
-        help="folder of the table and of a file for each run; what is there is not run again (default: studies/NAME)",
+        help="folder for the table and one file per run; existing runs are not repeated (default: studies/NAME)",
     )
     add_engine(parser)
     add_talk(parser)
@@ -60,7 +60,7 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
         dest="at_once",
         type=whole(1, MOST_AT_ONCE, "runs at once"),
         metavar="N",
-        help="runs at once (default: one for each processor)",
+        help="number of parallel runs (default: one per processor)",
     )
     add_master(parser)
 
@@ -114,7 +114,7 @@ def _tell(study: Study, found: Outcome, out: Path) -> int:
     from analysis.summary import SAFETY
 
     failed = [row for row in found.table.rows if row.failed]
-    other = f", {found.other_code} of them because other code had made what was there" if found.other_code else ""
+    other = f", {found.other_code} of them because the code has changed" if found.other_code else ""
     print(f"{found.done} runs done{other}; {found.found} results reused")
     if study.stop is not None:
         width = "no interval yet" if math.isinf(found.widest) else f"± {found.widest:.3g}"

@@ -57,29 +57,32 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     which = parser.add_mutually_exclusive_group()
     which.add_argument(
-        "--fast", action="store_true", help="only what you run before each commit, under a minute; a path narrows it"
+        "--fast", action="store_true", help="run only the pre-commit tests, in under a minute; give a path to run fewer"
     )
-    which.add_argument("--slow", action="store_true", help="also the long sweeps (marker slow)")
+    which.add_argument("--slow", action="store_true", help="also run the long sweeps (marker slow)")
     which.add_argument(
         "--hwsim",
         action="store_true",
-        help="only real 802.11, in a guest that it builds first: takes minutes, needs root (marker hwsim)",
+        help="run only the real 802.11 tests, in a guest that is built first; takes minutes and needs root (marker "
+        "hwsim)",
     )
     which.add_argument(
         "--mutants",
         action="store_true",
-        help="whether the tests notice faults: make small changes of meaning in a copy of the node, "
-        "one at a time, and run the tests of their room until one fails; exit code 1 where more "
-        "than 5 %% survive",
+        help="mutation testing: apply small changes to a copy of the node, one at a time, and run the tests for that "
+        "room until one fails; exit code 1 if more than 5 %% survive",
     )
     parser.add_argument(
         "--sample",
         type=whole(1, 10000),
         metavar="N",
-        help="with --mutants: N changes of operators drawn by the seed, in place of those by name",
+        help="with --mutants: use N random operator mutations, chosen by the seed, instead of the named ones",
     )
     parser.add_argument(
-        "--seed", type=whole(0, 2**32 - 1), metavar="N", help="seed of the order and the examples (default: a new one)"
+        "--seed",
+        type=whole(0, 2**32 - 1),
+        metavar="N",
+        help="seed for the test order and the examples (default: a new one)",
     )
 
 
@@ -88,7 +91,7 @@ def run(args: Arguments) -> int:
     from cli.errors import UserError
 
     if not (ROOT / "tests").is_dir():
-        raise UserError(f"{ROOT} has no folder tests; run this in a checkout of the source")
+        raise UserError(f"{ROOT} has no tests folder; run this in a checkout of the source")
     if args.sample is not None and not args.mutants:
         raise UserError("--sample draws mutants; give --mutants too")
     # Tests start hundreds of Pythons. Without bytecode each of them would compile all that it imports, for seconds.

@@ -276,7 +276,7 @@ def _placed(
     root = _longest(list(told), lives)
     known = sorted(_walls(walk, lives, clocks), reverse=True)
     if not known:
-        return alone + "none of their wall clocks can be believed, so its time is unknown"
+        return alone + "none of their wall clocks can be trusted, so its time is unknown"
     begins = min(clocks[name].run_time(lives[name].first) for name in walk)
     ends = max(clocks[name].run_time(lives[name].last) for name in walk)
     own = told[root] + lives[root].first, told[root] + lives[root].last

@@ -163,8 +163,8 @@ def _files(sources: Sequence[Path]) -> dict[NodeId, Path]:
             node = _node(path)
             if node in found:
                 raise CollectError(
-                    f"{path}: records of node {node}, and so has {found[node]}; give one file per "
-                    "node, and each node its own id"
+                    f"{path}: holds records of node {node}, and so does {found[node]}; give one file per node, and "
+                    "each node its own id"
                 )
             if node > MOST_ID:
                 raise CollectError(
@@ -180,8 +180,7 @@ def _refuse_part(path: Path) -> None:
     whole = path.with_suffix("")
     if path.suffix[1:].isdecimal() and (whole.exists() or len(pieces(whole)) > 1):
         raise CollectError(
-            f"{path}: a piece of {whole}; give {whole}, which brings its pieces along "
-            "(if it is lost, make an empty one)"
+            f"{path}: a piece of {whole}; give {whole}, and its pieces are read too (if it is lost, make an empty one)"
         )
     for piece in (path, *pieces(path)):
         if piece.exists() and not piece.is_file():
@@ -203,9 +202,7 @@ def _refuse_mixed_nodes(found: Survey) -> None:
     others = found.nodes.total() - found.nodes[found.node]
     if others >= MIXED[0] and others >= MIXED[1] * found.nodes.total():
         both = " and ".join(map(str, sorted(found.nodes)[:NAMED]))
-        raise CollectError(
-            f"{found.path}: mixes records of nodes {both}; give each node's records in a file of its own"
-        )
+        raise CollectError(f"{found.path}: mixes records of nodes {both}; give each node's records in a separate file")
 
 
 def _no_life(sources: Sequence[Path], surveys: dict[NodeId, Survey]) -> str:
@@ -226,7 +223,7 @@ def _unread(sources: Sequence[Path], files: dict[NodeId, Path]) -> Iterator[str]
             left = sorted(p.name for p in source.iterdir() if p not in read and p.is_file() and p.suffix != LOCK)
             if left:
                 some = ", ".join(left[:NAMED]) + (f" and {len(left) - NAMED} more" if len(left) > NAMED else "")
-                yield f"{source}: not read, because neither NAME.jsonl nor a piece of one: {some}"
+                yield f"{source}: not read, because they are neither NAME.jsonl nor a piece of one: {some}"
             if below := sorted({p.parent.name for p in source.glob("*/*.jsonl*")}):
                 yield f"{source}: its subfolders with records were not read: {_several(below)}; give them too"
 
@@ -370,7 +367,7 @@ def _walk(walk: Walk) -> str:
 
 def _when(walk: Walk) -> str:
     if walk.began is None:
-        return f"{walk.seconds:,.0f} s at an unknown time (no wall clock can be believed)"
+        return f"{walk.seconds:,.0f} s at an unknown time (no wall clock can be trusted)"
     began, ended = (datetime.fromtimestamp(t, UTC) for t in (walk.began, walk.began + walk.seconds))
     return (
         f"{began:%Y-%m-%d %H:%M:%S} to "
@@ -415,12 +412,12 @@ def _against(surveys: dict[NodeId, Survey], config: NodeConfig) -> Iterator[str]
     if others:
         yield (
             f"the settings that were given are not those of {_of(others)}: node.traffic_interval = "
-            f"{config.traffic_interval:g}, and a report on traffic each {rhythms[others[0]]:.3g} s; {cure}"
+            f"{config.traffic_interval:g}, but traffic was recorded every {rhythms[others[0]]:.3g} s; {cure}"
         )
     if config.tree == "none" and (trees := [node for node, found in surveys.items() if found.kinds["link_gained"]]):
         yield (
-            f'the settings that were given are not those of {_of(trees)}: node.tree = "none", and tree links on '
-            f"record; {cure}"
+            f'the settings that were given are not those of {_of(trees)}: node.tree = "none", but tree links were '
+            f"recorded; {cure}"
         )
 
 
@@ -439,8 +436,8 @@ def _forgotten(gathered: _Gathered, surveys: dict[NodeId, Survey], clocks: dict[
         lives = sorted(life for life in by if life[0] == node)
         what = f"node {node}" if node not in surveys else _several(lives)
         yield (
-            f"{what}: heard by {_of(sorted(set().union(*(by[life] for life in lives))))}, and no records of it are "
-            "here: what it published and received is missing; give its file, too"
+            f"{what}: heard by {_of(sorted(set().union(*(by[life] for life in lives))))}, but its records were not "
+            "given: its publications and deliveries are missing; give its file, too"
         )
 
 
@@ -456,9 +453,9 @@ def _slept(gathered: _Gathered, clocks: dict[LifeId, Clock]) -> Iterator[str]:
         ]
         if came and max(came) < at < life.last:
             yield (
-                f"node {name[0]}: its wall clock jumped ahead by {step:.1f} s before {clock.run_time(at):.1f} s, "
-                "and it heard nobody after that: the clock was set, or the host slept; if it slept, all that it "
-                "recorded later lies that much too early here"
+                f"node {name[0]}: its wall clock jumped ahead by {step:.1f} s before {clock.run_time(at):.1f} s, and "
+                "it heard nobody after that: the clock was set, or the host slept; if it slept, all its later "
+                "records appear that much too early"
             )
 
 
@@ -488,8 +485,8 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer) -> 
         )
     if writer.untold:
         yield (
-            f"{_count(writer.untold, 'delivery', 'deliveries')} of events from lives that are not here: their time "
-            "of publication is by a clock that nothing aligns with the others"
+            f"{_count(writer.untold, 'delivery', 'deliveries')} of events from lives that are not here: their "
+            "publication times come from a clock that cannot be aligned with the others"
         )
     for node, found in surveys.items():
         yield from _notes_of(node, found)
@@ -503,21 +500,22 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer) -> 
 def _notes_of(node: NodeId, found: Survey) -> Iterator[str]:
     if found.begun_late:
         yield (
-            f"node {node}: its oldest records were removed to keep within its disk limit; what it did then is unknown"
+            f"node {node}: its oldest records were removed to keep within its disk limit; its activity in that time "
+            "is unknown"
         )
     if found.missing:
         yield (
-            f"node {node}: {_several([f'{found.path.name}.{k}' for k in found.missing])} missing among the "
-            "pieces of its records; what it did then is unknown"
+            f"node {node}: {_several([f'{found.path.name}.{k}' for k in found.missing])} missing among the pieces of "
+            "its records; its activity in that time is unknown"
         )
     if found.lost:
-        yield f"node {node}: {_count(found.lost, 'record')} could not be written; what they said is unknown"
+        yield f"node {node}: {_count(found.lost, 'record')} could not be written; their content is unknown"
     if found.kinds["identity_conflict"]:
-        yield f"node {node}: two living nodes had this id; their records of each other are mixed up"
+        yield f"node {node}: two running nodes had this id; their records of each other are mixed up"
     if found.unknown:
         yield (
             f"node {node}: {_count(found.unknown.total(), 'record')} from another version of Roamcast "
-            f"({_several(sorted(found.unknown))}): what this version does not know is ignored"
+            f"({_several(sorted(found.unknown))}): anything unknown to this version is ignored"
         )
 
 
@@ -533,7 +531,7 @@ def _holes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iterator
         yield (
             f"node {node}: no records from {some}"
             + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
-            + ": it stood still, or records are missing, and what it did then is unknown"
+            + ": it stalled, or records are missing, and its activity in that time is unknown"
         )
 
 

@@ -269,17 +269,14 @@ def lines(path: Path) -> Iterator[str]:
             raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run") from None
         file.cut = True
     if file.cut:
-        raise ValueError(
-            f"{path}: ends within a frame; the last one shown may be incomplete, and what came after is missing"
-        )
+        raise ValueError(f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing")
     if not last:
         raise ValueError(f"{path}: a capture without frames")
 
 
 class _Whole:
     """A file for scapy, unpacked where gzip packed it. scapy takes the end of a file in the middle of a frame for the
-    end:
-    `cut` tells that."""
+    end: `cut` reports that."""
 
     def __init__(self, file: BufferedReader) -> None:
         self.cut = False

@@ -1,4 +1,4 @@
-"""What a world is to the rest: it can be asked whether it holds a scenario here, and makes runs of it.
+"""The interface of a world: it checks that a scenario can run on this machine, and creates runs of it.
 
 `emulation.runner` runs them; `emulation.worlds` has the table of all worlds by name.
 """
@@ -15,7 +15,7 @@ from topologies.faults import HostFault, LinkFault
 
 
 class Progress(NamedTuple):
-    """How far a run is, in s of its own time, and the events so far."""
+    """A run's progress: the seconds on its own clock, and the events so far."""
 
     now: float
     duration: float
@@ -29,11 +29,11 @@ Say = Callable[[str], None]
 
 
 class WorldError(Exception):
-    """The world cannot hold this run, or failed during it; str() is one sentence."""
+    """The world cannot support this run, or failed during it; str() is one sentence."""
 
 
 class Run(Protocol):
-    """One run of a scenario, from its begin to its end."""
+    """One run of a scenario, from start to finish."""
 
     stopping: bool  # somebody wants it to end in order; set by a signal's handler
 
@@ -42,27 +42,28 @@ class Run(Protocol):
         """Whether there is something to analyse."""
 
     def now(self) -> float:
-        """How far it is, in s of its own time."""
+        """The elapsed time, in seconds on the run's clock."""
 
     def run(self, directory: RunDirectory) -> None:
-        """To its end, or until `stopping`. Raises WorldError and DiskFull."""
+        """Run to the end, or until `stopping`. Raises WorldError and DiskFull."""
 
     def told(self) -> dict[str, object]:
-        """What the manifest is to say of it: its epoch, fidelity and workload among others."""
+        """The run's manifest entries, including its epoch, fidelity and workload."""
 
 
 class World(Protocol):
     """Where nodes run."""
 
     def check(self, scenario: Scenario) -> None:
-        """Before anything has started: what this machine cannot hold. Raises WorldError."""
+        """Check, before anything starts, that this machine can run the scenario. Raises WorldError."""
 
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> Run:
-        """A run that has not begun. `progress` hears of every second of it, `say` what a person should know before."""
+        """Create a run without starting it. `progress` is called for each second of the run; `say` receives notes that
+        the user should see beforehand."""
 
 
 def joining_late(faults: Iterable[HostFault | LinkFault]) -> set[int]:
-    """Hosts whose first fault is `start`: they are not there before it."""
+    """Hosts whose first fault is `start`: they are absent until then."""
     first: dict[int, str] = {}
     for fault in sorted(faults, key=lambda fault: fault.at):
         if isinstance(fault, HostFault):

@@ -1,3 +1,3 @@
-"""The node: client and content-based broker of one host, with no input or output of its own."""
+"""The node: one host's client and content-based broker. It performs no I/O itself."""
 
 __version__ = "0.1.0"

@@ -6,7 +6,7 @@
         for event in client:
             print(event.attributes)
 
-A client is for one thread. Its subscriptions end with it.
+Use each client from one thread only. Its subscriptions end when it closes.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ WAITING = 4096  # events kept here while the program waits for an answer
 
 
 class ClientError(Exception):
-    """The node cannot be reached, went away, or refuses; the text says which and why."""
+    """The node is unreachable, has disconnected, or refused a request; the message says which and why."""
 
 
 class Received(NamedTuple):
@@ -106,7 +106,7 @@ class Client:
     def subscribe(self, filter: str) -> str:
         """Receive events that match `filter`, each once even if several filters match. Returns its normal form.
 
-        When this returns, it applies to events published at this node. The subscription spreads through the tree hop by
+        When this returns, the subscription applies to events published at this node. It spreads through the tree hop by
         hop, a few milliseconds each over a good radio; events published elsewhere before it gets there do not arrive.
         No node knows when a subscription has reached all others; `settle` waits for the first hop.
         """
@@ -129,10 +129,10 @@ class Client:
     def publish(self, attributes: Mapping[str, object], payload: bytes = b"", synced: bool = False) -> str:
         """Publish an event through the node; returns its id.
 
-        When this returns, the event is accepted and its record is with the operating system: killing the node loses
-        no event, a power cut may lose the last second. With `synced`, it returns when the record is on disk;
-        concurrent publications share one sync. Neither means that anybody received the event. If this raises because
-        the node went away, the event may or may not have been published.
+        When this returns, the event is accepted and its record has been passed to the operating system: killing the
+        node loses no event, but a power cut may lose the last second. With `synced`, it returns when the record is on
+        disk; concurrent publications share one sync. Neither means that anybody received the event. If this raises
+        because the node went away, the event may or may not have been published.
         """
         request: dict[str, object] = {"do": "publish", "attributes": lines.attributes_out(attributes)}
         if payload:
@@ -144,7 +144,7 @@ class Client:
         return str(answer["event"])
 
     def receive(self, timeout: float | None = None) -> Received | None:
-        """The next event, or None if none arrives within `timeout` s (None: wait for ever; 0: do not wait)."""
+        """The next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait)."""
         deadline = None if timeout is None else time.monotonic() + timeout
         while not self._events:
             try:
@@ -154,7 +154,7 @@ class Client:
         return self._events.popleft()
 
     def __iter__(self) -> Iterator[Received]:
-        """Events as they arrive, until the node went away."""
+        """Yield events as they arrive, until the node disconnects."""
         while True:
             try:
                 event = self.receive()

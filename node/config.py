@@ -1,7 +1,7 @@
-"""The configuration of a node: one value that never changes, with the keys of schema/config.toml.
+"""A node's configuration: an immutable value with the keys of schema/config.toml.
 
-The keys with their types are in schema/keys.py, which is written from there; what of them cannot be is judged in
-schema/config.py, for a scenario as well.
+The typed keys are in schema/keys.py, which is generated from that file. schema/config.py validates the values, for
+scenarios as well.
 """
 
 from __future__ import annotations
@@ -23,35 +23,35 @@ class NodeConfig(Keys):
     """Everything about a node that a scenario or a field node's file may choose."""
 
     def faults(self) -> Iterator[Finding]:
-        """(key, what was found, what it takes) of each value that cannot be."""
+        """(key, found, expected) for each invalid value."""
         return config.faults(asdict(self))
 
     def mismatches(self) -> Iterator[Finding]:
-        """(key, what was found, what would do) of each choice that does not go with the others."""
+        """(key, found, expected) for each choice that conflicts with the others."""
         return config.mismatches(asdict(self))
 
     def doubts(self) -> Iterator[tuple[str, str]]:
-        """(key, what comes of it) of each timer with which next to nothing happens: in order, and hardly meant."""
+        """(key, consequence) for each timer that is valid but probably unintended, as almost nothing would happen."""
         first = self.hello_interval * self.hello_up
         if first > LONG:
             yield (
                 "hello_interval",
-                f"{self.hello_up} beacons at {self.hello_interval:g} "
-                f"s make a neighbor, so there is none for {first:g} s",
+                f"{self.hello_up} beacons at {self.hello_interval:g} s are needed to accept a neighbor, so there is "
+                f"none for {first:g} s",
             )
         if self.tree == "none":
             return
         for key, then in (
-            ("leader_interval", "a tree is told so seldom of its leader"),
-            ("request_wait", "a seeker waits so long before it joins"),
-            ("merge_wait", "two trees that meet wait so long to become one"),
+            ("leader_interval", "a tree hears from its leader only this often"),
+            ("request_wait", "a seeker waits this long before it joins"),
+            ("merge_wait", "two trees that meet wait this long to merge"),
         ):
             if (seconds := getattr(self, key)) > LONG:
                 yield key, f"{seconds:g} s: {then}"
 
 
 def parts(key: str) -> dict[str, Any]:
-    """By the name of each choice of a key the class that does it; not of those that no class does."""
+    """The implementing class for each choice of a key, by name; choices without a class are omitted."""
     found = {}
     for name, choice in config.keys()[key].choices.items():
         if choice.outside is not None:

@@ -92,7 +92,7 @@ def hold(files: Mapping[str, Path | None]) -> list[Lock]:
             lock.release()
         if isinstance(error, Held):
             raise DaemonError(
-                f"{path}: another node that runs has this file; stop it or choose another path for --{option}"
+                f"{path}: another running node uses this file; stop it or choose another path for --{option}"
             ) from None
         raise DaemonError(f"{path}: cannot be kept ({error.strerror}); choose another path for --{option}") from None
     return locks
@@ -173,9 +173,9 @@ class Port:
         self.records.append(self._now, kind, fields)
         if kind == "identity_conflict":  # nothing works as it should before somebody mends that
             other, epochs = fields["other"], " and ".join(map(str, fields["epochs"]))
-            say(f"two living nodes have the id {other} (boot epochs {epochs}); give one of them another id")
+            say(f"two running nodes have the id {other} (boot epochs {epochs}); give one of them another id")
         elif kind == "refused" and fields["what"] == DATAGRAMS:
-            say("this life has sent all the datagrams it may and is silent now; start the node again")
+            say("the node has reached its datagram limit for this life and is now silent; start the node again")
 
     def call_later(self, delay: float, action: Callable[[], None]) -> _Timer:
         timer = _Timer(action)

@@ -1,8 +1,8 @@
-"""The one port between a node and its world.
+"""The single port between a node and its world.
 
-A node has no sockets, no clock, no sleep and no global random: all it does to the outside goes
-through an `Environment`, and all that happens to it comes in by the methods of `broker.Broker`.
-The worlds implement the port: a heap of timed actions in `sim`, trio and UDP in `daemon`.
+A node has no sockets, clock, sleep or global random state. All its output goes through an `Environment`, and all its
+input arrives through the methods of `broker.Broker`. The worlds implement the port: `sim` with a heap of timed actions,
+`daemon` with trio and UDP.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from node.ids import NodeId
 
 class Timer(Protocol):
     def cancel(self) -> None:
-        """Forget the action; harmless when it has run or was cancelled."""
+        """Cancel the action; harmless if it has already run or been cancelled."""
 
 
 class Runtime(Protocol):
-    """Time, chance and records: what every part has of the world."""
+    """Time, random numbers and records: the world's services to every part."""
 
     @property
     def random(self) -> random.Random:
@@ -37,10 +37,10 @@ class Runtime(Protocol):
 
 
 class Environment(Runtime, Protocol):
-    """And the radio, which `station.Station` alone uses."""
+    """A Runtime plus the radio, which only `station.Station` uses."""
 
     def broadcast(self, datagram: bytes) -> None:
         """Hand one datagram to the radio for all in range: one hop, unreliable."""
 
     def unicast(self, to: NodeId, datagram: bytes) -> None:
-        """Hand one datagram to the radio for one host in range; its fate is not told."""
+        """Hand one datagram to the radio for one host in range; the outcome is not reported."""

@@ -1,4 +1,4 @@
-"""A published event of either kind: plain, or tagged with what a recovery needs (node/recovery/)."""
+"""A published event of either kind: plain, or tagged with the data that recovery needs (node/recovery/)."""
 
 from __future__ import annotations
 
@@ -15,28 +15,28 @@ AnyEvent: TypeAlias = "wire.Event | wire.TaggedEvent"
 
 
 def id_of(event: AnyEvent) -> EventId:
-    """By what an event is known for ever; both kinds begin with these fields."""
+    """The event's permanent id; both kinds of event begin with these fields."""
     return EventId(event[0], event[1], event[2])
 
 
 def age_of(born: float, now: float) -> int:
-    """As messages tell it: ms since it was published. Clocks of two nodes are never compared."""
+    """The age as carried in messages: ms since publication. Different nodes' clocks are never compared."""
     return min(max(round((now - born) * 1000), 0), OLDEST)
 
 
 class Held(NamedTuple):
-    """An event that waits for somebody."""
+    """An event buffered for a recipient."""
 
     event: wire.Event
     born: float | None = None  # when it was published (s), about, if it came late
 
     def carried(self, now: float) -> wire.Event | wire.Late:
-        """As a message."""
+        """The event as a message."""
         return self.event if self.born is None else wire.Late(age_of(self.born, now), self.event)
 
 
 def held(message: wire.Message, now: float) -> Held | None:
-    """What such a message carries; None if it is another one."""
+    """The event that this message carries; None for any other kind of message."""
     if isinstance(message, wire.Event):
         return Held(message)
     if isinstance(message, wire.Late) and isinstance(message.event, wire.Event):
@@ -45,12 +45,12 @@ def held(message: wire.Message, now: float) -> Held | None:
 
 
 def plain(event: AnyEvent) -> wire.Event:
-    """As local clients get it."""
+    """The event as local clients receive it."""
     return event if isinstance(event, wire.Event) else wire.Event(*event[:7])
 
 
 def size_of(event: AnyEvent) -> int:
-    """Bytes that an event takes where it is held, about."""
+    """The approximate size of a stored event, in bytes."""
     size = ENTRY + len(event.payload)
     for name, value in event.attributes.items():
         size += len(name) + (len(value) if isinstance(value, (str, bytes)) else 8)

@@ -274,19 +274,20 @@ class _Doubts:
         kind = "the header" if "journal" in line else f"input {line.get('in')}"
         for key in line:
             if key not in known:
-                self._once(where, f"{kind} has {key[:40]!r}, which this version does not know and passes over")
+                self._once(where, f"{kind} has {key[:40]!r}, which this version does not know and ignores")
         config = line.get("config")
         if "journal" in line and isinstance(config, dict):
             left = [field.name for field in fields(NodeConfig) if field.name not in config]
             if left:
                 self._once(
                     where,
-                    f"the header's config has no {', '.join(left[:MOST_SAID])}: as this version has it by default",
+                    f"the header's config has no {', '.join(left[:MOST_SAID])}: using this version's default",
                 )
             if line.get("version") != __version__:
                 self._once(
                     where,
-                    f"written by version {str(line.get('version'))[:40]}; this is {__version__}, and may do otherwise",
+                    f"written by version {str(line.get('version'))[:40]}; this is {__version__}, which may behave "
+                    "differently",
                 )
 
     def _once(self, where: str, what: str) -> None:
@@ -345,8 +346,8 @@ def _time(t: object, before: float) -> float:
     """The time of an input, which is not before that of the input ahead of it. Raises JournalError."""
     if not isinstance(t, int | float) or isinstance(t, bool) or not before <= t < LATEST:
         raise JournalError(
-            f"found t = {str(t)[:40]} after {before:g}; an input has a time, and none before the last "
-            "one's: lines are missing or out of order, so restore the file from a copy"
+            f"found t = {str(t)[:40]} after {before:g}; every input needs a time, and times must not decrease: lines "
+            "are missing or out of order, so restore the file from a copy"
         )
     return float(t)
 
@@ -407,7 +408,7 @@ def _begin(header: dict[str, Any]) -> tuple[Broker, _Replayed]:
         raise JournalError(f"{odd[0]} of the config is {header['config'][odd[0]]!r}: restore the file from a copy")
     node, epoch = header["node"], header["epoch"]
     if type(node) is not int or type(epoch) is not int or not (0 <= node < 2**32 and 1 <= epoch < 2**32):
-        raise JournalError(f"node {node} in epoch {epoch}, which no node is: restore the file from a copy")
+        raise JournalError(f"node {node} in epoch {epoch}, which is not a valid identity: restore the file from a copy")
     _same_parts(header)
     env = _Replayed(node, header["random"])
     return Broker(node, epoch, NodeConfig(**header["config"]), env), env
@@ -416,7 +417,7 @@ def _begin(header: dict[str, Any]) -> tuple[Broker, _Replayed]:
 def _same_parts(header: Mapping[str, Any]) -> None:
     """The parts from outside the checkout are the very ones that the journaled node had. Raises JournalError."""
     given = from_outside({**config_defaults(), **header["config"]})
-    cure = f"name the copy in the run's folder parts, or its file, in {PARTS[1]}"
+    cure = f"name the copy in the run's parts folder, or its file, in {PARTS[1]}"
     for key, told in header.get("parts", {}).items():
         part = given.get(key)
         if part is None:

@@ -1,14 +1,14 @@
-"""What the parts of a node may call of each other: a Protocol for each role, on one page.
+"""The interfaces between a node's parts: one Protocol per role, all in this module.
 
 cugola-murphy-picco-mobile-environment, section 6: a core mediates among exchangeable parts. The rule, which
 tests/test_architecture.py checks:
 
-- A part imports nouns (ids, messages, filters, the table), this page, and the `__init__` of packages, which say what an
-  exchangeable part is. It never imports another part.
-- What a part calls, it is handed in its constructor, under one of these Protocols: one by one, or, where parts are
-  exchanged for each other, as the `Surroundings` of their package. It calls nothing else, and nothing behind it.
-- Parts are constructed in the order in which they call each other. Where an earlier part has something to tell a later
-  one, it calls notices, which the core implements.
+- A part imports data types (ids, messages, filters, the table), this module, and the `__init__` of packages, which
+  define the exchangeable parts. It never imports another part.
+- A part receives its collaborators in its constructor, typed as these Protocols: individually or, for exchangeable
+  parts, as the `Surroundings` of their package. It calls nothing else, and never reaches through them.
+- Parts are constructed in the order in which they call each other. An earlier part notifies a later one through
+  notices, which the core implements.
 - Only a core knows the classes of the parts and connects them: `broker.Broker`, `roaming.device.Device`, and the
   dispatcher of the papers' evaluation, which has neither wire nor channels nor radio.
 """
@@ -35,7 +35,7 @@ RoutedMessages = dict[type[wire.Message], Callable[[Route, Any], None]]  # off t
 
 
 class TreeStatus(NamedTuple):
-    """Where a node stands; carried by its HELLO."""
+    """A node's position in its tree; carried in its HELLO."""
 
     leader: NodeId  # an orphan fragment names its root
     depth: int
@@ -45,7 +45,7 @@ class TreeStatus(NamedTuple):
 
 # ---- what lies beneath all parts (node/station.py) -----------------------------------------------------
 class Host(Protocol):
-    """The node that a part is in."""
+    """The node that a part belongs to."""
 
     @property
     def me(self) -> Peer: ...
@@ -54,12 +54,12 @@ class Host(Protocol):
     @property
     def env(self) -> Runtime: ...
     def dropped(self, reason: str) -> None:
-        """Count something received that was turned away."""
+        """Count a received datagram or message that was rejected."""
 
 
 class Sender(Host, Protocol):
     def broadcast(self, *messages: wire.Message) -> None:
-        """One datagram with these messages to all in radio range."""
+        """Send these messages in one datagram to all hosts in range."""
 
 
 class Radio(Sender, Protocol):
@@ -68,7 +68,7 @@ class Radio(Sender, Protocol):
         """Datagrams sent in this life."""
 
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
-        """One datagram with these messages to one radio neighbor."""
+        """Send these messages in one datagram to one radio neighbor."""
 
 
 # ---- the ways to others ------------------------------------------------------------------------------
@@ -87,12 +87,12 @@ class OneHop(Protocol):
         last_word: bool = False,
         tries: int = ...,
     ) -> None:
-        """Take a message off the channels to one radio neighbor, until it acknowledges (node/relay.py)."""
+        """Send a message to a radio neighbor outside the channels, retrying until acknowledged (node/relay.py)."""
 
 
 class OffTree(Protocol):
     def send(self, route: Route, message: wire.Message) -> None:
-        """Take a message along these ids, this node's first, to the last; it may get lost (node/courier.py)."""
+        """Relay a message along these ids, from this node to the last; it may get lost (node/courier.py)."""
 
 
 class Channels(Protocol):
@@ -108,7 +108,7 @@ class AcknowledgedChannels(Channels, Protocol):
 
 
 class DeviceChannels(AcknowledgedChannels, Protocol):
-    """Also those to devices, which are no tree links."""
+    """Adds the channels to devices, which are not tree links."""
 
     def open(self, link: LinkId, progress: Callable[[], object] | None = None) -> None: ...
     def close(self, link: LinkId) -> None: ...
@@ -136,38 +136,43 @@ class Router(Protocol):
 
 class FencedRouter(Router, Protocol):
     def told_links(self) -> list[LinkId]:
-        """Tree links over which all that is wanted has been told, so that what follows in them fences it."""
+        """The tree links that have been sent all needed filters, so that any later message acts as a fence for them."""
 
 
 class Delivery(Protocol):
     """Local clients and sessions, as the routing sees them."""
 
     def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
-        """`born`: when the event was published (s, by this node's clock, about) if it comes late: then only who wanted
-        it at that time gets it. None: it comes at once. Whether it was handed over."""
+        """Deliver an event, and return whether it was handed over.
+
+        For a late event, `born` is its approximate publication time (s, by this node's clock), and only clients that
+        were subscribed at that time receive it. For any other event, `born` is None.
+        """
 
 
 class LateDelivery(Protocol):
-    """And as a recovery sees them."""
+    """Local clients and sessions, as recovery sees them."""
 
     def deliver_recovered(self, event: AnyEvent, born: float) -> int:
-        """To the local clients that want this event and wanted it when it was published, `born` (s); how many."""
+        """Deliver to local clients subscribed both now and at publication, `born` (s). Returns how many."""
 
 
 # ---- notices, which the core implements ------------------------------------------------------------------
 class NeighborNotices(Protocol):
-    """What neighbors tell, and what they ask for the next HELLO."""
+    """Notices from neighbor discovery, and its queries for the next HELLO."""
 
     def neighbor_up(self, peer: Peer) -> None: ...
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         """`reason`: silent, one_way, restarted or channel."""
 
     def suspected(self, peer: Peer, tries: int) -> None:
-        """Nothing was heard of it for longer than is usual, or what was sent is not acknowledged; told once a silence.
-        `tries` without an answer tell a lost neighbor from bad luck."""
+        """The neighbor has been silent for unusually long, or has not acknowledged data. Called once per silence.
+
+        It takes `tries` unanswered attempts to distinguish a lost neighbor from bad luck.
+        """
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
-        """The beacon of a two-way neighbor."""
+        """A beacon arrived from a two-way neighbor."""
 
     def tree_status(self) -> TreeStatus: ...
     def digests(self) -> list[Digest]: ...
@@ -175,25 +180,26 @@ class NeighborNotices(Protocol):
 
 class LinkNotices(Protocol):
     def link_message(self, link: LinkId, message: wire.Message) -> None:
-        """A message came out of a channel, in order and once."""
+        """A channel delivered a message, in order and exactly once."""
 
     def link_failed(self, link: LinkId, reason: str) -> None:
-        """`reason`: channel, no acknowledgement for `channel_give_up`; reset, the far end knows no such link; overflow,
-        a message that is not an event found the queue full; malformed, what came cannot be put together."""
+        """A link failed. `reason` is channel (no acknowledgement for `channel_give_up`), reset (the far end does not
+        know the link), overflow (the queue was full for a message other than an event) or malformed (the received data
+        cannot be reassembled)."""
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
-        """What was sent at `since` (s) is sent again, for no acknowledgement has come."""
+        """Data sent at `since` (s) is being retransmitted because no acknowledgement has arrived."""
 
     def link_pending(self, link: LinkId) -> bool:
         """Whether the far end may have opened this link although it is not open here."""
 
     def link_heard(self, link: LinkId) -> None:
-        """A message came over such a link."""
+        """A message arrived over a pending link (see `link_pending`)."""
 
 
 class CourierNotices(Protocol):
     def routed_message(self, route: Route, message: wire.Message) -> None:
-        """A message that was relayed along `route` is for this node, its last."""
+        """A message relayed along `route` has reached this node, its destination."""
 
 
 class TreeNotices(Protocol):
@@ -204,4 +210,4 @@ class TreeNotices(Protocol):
     def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None: ...
     def abandoned(self, rid: LinkId) -> None: ...
     def tree_changed(self) -> None:
-        """The node stands elsewhere in its tree."""
+        """The node's position in its tree has changed."""

@@ -83,18 +83,16 @@ def read(path: Path) -> File:
     """The file's settings, each checked by itself. Raises SettingsError."""
     try:
         if path.exists() and not path.is_file() and not path.is_dir():  # a pipe would wait, a device never end
-            raise SettingsError(f"{path}: not a file; give the file that says how this node is set up")
+            raise SettingsError(f"{path}: not a file; give the node's configuration file")
         with path.open("rb") as file:
             data = file.read(MOST_BYTES + 1)
         if len(data) > MOST_BYTES:
-            raise SettingsError(
-                f"{path}: more than {MOST_BYTES >> 20} MiB; give the file that says how this node is set up"
-            )
+            raise SettingsError(f"{path}: more than {MOST_BYTES >> 20} MiB; give the node's configuration file")
         document = tomllib.loads(data.decode("utf-8-sig").replace("\r\n", "\n"))
     except RecursionError:
-        raise SettingsError(f"{path}: lists or tables inside each other too deeply; no key takes that") from None
+        raise SettingsError(f"{path}: lists or tables nested too deeply; no key takes that") from None
     except OSError as error:
-        raise SettingsError(f"{path}: {error.strerror}; give the file that says how this node is set up") from None
+        raise SettingsError(f"{path}: {error.strerror}; give the node's configuration file") from None
     except ValueError as error:  # no UTF-8, no TOML
         raise SettingsError(f"{path}: not a TOML file: {error}") from None
     config = _config(path, _table(path, document, "node"))
@@ -105,7 +103,7 @@ def read(path: Path) -> File:
     if (wrong := fault(keys)) is not None:
         raise SettingsError(f"{path}: {wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
     if "interface" in keys and "address" in keys:
-        raise SettingsError(f"{path}: address: found beside interface; one of the two says which interface is meant")
+        raise SettingsError(f"{path}: address: found together with interface; give only one of the two")
     keys = {("node" if key == "id" else key): Path(value) if key in PATHS else value for key, value in keys.items()}
     network = _network(path, _table(path, document, "radio")) if "radio" in document else None
     return File(keys, network, config)
@@ -114,13 +112,13 @@ def read(path: Path) -> File:
 def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) -> File:
     if own := [key for key in OWN if key in document]:
         raise SettingsError(
-            f"{path}: {own[0]}: found beside [run] or [hosts], as a scenario has them, of which "
-            "only [node] counts for a node; leave those tables out"
+            f"{path}: {own[0]}: found together with [run] or [hosts], which mark a scenario, and a node reads only "
+            "[node] from a scenario; leave those tables out"
         )
     if "base" in document:
         raise SettingsError(
-            f"{path}: base: found {document['base']!r}; only a scenario that says all itself can stand "
-            "here, as the scenario.toml of a run directory does"
+            f"{path}: base: found {document['base']!r}; give a self-contained scenario, such as the scenario.toml in "
+            "a run directory"
         )
     return File({}, None, _with_rates(path, document, config), scenario=True)
 
@@ -157,7 +155,7 @@ def fault(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
             return key, "''", "a name"
     for key in PATHS:
         if str(keys.get(key) or "").startswith(("~", "$")):
-            return key, repr(keys[key]), "a path as it is, which no shell fills in"
+            return key, repr(keys[key]), "a literal path; no shell expands it"
     return None
 
 
@@ -167,13 +165,13 @@ def clash(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
     for key in PATHS:
         if keys.get(key) is not None:
             if str(keys[key]).startswith("~") or "\0" in str(keys[key]):
-                return key, repr(str(keys[key])), "a path written out; `~` is a word of the shell"
+                return key, repr(str(keys[key])), "a path written out; only a shell expands `~`"
             path = Path(os.path.realpath(keys[key]))
             if path in paths:
                 return key, str(keys[key]), f"another path than {paths[path]}"
             paths[path] = key
     if keys.get("disk") is not None and keys.get("records") is None and keys.get("journal") is None:
-        return "disk", f"{keys['disk']}", "records or journal beside it, whose room it says"
+        return "disk", f"{keys['disk']}", "records or journal as well, since it limits their size"
     return None
 
 
@@ -201,10 +199,10 @@ def _network(path: Path, table: Mapping[str, Any]) -> wireless.Network:
     modes = [mode for mode in wireless.MODES if mode in table]
     if len(modes) != 1:
         found = "both ibss and mesh" if modes else "neither ibss nor mesh"
-        raise SettingsError(f"{path}: radio: found {found}; one of them names the network")
+        raise SettingsError(f"{path}: radio: found {found}; give exactly one, to name the network")
     if "channel" not in table:
         raise SettingsError(
-            f"{path}: radio.channel: not found; every node of the network names the same one, such as 1"
+            f"{path}: radio.channel: not found; every node in the network must use the same one, such as 1"
         )
     network = wireless.Network(
         modes[0],
@@ -230,7 +228,7 @@ def _config(path: Path, table: Mapping[str, Any]) -> NodeConfig:
             near = get_close_matches(name, known_keys(), 1)
             raise SettingsError(f"{path}: node.{name}: no such key{f'; did you mean {near[0]}?' if near else ''}")
         if type(value) is int and abs(value) > MOST:
-            raise SettingsError(f"{path}: node.{name}: found a whole number beyond 2**63; a smaller one")
+            raise SettingsError(f"{path}: node.{name}: found a whole number beyond 2**63; give a smaller one")
         if key.python is float and type(value) is int:
             value = float(value)
         if type(value) is not key.python:

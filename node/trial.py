@@ -51,8 +51,8 @@ def check(config: NodeConfig) -> None:
         for name in _MESSAGES[key]:
             if not isinstance(getattr(made[key], name, None), dict):
                 raise OutsideError(
-                    f"{part.source}: {part.name}: {part.value.__name__} has no {name}; give each "
-                    "instance a dict from a message's class to what takes it"
+                    f"{part.source}: {part.name}: {part.value.__name__} has no {name}; give each instance a dict "
+                    "from message class to handler"
                 )
 
 
@@ -65,7 +65,7 @@ def _lacks(key: str, part: Part) -> Iterator[str]:
             if not callable(own):
                 yield f"{part.value.__name__} has no {name}; it needs {call} ({_page(place)})"
             elif key == "strategy" and own is Strategy.next_hops:
-                yield f"{part.value.__name__} has no {name} of its own; it needs {call} ({_page(place)})"
+                yield f"{part.value.__name__} does not define {name}; it needs {call} ({_page(place)})"
             elif not _takes(own, operation):
                 yield f"{part.value.__name__}.{name} takes {_call(own)}; it needs {call} ({_page(place)})"
 

@@ -147,15 +147,15 @@ def check(network: Network) -> None:
             f"a name takes 1 to {NAME_BYTES}"
         )
     if network.country is not None and not re.fullmatch("[A-Z]{2}", network.country):
-        raise WirelessError(f"country {network.country!r}: two capital letters are wanted, such as DE or US")
+        raise WirelessError(f"country {network.country!r}: expected two capital letters, such as DE or US")
     if network.bssid is not None:
         if network.mode != "ibss":
             raise WirelessError("a mesh has no BSSID; leave it away")
         whole = re.fullmatch("(?i)([0-9a-f]{2})(:[0-9a-f]{2}){5}", network.bssid)
         if whole is None or int(whole[1], 16) & 3 != 2:
             raise WirelessError(
-                f"BSSID {network.bssid}: of an ad hoc cell it looks like 02:ca:fe:00:00:01, "
-                "its first byte locally administered and of no group"
+                f"BSSID {network.bssid}: an ad hoc cell needs a locally administered unicast address, such as "
+                "02:ca:fe:00:00:01"
             )
     for address in network.addresses:
         try:
@@ -170,10 +170,10 @@ def frequency(network: Network, radio: Phy, domain: str) -> int:
     """MHz of the network's channel. Raises WirelessError when the radio or the regulatory domain forbids it, or
     the radio lacks the mode."""
     if MODES[network.mode] not in radio.modes:
-        can = ", ".join(sorted(radio.modes)) or "not said"
+        can = ", ".join(sorted(radio.modes)) or "not reported"
         raise WirelessError(
-            f"this radio's driver knows no {MODES[network.mode]} mode (it knows: {can}); "
-            "use another radio, for example a USB one"
+            f"this radio's driver does not support {MODES[network.mode]} mode (it supports: {can}); use another "
+            "radio, for example a USB one"
         )
     found = [c for c in radio.channels if c.number == network.channel]
     usable = ", ".join(str(c.number) for c in radio.channels if not c.forbidden) or "none"
@@ -183,8 +183,8 @@ def frequency(network: Network, radio: Phy, domain: str) -> int:
         if not channel.forbidden:
             return channel.frequency
     raise WirelessError(
-        f"channel {network.channel} is forbidden in the regulatory domain {domain}: "
-        f"{found[0].forbidden}; allowed here are {usable}, or set your country with --country"
+        f"channel {network.channel} is forbidden in the regulatory domain {domain}: {found[0].forbidden}; use one of "
+        f"{usable}, or set your country with --country"
     )
 
 
@@ -203,18 +203,18 @@ def manager(
     name = interface.name
     states = dict(line.rsplit(":", 1) for line in nmcli.splitlines() if ":" in line)
     if states.get(name, "unmanaged") not in ("unmanaged", "unavailable"):
-        return f"NetworkManager manages {name}; take it away from it: nmcli device set {name} managed no"
+        return f"NetworkManager manages {name}; release it: nmcli device set {name} managed no"
     for words in supplicants:
         given = [then if word == "-i" else word[2:] for word, then in pairwise([*words, ""]) if word[:2] == "-i"]
         if name in given:
             return (
-                f"wpa_supplicant holds {name}; end it: systemctl disable --now wpa_supplicant@{name} "
-                "wpa_supplicant (or kill it, where something else started it)"
+                f"wpa_supplicant holds {name}; stop it: systemctl disable --now wpa_supplicant@{name} wpa_supplicant "
+                "(or kill it, if something else started it)"
             )
     p2p = any(i.phy == interface.phy and i.type == "P2P-device" for i in found)
     if supplicants and (name in sockets or f"p2p-dev-{name}" in sockets or p2p):
         what = f"a P2P device on the radio of {name}" if p2p or name not in sockets else name
-        return f"wpa_supplicant holds {what}, and the radio stays busy; end it: systemctl disable --now wpa_supplicant"
+        return f"wpa_supplicant holds {what}, and the radio stays busy; stop it: systemctl disable --now wpa_supplicant"
     return None
 
 
@@ -233,7 +233,7 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
     if not any(":" not in address for address in addresses):
         addresses.append(link_local(interface.address))
     steps = [
-        Step(("ip", "link", "set", "dev", dev, "down"), "leave what it is in"),
+        Step(("ip", "link", "set", "dev", dev, "down"), "leave the current network"),
         Step(("ip", "address", "flush", "dev", dev), "and the addresses of that"),
         Step(("iw", "dev", dev, "set", "type", type_), f"{MODES[network.mode]} mode"),
         Step(("ip", "link", "set", "dev", dev, "addrgenmode", "eui64"), "an IPv6 link-local address by itself", True),
@@ -286,7 +286,7 @@ def explain(step: Step, said: str) -> str:
     if "RF-kill" in said or "-132" in said:
         cure = "the radio is blocked: `rfkill unblock wifi`; Raspberry Pi OS blocks it until a country is set"
     elif "(-16)" in said or "busy" in said.lower():
-        cure = "something else holds the radio, wpa_supplicant perhaps: `pgrep -a wpa_supplicant`, and end it"
+        cure = "something else holds the radio, wpa_supplicant perhaps: `pgrep -a wpa_supplicant`, and stop it"
     elif "(-95)" in said or "not supported" in said.lower():
         cure = "its driver cannot do that; use another radio, for example a USB one"
     return f"`{command}` failed ({said}); {cure}"

@@ -140,7 +140,7 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
     (folder / "near.py").write_text((folder / "near.py").read_text().replace("FARTHEST = 3", "FARTHEST = 1"))
     said = refused(roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two"))
     assert (
-        "parts.near: found the SHA-256" in said and "near.py begins with" in said and "the run's folder parts" in said
+        "parts.near: found the SHA-256" in said and "near.py begins with" in said and "the run's parts folder" in said
     )
     assert "had the SHA-256" in refused(
         roamcast(folder, "replay", "one/journals/3.journal", "--check", "one/nodes/3.jsonl")
@@ -179,7 +179,7 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
         (
             ('{"strategy"', '{"tree"'),
             "near.py",
-            'near.py: found \'tree\' in PARTS; from outside come "strategy" or "reconcile"',
+            'near.py: found \'tree\' in PARTS; an outside part can be a "strategy" or "reconcile"',
         ),
         (('"near":', '"flood":'), "near.py", "near.py: flood: a node.strategy has that name already; give it another"),
         (
@@ -219,7 +219,7 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
         (
             ("from node.routing.forwarding", "from node.broker import Broker\nfrom node.routing.forwarding"),
             "near.py",
-            "imports what is made of the parts themselves",
+            "imports a module that is itself built from the parts",
         ),
     ],
 )

@@ -1,10 +1,10 @@
-"""Captures as tables: pcap and pcapng files of any origin, one row a frame, our datagrams read by node/schema/.
+"""Captures as tables: one row per frame of any pcap or pcapng file, with our datagrams decoded using node/schema/.
 
-`capture` finds the packets in the bytes of a file, `layers` what the air and the network said around them, `datagrams`
-our messages; `table` puts them into columns. `source` is the Spark data source `pcap`, `store` what `roamcast ingest`
-writes. What frames tell is one Spark job, `job`, of three steps: `flat` (by frame; `air` is how long one takes),
-`senders` and `reached` (by event). `walk` puts together what frames alone tell, `agree` where they and the records of a
-run contradict each other; `show` prints.
+`capture` finds the packets in a file, `layers` decodes their radio and network headers, `datagrams` decodes our
+messages, and `table` puts them into columns. `source` is the Spark data source `pcap`; `store` holds the output of
+`roamcast ingest`. One Spark job, `job`, analyses the frames in three steps: `flat` (per frame; `air` computes airtime),
+`senders` and `reached` (per event). `walk` collects the findings from frames alone, `agree` finds conflicts between
+frames and a run's records, and `show` prints the results.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ def _load(_: int) -> None:
 def ingest(
     paths: Sequence[Path], version: str, master: str | None = None, say: Say = lambda sentence: None
 ) -> Iterator[str]:
-    """Bring the tables of runs up to date; a sentence for each. All paths are checked before the first is read.
+    """Update the runs' tables, with a status sentence for each. All paths are checked before any is read.
 
-    `version`: of this Roamcast. Raises AnalysisError.
+    `version` is this Roamcast's version. Raises AnalysisError.
     """
     from analysis import machine
     from analysis import run as runs
@@ -66,8 +66,10 @@ def tell(
     master: str | None = None,
     say: Say = lambda sentence: None,
 ) -> Iterator[str]:
-    """What captures and the captures of runs tell, as text. `out`: a new folder for the tables. Raises
-    AnalysisError."""
+    """Analyse captures, or the captures in runs, and report the findings as text.
+
+    `out` is a new folder for the tables. Raises AnalysisError.
+    """
     from analysis import machine
     from analysis.frames import show, store
     from analysis.session import begin, check_master, reaching

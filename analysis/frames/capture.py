@@ -243,15 +243,13 @@ class _Reader:
                     None,
                     None,
                     b"",
-                    "record: leads into the middle of the packets behind it",
+                    "record: leads into the middle of the packets after it",
                 )
                 return
             if found is not None:
                 yield found
         if self._damaged:
-            yield Packet(
-                self._offset, 0, None, None, None, b"", "gzip: damaged or cut here; what came after is missing"
-            )
+            yield Packet(self._offset, 0, None, None, None, b"", "gzip: damaged or cut here; the rest is missing")
 
     def _bad(self, why: str, least: int = 1) -> Packet:
         """What is no packet, up to where packets begin again."""
@@ -271,11 +269,11 @@ class _Reader:
         data, at, part = self._data, self._at, self._part
         left = len(data) - at
         if left < RECORD:
-            return self._bad(f"cut: the file ends in the header of a packet, {left} bytes behind its beginning", left)
+            return self._bad(f"cut: the file ends in the header of a packet, {left} bytes after its start", left)
         seconds, fraction, kept, length = struct.unpack_from(part.order + "IIII", data, at)
         face = part.interfaces[0]
         if fraction >= face.units or kept > LARGEST:
-            return self._bad("record: its header makes no sense")
+            return self._bad("record: its header is invalid")
         size = RECORD + kept
         usual = 0 < kept == (min(length, face.snap) if face.snap else length)
         jumps = self._before is not None and abs(seconds - self._before) > CLOSE
@@ -302,7 +300,7 @@ class _Reader:
         """A packet that says to be longer than what is left of the file: the last one was cut, or it lies."""
         face, data, at = part.interfaces[0], self._data, self._at
         if _resumes(part, data, at + 1, True, seconds) is not None:
-            return self._bad("record: says to be longer than the rest of the file")
+            return self._bad("record: claims to be longer than the rest of the file")
         packet = Packet(
             self._offset,
             left,
@@ -327,7 +325,7 @@ class _Reader:
             return (
                 self._bad("cut: the file ends within this block", left)
                 if cut and self._ended
-                else self._bad("block: its two lengths differ or make no sense")
+                else self._bad("block: its two lengths differ or are invalid")
             )
         kind, size = block
         offset = self._offset
@@ -337,7 +335,7 @@ class _Reader:
         before = len(self._part.interfaces)
         self._part = _described(self._part, data, at, kind, size)
         if kind == INTERFACE and len(self._part.interfaces) == before:
-            return Packet(offset, size, None, None, None, b"", "block: a description of an interface that is too short")
+            return Packet(offset, size, None, None, None, b"", "block: an interface description is too short")
         if kind not in _BLOCKS:
             return Packet(offset, size, None, None, None, b"", f"block: of the unknown type {kind:#x}")
         return None

@@ -79,9 +79,9 @@ def _messages(body: bytes, size: int) -> list[Message]:
     try:
         found = canonical.loads(body, HEADER.max_depth)
     except canonical.NotCbor:
-        raise Malformed("cbor: none that is allowed") from None
+        raise Malformed("cbor: invalid or not allowed") from None
     except canonical.NotCanonical:
-        raise Malformed("noncanonical: not in the one form that is allowed") from None
+        raise Malformed("noncanonical: not in canonical form") from None
     if not isinstance(found, list) or not found:
         raise Malformed("message: none in the datagram")
     lengths = [len(cbor2.dumps(value)) for value in found[1:]]
@@ -101,7 +101,7 @@ def _message(value: Any, size: int) -> Message:
 
 def _checked(value: Any) -> tuple[schema.MessageSchema, list[Any]]:
     if not isinstance(value, list) or not value or type(value[0]) is not int or value[0] not in _codes():
-        raise Malformed("message: not one of the schema")
+        raise Malformed("message: not in the schema")
     table, checks = _codes()[value[0]]
     if len(value) != len(checks) + 1:
         raise Malformed(f"message: {table.name} has {len(checks)} fields, found {len(value) - 1}")

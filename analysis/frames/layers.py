@@ -104,7 +104,7 @@ def read(link: int | None, length: int, data: bytes) -> Layers:
 
 def _need(data: bytes, size: int, what: str) -> None:
     if len(data) < size:
-        raise _Short(f"{what}: {len(data)} bytes, and its header has {size}")
+        raise _Short(f"{what}: {len(data)} bytes, but its header needs {size}")
 
 
 def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int]:
@@ -112,11 +112,11 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int]:
     _need(data, 8, "radiotap")
     size, present = struct.unpack_from("<HI", data, 2)
     if data[0] != 0 or not 8 <= size <= len(data):
-        raise _Short("radiotap: its version or its length makes no sense")
+        raise _Short("radiotap: invalid version or length")
     at, word = 8, present
     while word & 1 << 31:
         if at + 4 > size:
-            raise _Short("radiotap: its fields lead out of it")
+            raise _Short("radiotap: its fields extend past its end")
         (word,) = struct.unpack_from("<I", data, at)
         at += 4
     flags = 0
@@ -125,7 +125,7 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int]:
             continue
         at += -at % alignment
         if at + width > size:
-            raise _Short("radiotap: its fields lead out of it")
+            raise _Short("radiotap: its fields extend past its end")
         if bit == FLAGS:
             flags = data[at]
         elif bit == RATE:
@@ -207,7 +207,7 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
     else:
         return
     if not good or whole > length:
-        raise _Short("ip: its version or its length makes no sense")
+        raise _Short("ip: invalid version or length")
     if protocol == UDP and not later:
         _datagram(found, whole - head, data[head:whole])
 

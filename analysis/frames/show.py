@@ -71,7 +71,7 @@ def divided(paths: Sequence[Path]) -> tuple[list[Run], list[Path]]:
         name = path.name.partition(".")[0]
         if name in captures:
             raise AnalysisError(
-                f"{path} and {captures[name]} have one name, by which the tables tell captures apart; rename one"
+                f"{path} and {captures[name]} have the same name, but the tables identify captures by name; rename one"
             )
         captures[name] = path
     return found, list(captures.values())
@@ -95,7 +95,7 @@ def places(out: Path | None, runs: Sequence[Run], captures: Sequence[Path]) -> l
         name = run.path.resolve().name
         if out is not None and name in found:
             raise AnalysisError(
-                f"{run.path} and {found[name]} have one name, by which --out keeps their tables apart; rename one"
+                f"{run.path} and {found[name]} have the same name, but --out stores their tables by name; rename one"
             )
         found[name] = run.path
     if out is not None and (out.exists() or out.is_symlink()):
@@ -201,8 +201,8 @@ def _merged(told: Mapping[str, pa.Table], ask: Asked) -> list[str]:
     """Notes on captures that were merged from several, or are in the file twice."""
     least, share = LEAST_AGAIN
     return [
-        f"{name} has {again:,} of its {datagrams:,} datagrams again, though no radio sent them again, as in a "
-        "merge of several captures: frames, messages and airtime count them each time; give the captures one by one"
+        f"{name} repeats {again:,} of its {datagrams:,} datagrams although no radio retransmitted them, as happens "
+        "in merged captures: frames, messages and airtime count every copy; give the captures one by one"
         for name, datagrams, again in doubled(told, ask)
         if again >= max(least, share * datagrams)
     ][:MOST]
@@ -252,7 +252,8 @@ def _is_rate(value: object) -> bool:
 
 def _numbered(captures: Sequence[Path]) -> list[str]:
     return [
-        f'{path}: given without its run, so it is taken for a sniffer\'s, which the tables call "capture {name}"'
+        f"{path}: given without its run, so it is treated as a sniffer's capture, which the tables call \"capture "
+        f'{name}"'
         for path in captures
         if NUMBER.fullmatch(name := path.name.partition(".")[0])
     ]

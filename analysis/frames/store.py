@@ -45,21 +45,21 @@ def check(runs: Sequence[Run], version: str) -> list[str]:
     for run in runs:
         if not run.manifest:
             raise AnalysisError(
-                f"{run.path}: has no manifest.json that can be read, so nobody knows what its files "
-                "belong to; wait for the run's end, or run it again"
+                f"{run.path}: has no readable manifest.json, so its files cannot be attributed to a run; wait for "
+                "the run to end, or run it again"
             )
         name = (run.name, run.world, run.seed, str(run.manifest.get("started")))
         if name in ids:
             raise AnalysisError(
-                f"{run.path} and {ids[name].path} are one run ({run.name}, {run.world}, seed "
-                f"{run.seed}, started {name[3]}); give it once"
+                f"{run.path} and {ids[name].path} are the same run ({run.name}, {run.world}, seed {run.seed}, "
+                f"started {name[3]}); give it once"
             )
         ids[name] = run
         theirs = run.manifest.get("roamcast")
         if theirs is not None and theirs != version:
             notes.append(
-                f"{run.path}: was recorded by version {str(theirs)[:40]} of Roamcast, and this is {version}: "
-                "what only one of the two knows is missing or named in notes"
+                f"{run.path}: was recorded by version {str(theirs)[:40]} of Roamcast, and this is {version}: data "
+                "that only one version supports is missing or listed in the notes"
             )
     return notes
 

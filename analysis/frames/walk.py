@@ -42,7 +42,10 @@ def notes() -> list[str]:
     """What the schema of this version does not tell."""
     return [
         f"the schema has no {BEACON}.{field}: {what} is unknown"
-        for field, what in ((HEARD, "whom nodes hear by their own word"), (SEQUENCE, "how many beacons were lost"))
+        for field, what in (
+            (HEARD, "which neighbors the nodes report hearing"),
+            (SEQUENCE, "how many beacons were lost"),
+        )
         if not has(BEACON, field)
     ]
 

@@ -121,7 +121,7 @@
     const loss = run.loss;
     card.classList.toggle("chosen", Boolean(loss));
     card.replaceChildren(...(loss ? told(loss) : [element("p", data.losses.length
-      ? "Choose a mark on the time line to see the way of what was lost, and where it ended." : "No event was lost.", "hint")]));
+      ? "Choose a mark on the timeline to see a lost event's route and where it ended." : "No event was lost.", "hint")]));
   }
 
   function told(loss) {
@@ -129,7 +129,7 @@
     const [what, says] = data.reasons[reason];
     const facts = element("dl");
     for (const [key, value] of [["event", title], ["published", `${seconds(t)}, at ${name(source)}`], ["wanted by", `${client} at ${name(node)}`],
-      ["it came", late < 0 ? "never" : `${tiny(late)} after its publication`], ["evidence", data.details[detail]]])
+      ["arrived", late < 0 ? "never" : `${tiny(late)} after its publication`], ["evidence", data.details[detail]]])
       facts.append(element("dt", key), element("dd", value));
     const head = element("p", `loss ${many(data.losses.indexOf(loss) + 1)} of ${many(data.losses.length)}`
       + (data.lost > data.losses.length ? ` that are marked, ${many(data.lost)} in all` : ""), "hint");
@@ -140,10 +140,10 @@
   function way(loss) {
     const [, , , , , , near, far, path] = loss, line = element("p", undefined, "way");
     if (!path) {
-      line.append(data.treeless ? "There is no tree: events are broadcast." : "No way through the tree led there when it was published.");
+      line.append(data.treeless ? "There is no tree: events are broadcast." : "The tree had no route to the subscriber at publication.");
       return line;
     }
-    line.append(element("span", "way through the tree: ", "hint"));
+    line.append(element("span", "route through the tree: ", "hint"));
     path.forEach((host, k) => {
       const broken = k > 0 && path[k - 1] === near && host === far;
       if (k) line.append(element("span", broken ? " ✕ " : " → ", broken ? "broken" : ""));
@@ -168,7 +168,7 @@
       const slow = element("button", "Play it slowly");
       slow.type = "button";
       slow.disabled = !hops.length && !came.length;
-      if (slow.disabled) slow.title = "No host sent it on";
+      if (slow.disabled) slow.title = "No host forwarded it";
       slow.addEventListener("click", () => {  // in some five seconds
         const wanted = Math.max(last, 10) / 1e4 / 5;
         usual ??= run.speed;

@@ -125,8 +125,8 @@ def _no_user_namespaces(user: int, error: OSError) -> str:
     why = "none are left or allowed" if error.errno == errno.ENOSPC else error.strerror
     if user == 0:
         return (
-            "root lacks root's rights here, as in a container, and cannot create user namespaces either "
-            f"({why}); grant the capability SYS_ADMIN, or use --world sim"
+            f"root lacks full privileges here, as in a container, and cannot create user namespaces either ({why}); "
+            "grant the capability SYS_ADMIN, or use --world sim"
         )
     return (
         "an ordinary user needs user namespaces for this world, and this system refuses them "

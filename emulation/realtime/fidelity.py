@@ -158,8 +158,8 @@ def _by_itself(part: Part, limits: Limits) -> list[str]:
     """What is wrong with one process, whatever the others did."""
     if part.tally.worst > limits.stall:
         return [
-            f"{part.name} stood still for {part.tally.worst:.2f} s from {part.tally.worst_from:.1f} s on, "
-            f"more than run.fidelity.stall = {limits.stall:g} s"
+            f"{part.name} stalled for {part.tally.worst:.2f} s from {part.tally.worst_from:.1f} s on, more than "
+            f"run.fidelity.stall = {limits.stall:g} s"
         ]
     found = lateness([part.tally])
     if part.host and found["samples"] >= ENOUGH and found["p99"] > limits.host:

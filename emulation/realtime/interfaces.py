@@ -198,7 +198,7 @@ class Interfaces:
             )
         else:
             self._say(
-                host, f"{name} got the Ethernet address {named} at {self._at()}, and was reached by it from then on"
+                host, f"{name} got the Ethernet address {named} at {self._at()}, and was reachable at it from then on"
             )
         self._tell(host, "station", "host_interface", address=named, state="up" if link.up else "down")
         if self._plan.neighbors:

@@ -333,8 +333,8 @@ def clocks_said(before: tuple[float, float], after: tuple[float, float], devices
         )
     if abs(step) > STEP:
         said.append(
-            f"the machine's wall clock was set by {step:+.1f} s during the run; the records do not depend "
-            "on it, but times that other programs noted do"
+            f"the machine's wall clock was changed by {step:+.1f} s during the run; the records do not depend on it, "
+            "but times that other programs noted do"
         )
     return said
 

@@ -1,5 +1,4 @@
-"""Many runs of one simulator, asked for by lines of JSON: `--batch` of `roamcast run` and `roamcast reproduce
-overlay`."""
+"""Many runs of one simulator from JSON Lines: `--batch` of `roamcast run` and `roamcast reproduce overlay`."""
 
 from __future__ import annotations
 
@@ -25,10 +24,12 @@ def batch(
     say: Callable[[str], None] = lambda note: None,
     at_once: int | None = None,
 ) -> int:
-    """Do the run of each line, a JSON object {"key": file stem, "parameters": {...}}, and write out/KEY.json; prints a
-    line
-    `ended KEY` for each. A run that fails leaves {"failed": why}; `say` hears each note on a scenario once. Returns how
-    many failed. All lines are read first: OverlayError for one that will not do, and nothing has been run."""
+    """Execute one run per line, a JSON object {"key": file stem, "parameters": {...}}, and write out/KEY.json.
+
+    Prints `ended KEY` for each run and returns the number that failed. A failed run writes {"failed": why}. `say`
+    receives each scenario note once. All lines are read first, so an invalid one raises OverlayError before any run
+    starts.
+    """
     todo = [{"key": key, "parameters": values} for key, values in _read(lines).items()]
     failed, noted = 0, set[str]()
 
@@ -67,8 +68,8 @@ def _read(lines: Iterable[str]) -> dict[str, dict[str, Any]]:
                 raise OverlayError(f"line {number}: not a JSON object with key and parameters: {line[:60]!r}") from None
             if more := [name for name in given if name not in ("key", "parameters")]:
                 raise OverlayError(
-                    f"line {number}: found {more[0][:60]!r} beside key and parameters; put what a run "
-                    "takes into parameters"
+                    f"line {number}: found {more[0][:60]!r} besides key and parameters; put the run's settings into "
+                    "parameters"
                 )
             if not isinstance(key, str) or not _KEY.fullmatch(key):
                 raise OverlayError(

@@ -30,8 +30,8 @@ def alone(out: Path, kind: str, name: str, lost: str) -> Iterator[Path]:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             raise AnalysisError(
-                f"{out}: another `roamcast {'sweep' if kind == 'study' else 'reproduce'}` works there; "
-                "wait until it ends, or give another --out"
+                f"{out}: another `roamcast {'sweep' if kind == 'study' else 'reproduce'}` is using it; wait until it "
+                "ends, or give another --out"
             ) from None
         except OSError:  # a file system that has no locks
             pass

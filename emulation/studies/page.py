@@ -19,13 +19,13 @@ _STYLE = Path(analysis.__file__).resolve().parent / "templates" / "report.css"  
 RULES = {
     "uniform": "any link that reconnects, equally likely",
     "shared": "any link that shares an old end with it, equally likely",
-    "seeker": "one that an old end, equally likely, finds on the other side",
-    "any_two": "any link between any two parts that there are, equally likely",
-    "end_any": "one that an old end, equally likely, finds in any other part that there is",
+    "seeker": "one that a random old end finds on the other side",
+    "any_two": "any link between any two parts, equally likely",
+    "end_any": "one that a random old end finds in any other part",
 }
 MEMORIES = {
-    "none": "nobody remembers what neighbors were told, as in the paper's figures",
-    "told": "what neighbors were told is remembered, and only differences are sent",
+    "none": "subscriptions sent to neighbors are not remembered, as in the paper's figures",
+    "told": "subscriptions sent to neighbors are remembered, and only differences are sent",
 }
 
 

@@ -42,8 +42,8 @@ def command(given: dict[str, Any]) -> str:
     asked = [name for key, name in ASKED_BY.items() if key in given]
     if len(asked) != 1:
         raise ValueError(
-            f"the parameters of a run: found {', '.join(map(repr, given))[:200] or 'none'}; one of "
-            f"{', '.join(ASKED_BY)} must be among them, and no two, for it says what does the run"
+            f"the parameters of a run: found {', '.join(map(repr, given))[:200] or 'none'}; exactly one of "
+            f"{', '.join(ASKED_BY)} must be among them, because it selects the simulator"
         )
     return asked[0]
 

@@ -61,13 +61,13 @@ def notes(study: Study) -> list[str]:
     for setting in study.settings:
         if setting.scenario.run.world != "sim":
             raise StudyError(
-                f'{study.path}: run.world: found "{setting.scenario.run.world}"; a sweep simulates, give "sim"'
+                f'{study.path}: run.world: found "{setting.scenario.run.world}"; a sweep only simulates, so give "sim"'
             )
         runner.check(setting.scenario)
     if study.stop is not None and study.stop.metric not in BY_KEY:
         near = difflib.get_close_matches(study.stop.metric, BY_KEY, 1)
         raise StudyError(
-            f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is no metric; "
+            f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is not a metric; "
             + (f'did you mean "{near[0]}"?' if near else "docs/analysis.md lists them by their keys")
         )
     return [
@@ -85,13 +85,12 @@ def _wide(study: Study) -> Iterator[str]:
     if metric.form == "share" and half >= WIDEST:
         yield (
             f"stop.half_width: {half:g} for a share, from 0 to 1, so the sweep ends after {study.stop.least} seeds "
-            "whatever they say; expected a share, not %"
+            "regardless of the results; expected a share, not %"
         )
     elif metric.form == "seconds" and metric.section == "Latency" and half >= WIDEST * longest:
         yield (
             f"stop.half_width: {half:g} s, and no latency exceeds run.deadline = {longest:g} s, so the sweep ends "
-            f"after {study.stop.least} seeds whatever they "
-            "say; expected s, not ms"
+            f"after {study.stop.least} seeds regardless of the results; expected s, not ms"
         )
 
 
@@ -158,9 +157,8 @@ class _Sweep:
         there = {path.stem for path in self._folder.glob("*.json")}
         if there and not any(one.key in there for one in self._plan(self._study.seeds)):
             raise AnalysisError(
-                f"{self._out}: holds the results of {len(there)} runs, and none is a run of this "
-                "study: they are another's, or its scenario was changed; give another --out, or remove "
-                "the folder"
+                f"{self._out}: holds the results of {len(there)} runs, but none belongs to this study: they come "
+                "from another one, or the scenario was changed; give another --out, or remove the folder"
             )
 
     def _do(self, planned: list[Planned]) -> None:

@@ -3,7 +3,7 @@
 agrees      a number within 10% of ours (5 points where it is a percentage), or within our 95% interval where
             that is no wider than `close`; an order or an inequality that our means have
 close       a number within 25% of ours (10 points)
-unsure      a number within our interval, which is wider than that; an order against which only means speak whose
+unsure      a number within our interval, which is wider than that; an order contradicted only by means whose
             intervals overlap: too few seeds
 differs     anything else
 unmeasured  the runs for it are not there

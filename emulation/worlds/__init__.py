@@ -1,6 +1,6 @@
-"""The worlds in which nodes run, a folder each, and the table of them by name.
+"""The worlds in which nodes run, one folder each, and a table of them by name.
 
-A world is loaded when it is asked for: the simulator needs nothing of Linux.
+Worlds are loaded on demand, so the simulator does not depend on Linux.
 """
 
 from __future__ import annotations

@@ -242,7 +242,7 @@ class Filter:
         return [constraint.as_record() for constraint in self.constraints]
 
     def __setattr__(self, name: str, value: object = None) -> None:
-        raise AttributeError("a filter does not change; make another")
+        raise AttributeError("a filter is immutable; create a new one")
 
     __delattr__ = __setattr__
 

@@ -1,25 +1,24 @@
-"""What a reconciliation protocol is: it hears the tree's notices and steers the routing.
+"""The interface of a reconciliation protocol: it receives the tree's notices and controls the routing.
 
-cugola-frey-murphy-picco-dynamic-topology, sections III-B and IV. Subscription forwarding is
-wanted against told (routing/forwarding.py): for each link what should be told is a function of
-the table. A protocol changes only what is held back on a new link and how long the entries of a
-lost link stay; it never touches the hops of local clients.
+cugola-frey-murphy-picco-dynamic-topology, sections III-B and IV. Subscription forwarding compares the filters that each
+link should have with those already sent (routing/forwarding.py); the former are a function of the table. A protocol
+changes only which filters are held back on a new link and how long the entries of a lost link stay; it never touches
+the hops of local clients.
 
-A protocol is one file beside its pseudo-code, a class without a base: strawman, timed, notified, informed, path.
-What several of them do is a noun in a file of its own, which each of them has, and hands what is to be called when
-something comes of it:
+Each protocol is a class without a base class, in one file with its pseudo-code: strawman, timed, notified, informed,
+path. Shared behavior is in helper classes, one per file. A protocol owns its helpers and passes them callbacks:
 
-    pending      unsubscriptions of lost links that wait                 timed, notified, informed, path
-    flush        FLUSH, behind the subscriptions of a new link           notified, informed, path
-    old_end      what the end of a lost link tells of it: ACTIVATE       informed, path
-    new_end      a link that is told nothing before ACTIVATE, and        informed, path
-                 not all before T_s; has `words`, an ACTIVATE in parts
+    pending      deferred unsubscriptions for lost links                 timed, notified, informed, path
+    flush        FLUSH, sent after a new link's subscriptions            notified, informed, path
+    old_end      ACTIVATE, as sent by the endpoint of a lost link        informed, path
+    new_end      holds back all filters until ACTIVATE, and some         informed, path
+                 until T_s; uses `words` for multipart ACTIVATEs
     reservation  a broker's turn in one reconfiguration path             path
 
-All that they keep is keyed by the lost link's incarnation (`rid`) or by the new link's, and dies with it, so the same
-neighbor back within a timer is another matter altogether.
+All their state is keyed by the lost link's incarnation (`rid`) or by the new link's, and is discarded with it. A
+neighbor that returns before a timer expires is therefore treated as a separate case.
 
-What a protocol calls are its `Surroundings`, and nothing else.
+A protocol calls only its `Surroundings`.
 """
 
 from __future__ import annotations
@@ -41,17 +40,17 @@ ANNOUNCED = 64  # links that are to open
 
 
 class Replacement(NamedTuple):
-    """What a link that is about to open stands for."""
+    """The reconfiguration that a link about to open belongs to."""
 
     rid: LinkId
     path: Path | None
 
 
 class Everything:
-    """Holds every filter, also those yet to come."""
+    """Contains every filter, including future ones."""
 
     def __init__(self, local: bool) -> None:
-        """`local`: also those of local clients."""
+        """With `local`, it also contains the filters of local clients."""
         self.local = local
 
     def __contains__(self, key: FilterHash) -> bool:
@@ -63,18 +62,18 @@ OTHERS = Everything(local=False)
 
 
 class Links(Protocol):
-    """What every routing does with links (node/routing/strategy.py): figure 2's two operations."""
+    """The link operations of every routing strategy (node/routing/strategy.py): the two in figure 2."""
 
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
-        """A link opened: tell it all that is wanted, except the filters `held` back until `release`."""
+        """A link opened: send it all needed filters, except those `held` back until `release`."""
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
-        """A link closed: its filters leave the table. With `keep`, what was told to others because of them is not
-        withdrawn before `let_go`."""
+        """A link closed: remove its filters from the table. With `keep`, the subscriptions forwarded to other links
+        because of them are not withdrawn until `let_go`."""
 
 
 class Routing(Links, Protocol):
-    """What subscription forwarding does for reconcilers besides; node/routing/forwarding.py says what each means."""
+    """Further operations that subscription forwarding offers reconcilers; see node/routing/forwarding.py."""
 
     @property
     def links(self) -> Mapping[LinkId, object]: ...
@@ -104,7 +103,7 @@ R_co = TypeVar("R_co", bound=Links, covariant=True)
 
 
 class Surroundings(NamedTuple, Generic[R_co]):
-    """What a protocol may call. The table is the routing's: a protocol reads it."""
+    """The collaborators that a protocol may call. The routing owns the table; a protocol only reads it."""
 
     station: Host
     channels: Channels
@@ -120,16 +119,18 @@ class Reconciler(Protocol):
     def lost(self, link: LinkId) -> None: ...
     def gained(self, link: LinkId) -> None: ...
     def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
-        """Link `new` takes the place of `lost`. `role` of this node: old_near (it seeks), old_far, new_near,
-        new_far, on_path; one call for each of several. After `lost` at the old ends, before `gained` at the
-        new ones."""
+        """Link `new` replaces `lost`.
+
+        `role` is this node's role: old_near (the seeker), old_far, new_near, new_far or on_path. A node with several
+        roles gets one call for each. Called after `lost` at the old ends, and before `gained` at the new ends.
+        """
 
     def abandoned(self, rid: LinkId) -> None:
-        """No link will take the place of this one."""
+        """This link will not be replaced."""
 
 
 def crossing(path: Path, new: LinkId) -> int | None:
-    """Where the path goes over the new link: index of the near new end; None if it does not."""
+    """The index of the near new end, where the path crosses the new link; None if it does not cross it."""
     for at in range(len(path) - 1):
         if {path[at], path[at + 1]} == {new.low, new.high}:
             return at

@@ -1,9 +1,9 @@
-"""Deferred unsubscriptions: lost links whose entries wait until something, or a timer, has them processed.
+"""Deferred unsubscriptions: lost links whose entries wait until the protocol or a timer processes them.
 
 cugola-frey-murphy-picco-dynamic-topology, section IV-A.1 and figure 7; numbers in brackets are the figure's. The
-entries of a lost link leave the table at once and wait here as figure 7's `pending`. So they are not told to a new
-link that shares this dispatcher, and do not count when others subscribe or unsubscribe meanwhile. A timer touches
-only the entries of the link that was lost, never those of a newer link to the same neighbor.
+entries of a lost link leave the table at once and wait here as figure 7's `pending`. So they are not sent over a new
+link that shares this dispatcher, and do not count when others subscribe or unsubscribe meanwhile. A timer touches only
+the entries of the link that was lost, never those of a newer link to the same neighbor.
 """
 
 from __future__ import annotations
@@ -37,9 +37,10 @@ class Pending:
         return len(self._lost)
 
     def defer(self, link: LinkId, wait: float, leaf_too: bool = False) -> None:
-        """manageBrokenLink(n, rId): move the link's entries from the table to here, for so long.
+        """manageBrokenLink(n, rId): move the link's entries from the table to here, for the given time.
 
-        A leaf dispatcher has nobody to send unsubscriptions to, and nothing to defer."""
+        A leaf dispatcher has nobody to send unsubscriptions to, and nothing to defer.
+        """
         leaf = all(other == link for other in self._routing.links)
         self._routing.remove_link(link, keep=leaf_too or not leaf)
         kept = len(self._routing.kept(link))
@@ -51,7 +52,7 @@ class Pending:
         self._lost[link] = Lost(self._env.now(), self._start(link, wait))  # [1]
 
     def restart(self, rid: LinkId, wait: float) -> None:
-        """Let this time, counted from the loss, run in place of another."""
+        """Replace the running timer with this delay, counted from the loss."""
         lost = self._lost.get(rid)
         if lost is not None:
             lost.timer.cancel()
@@ -64,7 +65,7 @@ class Pending:
             self._routing.let_go(rid)  # [3]
 
     def take(self, rid: LinkId, cause: str) -> bool:
-        """Whether they waited; they are the caller's to process now."""
+        """Return whether the entries were pending; the caller must now process them."""
         lost = self._lost.pop(rid, None)
         if lost is None:
             return False

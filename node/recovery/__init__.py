@@ -1,17 +1,17 @@
-"""What a recovery is: it keeps events, notices which are missing here, and has them sent again by whoever has them.
+"""The interface of a recovery algorithm: it caches events, detects missing ones, and gets them from other nodes.
 
-costa-epidemic-reliability, sections 4 and 5. Four algorithms behind one interface, a file each beside the
-pseudo-code of figures 2 and 3: push, subscriber_pull, publisher_pull, and combined (at each round one of the two
-pulls). The parts that they share are a noun each: cache, lost, counters, answers, interval, digest.
+costa-epidemic-reliability, sections 4 and 5. There are four algorithms, each in one file with its pseudo-code from
+figures 2 and 3: push, subscriber_pull, publisher_pull, and combined (one of the two pulls in each round). They share
+these helpers: cache, lost, counters, answers, interval, digest.
 
-**What others call** is the Protocol `Recovery`. **What a recovery calls** are its `Surroundings`, and nothing else, so
-that any core that offers them will do. It never sees a datagram, a link's channel or the radio. Radio, simulator and
-the papers' overlay differ in how they carry these messages and lose them, and in nothing else.
+**Interfaces.** Other parts call the Protocol `Recovery`. An algorithm calls only its `Surroundings`, so it works with
+any core that provides them. It never sees a datagram, a link's channel or the radio. The radio, the simulator and the
+papers' overlay differ only in how they carry and lose these messages.
 
-**Where events are tagged.** A pull needs of the publisher what figure 3 needs: a sequence number for each pattern that
-an event matches, and for publisher pull the dispatchers that it has met. Both travel in TAGGED_EVENT, whose first
-fields are those of EVENT, so routing takes either. With push or none an event is a plain EVENT and costs what it did.
-Local clients get plain EVENTs always.
+**Event tags.** As in figure 3, a pull needs the publisher's sequence number for each pattern that an event matches.
+Publisher pull also needs the dispatchers that the event has visited. Both travel in TAGGED_EVENT, whose first fields
+are those of EVENT, so routing accepts either. With push or none, an event is a plain EVENT and costs nothing extra.
+Local clients always get plain EVENTs.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from node.seams import Channels, Host, LateDelivery, LinkMessages, OffTree, Rout
 
 
 class Surroundings(NamedTuple):
-    """What a recovery may call. The table and the memory of events are the routing's: it reads them."""
+    """The collaborators that recovery may call. It only reads the routing's table and memory of events."""
 
     station: Host
     channels: Channels  # gossip and counters, over tree links. May get lost
@@ -42,21 +42,23 @@ class Recovery(Protocol):
     routed_messages: RoutedMessages
 
     def start(self) -> None:
-        """This life begins: gossip rounds run from here on."""
+        """Called when the node starts; begins the gossip rounds."""
 
     def passing(
         self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
-        """An event on its way through this node, once: published here (`arrival` None) or come over a tree link for
-        the first time; `clients` are the local ones that it goes to; `born` is when it was published (s) if it comes
-        late. What to send on in its place (tagged at its source, its route one longer elsewhere), and to whom of them
-        to deliver: nobody if it was recovered before."""
+        """Called once per event, when it is published here (`arrival` is None) or first arrives over a tree link.
+
+        `clients` are its local recipients; `born` is its publication time (s) if it arrives late. Returns the event to
+        forward instead (tagged at its source; elsewhere, with its route extended by one hop) and the clients to deliver
+        it to: none if it was already recovered.
+        """
 
     def told(self, link: LinkId, key: bytes) -> None:
-        """A tree link's entry of the filter of this hash has come into the table."""
+        """The filter with this hash was added to the table for a tree link."""
 
     def withdrawn(self, wanted: Filter) -> None:
-        """A tree link's entry of this filter has left the table (perhaps not the last one)."""
+        """This filter was removed from the table for a tree link; other entries for it may remain."""
 
     def unsubscribed(self, key: bytes) -> None:
-        """No local client wants the filter of this hash any more."""
+        """No local client subscribes to the filter with this hash any more."""

@@ -1,4 +1,4 @@
-"""A client on a device of its own, for programs: the same calls as for a local client, over the device's radio.
+"""A client that runs its own device: the same calls as a local client, over the device's radio.
 
     with RoamingClient("wlan0", id=70) as client:
         client.subscribe('kind = "temp" and value > 30')
@@ -7,8 +7,8 @@
             print(event.attributes)
 
 cugola-murphy-picco-mobile-environment, section 4. It attaches to the broker that it hears best and moves on by itself
-(docs/roaming.md). Nothing here waits for a broker: what is subscribed and published while none is in reach goes
-out when one is. The device runs in a thread of its own over `node.shell.radio`; programs may call from any other.
+(docs/roaming.md). No call waits for a broker: subscriptions and events are queued until one is in range. The device
+runs in its own thread over `node.shell.radio`; programs may call it from any other thread.
 """
 
 from __future__ import annotations
@@ -62,9 +62,12 @@ class RoamingClient:
         state: str | Path | None = None,
         records: str | Path | None = None,
     ) -> None:
-        """`interface`: by name, or the one with this IPv4 `address`. `id`: unique in the network, nodes included;
-        random by default. `config`: the network's, for its beacons and its secret. `state`: a file that keeps epoch and
-        key, so that a restarted program is the same device. `records`: a file for its records (JSON Lines)."""
+        """Select the interface by name (`interface`) or by its IPv4 `address`.
+
+        `id` must be unique among all devices and nodes; it is random by default. `config` is the network's
+        configuration, needed for its beacons and secret. `state` is a file that stores the epoch and key, so that a
+        restarted program is the same device. `records` is a file for the device's records (JSON Lines).
+        """
         if state is not None and id is None:
             raise ClientError("state belongs to one device: give its id, too")
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
@@ -96,16 +99,19 @@ class RoamingClient:
 
     # ---- what programs call -------------------------------------------------------------------------
     def subscribe(self, filter: str) -> str:
-        """Receive events that match `filter`, each once, once the subscription has reached their publishers: it goes to
-        the broker when the device is attached, and from there hop by hop. Returns the filter's normal form."""
+        """Receive each event that matches `filter` once. Returns the filter's normal form.
+
+        Events arrive after the subscription has reached their publishers. It goes to the broker when the device is
+        attached, and spreads from there hop by hop.
+        """
         return str(self._do(lambda: self._device.subscribe(NAME, filter)))
 
     def unsubscribe(self, filter: str) -> None:
         self._do(lambda: self._device.unsubscribe(NAME, filter))
 
     def publish(self, attributes: Mapping[str, object], payload: bytes = b"") -> str:
-        """Publish an event; returns its id. It goes out when a broker serves this device; its record is with the
-        operating system when this returns."""
+        """Publish an event; returns its id. It goes out when a broker serves this device; its record has been passed to
+        the operating system when this returns."""
 
         def published() -> str:
             name = self._device.publish(NAME, attributes, payload)
@@ -115,7 +121,7 @@ class RoamingClient:
         return self._do(published)
 
     def receive(self, timeout: float | None = None) -> Received | None:
-        """The next event, or None if none arrives within `timeout` s (None: wait for ever)."""
+        """The next event, or None if none arrives within `timeout` s (None: wait forever)."""
         deadline = math.inf if timeout is None else time.monotonic() + timeout
         while True:
             left = deadline - time.monotonic()
@@ -143,7 +149,7 @@ class RoamingClient:
                 yield event
 
     def detach(self) -> None:
-        """Announce that the device leaves: its broker keeps what arrives until it attaches again."""
+        """Announce that the device is leaving. Its broker buffers events until the device attaches again."""
         self._do(self._device.move_out)
 
     def attach(self) -> None:
@@ -152,7 +158,7 @@ class RoamingClient:
 
     @property
     def broker(self) -> NodeId | None:
-        """To whom it is attached now; None if to nobody."""
+        """The broker that the device is attached to, or None."""
         return self._do(lambda: self._device.broker)
 
     @property
@@ -161,7 +167,7 @@ class RoamingClient:
         return self._do(lambda: self._device.unsent)
 
     def close(self) -> None:
-        """Leave for good: the broker forgets the device and what waits for it."""
+        """Leave for good: the broker forgets the device and its buffered events."""
         try:
             self._do(self._ending.cancel)
         except ClientError:
@@ -260,5 +266,5 @@ def _identity(node: NodeId, state: Path | None) -> tuple[int, bytes]:
             file.write(os.urandom(KEY_BYTES))
     key = path.read_bytes()
     if len(key) != KEY_BYTES:
-        raise DaemonError(f"{path}: not the key of a device; remove it, and the device is another one from then on")
+        raise DaemonError(f"{path}: not the key of a device; if you remove it, the device gets a new identity")
     return epoch, key

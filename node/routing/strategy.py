@@ -1,8 +1,8 @@
-"""What all routing strategies share: local clients, events seen once, and their way over the next hops.
+"""The base of all routing strategies: local clients, duplicate detection, and forwarding to the next hops.
 
-cugola-murphy-picco-mobile-environment, section 2. A strategy holds the subscription table and decides what
-tree neighbors are told of it and where an event goes. The services that reconcilers ask for
-(node/reconcile/) exist in every strategy; where nothing is told there is nothing to hold back or to keep.
+cugola-murphy-picco-mobile-environment, section 2. A strategy holds the subscription table. It decides which
+subscriptions to send to tree neighbors and where each event goes. Every strategy offers the services that reconcilers
+use (node/reconcile/); one that forwards no subscriptions has nothing to hold back or keep.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ MAX_HOPS = 255  # an event's hop count is a u8
 
 
 class Surroundings(NamedTuple):
-    """What a strategy may call, and what it shares with a recovery: the table and the memory of events."""
+    """The collaborators that a strategy may call. It shares the table and the memory of events with recovery."""
 
     station: Sender
     channels: AcknowledgedChannels
@@ -40,7 +40,7 @@ class Surroundings(NamedTuple):
 
 
 class Strategy:
-    """The routing of one node. A recovery, where there is one, sees each event on its way once."""
+    """One node's routing. Recovery, if enabled, sees each passing event once."""
 
     def __init__(self, around: Surroundings) -> None:
         self._station = around.station
@@ -61,7 +61,7 @@ class Strategy:
         self.hop_messages: HopMessages = {}
 
     def start(self) -> None:
-        """This life begins."""
+        """Called when the node starts."""
 
     # ---- links come and go: what reconcilers ask ------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
@@ -74,15 +74,15 @@ class Strategy:
         """This link, which is about to open, takes the place of one that was lost just now."""
 
     def holds_back(self, link: LinkId) -> bool:
-        """Whether the link has not been told all yet, so that what is sent over it fences nothing."""
+        """Whether filters are still held back from this link, so that a message sent over it cannot act as a fence."""
         return False
 
     def told_links(self) -> list[LinkId]:
-        """Links over which all that is wanted has been told, so that what follows in them fences it."""
+        """The links that have been sent all needed filters, so that any later message acts as a fence for them."""
         return [link for link in self.links if not self.holds_back(link)]
 
     def tree_changed(self) -> None:
-        """This node's parent, depth or leader is another one."""
+        """This node's parent, depth or leader has changed."""
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
@@ -92,16 +92,16 @@ class Strategy:
         self.table.remove(client, key)
 
     def publish(self, event: wire.Event) -> None:
-        """A local client's event. A device sends one again that it does not know to have come: once suffices."""
+        """Publish a local client's event. A device may resend an unconfirmed event; it is published only once."""
         if self._seen.first_time(event.source, event.epoch, event.sequence):
             self._route(event, None)
 
     # ---- the HELLO's digests --------------------------------------------------------------------
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
-        """The part of a neighbor's HELLO that states what it told over its links."""
+        """Handle the digests in a neighbor's HELLO, which summarize the filters that it sent over its links."""
 
     def digests(self) -> list[Digest]:
-        """For the next HELLO: (neighbor, nonce, channel position, digest of what it was told)."""
+        """For the next HELLO: (neighbor, nonce, channel position, digest of the filters sent to it)."""
         return []
 
     # ---- events -----------------------------------------------------------------------------------

@@ -4,7 +4,7 @@ The design, "contracts are data": node/wire.py builds its messages from this, th
 scapy layer and the Wireshark dissector their fields. This is the only part of node that the analysis reads,
 so it needs the standard library only and imports nothing of ours.
 
-A mistake in a file is a SchemaError that names the file, the table and what would do.
+A mistake in a file is a SchemaError that names the file, the table and the expected value.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ FOLDER = Path(__file__).resolve().parent
 
 
 class SchemaError(ValueError):
-    """A schema file says something that cannot be; its text names the file, the place and the cure."""
+    """A schema file is invalid; the message names the file, the location and the fix."""
 
 
 class Type(NamedTuple):
@@ -99,7 +99,7 @@ RECORD_NAMES = {
 
 
 def parse_type(text: str) -> Type:
-    """The type that `text` writes in the notation at the head of messages.toml; ValueError if none."""
+    """Parse a type in the notation described at the top of messages.toml. Raises ValueError if it is invalid."""
     found, rest = _message_type(text.replace(" ", ""))
     if rest:
         raise ValueError(f"`{rest}` is left over")
@@ -149,7 +149,7 @@ def _word(text: str) -> str:
 
 
 def parse_record_type(text: str) -> RecordType:
-    """The type that `text` writes in the notation at the head of records.toml; ValueError if none."""
+    """Parse a type in the notation described at the top of records.toml. Raises ValueError if it is invalid."""
     found, rest = _record_type(text.replace(" ", ""))
     if rest:
         raise ValueError(f"`{rest}` is left over")
@@ -210,7 +210,7 @@ def messages() -> dict[str, MessageSchema]:
 
 
 def messages_from(tables: dict[str, Any]) -> dict[str, MessageSchema]:
-    """The same from the tables themselves; SchemaError if one is wrong or two share a code."""
+    """Like `messages`, but from the given tables; SchemaError if one is wrong or two share a code."""
     found: dict[str, MessageSchema] = {}
     codes: dict[int, str] = {}
     for name, table in tables.items():
@@ -256,7 +256,7 @@ def _message(name: str, table: dict[str, Any]) -> MessageSchema:
 
 @cache
 def records() -> dict[str, RecordSchema]:
-    """All record kinds in the order of records.toml. Every record has t, node and kind besides."""
+    """All record kinds in the order of records.toml. Every record also has t, node and kind."""
     found = {}
     for kind, table in read("records.toml").items():
         fields = {}
@@ -270,7 +270,7 @@ def records() -> dict[str, RecordSchema]:
 
 
 def faults(record: dict[str, Any]) -> list[str]:
-    """What in a record (one decoded line of JSON) is not as records.toml says; empty when all is well."""
+    """The ways in which a record (one decoded line of JSON) violates records.toml; empty if it is valid."""
     kind = record.get("kind")
     schema = records().get(str(kind))
     if schema is None:

@@ -94,7 +94,7 @@ def _choices_from_outside(part: Part) -> Iterator[tuple[str, str, Choice]]:
         )
     for key, table in tables.items():
         if key not in OPEN:
-            raise OutsideError(f"{part.source}: found {key!r} in PARTS; from outside come {_or(OPEN)}")
+            raise OutsideError(f"{part.source}: found {key!r} in PARTS; an outside part can be a {_or(OPEN)}")
         for name, inner in table.items():
             yield key, name, _choice_from_outside(part, f"{part.source}: [{key}.{name}]", name, inner)
 
@@ -102,8 +102,8 @@ def _choices_from_outside(part: Part) -> Iterator[tuple[str, str, Choice]]:
 def _choice_from_outside(part: Part, where: str, name: object, table: object) -> Choice:
     if not isinstance(name, str) or not name.isidentifier() or len(name) > 64 or not isinstance(table, dict):
         raise OutsideError(
-            f"{where}: found {type(table).__name__} under {str(name)[:64]!r}; a name of letters, digits "
-            "and _, and a table"
+            f"{where}: found {type(table).__name__} under {str(name)[:64]!r}; expected a name of letters, digits and "
+            "_, and a table"
         )
     made = table.get("part")
     if not isinstance(made, type):

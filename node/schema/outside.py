@@ -58,8 +58,8 @@ def parts(kind: Kind) -> tuple[Part, ...]:
     """All parts of a kind. Raises OutsideError."""
     if kind in _loading:
         raise OutsideError(
-            f"{kind[1]}: a file imports what is made of the parts themselves, such as the broker; "
-            "import what docs/extending.md names"
+            f"{kind[1]}: a file imports a module that is itself built from the parts, such as the broker; import "
+            "only the modules listed in docs/extending.md"
         )
     _loading.add(kind)
     try:

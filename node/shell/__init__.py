@@ -1,4 +1,4 @@
-"""What a node needs on a real host besides timers: its radio, its files, its boot epoch."""
+"""A node's resources on a real host, besides timers: its radio, its files and its boot epoch."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ class DaemonError(Exception):
 
 
 def say(text: str) -> None:
-    """Print a line for people at the node. If it cannot be written, as on a full disk, the node continues."""
+    """Print a line for the node's operator. If it cannot be written, as on a full disk, the node continues."""
     with contextlib.suppress(OSError):
         print(f"roamcast: {text}", file=sys.stderr, flush=True)

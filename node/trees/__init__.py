@@ -1,11 +1,10 @@
-"""What a tree is to the rest of the node: who our tree neighbors are, and four notices.
+"""The interface of a tree: it determines the node's tree neighbors and issues four notices.
 
-cugola-frey-murphy-picco-dynamic-topology, section III-A (interface between tree maintenance and
-routing), with the incarnations and reconfiguration identifiers of the design. A tree gives the notices
-`lost(link, reason)`, `gained(link)`, `replaced(rid, lost, new, path, role)` and
-`abandoned(rid)`; at every node `lost` comes before `replaced`, and an end of the lost link that has
-restarted since hears neither. The `rid` of a reconfiguration is the lost link's LinkId. Merges, joins and elections are
-plain `gained`.
+cugola-frey-murphy-picco-dynamic-topology, section III-A (interface between tree maintenance and routing), with the
+incarnations and reconfiguration identifiers of the design. A tree issues the notices `lost(link, reason)`,
+`gained(link)`, `replaced(rid, lost, new, path, role)` and `abandoned(rid)`; at every node `lost` comes before
+`replaced`, and an end of the lost link that has restarted since receives neither. The `rid` of a reconfiguration is the
+lost link's LinkId. Merges, joins and elections are plain `gained`.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from node.seams import TreeStatus as TreeStatus
 
 
 class Surroundings(NamedTuple):
-    """What a tree may call."""
+    """The collaborators that a tree may call."""
 
     station: Radio
     neighbors: Neighborhood
@@ -30,7 +29,7 @@ class Surroundings(NamedTuple):
 
 
 class Tree(Protocol):
-    """Also gives the notice `tree_changed()` when its status is another one; after that it is asked for it."""
+    """A tree also issues the notice `tree_changed()` when its status changes; the core then queries the status."""
 
     # messages of this tree
     hop_messages: HopMessages  # by themselves
@@ -47,21 +46,23 @@ class Tree(Protocol):
         """A two-way radio neighbor appeared."""
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
-        """It is gone; tree links to it are to be given up (the tree gives the notice `lost`)."""
+        """A neighbor is gone. The tree must close its links to that neighbor and issue the notice `lost`."""
 
     def suspected(self, peer: Peer, tries: int) -> None:
-        """Nothing was heard of it for longer than is usual, or what was sent is not acknowledged; told once a silence.
-        Its link is to be tried so many times."""
+        """A neighbor has been silent for unusually long, or has not acknowledged data. Called once per silence.
+
+        The tree should probe its link up to `tries` times.
+        """
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
-        """A two-way neighbor's beacon: it tells its leader, depth and whether it seeks one."""
+        """A two-way neighbor's beacon arrived, with its leader, its depth and whether it is seeking."""
 
     def link_failed(self, link: LinkId, reason: str) -> None:
-        """The reliable channel gave up or was reset; the tree gives the notice `lost`."""
+        """The reliable channel gave up or was reset; the tree issues the notice `lost`."""
 
     def link_pending(self, link: LinkId) -> bool:
-        """Whether the far end may have opened this link although it is not open here: then its first message
-        is no message of a dead incarnation."""
+        """Whether the far end may have opened this link although it is not open here. If so, the link's first message
+        does not come from a dead incarnation."""
 
     def link_heard(self, link: LinkId) -> None:
-        """A message came over such a link: the tree gives the notice `gained`, before the message is handled."""
+        """A message arrived over a pending link. The tree issues the notice `gained` before the message is handled."""

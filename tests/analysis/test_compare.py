@@ -156,7 +156,11 @@ def test_worlds_are_told_apart_and_paired(tmp_path):
 def test_other_seeds_are_not_paired(tmp_path):
     found = compare(both(tmp_path, [0.8, 0.9, 1.0], [0.5, 0.6, 0.7], first=3))
     assert not found.paired and row(found, "ratio").difference.mean == pytest.approx(-0.3)
-    assert "Welch" in table(found) and "seeds 1, 2, 3 | 3, 4, 5" in table(found) and "sharper" not in table(found)
+    assert (
+        "Welch" in table(found)
+        and "seeds 1, 2, 3 | 3, 4, 5" in table(found)
+        and "more sensitive, paired test" not in table(found)
+    )
 
 
 def test_shared_seeds_are_hinted_at(tmp_path):
@@ -188,7 +192,7 @@ def test_verdicts(tmp_path):
         "latency_p95": UNCLEAR,
     }
     text = table(found)
-    assert "Not noise: merges." in text and "among so many: 95th percentile latency." in text
+    assert "Not noise: merges." in text and "only before the correction: 95th percentile latency." in text
     assert "so there is nothing to test: repairs." in text and "for 3 numbers" in text
 
 
@@ -252,7 +256,7 @@ def test_a_log_of_publications_has_one_name_everywhere_and_is_compared_by_its_co
         (path / "publications.csv").write_text(f"time,host,kind\n{rows}")
     with pytest.raises(
         AnalysisError,
-        match="b: publications.csv: the log of publications is another than that in .*/a; only runs of one scenario",
+        match="b: publications.csv: the publication log differs from the one in .*/a; only runs of one scenario",
     ):
         compare(paths)
     (paths[1] / "publications.csv").write_bytes((paths[0] / "publications.csv").read_bytes())
@@ -320,7 +324,7 @@ def test_runs_of_different_versions_are_named_and_compared(tmp_path):
 
     assert notes(*[one] * 8) == notes(*[{}] * 8) == []
     assert notes(*[one] * 4, *[other] * 4) == [
-        "these runs are from different versions of Roamcast, which may explain what differs (0.1.0 (aaaaaaa): sim "
+        "these runs are from different versions of Roamcast, which may explain differences (0.1.0 (aaaaaaa): sim "
         "seed 1, sim seed 2, sim seed 3 and 1 more; 0.1.0 (bbbbbbb): netns seed 1, netns seed 2, netns seed 3 and 1 "
         "more)"
     ]

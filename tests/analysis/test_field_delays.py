@@ -102,7 +102,7 @@ def test_what_clocks_may_be_wrong_by_is_withheld_and_the_rest_is_true_within_it(
     assert numbers["latency_median"] == pytest.approx(measured[~withheld].median(), abs=1e-9)
     [note] = [note for note in summary.notes if "withheld" in note]
     assert note.startswith(f"the one-way delays of {withheld.sum()} of {len(pairs)} deliveries in time are withheld")
-    assert "two clocks may differ by up to" in note and "which are the longer ones" in note
+    assert "two clocks may differ by up to" in note and "the other, slower deliveries" in note
     assert note.partition(" (")[0] in (tmp_path / "run" / "report.html").read_text()
 
 

@@ -246,7 +246,7 @@ def test_several_runs_and_captures_have_a_folder_of_tables_each(spark, ingested,
     manifest = tmp_path / "other" / run.name / "manifest.json"
     manifest.write_text(json.dumps({**json.loads(manifest.read_text()), "started": "2026-01-01T00:00:00+00:00"}))
     done = here("frames", run, manifest.parent, "--out", "new", cwd=tmp_path)
-    assert done.returncode == 2 and "have one name" in done.stderr and not (tmp_path / "new").exists()
+    assert done.returncode == 2 and "have the same name" in done.stderr and not (tmp_path / "new").exists()
 
 
 def test_a_merge_of_several_captures_is_told(spark, tmp_path):
@@ -265,7 +265,7 @@ def test_a_merge_of_several_captures_is_told(spark, tmp_path):
         (6e6, 24e6),
         None,
     )
-    assert [note.partition(",")[0] for note in found[2]] == ["merged has 30 of its 30 datagrams again"]
+    assert [note.partition(",")[0] for note in found[2]] == ["merged repeats 30 of its 30 datagrams"]
 
 
 def test_a_number_that_begins_with_0_is_the_name_of_a_sniffer(spark, tmp_path):
@@ -344,7 +344,7 @@ def test_a_capture_named_as_a_node_is_not_taken_for_it(spark, tmp_path):
     path = walked(tmp_path).rename(tmp_path / "1.pcap")
     heard = {(row["receiver"], row["sender"]): row for row in rows(spark, [path], tmp_path / "out")["hearing"]}
     assert heard["capture 1", 0]["said"] is None and heard["1", 0]["frames"] is None
-    assert "taken for a sniffer" in show._numbered([path])[0] and show._numbered([tmp_path / "walk.pcap"]) == []
+    assert "treated as a sniffer" in show._numbered([path])[0] and show._numbered([tmp_path / "walk.pcap"]) == []
 
 
 def test_a_folder_without_captures_is_an_error_and_no_empty_table(tmp_path):
@@ -372,13 +372,13 @@ def test_rates_that_a_scenario_does_not_state_are_a_guess_that_is_said(scenario,
     [
         ("ingest", "nothing", "no such folder"),
         ("ingest", "empty", "not a run directory"),
-        ("ingest", "unfinished", "no manifest.json"),
-        ("ingest", "run copy", "are one run"),
+        ("ingest", "unfinished", "no readable manifest.json"),
+        ("ingest", "run copy", "are the same run"),
         ("frames", "run", "has no captures"),
         ("frames", "empty", "not a run directory"),
         ("frames", "gone.pcap", "gone.pcap: no such file; give a capture"),
         ("frames", "text.pcap", "not a capture"),
-        ("frames", "walk.pcap other/walk.pcap.gz", "have one name"),
+        ("frames", "walk.pcap other/walk.pcap.gz", "have the same name"),
     ],
 )
 def test_what_cannot_be_read_is_one_sentence_and_nothing_is_begun(tmp_path, command, what, why):

@@ -78,7 +78,7 @@ def test_a_full_disk_is_a_red_banner(troubled):
     "outcome, kind, said",
     [
         ("interrupted", "bad", "The run was interrupted; the analysis covers what it had recorded by then."),
-        ("complete", "good", "The run came to its end."),
+        ("complete", "good", "The run completed."),
     ],
 )
 def test_an_interrupted_run_is_red_and_a_whole_one_is_not(spark, tmp_path, outcome, kind, said):

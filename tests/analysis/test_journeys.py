@@ -118,7 +118,7 @@ def test_the_page_holds_so_many_and_says_how_many_there_are(whole, outcomes, mon
     data = journeys.journeys(whole)
     shown = [loss[0] * 1e-4 for loss in data["losses"]]
     assert len(shown) == 12 and journeys.left_out(data)[0].startswith(
-        f"the time line marks 12 of {len(outcomes)} losses"
+        f"the timeline marks 12 of {len(outcomes)} losses"
     )
     quarters = np.quantile(outcomes["published"], [0, 0.25, 0.5, 0.75, 1])
     assert all(np.histogram(shown, quarters)[0] >= 1)  # spread over the run

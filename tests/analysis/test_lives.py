@@ -43,9 +43,9 @@ def test_what_the_file_of_a_host_that_lived_on_does_not_hold_is_said(spark, tmp_
     path = log.write(tmp_path / "run")
     whole = (path / "nodes" / "1.jsonl").read_bytes()
     (path / "nodes" / "1.jsonl").write_bytes(whole[: len(whole) // 2])
-    [told] = [note for note in analyse(path).notes if "break off" in note]
+    [told] = [note for note in analyse(path).notes if "end early" in note]
     assert (
-        told.startswith("records of hosts that lived on break off (1): host 1's records end at ")
+        told.startswith("records of hosts that kept running end early (1): host 1's records end at ")
         and "s of 40.0 s;" in told
     )
 
@@ -63,7 +63,7 @@ def test_what_the_file_of_the_world_does_not_hold_is_said(spark, tmp_path, tree,
     [told] = [note for note in analyse(path).notes if "world's records" in note]
     last = max(json.loads(line)["t"] for line in (path / "world.jsonl").read_text().splitlines())
     assert told.startswith(
-        f"the world's records end at {last:.1f} s of 40.0 s: what the radio and the hosts did later is unknown"
+        f"the world's records end at {last:.1f} s of 40.0 s: later changes to radio links and hosts are unknown"
     )
 
 
@@ -188,7 +188,7 @@ def test_clocks_that_nothing_bounds_are_in_no_bound_of_the_others(tmp_path):
     log.manifest["clocks"][3] |= {"by": "wall clock", "wrong": None}
     notes = read(write(log, tmp_path / "run")).notes
     assert [note.partition(":")[0] for note in notes if "clocks" in note] == [
-        "the nodes' clocks agree to 1.0 ms or better; latencies are no more exact",
+        "the nodes' clocks agree to 1.0 ms or better; latencies are only that accurate",
         "the clocks of nodes 2 were aligned by one-way traffic only",
         "the clocks of nodes 3 could not be aligned",
     ]

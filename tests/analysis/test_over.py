@@ -140,7 +140,7 @@ def test_settings_make_a_line_each(runs, spark, tmp_path):
         (["--over", "time", "--x", "a", "--out", "."], "--x: found together with --over"),
         (
             ["--over", "time", "--metric", "bytes", "--out", "."],
-            "bytes: no metric of a group of pairs; give one of expected",
+            "bytes: not a metric for groups of pairs; give one of expected",
         ),
         ([], "found a second folder without --over"),
     ],

@@ -163,13 +163,16 @@ def test_differences_are_paired_seed_by_seed():
 @pytest.mark.parametrize(
     "options, said",
     [
-        (["--metric", "ration"], "ration: no metric"),
-        (["--x", "reconcile"], "--x reconcile: no key with several numbers in this study; give one of mobility.pace"),
+        (["--metric", "ration"], "ration: unknown metric"),
+        (
+            ["--x", "reconcile"],
+            "--x reconcile: not a key with several numeric values in this study; give one of mobility.pace",
+        ),
         (
             ["--against", "nobody"],
-            "--against nobody: no line and no setting of this study; give one of path; timed; informed; path, 1",
+            "--against nobody: neither a line nor a setting in this study; give one of path; timed; informed; path, 1",
         ),
-        (["--metric", "signal_median"], "signal_median: no run has a value of it"),
+        (["--metric", "signal_median"], "signal_median: no run has a value for it"),
         (["--out", "nowhere"], "nowhere: no such folder; make it"),
     ],
 )
@@ -217,9 +220,9 @@ def test_what_is_not_drawn_is_said(tmp_path, capsys):
     said = capsys.readouterr().out
     assert (
         "2 settings, 3 seeds" in said
-        and "note: not drawn, for want of a value: flood" in said
+        and "note: not drawn because there is no value: flood" in said
         and "3 failed runs" in said
     )
     table.write(tmp_path, made(LIST, 1))
     assert main(["plot", str(tmp_path)]) == 0
-    assert "note: points of one run have no interval" in capsys.readouterr().out
+    assert "note: points with one run have no interval" in capsys.readouterr().out

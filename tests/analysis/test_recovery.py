@@ -94,5 +94,5 @@ def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_
     pairs = pd.read_parquet(path / "tables" / "outcomes.parquet").set_index("event")
     assert pairs.loc["0.1.4", "reason"] == "radio" and "once" in pairs.loc["0.1.4", "detail"]
     assert list(pairs.loc[["0.1.2", "0.1.3"], "recovered"]) == [True, True]
-    assert "Lost events that came back" in (path / "report.html").read_text()
+    assert "Recovered events" in (path / "report.html").read_text()
     assert "recovered or replayed" in summary.table()

@@ -35,9 +35,7 @@ def test_a_field_run_has_no_map_no_bound_and_no_partitions(study, tmp_path):
     }
     text = page(study(log.write(tmp_path / "run")))
     found = data(text)
-    assert (
-        '<p id="no-map">No record says where the hosts were, so there is no map.</p>' in text and 'id="map"' not in text
-    )
+    assert '<p id="no-map">Host positions were not recorded, so there is no map.</p>' in text and 'id="map"' not in text
     assert (
         "there is no physical bound" in text
         and "Ratio to the bound" not in text

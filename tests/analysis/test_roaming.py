@@ -170,7 +170,7 @@ def test_what_came_to_a_client_was_not_misrouted(found):
 
 def test_the_report_has_a_section_of_moves_by_speed(found):
     page = write(found, Summary("title", [found.numbers])).read_text()
-    assert "Clients that roam" in page and "<td>1.5 to 3</td><td>1</td>" in page and "250 ms" in page
+    assert "Roaming clients" in page and "<td>1.5 to 3</td><td>1</td>" in page and "250 ms" in page
 
 
 def test_nothing_is_said_where_no_client_roams(tmp_path, study):
@@ -181,4 +181,4 @@ def test_nothing_is_said_where_no_client_roams(tmp_path, study):
         math.isnan(value) for key, value in quiet.numbers.items() if key.startswith("roam_")
     )
     assert "Roaming" not in Summary("title", [quiet.numbers]).table()
-    assert "Clients that roam" not in write(quiet, Summary("title", [quiet.numbers])).read_text()
+    assert "Roaming clients" not in write(quiet, Summary("title", [quiet.numbers])).read_text()

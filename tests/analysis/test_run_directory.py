@@ -86,7 +86,7 @@ def test_a_scenario_that_cannot_be_read(tmp_path, text):
 @pytest.mark.parametrize("text", [b"", b"[1]", b"[" * 99999, random.Random(2).randbytes(99), b'{"outcome": "complete"'])
 def test_a_manifest_that_cannot_be_read_is_a_note(tmp_path, text):
     run = read(directory(tmp_path, SCENARIO, text))
-    assert math.isnan(run.ended) and any("did not end in order" in note for note in run.notes)
+    assert math.isnan(run.ended) and any("did not end cleanly" in note for note in run.notes)
 
 
 def test_what_befell_a_run_in_real_time_is_among_its_notes(tmp_path):
@@ -133,7 +133,7 @@ def test_values_of_another_type_are_not_made_to_fit(tmp_path, section, changes, 
     ("scenario", "manifest", "told"),
     [
         ({"hosts": {"count": 2, "names": ["a", "b", "c"]}}, ENDED, "hosts.count = 2 and 3 hosts.names"),
-        ({"hosts": {"count": 3, "names": ["a", "a", "c"]}}, ENDED, "several hosts one name"),
+        ({"hosts": {"count": 3, "names": ["a", "a", "c"]}}, ENDED, "several hosts the same name"),
         ({"node": SOUND["node"] | {"tree": "nonee"}}, ENDED, "unknown values in node.tree:"),
         ({"node": SOUND["node"] | {"retransmission": "false"}}, ENDED, "unknown values in node.retransmission:"),
         ({"run": SOUND["run"] | {"world": "Field"}}, ENDED, "the world 'Field' of scenario.toml is none of sim"),

@@ -56,7 +56,7 @@ def test_a_mean_is_over_one_movement_and_one_log_that_are_replayed(tmp_path):
     assert samples([first, same])[0] == [first, same], "what is not there any more tells nothing"
     for name, way, log, said in (
         ("c", b"0 1 0", "time", "trace.movements.gz: the hosts move differently from those in"),
-        ("d", b"0 0 0", "other", "publications.csv: the log of publications is another than that in"),
+        ("d", b"0 0 0", "other", "publications.csv: the publication log differs from the one in"),
     ):
         with pytest.raises(AnalysisError, match=f"{name}: {said} .*; a mean needs runs that differ only in their seed"):
             samples([first, same, replayed(name, 3, way, log)])

@@ -168,7 +168,7 @@ def test_other_methods_are_refused(ask, method):
         (MANIFEST, SUMMARY | {"rules": RULES - 1}, "counted by another version; analyse it again"),
         (MANIFEST | {"outcome": "interrupted"}, SUMMARY, "ended early: interrupted"),
         (MANIFEST | {"started": 5}, SUMMARY, "valid"),
-        ({}, SUMMARY, "nothing says how it ended"),
+        ({}, SUMMARY, "no record of how it ended"),
         (MANIFEST, None, "not analysed"),
     ],
 )
@@ -221,19 +221,18 @@ def test_what_cannot_be_served_is_a_sentence(tmp_path, folder, capsys):
     assert main(["serve", str(tmp_path / "none")]) == 2
     assert (
         capsys.readouterr().err
-        == f"roamcast: {tmp_path / 'none'}: no such folder; give the one that your runs lie in\n"
+        == f"roamcast: {tmp_path / 'none'}: no such folder; give the one that contains your runs\n"
     )
     assert main(["serve", str(folder / "good")]) == 2
     assert (
-        capsys.readouterr().err
-        == f"roamcast: {folder / 'good'}: is one run; give the folder that it lies in, {folder}\n"
+        capsys.readouterr().err == f"roamcast: {folder / 'good'}: is a single run; give its parent folder, {folder}\n"
     )
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         assert main(["serve", str(folder), "--port", str(port)]) == 2
     assert capsys.readouterr().err == (
-        f"roamcast: 127.0.0.1:{port}: cannot be listened on (Address already in use); "
-        "give another with --port, or 0 for any that is free\n"
+        f"roamcast: 127.0.0.1:{port}: cannot listen there (Address already in use); "
+        "give another with --port, or 0 for any free port\n"
     )
 
 
@@ -242,7 +241,7 @@ def test_the_command_serves_on_loopback_and_ends_with_ctrl_c(folder, number):
     process = start("serve", "runs", "--port", "0", cwd=folder.parent)
     said = process.stdout.readline()
     port = int(said.rpartition(":")[2].partition("/")[0])
-    assert said == f"3 runs in runs: http://127.0.0.1:{port}/ (Ctrl-C ends)\n"
+    assert said == f"3 runs in runs: http://127.0.0.1:{port}/ (Ctrl-C to stop)\n"
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
     connection.request("GET", "/good/report.html")
     assert connection.getresponse().read() == b"<p>report</p>"

@@ -126,7 +126,7 @@ def test_settings_of_a_study_are_one_report_without_links(tmp_path):
     assert (
         "<a href" not in page
         and "run a setting by itself" in page
-        and "Safety is violated in the runs that are marked" in page
+        and "Safety is violated in the runs marked below" in page
     )
     assert [row[0] for row in cells(page, 'id="runs"')] == ["–", "–", "– safety violated", "–"]
 
@@ -135,12 +135,12 @@ def test_the_commands_write_it(seeds, capsys, tmp_path):
     folder, *_ = seeds
     runs = [str(folder / "seed-1"), str(folder / "seed-2")]
     assert main(["analyse", *runs, "--out", str(tmp_path / "x.html")]) == 0
-    assert capsys.readouterr().out.endswith(f"Report of all: {tmp_path / 'x.html'}\n")
+    assert capsys.readouterr().out.endswith(f"Combined report: {tmp_path / 'x.html'}\n")
     assert "seed-1/report.html" in (tmp_path / "x.html").read_text()
     assert main(["compare", *runs, "--out", str(tmp_path / "y.html")]) == 0
     assert "<title>" in (tmp_path / "y.html").read_text()
     assert main(["analyse", *runs, "--out", str(tmp_path / "x.txt")]) == 2
-    assert "end it with .json or .csv or .html" in capsys.readouterr().err
+    assert "end the name with .json or .csv or .html" in capsys.readouterr().err
 
 
 def test_it_is_written_through_no_link(seeds, tmp_path):

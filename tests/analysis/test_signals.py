@@ -161,7 +161,7 @@ def test_a_run_with_and_without_signals(spark, tmp_path):
         )
     (path / "captures" / "2.pcap").write_bytes(b"")
     captures, notes = signals.captured(runs.read(path))
-    assert notes == ["captures/2.pcap has no part in the signals: it is not a capture (file: empty)"]
+    assert notes == ["captures/2.pcap is excluded from the signals: it is not a capture (file: empty)"]
     found = signals.signals(spark, runs.read(path), captures, tmp_path)
     rows = pd.read_parquet(tmp_path / "signals.parquet")
     assert sorted(zip(rows["receiver"], rows["sender"], rows["signal"], strict=True)) == sorted(
@@ -288,7 +288,7 @@ def test_files_that_are_no_captures_of_hosts_are_named(tmp_path):
         and "notes.txt" in notes[0]
         and "medium" not in notes[0]
     )
-    said = dict(note.removeprefix("captures/").split(" has no part in the signals: ") for note in notes[1:])
+    said = dict(note.removeprefix("captures/").split(" is excluded from the signals: ") for note in notes[1:])
     assert said.keys() == {"2.pcap", "3.pcap", "00.pcap", "0 copy.pcap", "walk.pcap.gz"}
     assert "radiotap" in said["2.pcap"] and all(
         "its name" in said[name] for name in ("3.pcap", "00.pcap", "0 copy.pcap", "walk.pcap.gz")

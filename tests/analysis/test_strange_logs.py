@@ -60,7 +60,7 @@ def test_lines_of_another_node_are_counted_and_left_out(sound, tmp_path):
         file.write('{"t":3.0,"node":-1,"kind":"host_down","host":2,"how":"crash"}\n')
     summary = analyse(path)
     assert numbers(summary) == wanted and summary.correct
-    [told] = [note for note in summary.notes if "of another node" in note]
+    [told] = [note for note in summary.notes if "another node's file" in note]
     assert told.startswith(f"{sum(len(others[node].splitlines()) for node in (2, 3)) + 1} lines ")
     assert all(part in told for part in ("1.jsonl of nodes 2", "world.jsonl of nodes 3", "0.jsonl of the world"))
 
@@ -95,16 +95,16 @@ def test_what_a_log_contradicts_is_said(spark, tmp_path):
     told = " | ".join(analyse(path).notes)
     for part in (
         "times step back by more than 1 s within 0.jsonl (1 times)",
-        "records go on until 70 s, past the run's end at 40 s",
+        "records continue until 70 s, past the run's end at 40 s",
         "unknown operators (near)",
         "1 filters were recorded in different ways",
         "2 events were published more than once",
-        "1 events were published at another host",
+        "1 events were published at a host other than",
         "the nodes ran different versions: other, test",
-        "1 hosts left records but none of a start (2)",
+        "1 hosts left records but no start record (2)",
         "1 deliveries are recorded before their publication",
         "1 events have an attribute more than once",
-        "1 changes of tree links name a link between other hosts",
+        "1 tree link changes have a link id that does not match the two hosts",
         "5 filter constraints have values of the wrong type",
         "3 hosts that left records did not report their traffic (0, 1, 2)",
     ):
@@ -179,9 +179,9 @@ def test_what_scenario_and_manifest_leave_open_or_contradict_is_said(tmp_path):
     assert "the worlds of scenario.toml (sim) and manifest.json (netns) differ" in notes(manifest={"world": "netns"})
     assert "no node.strategy, node.retransmission:" in notes(node={"tree": "none"})
     for outcome, told in (
-        (None, "is still going on, or was killed"),
+        (None, "is still in progress, or was killed"),
         ("running", "or was killed"),
-        ("disk_full", "in order (disk_full: no room"),
+        ("disk_full", "cleanly (disk_full: no room"),
     ):
         assert told in notes(manifest={"outcome": outcome, "reason": "no room"})
 
@@ -212,10 +212,10 @@ def test_of_a_part_of_a_run_directory_the_whole_is_named(tmp_path, monkeypatch, 
 
 def test_a_run_that_is_not_valid_says_so_wherever_its_numbers_stand(spark, tmp_path):
     log = network(3, 15.0, 4, deadline=5.0)
-    log.manifest["fidelity"] = {"valid": False, "invalid_because": ["host h1 stood still for 9.97 s, over 1 s"]}
+    log.manifest["fidelity"] = {"valid": False, "invalid_because": ["host h1 stalled for 9.97 s, over 1 s"]}
     path = log.write(tmp_path / "run")
     summary = analyse(path)
-    assert "NOT VALID, the numbers are about the machine: host h1 stood still for 9.97 s" in summary.table()
+    assert "NOT VALID, the numbers reflect the machine: host h1 stalled for 9.97 s" in summary.table()
     assert summary.invalid == json.loads((path / "summary.json").read_text())["invalid_because"] != []
     assert "This run is not valid" in (path / "report.html").read_text()
     log.manifest["fidelity"] = {"valid": False}
@@ -232,5 +232,5 @@ def test_records_that_begin_behind_the_start_of_a_life_are_said(sound, tmp_path)
     assert [
         note
         for note in analyse(path).notes
-        if note.startswith("records of 1 hosts begin behind the start of their life (2)")
+        if note.startswith("records of 1 hosts begin after the start of their life (2)")
     ]

@@ -30,8 +30,8 @@ def test_texts_numbers_and_truths():
         ("value=-1.5e3", "write value:=-1.5e3 for the number"),
         ("open=true", "open=true is text; write open:=true for the value true"),
         ('kind="temp"', 'kind="temp" is text with its quotes; write kind=temp for the text without them'),
-        ("kind = temp", 'the name "kind " has blanks at an end; write kind=...'),
-        ("kind :=1", 'the name "kind " has blanks at an end'),
+        ("kind = temp", 'the name "kind " has leading or trailing spaces; write kind=...'),
+        ("kind :=1", 'the name "kind " has leading or trailing spaces'),
         ("kind==temp", 'kind==temp is the text "=temp"; write kind=temp for the text without'),
     ],
 )
@@ -43,8 +43,8 @@ def test_texts_that_may_be_meant_otherwise_are_told(word, told):
 @pytest.mark.parametrize(
     ("words", "told"),
     [
-        (["a:=NaN"], "a:=NaN: a number is finite"),
-        (["a:=1e999"], "a:=1e999: a number is finite"),
+        (["a:=NaN"], "a:=NaN: a number must be finite"),
+        (["a:=1e999"], "a:=1e999: a number must be finite"),
         (["a:=" + "[" * 100_000], "takes a number, true or false"),
         (["a:=" + "9" * 5000], "takes a number, true or false"),
         (["a:=null"], "a:=null: := takes a number, true or false; for text write a=null"),

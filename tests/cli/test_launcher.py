@@ -325,7 +325,7 @@ def test_a_checkout_that_cannot_be_written(checkout, tmp_path):
         checkout.chmod(0o555)
         command = [checkout / "roamcast", "echo"]
     done = subprocess.run(command, env=surroundings(checkout, PYTHONPATH=str(ROOT)), capture_output=True, text=True)
-    assert "copy the checkout to a folder of your own" in one_sentence(done)
+    assert "copy the checkout to a writable folder" in one_sentence(done)
 
 
 # ---- pip's own configuration

@@ -120,7 +120,7 @@ def test_captures_alone_are_removed(folder, capsys):
 @pytest.mark.parametrize(
     ("words", "code", "told"),
     [
-        (("remove",), 2, "found nothing that says which runs to remove"),
+        (("remove",), 2, "no runs selected for removal"),
         (("remove", "--keep", "0"), 1, "nothing was removed; answer y, or give --yes"),
         (("remove", "runs/link", "--yes"), 2, "runs/link: a symbolic link"),
         (("remove", "runs/mine", "--yes"), 2, "runs/mine: not a run directory"),
@@ -140,7 +140,11 @@ def test_what_is_not_clear_removes_nothing(folder, words, code, told, capsys):
 def test_a_run_that_goes_on_is_kept(folder, capsys):
     made(folder / "r0", 0, "running")
     _, _, err = roamcast("remove", "--keep", "0", "--yes", capsys=capsys)
-    assert "runs/r0: goes on, or was killed; not removed" in err and "r0" in there(folder) and "r1" not in there(folder)
+    assert (
+        "runs/r0: still running, or was killed; not removed" in err
+        and "r0" in there(folder)
+        and "r1" not in there(folder)
+    )
 
 
 @pytest.mark.parametrize(

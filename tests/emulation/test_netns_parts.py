@@ -122,7 +122,7 @@ def test_one_process_that_stands_still_or_is_always_late_is_named_whatever_the_o
     tallies[7].late(9.97, 12.0)
     assert fidelity.judge(measured, Fidelity(), [], parts) == [
         "the 99th percentile of how late host 4's node ran is 300 ms, more than run.fidelity.host = 250 ms",
-        "host 7's node stood still for 9.97 s from 12.0 s on, more than run.fidelity.stall = 1 s",
+        "host 7's node stalled for 9.97 s from 12.0 s on, more than run.fidelity.stall = 1 s",
     ]
     assert fidelity.judge(measured, Fidelity(host=0.5, stall=10), [], parts) == []
     for tally in tallies:
@@ -147,7 +147,7 @@ def test_a_clock_that_was_set_and_a_machine_that_slept_are_told():
         "the machine slept for 30.0 s during the run, which paused"
     ]
     slept, stepped = clocks_said((100.0, 3.0), (127.5, 33.0), devices=True)
-    assert slept.endswith("; the real devices did not") and "was set by -2.5 s" in stepped
+    assert slept.endswith("; the real devices did not") and "was changed by -2.5 s" in stepped
 
 
 def test_judgement_names_what_is_past_its_limit():

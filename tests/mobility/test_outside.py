@@ -162,7 +162,7 @@ def test_a_metric_from_a_file_is_measured_and_a_bad_one_is_refused(parts):
     (parts / "twice.py").write_text(example("slowest.py").replace("latency_max", "latency_median"))
     for name, told in (
         ("none.py", "none.py: cannot be read"),
-        ("twice.py", "latency_median: found a form that is not known, or a key that is taken"),
+        ("twice.py", "latency_median: found an unknown form, or a key that is taken"),
         ("circle.py", "found no METRICS in it"),
     ):
         done = measure(name)

@@ -363,7 +363,7 @@ def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):
 
     trio.run(life)
     said = capsys.readouterr().err.splitlines()
-    assert len(said) == 2 and "two living nodes have the id 7 (boot epochs 3 and 9)" in said[0]
+    assert len(said) == 2 and "two running nodes have the id 7 (boot epochs 3 and 9)" in said[0]
     assert "start the node again" in said[1]
 
 

@@ -118,7 +118,7 @@ def test_two_nodes_of_one_identity_are_noticed_by_each(three, tmp_path, copied):
     for host in (a, b):
         assert {r["other"] for r in host.kinds("identity_conflict")} == {a.node}
         assert {e for r in host.kinds("identity_conflict") for e in r["epochs"]} == epochs
-        assert f"two living nodes have the id {a.node} " in host.end()
+        assert f"two running nodes have the id {a.node} " in host.end()
 
 
 @pytest.mark.needs("ip", "nsenter")
@@ -203,7 +203,7 @@ BAD = {  # what node.toml says, what the error names
     'id = 1\ninterface = "lo"\nfamily = "ipv6"\nbroadcast = "10.0.0.1"': ("broadcast", "no value with family ipv6"),
     'id = 1\ninterface = "lo"\nrecords = ""': ("records", "a name"),
     'id = 1\ninterface = "lo"\nnode = 3': ("node: found 3", "[node] is a table"),
-    'id = 1\ninterface = "lo"\n[radio]\nchannel = 1': ("radio", "one of them names the network"),
+    'id = 1\ninterface = "lo"\n[radio]\nchannel = 1': ("radio", "give exactly one, to name the network"),
     'id = 1\ninterface = "lo"\n[radio]\nibss = "a"\nmesh = "b"\nchannel = 1': ("radio", "both ibss and mesh"),
     'id = 1\ninterface = "lo"\n[radio]\nibss = "a"': ("radio.channel", "such as 1"),
     'id = 1\ninterface = "lo"\n[radio]\nibss = "a"\nchanel = 1': ("radio.chanel", "did you mean channel?"),
@@ -219,7 +219,7 @@ BAD = {  # what node.toml says, what the error names
     "id = " + "[" * 5000 + "]" * 5000: ("too deeply", ""),
     f"[node]\nhello_interval = {'9' * 400}": ("node.hello_interval: found a whole number beyond 2**63", "smaller"),
     f"[node]\nhello_losses = -{'9' * 400}": ("node.hello_losses: found a whole number beyond 2**63", "smaller"),
-    'id = 1\ninterface = "lo"\ncontrol = "~/node.sock"': ("control: found '~/node.sock'", "it takes a path as it is"),
+    'id = 1\ninterface = "lo"\ncontrol = "~/node.sock"': ("control: found '~/node.sock'", "it takes a literal path"),
     'id = 1\ninterface = "lo"\nrecords = "a\\u0000b"': ("records: found 'a\\x00b'", "a path written out"),
     'id = 1\ninterface = "lo"\nrecords = "a"\njournal = "b/../a"': ("journal", "another path than records"),
 }
@@ -281,10 +281,11 @@ def test_a_file_that_is_not_there_and_a_flag_that_cannot_be(tmp_path):
 
 
 @pytest.mark.parametrize(("line", "told"), [
-    ("hello_interval = 500", "node.hello_interval: 3 beacons at 500 s make a neighbor, so there is none for 1500 s"),
-    ("leader_interval = 3600", "node.leader_interval: 3600 s: a tree is told so seldom of its leader"),
-    ("request_wait = 60", "node.request_wait: 60 s: a seeker waits so long before it joins"),
-    ("merge_wait = 60", "node.merge_wait: 60 s: two trees that meet wait so long to become one"),
+    ("hello_interval = 500", "node.hello_interval: 3 beacons at 500 s are needed to accept a neighbor, "
+         "so there is none for 1500 s"),
+    ("leader_interval = 3600", "node.leader_interval: 3600 s: a tree hears from its leader only this often"),
+    ("request_wait = 60", "node.request_wait: 60 s: a seeker waits this long before it joins"),
+    ("merge_wait = 60", "node.merge_wait: 60 s: two trees that meet wait this long to merge"),
     ("hello_interval = 2", None), ('tree = "none"\nstrategy = "flood"\nmerge_wait = 60', None),
 ])  # fmt: skip
 def test_timers_with_which_nothing_happens_are_told_when_a_node_starts(tmp_path, line, told):
@@ -307,9 +308,7 @@ def test_a_scenario_brings_the_rates_of_its_radio_and_says_all_itself(tmp_path):
     config = read(path).config
     assert (config.base_rate, config.data_rate) == (1e6, 5.5e6)
     path.write_text('base = "park.toml"\n[run]\nduration = 60\n')
-    with pytest.raises(
-        SettingsError, match="x.toml: base: found 'park.toml'; only a scenario that says all itself can stand here"
-    ):
+    with pytest.raises(SettingsError, match="x.toml: base: found 'park.toml'; give a self-contained scenario"):
         read(path)
 
 
@@ -360,13 +359,13 @@ def test_systemd_takes_the_unit(tmp_path):
         ("[radio]\n", [], "radio: found neither ibss nor mesh"),
         ('records = "a"\njournal = "a"\n', [], "journal: found a; it takes another path than records"),
         ('records = "a"\n', ["--state", "a"], "state: found a; it takes another path than records"),
-        ('records = "~/a"\n', [], "records: found '~/a'; it takes a path as it is, which no shell fills in"),
-        ('state = "$HOME/a"\n', [], "state: found '$HOME/a'; it takes a path as it is"),
-        ("[hosts]\ncount = 3\n", [], "id: found beside [run] or [hosts], as a scenario has them"),
-        ("[run]\n", [], "id: found beside [run] or [hosts]"),
-        ("disk = 5\n", [], "disk: found 5; it takes records or journal beside it"),
+        ('records = "~/a"\n', [], "records: found '~/a'; it takes a literal path; no shell expands it"),
+        ('state = "$HOME/a"\n', [], "state: found '$HOME/a'; it takes a literal path"),
+        ("[hosts]\ncount = 3\n", [], "id: found together with [run] or [hosts], which mark a scenario"),
+        ("[run]\n", [], "id: found together with [run] or [hosts]"),
+        ("disk = 5\n", [], "disk: found 5; it takes records or journal as well"),
         ("", ["--began", "nan"], '--began: found "nan"; give a number'),
-        ("", ["--began", "0"], "--began 0: it takes a unix time within three years"),
+        ("", ["--began", "0"], "--began 0: it takes a Unix time within three years"),
     ],
 )
 def test_settings_that_would_do_nothing_or_harm_are_refused(tmp_path, text, flags, says):

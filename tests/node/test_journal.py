@@ -115,8 +115,11 @@ def test_a_torn_last_line_is_left_out_and_cut_off_when_the_node_returns(run, tmp
         (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":1.0'), "11: node 1 in epoch 1.0"),
         (lambda lines: lines[0].replace(b'"node":1', b'"node":"1"'), "11: node 1 in epoch 1"),
         (lambda lines: b'{"t":1e5,"in":"timer","number":true}\n', "11: timer True fired"),
-        (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":0'), "11: node 1 in epoch 0, which no node is"),
-        (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":1' + b"0" * 20), "which no node is"),
+        (
+            lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":0'),
+            "11: node 1 in epoch 0, which is not a valid identity",
+        ),
+        (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":1' + b"0" * 20), "which is not a valid identity"),
         (lambda lines: lines[0].replace(b'"hello_up":3', b'"hello_up":[]'), r"11: hello_up of the config is \[\]"),
         (lambda lines: b'{"journal":2}\n', "11: journal format 2, this version reads 1"),
         (lambda lines: lines[0].replace(b'"hello_up"', b'"hello_down"'), "11: written by version .* 'hello_down'"),
@@ -145,13 +148,13 @@ def test_what_a_replay_does_not_heed_is_said_once(run, tmp_path):
     assert json.loads(json.dumps(list(replay(path, told.append)))) == originals(world, 1)
     kinds = list(dict.fromkeys(json.loads(lines[k])["in"] for k in (1, 5, 6)))
     assert [note.removeprefix(f"{path}:") for note in told if "input" not in note] == [
-        "1: the header has 'site', which this version does not know and passes over",
-        "1: the header's config has no hello_up, join_wait: as this version has it by default",
-        f"1: written by version 9.9; this is {__version__}, and may do otherwise",
+        "1: the header has 'site', which this version does not know and ignores",
+        "1: the header's config has no hello_up, join_wait: using this version's default",
+        f"1: written by version 9.9; this is {__version__}, which may behave differently",
         f"{len(lines) + 1}: cut short, and left out",
     ]
     assert [note.partition("input ")[2] for note in told if "input" in note] == [
-        f"{kind} has 'rssi', which this version does not know and passes over" for kind in kinds
+        f"{kind} has 'rssi', which this version does not know and ignores" for kind in kinds
     ]
     told.clear()
     list(replay(folder / "1.journal", told.append))

@@ -241,7 +241,7 @@ def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
         ("n:=1\nn\n", "line 2: n: not an attribute"),
         ('{"n": [1]}\n', "line 1: n: found [1]; give a text"),
         ("kind=x\n", "line 1: kind: given twice"),
-        ('{"n": 1, "n": 2}\n', "a name twice"),
+        ('{"n": 1, "n": 2}\n', "a name appears twice"),
         ("n='1\n", "line 1: n='1: no closing quotation"),
         ("{}\n", "no attributes"),
         ('{"n": NaN}\n', "a finite number"),
@@ -502,8 +502,7 @@ def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
         )
         assert done.returncode == 2 and done.stderr.count("\n") == 1
         assert (
-            f"{shared}: another node that runs has this file; stop it or choose another path for {option}"
-            in done.stderr
+            f"{shared}: another running node uses this file; stop it or choose another path for {option}" in done.stderr
         )
     finally:
         one.end(signal.SIGKILL)

@@ -46,7 +46,7 @@ def test_a_device_is_known_again_by_its_state(tmp_path):
 def test_a_file_that_another_has_is_refused(tmp_path, option):
     lock = Lock(tmp_path / "file")
     with pytest.raises(
-        ClientError, match=f"another node that runs has this file; stop it or choose another path for --{option}"
+        ClientError, match=f"another running node uses this file; stop it or choose another path for --{option}"
     ):
         RoamingClient("lo", id=7, **{option: tmp_path / "file"})
     lock.release()

@@ -111,13 +111,13 @@ def test_modes_and_channels_of_old_and_new_iw():
         (
             Network("ibss", "manet", 14),
             PHY,
-            "channel 14 is forbidden in the regulatory domain US: it is disabled; allowed here are 1, 11, 36",
+            "channel 14 is forbidden in the regulatory domain US: it is disabled; use one of 1, 11, 36",
         ),
         (Network("ibss", "manet", 52), PHY, "radar has precedence there"),
         (Network("ibss", "manet", 169), PHY, "unless an access point is heard first"),
         (Network("ibss", "manet", 7), PHY, "this radio has no channel 7; it may use 1, 11, 36"),
-        (Network("mesh", "web", 1), PI, "no mesh point mode.*a USB one"),
-        (Network("ibss", "manet", 1), "Wiphy phy0\n", "no IBSS mode"),
+        (Network("mesh", "web", 1), PI, "does not support mesh point mode.*a USB one"),
+        (Network("ibss", "manet", 1), "Wiphy phy0\n", "does not support IBSS mode"),
     ],
 )
 def test_what_a_radio_or_its_country_forbids_is_one_sentence(network, text, says):
@@ -165,7 +165,7 @@ def test_no_such_interface_and_one_that_is_no_radio():
         ("wlan0", "wlan0:connected\nlo:unmanaged\n", [], [], "nmcli device set wlan0 managed no"),
         ("wlan0", "wlan0:disconnected\n", [], [], "NetworkManager manages wlan0"),
         ("wlan0", "wlan0:unmanaged\n", [], [], None),
-        ("wlan0", "", [["-B", "-c/etc/wpa.conf", "-iwlan0"]], [], "wpa_supplicant holds wlan0; end it"),
+        ("wlan0", "", [["-B", "-c/etc/wpa.conf", "-iwlan0"]], [], "wpa_supplicant holds wlan0; stop it"),
         ("wlan0", "", [["-u", "-s", "-O", "/run/wpa_supplicant"]], [], None),
         ("wlan0", "", [["-u", "-s"]], ["wlan0"], "wpa_supplicant holds wlan0"),
         ("wlan0", "", [["-u", "-s"]], ["p2p-dev-wlan0"], "a P2P device on the radio of wlan0"),
@@ -304,7 +304,7 @@ def test_what_is_not_said_or_not_installed(radio_command, tmp_path):
         done = radio_command(*arguments)
         assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", path=str(tmp_path / "empty"))
-    assert done.returncode == 2 and "iw is not installed here; `apt install iw` brings it" in done.stderr
+    assert done.returncode == 2 and "iw is not installed here; `apt install iw` installs it" in done.stderr
 
 
 def test_root_is_asked_for(monkeypatch, radio_command, tmp_path):

@@ -65,7 +65,7 @@ def test_the_sweep_from_runs_to_the_page(tmp_path):
     )
     assert {name for name in SCALAR if SCALAR[name](one) is None} <= {"involved"}
     text = found.page.read_text()
-    assert "a link is replaced by" not in text and "subscription table was the one" not in text
+    assert "a link is replaced by" not in text and "subscription table matched the one" not in text
     assert "nothing is delivered twice" in text and text.count("<svg") == len([p for p in SMALL.panels if p.drawn])
     safety = next(verdict for verdict in found.verdicts if verdict.figure == "safety")
     assert safety.verdict == "agrees"  # of the runs that are there: nobody swept the speed

@@ -48,7 +48,7 @@ from tests.cli.command import ENVIRONMENT, here
         ),
         (b'{"key": "b", "parameters": {"rate": 1, "rate": 2}}', "line 2: found 'rate' twice"),
         (b'{"key": "b", "key": "c", "parameters": {}}', "line 2: found 'key' twice"),
-        (b'{"key": "b", "parameters": {}, "seed": 5}', "line 2: found 'seed' beside key and parameters"),
+        (b'{"key": "b", "parameters": {}, "seed": 5}', "line 2: found 'seed' besides key and parameters"),
         (b'{"key": "a", "parameters": {}}', "line 2: key: found 'a' again"),
     ],
 )
@@ -138,7 +138,7 @@ def test_files_and_folders_that_will_not_do_are_one_line(tmp_path, command):
     "given, said",
     [
         (["rate=1", "rate=2"], "rate: found twice, as '1' and '2'"),
-        (["=1"], "=1: no parameter; write KEY=VALUE"),
+        (["=1"], "=1: not a parameter; write KEY=VALUE"),
         (["rate=1", "--out", "out"], "--out DIR goes with --batch"),
     ],
 )
@@ -152,7 +152,7 @@ def test_a_storm_is_told_in_a_line(tmp_path, monkeypatch, capsys):
 
     monkeypatch.setattr("emulation.studies.overlay.network.MOST", 200)
     assert main(["reproduce", "overlay", "dispatchers=20", "available=20"]) == 2
-    assert "more than 200 actions" in (said := capsys.readouterr().err) and "would do" in said
+    assert "more than 200 actions" in (said := capsys.readouterr().err) and "use a shorter duration" in said
 
 
 def test_without_reconfigurations_nothing_is_told_by_them(tmp_path):

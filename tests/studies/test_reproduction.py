@@ -181,7 +181,7 @@ def test_a_sweep_is_resumed_and_damage_is_redone(tmp_path):
     whole = files[3].read_bytes()
     results.keep(files[3], results.read(files[3]) | {"code": "older"})
     assert reproduce(SMALL_ONE, tmp_path, (14,), seeds=2).tables.other_code == 1
-    assert "1 of 8 results were made by other code than this" in found_page(tmp_path)
+    assert "1 of 8 results come from a different version of the code" in found_page(tmp_path)
     files[3].write_bytes(whole)
 
     more = reproduce(SMALL_ONE, tmp_path, (14,), seeds=3)
@@ -195,7 +195,7 @@ def test_a_sweep_is_resumed_and_damage_is_redone(tmp_path):
     assert (tmp_path / "figure-14b.svg").read_text().count("<svg") == 1
     assert "a link is replaced by one that an old end" in found_page(
         tmp_path
-    ) and "nobody remembers what" in found_page(tmp_path)
+    ) and "sent to neighbors are not remembered" in found_page(tmp_path)
     assert (tmp_path / "figure-14b.png").stat().st_size > 5000
 
 
@@ -240,7 +240,7 @@ def test_a_run_that_fails_is_one_missing_point(tmp_path):
 
 @pytest.mark.parametrize("given", [{}, {"hosts.count": 3}, {"seed": 1, "run.seed": 1}, {"seed": 1, "scenario": {}}])
 def test_parameters_that_do_not_say_what_does_the_run_are_refused(given):
-    with pytest.raises(ValueError, match="one of scenario, run.seed, seed must be among them, and no two"):
+    with pytest.raises(ValueError, match="exactly one of scenario, run.seed, seed must be among them"):
         simulators.command(given)
 
 
@@ -329,7 +329,7 @@ def test_a_folder_is_of_one_evaluation_and_of_one_process_at_a_time(tmp_path):
     out.mkdir()
     with (out / "evaluation").open("w") as other:
         fcntl.flock(other, fcntl.LOCK_EX)
-        with pytest.raises(AnalysisError, match="out: another `roamcast reproduce` works there"):
+        with pytest.raises(AnalysisError, match="out: another `roamcast reproduce` is using it"):
             reproduce(SMALL_ONE, out, (14,), seeds=1)
         print("mobile", file=other)
     with pytest.raises(
@@ -448,7 +448,7 @@ def test_verdicts_on_readings_can_go_either_way():
     text, verdict = beats(filled("18c", strawman={3: 10.0, 400: 5.0}, timed__kept={3: 4.0, 400: 6.0}))
     assert (
         verdict == "differs"
-        and text == "the least improvement is -20.0 %, of timed, kept at 400; at 400: strawman 5, timed, kept 6"
+        and text == "the smallest improvement is -20.0 %, for timed, kept at 400; at 400: strawman 5, timed, kept 6"
     )
     totals = filled("24 totals", events={1.0: 1000.0}, strawman={1.0: 500.0}, informed={1.0: 300.0})
     assert claims.in_all("strawman", 2)(totals) == ("500 to 1000 messages in the run: 1:2.0", "agrees")
@@ -502,7 +502,7 @@ def test_what_the_command_line_offers_is_what_the_simulator_knows():
     [
         (
             ("epidemic", "--memory", "none"),
-            "--memory none: in epidemic dispatchers remember what they told, as nodes do; leave it out.",
+            "--memory none: in epidemic dispatchers remember the subscriptions they sent, as nodes do; leave it out.",
         ),
         (("mobile", "--memory", "told"), "--memory told: in mobile dispatchers remember"),
         (("mobile", "--replacement", "end_any"), "--replacement end_any: in mobile radios decide"),

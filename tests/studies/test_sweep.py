@@ -87,7 +87,7 @@ def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
 
     more = study.sweep(made(tmp_path, STUDY.replace("1-2", "1-3")), out)
     assert (more.done, more.found) == (2, 4)
-    with pytest.raises(AnalysisError, match="out: holds the results of 6 runs, and none is a run of this study"):
+    with pytest.raises(AnalysisError, match="out: holds the results of 6 runs, but none belongs to this study"):
         study.sweep(made(tmp_path, base=BASE.replace("20", "21")), out)
     (tmp_path / "other.toml").write_text(STUDY)
     with pytest.raises(
@@ -166,10 +166,10 @@ def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
             STUDY + "run.capture = [true, false]",
             "run.capture: found a value for each setting; leave it out; it changes no number",
         ),
-        (STUDY + 'run.world = ["netns"]', 'run.world: found "netns"; a sweep simulates, give "sim"'),
+        (STUDY + 'run.world = ["netns"]', 'run.world: found "netns"; a sweep only simulates, so give "sim"'),
         (
             STUDY.replace("1-2", "1-9") + '[stop]\nmetric = "ration"\nhalf_width = 1',
-            'stop.metric: found "ration", which is no metric; did you mean "ratio"?',
+            'stop.metric: found "ration", which is not a metric; did you mean "ratio"?',
         ),
         (STUDY.replace("1-2", "2-1"), 'seeds: found the range "2-1", which runs backwards'),
     ],
@@ -341,7 +341,7 @@ def test_a_study_is_no_scenario(tmp_path, command):
     done = here(command, "mine.toml", cwd=tmp_path)
     assert (done.returncode, done.stderr) == (
         2,
-        "roamcast: mine.toml: a study, no scenario; `roamcast sweep mine.toml` checks and runs it\n",
+        "roamcast: mine.toml: a study, not a scenario; `roamcast sweep mine.toml` checks and runs it\n",
     )
 
 

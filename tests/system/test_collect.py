@@ -29,7 +29,7 @@ START = '{"t":0.0,"node":%d,"kind":"node_started","epoch":%d,"version":"1"}\n'
 @pytest.mark.parametrize(
     ("make", "says"),
     [
-        (lambda f: files(f, a=START % (1, 5), b=START % (1, 6)), "of node 1, and so has"),
+        (lambda f: files(f, a=START % (1, 5), b=START % (1, 6)), "of node 1, and so does"),
         (lambda f: files(f, a=START % (70000, 5)), "ids up to 9999"),
         (lambda f: files(f, a="nonsense\n"), "no record of a node"),
         (lambda f: files(f, a='{"t":0.0,"node":1,"kind":"node_stopped","epoch":5}\n'), "no record of a life"),
@@ -251,7 +251,7 @@ def test_a_disk_that_was_full_for_hours_makes_no_record_wrong(tmp_path):
     life += [record(9001 + k, 0, "clock", wall=WALK + 9001 + k) for k in range(12)]
     found = collect([write(tmp_path / "in", n0=life)], tmp_path / "run", NodeConfig())
     assert found.duration == 9012.0 and found.notes == [
-        "node 0: 700 records could not be written; what they said is unknown"
+        "node 0: 700 records could not be written; their content is unknown"
     ]
 
 
@@ -282,7 +282,7 @@ def test_a_piece_that_is_given_for_the_whole_is_refused(tmp_path):
     cards = write(tmp_path / "in", n0=a_life(0, 1), n1=a_life(1, 0))
     (cards / "1.jsonl").rename(cards / "1.jsonl.1")
     (cards / "1.jsonl").touch()
-    with pytest.raises(CollectError, match="a piece of .*1.jsonl; give .*1.jsonl, which brings its pieces along"):
+    with pytest.raises(CollectError, match="a piece of .*1.jsonl; give .*1.jsonl, and its pieces are read too"):
         collect([cards / "0.jsonl", cards / "1.jsonl.1"], tmp_path / "run", NodeConfig())
     assert collect([cards / "0.jsonl", cards / "1.jsonl"], tmp_path / "run", NodeConfig()).nodes == [0, 1]
 
@@ -326,10 +326,10 @@ def test_what_is_not_read_or_not_there_is_said(tmp_path):
     )
     found = collect([cards], tmp_path / "run", NodeConfig())
     assert found.notes == [
-        "node 0: its oldest records were removed to keep within its disk limit; what it did then is unknown",
-        "node 0: 0.jsonl.3 missing among the pieces of its records; what it did then is unknown",
-        "node 0: 1 record from another version of Roamcast (new_kind): what this version does not know is ignored",
-        f"{cards}: not read, because neither NAME.jsonl nor a piece of one: 2.jsonl.1",
+        "node 0: its oldest records were removed to keep within its disk limit; its activity in that time is unknown",
+        "node 0: 0.jsonl.3 missing among the pieces of its records; its activity in that time is unknown",
+        "node 0: 1 record from another version of Roamcast (new_kind): anything unknown to this version is ignored",
+        f"{cards}: not read, because they are neither NAME.jsonl nor a piece of one: 2.jsonl.1",
     ]
 
 
@@ -393,10 +393,10 @@ def test_walks_whose_time_nobody_knows_come_last_and_can_be_taken(tmp_path):
     assert found.duration == pytest.approx(75.0, abs=0.1) or "number 2" in found.notes[0]
     found = collect([cards], tmp_path / "b", NodeConfig(), 2)
     assert (
-        "this is number 2, 315 s at an unknown time (no wall clock can be believed)" in found.notes[0]
+        "this is number 2, 315 s at an unknown time (no wall clock can be trusted)" in found.notes[0]
         and found.duration > 300
     )
-    assert found.when == "315 s at an unknown time (no wall clock can be believed)"
+    assert found.when == "315 s at an unknown time (no wall clock can be trusted)"
 
 
 @pytest.mark.parametrize(
@@ -426,18 +426,18 @@ def test_walks_whose_time_nobody_knows_come_last_and_can_be_taken(tmp_path):
                 r | {"attributes": [r["attributes"][0] | {"unit": "m"}]} if "attributes" in r else r for r in life
             ],
             "node 1: 60 records from another version of Roamcast (published): "
-            "what this version does not know is ignored",
+            "anything unknown to this version is ignored",
         ),
         (
             lambda life: [r for r in reports(life) if not 20.0 < r["t"] < 40.0],
-            "node 1: no records from 20.0 to 40.0 s: it stood still, or records are missing, "
-            "and what it did then is unknown",
+            "node 1: no records from 20.0 to 40.0 s: it stalled, or records are missing, "
+            "and its activity in that time is unknown",
         ),
         (
             lambda life: [r | {"event": "5.77.1"} if r["kind"] == "delivered" else r for r in life],
             "60 deliveries of events from lives that are not here: "
-            "their time of publication is by a clock that nothing "
-            "aligns with the others",
+            "their publication times come from a clock that cannot be aligned "
+            "with the others",
         ),
     ],
 )

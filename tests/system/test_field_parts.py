@@ -29,8 +29,8 @@ def with_neighbor(life: list[dict], other: int, epoch: int = 100) -> list[dict]:
 
 def test_a_device_that_others_heard_and_whose_card_is_not_here_is_named(tmp_path):
     said = (
-        "heard by nodes 0, 1, and no records of it are here: what it published and "
-        "received is missing; give its file, too"
+        "heard by nodes 0, 1, but its records were not given: its publications and deliveries are missing; "
+        "give its file, too"
     )
     both = {"n0": with_neighbor(reports(a_life(0, 1)), 2), "n1": with_neighbor(reports(a_life(1, 0)), 2)}
     assert notes(tmp_path / "a", **both) == [f"node 2: {said}"]
@@ -67,7 +67,10 @@ def test_pieces_that_were_not_copied_are_missed_also_right_before_the_file_itsel
         write(tmp_path / "piece", n0=[r for r in life if r["t"] < 15.0])
         (tmp_path / "piece" / "0.jsonl").rename(cards / f"0.jsonl.{number}")
     found = collect([cards], tmp_path / "run", NodeConfig()).notes
-    assert f"node 0: 0.jsonl.{piece - 1} missing among the pieces of its records; what it did then is unknown" in found
+    assert (
+        f"node 0: 0.jsonl.{piece - 1} missing among the pieces of its records; its activity in that time is unknown"
+        in found
+    )
     assert any(note.startswith(f"node 0: no records from {'14.5' if there else '0.1'} to 30.0 s") for note in found)
 
 
@@ -82,7 +85,8 @@ def test_pieces_that_were_not_copied_are_missed_also_right_before_the_file_itsel
 def test_records_that_are_missing_behind_the_start_or_before_the_end_of_a_life_are_missed(tmp_path, kept, told):
     life = [r for r in reports(a_life(0, 1)) if kept(r["t"])]
     assert notes(tmp_path, n0=life, n1=reports(a_life(1, 0))) == [
-        f"node 0: no records from {told} s: it stood still, or records are missing, and what it did then is unknown"
+        f"node 0: no records from {told} s: it stalled, or records are missing, "
+        "and its activity in that time is unknown"
     ]
 
 
@@ -98,8 +102,7 @@ def test_a_wall_clock_that_jumps_ahead_when_nobody_is_heard_any_more_may_mean_sl
         found
         == [
             f"node 0: its wall clock jumped ahead by {jump} s before 50.0 s, and it heard nobody after that: "
-            "the clock was set, or the host slept; if it slept, all that it recorded later lies that much too "
-            "early here"
+            "the clock was set, or the host slept; if it slept, all its later records appear that much too early"
         ]
         * told
     )
@@ -110,8 +113,11 @@ def test_a_wall_clock_that_jumps_ahead_when_nobody_is_heard_any_more_may_mean_sl
     [
         (NodeConfig(), None),
         (NodeConfig(traffic_interval=1.3), None),
-        (NodeConfig(traffic_interval=10.0), "nodes 0, 1: node.traffic_interval = 10, and a report on traffic each 1 s"),
-        (NodeConfig(tree="none", strategy="flood"), 'node 0: node.tree = "none", and tree links on record'),
+        (
+            NodeConfig(traffic_interval=10.0),
+            "nodes 0, 1: node.traffic_interval = 10, but traffic was recorded every 1 s",
+        ),
+        (NodeConfig(tree="none", strategy="flood"), 'node 0: node.tree = "none", but tree links were recorded'),
     ],
 )
 def test_settings_of_other_nodes_than_those_of_the_records_are_told(tmp_path, given, told):

@@ -110,7 +110,7 @@ def test_root_without_its_rights(tmp_path):
     )
     sentence = refused(run(tmp_path, before=(*ROOT_OF_OWN, *bare)), tmp_path)
     assert sentence == (
-        "root lacks root's rights here, as in a container, and cannot create user namespaces either "
+        "root lacks full privileges here, as in a container, and cannot create user namespaces either "
         "(none are left or allowed); grant the capability SYS_ADMIN, or use --world sim"
     )
 
@@ -225,7 +225,7 @@ def test_a_disk_that_fills(tmp_path):
         tmp_path, SHORT.replace("duration = 3", "duration = 120"), before=(*ROOT_OF_OWN, *on_it), out=small / "run"
     )
     assert done.returncode == 1 and "Traceback" not in done.stderr, done
-    assert "The disk is full (" in done.stdout and f"what was written is kept in {small}/run" in done.stdout
+    assert "The disk is full (" in done.stdout and f"its output is kept in {small}/run" in done.stdout
     manifest = runs.manifest(kept)
     assert manifest["outcome"] == "disk_full" and 1 < manifest["ended"] < 120
     assert {record["node"] for record in runs.of_kind(kept, "neighbor_up")} == {0, 1, 2}

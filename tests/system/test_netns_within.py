@@ -200,7 +200,7 @@ def test_a_node_that_stands_still_is_named(tmp_path, goes_on):
             time.sleep(2.0)
             os.kill(victim, signal.SIGCONT)
         _, loud = process.communicate(timeout=PATIENCE)
-    assert process.returncode == 3 and "host 4's node stood still for " in loud
+    assert process.returncode == 3 and "host 4's node stalled for " in loud
     assert "host 4's node was stopped from outside (SIGSTOP) from " in loud and (goes_on or " s to the end" in loud)
     assert runs.manifest(out)["fidelity"]["latest_node"] == 4
 
@@ -227,5 +227,5 @@ def test_a_supervisor_or_a_command_that_stands_still_is_named(tmp_path):
         time.sleep(2.0)
         os.kill(first, signal.SIGCONT)
         _, loud = process.communicate(timeout=PATIENCE)
-    assert process.returncode == 3 and "supervisor, which carries out the faults, stood still for " in loud
+    assert process.returncode == 3 and "supervisor, which carries out the faults, stalled for " in loud
     assert "host 0's command was stopped from outside (SIGSTOP) from " in loud and "host 1" not in loud

@@ -11,8 +11,8 @@ from emulation.studies.evaluation import Evaluation, Given, Look
 
 
 def strawman(given: Given) -> Given:
-    """The run that this one is compared with: strawman knows no timers and no FLUSH, and sends the same with memory and
-    without, so one run serves a sweep over them."""
+    """The baseline for this run. Strawman has no timers or FLUSH and sends the same messages with or without memory, so
+    one run serves a whole sweep over those parameters."""
     rival = given | {"protocol": "strawman"}
     return {
         name: value
@@ -31,7 +31,7 @@ def plain(given: Given) -> Given:
 
 
 def expense(given: Given) -> float:
-    """About how many s a run takes, for batches of like size."""
+    """The estimated run time in seconds, used to balance batches."""
     count: float = given.get("dispatchers", 100) / 100
     events: float = given.get("publish", 0) * count * (0.6 if given.get("strategy") == "event" else 0.08)
     density: float = max(given.get("subscribers", 0.2) / 0.2, 1) ** 0.7

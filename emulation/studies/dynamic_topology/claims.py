@@ -27,7 +27,7 @@ from emulation.studies.verdicts import (
 
 DEFERRED, CONFINED = ("timed", "notified"), ("informed", "path")
 TOLD, KEPT = (
-    "what was told is remembered, as our nodes do",
+    "sent subscriptions are remembered, as in our nodes",
     "entries of a lost link stay in the table until they are processed",
 )
 RIVALS = DEFERRED + CONFINED
@@ -115,7 +115,7 @@ def over(panels: dict[str, Sequence[str]]) -> list[tuple[str, str]]:
 def best_of_scale(curves: Curves) -> Callable[[Tables], tuple[str, str]]:
     def check(tables: Tables) -> tuple[str, str]:
         best, name = max((point.mean, name) for panel, name in curves for _, point in curve(tables, panel, name))
-        return f"the largest improvement of all is {best:.1f} %, of {name}", points(best, 75)
+        return f"the largest improvement overall is {best:.1f} %, for {name}", points(best, 75)
 
     return check
 
@@ -208,7 +208,7 @@ def always_beat(panel: str, names: Sequence[str]) -> Callable[[Tables], tuple[st
         least, where = min((gain, x) for x, gain in gains.items())
         ahead = [x for x in gains if all(gains[y][0] > 0 for y in gains if y <= x)]
         return (
-            f"the least improvement is {least[0]:.1f} %, of {least[1]} at {where}; all beat it up to "
+            f"the smallest improvement is {least[0]:.1f} %, for {least[1]} at {where}; all beat it up to "
             f"{max(ahead, default=0)}",
             holds(least[0] > 0),
         )
@@ -228,7 +228,7 @@ def never_above(panel: str, names: Sequence[str]) -> Callable[[Tables], tuple[st
         last = max(gains)
         ends = ", ".join(f"{name} {at(tables, panel, name, last).mean:.0f}" for name in ("strawman", *names))
         return (
-            f"the least improvement is {least[0]:.1f} %, of {least[1]} at {where}; at {last}: {ends}",
+            f"the smallest improvement is {least[0]:.1f} %, for {least[1]} at {where}; at {last}: {ends}",
             holds(least[0] > 0),
         )
 
@@ -368,7 +368,7 @@ def up_to(
             for name in names
             for x, point in curve(tables, panel, name)
         )
-        return f"at most {best[0]:.1f} %, of {best[1]} in figure {best[2]} at {best[3]}", points(best[0], stated)
+        return f"at most {best[0]:.1f} %, for {best[1]} in figure {best[2]} at {best[3]}", points(best[0], stated)
 
     return check
 
@@ -395,8 +395,8 @@ CLAIMS: tuple[Claim, ...] = (
         rec("13a", "uniform", "REC_ACK"),
     ),
     ("13", "... (read: any that shares an old end)", rec("13a", "shared", "REC_ACK")),
-    ("13", "... (read: an old end, by chance, seeks a new neighbor)", rec("13a", "seeker", "REC_ACK")),
-    ("13", "... (and leaves have the low numbers, so that mostly they begin)", rec("13b", "leaves", "REC_ACK")),
+    ("13", "... (read: a random old end seeks a new neighbor)", rec("13a", "seeker", "REC_ACK")),
+    ("13", "... (and leaves have the low numbers, so they usually initiate)", rec("13b", "leaves", "REC_ACK")),
     ("13", "... (read: all REC, also the empty ones of the tail; any link that reconnects)", rec("13a", "uniform")),
     ("13", "... (all REC; an old end seeks)", rec("13a", "seeker")),
     ("14", "up to 75 % less overhead than strawman", best_of_scale(over({"14b": RIVALS}))),
@@ -421,10 +421,10 @@ CLAIMS: tuple[Claim, ...] = (
         f"... (ours: {TOLD})",
         gap_of_deferred([("14c", "informed, told"), ("14b", "path")], over({"14c": ("timed, told", "notified, told")})),
     ),
-    ("14", "the two deferred are virtually indistinguishable, and so are informed and path", alike),
+    ("14", "the two deferred protocols are virtually indistinguishable, and so are informed and path", alike),
     ("15", "with random trees the overhead is higher for all protocols", costlier),
     ("15", "with random trees informed and path gain about 10 points", random_trees(CONFINED, 10)),
-    ("15", "with random trees the deferred lose about as many", random_trees(DEFERRED, -10)),
+    ("15", "with random trees the deferred protocols lose about as many", random_trees(DEFERRED, -10)),
     *(
         (figure, f"... ({which}{read}, trees: {tree})", grown(tree, names, stated))
         for tree in ("labelled", "kruskal")
@@ -469,7 +469,7 @@ CLAIMS: tuple[Claim, ...] = (
         steps_up(("informed, timers, kept", "informed, timers, kept, ρ = 3"), 0.24, 0.26),
     ),
     ("20", "too small a T_s makes informed like the deferred ones", like_deferred),
-    ("20", "what is too small is less than T_u - t_rep", step("20a", ("informed",), 0.04, 0.06, up=False)),
+    ("20", "too small means less than T_u - t_rep", step("20a", ("informed",), 0.04, 0.06, up=False)),
     (
         "20",
         "... (read: informed on its timers, without FLUSH; entries taken at once or kept)",

@@ -163,7 +163,7 @@ PANELS: tuple[Panel, ...] = (
     Panel(
         12,
         " settled",
-        "Deliveries that were due and made once all has settled",
+        "Deliveries expected and made after the topology has settled",
         "settled due",
         "",
         ("rate", (3, 30)),
@@ -190,7 +190,7 @@ PANELS: tuple[Panel, ...] = (
     Panel(
         13,
         "b",
-        "Messages and normalized cost, by whose numbers are low",
+        "Messages and normalized cost, by which dispatchers have low numbers",
         "messages",
         "per reconfiguration",
         ("numbering", ("root", "chance", "leaves")),

@@ -1,4 +1,4 @@
-"""How well the epidemic algorithms of costa-epidemic-reliability bring lost events back, and at what cost."""
+"""How well the epidemic algorithms of costa-epidemic-reliability recover lost events, and at what cost."""
 
 from __future__ import annotations
 

@@ -4,8 +4,8 @@ costa-epidemic-reliability, section 5, and cugola-murphy-picco-mobile-environmen
 outcome of the companion's evaluation in words: "neither of the pull solutions alone guarantees a satisfactory
 performance", their combination "performs similarly to push albeit with lower overhead in the case of infrequent
 reconfiguration". What is meant by the words is ours: `alike` is within 5 points of delivery, `less` is more than 5
-points less, and
-*closed* is the share of the gap between delivery without recovery and 100 % (over radio: the physical bound).
+points less, and *closed* is the share of the gap between delivery without recovery and 100 % (over radio: the physical
+bound).
 """
 
 from __future__ import annotations
@@ -53,8 +53,8 @@ def improves(tables: Tables) -> tuple[str, str]:
     loss = BASE["loss"]
     shares = {name: closed(tables, "loss-delivery", name, loss) for name in ALGORITHMS[1:]}
     return (
-        f"delivered at {loss}: {told_all(tables, 'loss-delivery', loss)}; of what is missing without recovery they "
-        "bring back " + ", ".join(f"{name.replace('_', ' ')} {share:.0f} %" for name, share in shares.items()),
+        f"delivered at {loss}: {told_all(tables, 'loss-delivery', loss)}; of the events lost without recovery, they "
+        "recover " + ", ".join(f"{name.replace('_', ' ')} {share:.0f} %" for name, share in shares.items()),
         holds(max(shares.values()) > 50),
     )
 
@@ -63,7 +63,7 @@ def limited(tables: Tables) -> tuple[str, str]:
     loss = BASE["loss"]
     found = {name: at(tables, "loss-bits", name, loss).mean for name in ALGORITHMS[1:]}
     return (
-        f"bits beside the events at {loss}, % of theirs: {told_all(tables, 'loss-bits', loss, ALGORITHMS[1:])}; in "
+        f"overhead bits at {loss}, as % of event bits: {told_all(tables, 'loss-bits', loss, ALGORITHMS[1:])}; in "
         f"kbit per gossip round and dispatcher: {told_all(tables, 'loss-round', loss, ALGORITHMS[1:])}",
         holds(min(found.values()) < 100),
     )
@@ -141,7 +141,7 @@ def adaptive(tables: Tables) -> tuple[str, str]:
     }
     return (
         f"at {RAREST:g} reconfigurations a second {told(spent[0])} % fixed, {told(spent[1])} % adaptive; of the "
-        "missing they bring back "
+        "missing events, they recover "
         + ", ".join(f"{fixed:.0f} and {fitted:.0f} % at {x:g}" for x, (fixed, fitted) in brought.items()),
         holds(spent[1].mean < 0.5 * spent[0].mean),
     )
@@ -154,7 +154,7 @@ def suffers(panel: str, name: str, other: str, mild: float, hard: float) -> Call
         shares = {one: [closed(tables, panel, one, x) for x in (mild, hard)] for one in (name, other)}
         falls = {one: first - last for one, (first, last) in shares.items()}
         return (
-            f"share of the missing that comes back, at {mild:g} and {hard:g}: "
+            f"share of missing events recovered, at {mild:g} and {hard:g}: "
             + ", ".join(
                 f"{one.replace('_', ' ')} {first:.0f} and {last:.0f} %" for one, (first, last) in shares.items()
             ),
@@ -199,7 +199,11 @@ def gap(figure: str) -> Callable[[Tables], tuple[str, str]]:
 
 CLAIMS: tuple[Claim, ...] = (
     ("loss", "without recovery, links of error rate e deliver (1 - e) ^ distance", lossy),
-    ("loss", "epidemic algorithms improve event delivery significantly (half of what is missing comes back)", improves),
+    (
+        "loss",
+        "epidemic algorithms improve event delivery significantly (half of the missing events are recovered)",
+        improves,
+    ),
     ("loss", "... and introduce only limited overhead (less than the events themselves, for one of them)", limited),
     (
         "loss",
@@ -214,8 +218,8 @@ CLAIMS: tuple[Claim, ...] = (
     ),
     ("interval", "the combination performs similarly to push when links break", like_push("interval-delivery", 40.0)),
     ("interval", "... with lower overhead when reconfigurations are rare", cheaper_when_rare),
-    ("interval", "pull is reactive: its overhead grows with the losses, that of push hardly", reactive),
-    ("interval", "an adaptive gossip interval saves push what it wastes while all is calm (half of it)", adaptive),
+    ("interval", "pull is reactive: its overhead grows with the losses, while that of push hardly does", reactive),
+    ("interval", "an adaptive gossip interval cuts the overhead of push in quiet periods (by half)", adaptive),
     ("buffer", "buffer size and gossip interval trade delivery for overhead", trades),
     (
         "patterns",

@@ -44,8 +44,8 @@ FRAMES = ("radio.loss", (0.0, 0.1, 0.2))
 
 DELIVERED, OVERHEAD, SENT = (
     "delivered (%)",
-    "bits beside the events (% of theirs)",
-    "messages of recovery per dispatcher and s",
+    "overhead bits (% of event bits)",
+    "recovery messages per dispatcher per s",
 )
 
 
@@ -128,7 +128,7 @@ PANELS: tuple[Panel, ...] = (
     Panel(
         "loss",
         "-said",
-        "What lossy links deliver, computed",
+        "Computed delivery over lossy links",
         "said",
         DELIVERED,
         LOSS,

@@ -1,9 +1,8 @@
-"""The five reconciliation protocols on a tree that radios repair, beside flooding without a tree: docs/reproduction.md.
+"""The five reconciliation protocols on a tree repaired over radio, compared with flooding (docs/reproduction.md).
 
-Beyond cugola-frey-murphy-picco-dynamic-topology, whose links are replaced on a schedule: hosts walk by the
-random-waypoint model, `maodv` keeps the tree over simulated radios, every message is on the wire. Runs are scenarios,
-done by
-`roamcast run --measure`.
+This goes beyond cugola-frey-murphy-picco-dynamic-topology, which replaces links on a schedule. Here hosts follow the
+random-waypoint model, `maodv` maintains the tree over simulated radios, and every message goes on the wire. Each run is
+a scenario, executed by `roamcast run --measure`.
 """
 
 from __future__ import annotations
@@ -21,8 +20,7 @@ STANDARD: Given = {"hosts": 50, "speed": 2, "publications": 6, "wanted": 10, "pr
 
 
 def plain(given: Given) -> Given:
-    """The scenario of a run, by dotted keys. The movement and the workload are those of the seed, whatever the
-    protocol."""
+    """A run's scenario, as dotted keys. Movement and workload depend on the seed, not on the protocol."""
     given = STANDARD | given
     hosts, speed, protocol = given["hosts"], given["speed"], given["protocol"]
     side = round(SIDE * (hosts / HOSTS) ** 0.5, 1)
@@ -50,7 +48,7 @@ def rival(given: Given) -> Given:
 
 
 def expense(given: Given) -> float:
-    """About how many s a run takes; the same for all protocols of a seed, so that they stay together."""
+    """The estimated run time in seconds; equal for all protocols with one seed, so that they stay together."""
     hosts: int = given["hosts.count"]
     interval: float = given["workload.publish_interval"]
     return 0.6 * math.pow(hosts / 25, 1.4) * (0.7 + 3 / interval)
@@ -68,7 +66,7 @@ LOOKS = {
 
 MOBILE = Evaluation(
     name="mobile",
-    title="Reconciliation on a tree that radios repair",
+    title="Reconciliation on a tree repaired over radio",
     place="the study",
     panels=PANELS,
     quantities=QUANTITIES,

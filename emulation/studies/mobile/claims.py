@@ -35,14 +35,14 @@ def up_to(names: tuple[str, ...], stated: float) -> Callable[[Tables], tuple[str
         best = max(
             (point.mean, name, figure, x) for name in names for figure, x, point in swept(tables, SWEPT, "gain", name)
         )
-        return f"at most {best[0]:.1f} %, of {best[1]} in figure {best[2]} at {best[3]}", points(best[0], stated)
+        return f"at most {best[0]:.1f} %, for {best[1]} in figure {best[2]} at {best[3]}", points(best[0], stated)
 
     return check
 
 
 def all_beat_strawman(tables: Tables) -> tuple[str, str]:
     least = min((point.mean, name, x) for name in DEFERRED + CONFINED for x, point in curve(tables, "speed-gain", name))
-    return f"the least improvement is {least[0]:.1f} %, of {least[1]} at {least[2]} m/s", holds(least[0] > 0)
+    return f"the smallest improvement is {least[0]:.1f} %, for {least[1]} at {least[2]} m/s", holds(least[0] > 0)
 
 
 def fewer_involved(tables: Tables) -> tuple[str, str]:
@@ -87,7 +87,7 @@ CLAIMS: tuple[Claim, ...] = (
     ("safety", "nothing is delivered twice, unpublished or unsubscribed", none("wrong", (*PROTOCOLS, FLOOD))),
     (
         "tables",
-        "no table differs from what its neighbor told it, so that the digest in beacons would heal it",
+        "no table differs from the subscriptions that its neighbor sent, so beacon digests have nothing to repair",
         none("healed", PROTOCOLS),
     ),
 )

@@ -1,7 +1,7 @@
 """The simulator of the papers' evaluations: dispatchers on a given tree, links replaced on a schedule.
 
-cugola-frey-murphy-picco-dynamic-topology, section V. No radio and no datagrams: FIFO links pass message
-objects. Routing, reconciliation and forwarding are the node's own code, to the line.
+cugola-frey-murphy-picco-dynamic-topology, section V. No radio and no datagrams: FIFO links pass message objects.
+Routing, reconciliation and forwarding are the node's own code, unchanged.
 """
 
 from __future__ import annotations

@@ -2,11 +2,11 @@
 
 cugola-frey-murphy-picco-dynamic-topology, figures 2 and 7. The node remembers what each neighbor was told and sends
 only what changes that. The figures remember nothing: who is told what follows from how many subscribers of the pattern
-are in
-`subTab` at that moment. Entries of a lost link are out of it, so a subscription that comes back over the new path is a
-first one again, and goes to all neighbors, who have it; and an unsubscription goes to neighbors that were never told.
-Receivers pass over both, so tables come out the same and only the count of messages differs. What the figures leave
-open and the node decides otherwise stays the node's: entries belong to a link's incarnation, not to the neighbor.
+are in `subTab` at that moment. Entries of a lost link are out of it, so a subscription that comes back over the new
+path is a first one again, and goes to all neighbors, who have it; and an unsubscription goes to neighbors that were
+never told. Receivers pass over both, so tables come out the same and only the count of messages differs. What the
+figures leave open and the node decides otherwise stays the node's: entries belong to a link's incarnation, not to the
+neighbor.
 
 `entries = "kept"` is another reading of the lost figure 9: the entries of a lost link stay in `subTab` until FLUSH or
 the timer has them processed. Figure 2's rule then does all the rest, and figure 9's P is not empty where an old end is

@@ -165,4 +165,4 @@ class Network:
                 end.handlers[kind](end.link, what)
         self.time = until
         if self.order > MOST:
-            raise Storm(f"more than {MOST:,} actions by {self.time:.3f} s: messages that do not end")
+            raise Storm(f"more than {MOST:,} actions by {self.time:.3f} s: the messages never stop")

@@ -20,17 +20,17 @@ PROTOCOLS = tuple(config.keys()["reconcile"].choices)
 STRATEGIES = ("subscription", "event")  # the others need a root, or a radio
 TREES = {
     "balanced": "as flat as its degree allows",
-    "random": "the older name of recursive: each dispatcher joins one of those before it that have room",
-    "recursive": "each dispatcher joins one of those before it that have room",
+    "random": "the older name of recursive: each dispatcher joins an earlier one that has room",
+    "recursive": "each dispatcher joins an earlier one that has room",
     "labelled": "any tree of numbered dispatchers is equally likely (Pruefer's code, none above the degree)",
     "kruskal": "two dispatchers of different parts, equally likely among those with room, join until all are one",
 }
 REPLACEMENTS = {
     "uniform": "any link that reconnects, equally likely",
     "shared": "any link that shares an old end with it, equally likely",
-    "seeker": "one that an old end, equally likely, finds on the other side",
-    "any_two": "any link between any two parts that there are, equally likely",
-    "end_any": "one that an old end, equally likely, finds in any other part that there is",
+    "seeker": "one that a random old end finds on the other side",
+    "any_two": "any link between any two parts, equally likely",
+    "end_any": "one that a random old end finds in any other part",
 }
 MEMORIES = ("told", "none")
 ENTRIES = ("taken", "kept")
@@ -168,9 +168,9 @@ class Parameters:
             )
         if self.memory == "none" and (self.protocol == "path" or self.strategy != "subscription"):
             what = (
-                "protocol 'path', whose figure 11 says itself what is remembered"
+                "protocol 'path', whose figure 11 already defines what is remembered"
                 if self.protocol == "path"
-                else (f"strategy {self.strategy!r}, which tells nobody of subscriptions")
+                else (f"strategy {self.strategy!r}, which does not forward subscriptions")
             )
             raise OverlayError(f"memory: found 'none' with {what}; leave memory at told")
         if self.entries == "kept" and (self.memory != "none" or self.protocol == "strawman" or self.recovery != "none"):

@@ -129,8 +129,8 @@ def await_carrier(interface: str, patience: float) -> None:
                 return
             if time.monotonic() > deadline:
                 raise NotJoined(
-                    f"its radio {interface} did not join the ad hoc network in {patience:g} s; the "
-                    "kernel's log (dmesg) may tell why, and --world netns does without radios"
+                    f"its radio {interface} did not join the ad hoc network in {patience:g} s; the kernel's log "
+                    "(dmesg) may show why, and --world netns needs no radios"
                 )
             time.sleep(LOOK)
 

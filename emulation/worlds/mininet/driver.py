@@ -120,7 +120,7 @@ def main(descriptor: int) -> None:
     except Failed as error:
         channel.send(json.dumps({"failed": str(error)}).encode())
     except BaseException as error:
-        said = f"Mininet-WiFi failed ({type(error).__name__}: {error}); hosts.log has what it said"
+        said = f"Mininet-WiFi failed ({type(error).__name__}: {error}); its output is in hosts.log"
         channel.send(json.dumps({"failed": said}).encode())
         raise
 

@@ -35,8 +35,8 @@ def move(host: int, interface: str, space: int) -> None:
             netlink.change(socket.if_nametoindex(interface), attribute(IFLA_NET_NS_FD, target))
     except OSError as error:
         raise Failed(
-            f"host {host}: {interface} cannot be moved into its station ({error.strerror}); give an "
-            "interface of a device of its own (ip link); a bridge or a part of one cannot be moved"
+            f"host {host}: {interface} cannot be moved into its station ({error.strerror}); give the interface of a "
+            "separate device (ip link); a bridge or a part of one cannot be moved"
         ) from None
 
 

@@ -63,9 +63,8 @@ def python() -> str:
         if os.path.exists(other) and subprocess.run([other, "-c", LOOK], capture_output=True, cwd="/").returncode == 0:
             return other
     raise kernel.Unsupported(
-        f"Mininet-WiFi is installed neither for {sys.executable} nor for {PYTHONS[0]}: its own "
-        "install.sh gets it, and this project's Vagrantfile a machine that has it (vagrant up; "
-        f"docs/worlds.md); {OTHERS}"
+        f"Mininet-WiFi is installed neither for {sys.executable} nor for {PYTHONS[0]}: use its install.sh, or build "
+        f"a machine with this project's Vagrantfile (vagrant up; docs/worlds.md); {OTHERS}"
     )
 
 

@@ -1,4 +1,4 @@
-"""The world `netns`: every host a Linux network namespace with real sockets, its wlan0 a TAP device, in real time.
+"""The real-time world `netns`: each host is a Linux network namespace with real sockets and a TAP device as wlan0.
 
-The radio model of the simulator carries the frames. All else is emulation/realtime.
+The simulator's radio model carries the frames. Everything else is in emulation/realtime.
 """
