@@ -13,15 +13,20 @@ import pyarrow.compute as pc
 from node.schema.air import AROUND, DSSS, DSSS_PREAMBLE, HT_PREAMBLE, OFDM, PREAMBLE, SERVICE_AND_TAIL, SYMBOL
 
 BASE_RATE, DATA_RATE = 6e6, 24e6  # bit/s, of broadcasts and unicasts where neither the capture nor a scenario tells
-EVERYBODY = "ff:ff:ff:ff:ff:ff"
+
+
+def to_all(frames: pa.RecordBatch) -> np.ndarray:
+    """Which frames are not for one station: broadcasts, and multicasts, which take their place in IPv6."""
+    group = pc.match_substring_regex(frames["target"], "^.[13579bdf]")
+    found: np.ndarray = pc.fill_null(group, True).to_numpy(zero_copy_only=False)
+    return found
 
 
 def airtimes(frames: pa.RecordBatch, rates: tuple[float, float]) -> np.ndarray:
     """s of each frame. `rates` (bit/s): of broadcasts and of unicasts, for frames whose capture tells none."""
     size = _numbers(pc.coalesce(frames["air"], pc.add(frames["length"], AROUND)))
     told = _numbers(frames["rate"])
-    to_all = pc.fill_null(pc.equal(frames["target"], EVERYBODY), True).to_numpy(zero_copy_only=False)
-    rate = np.where(np.isnan(told), np.where(to_all, *rates), told)
+    rate = np.where(np.isnan(told), np.where(to_all(frames), *rates), told)
     symbols = np.ceil((SERVICE_AND_TAIL + 8 * size) / (rate * SYMBOL) - 1e-9)
     preamble = np.where(np.isin(rate, OFDM), PREAMBLE, HT_PREAMBLE)
     return np.where(np.isin(told, DSSS), DSSS_PREAMBLE + 8 * size / rate, preamble + symbols * SYMBOL)

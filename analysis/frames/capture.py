@@ -51,6 +51,7 @@ class Interface(NamedTuple):
     snap: int  # bytes kept of a packet at most, 0: all
     units: int  # of its stamps, in a second
     offset: int  # s to add to them
+    checked: bool = False  # its frames end in their check sequence
 
 
 class Part(NamedTuple):
@@ -73,6 +74,7 @@ class Packet(NamedTuple):
     length: int | None  # bytes on the wire
     data: bytes
     fault: str | None = None  # what is wrong with it
+    checked: bool = False  # it ends in its check sequence
 
 
 class Captured(NamedTuple):
@@ -123,7 +125,8 @@ def _first(path: str, head: bytes, packed: bool) -> Part:
     for order in "<>":
         if len(head) == HEAD and (units := MAGICS.get(struct.unpack_from(order + "I", head)[0])):
             snap, link = struct.unpack_from(order + "II", head, 16)
-            return Part(path, HEAD, None, "pcap", order, (Interface(link & 0xFFFF, snap, units, 0),), packed)
+            checked = bool(link & 1 << 26 and link >> 28)
+            return Part(path, HEAD, None, "pcap", order, (Interface(link & 0xFFFF, snap, units, 0, checked),), packed)
     if len(head) >= 12 and head[:4] == struct.pack("<I", SECTION) and (found := _order_of(head, 0)):
         return Part(path, 0, None, "pcapng", found, (), packed)
     why = "file: empty" if not head else "file: neither pcap nor pcapng"
@@ -292,6 +295,7 @@ class _Reader:
             length,
             data[at + RECORD : at + size],
             fault,
+            face.checked,
         )
         self._at, self._before = at + size, seconds
         return packet
@@ -390,6 +394,7 @@ def _described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: in
         return part
     link, snap = struct.unpack_from(part.order + "HxxI", data, at + 8)
     units, offset, option, end = 1_000_000, 0, at + 16, at + size - 4
+    checked = False
     while option + 4 <= end:
         code, length = struct.unpack_from(part.order + "HH", data, option)
         value = data[option + 4 : min(option + 4 + length, end)]
@@ -397,10 +402,12 @@ def _described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: in
             break
         if code == 9 and len(value) == 1:
             units = 2 ** (value[0] & 127) if value[0] & 128 else 10 ** value[0]
+        if code == 13:
+            checked = any(value)
         if code == 14 and len(value) == 8:
             (offset,) = struct.unpack(part.order + "q", value)
         option += 4 + length + -length % 4
-    return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset)))
+    return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset, checked)))
 
 
 def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int) -> Packet:
@@ -435,6 +442,7 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
         length,
         data[start : start + kept],
         fault,
+        face.checked,
     )
 
 

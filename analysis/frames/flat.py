@@ -17,7 +17,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 import node.schema as schema
-from analysis.frames.air import EVERYBODY, airtimes
+from analysis.frames.air import airtimes, to_all
 
 BEACON, HEARD, SEQUENCE, ACK, EXPECTED = "HELLO", "heard", "sequence", "ACK", "expected"
 BEACONS = (BEACON, "NEWS", "BEAT")  # the two last are short: what they leave out is as in the one before
@@ -283,7 +283,7 @@ def _ours(
     )
     elsewhere = np.zeros(len(frames), dtype=bool)
     elsewhere[found.frame[(count > 0) & ~to_host]] = True
-    alone = pc.fill_null(pc.not_equal(frames["target"], EVERYBODY), False).to_numpy(zero_copy_only=False)
+    alone = ~to_all(frames)
     yield (
         "captures",
         _row("captures", capture, bool((elsewhere & alone & heard & whole.to_numpy(zero_copy_only=False)).any())),

@@ -14,6 +14,7 @@ from ipaddress import IPv6Address
 ETHERNET, IEEE802_11, RADIOTAP = 1, 105, 127
 LINKS = {ETHERNET: "ethernet", IEEE802_11: "802.11", RADIOTAP: "radiotap"}
 IPV4, IPV6, VLANS, UDP = 0x0800, 0x86DD, (0x8100, 0x88A8), 17
+EXTENSIONS = (0, 43, 44, 60)  # headers of IPv6 that may come before UDP
 SNAP = bytes.fromhex("aaaa03000000")
 # radiotap's fields from bit 0 on: bytes and alignment
 FIELDS = (
@@ -21,7 +22,7 @@ FIELDS = (
     (1, 1),
     (1, 1),
     (4, 2),
-    (2, 1),
+    (2, 2),
     (1, 1),
     (1, 1),
     (2, 2),
@@ -39,7 +40,7 @@ FIELDS = (
     (3, 1),
 )
 FLAGS, RATE, CHANNEL, SIGNAL, MCS = 1, 2, 3, 5, 19
-FCS_INCLUDED, FCS_WRONG = 0x10, 0x40
+FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 HT_RATES = (6.5e6, 13e6, 19.5e6, 26e6, 39e6, 52e6, 58.5e6, 65e6)  # bit/s, one stream, 20 MHz, long guard interval
 FCS_BYTES = 4
 MANAGEMENT = {
@@ -76,6 +77,7 @@ class Layers:
     destination: str | None = None
     ports: tuple[int, int] | None = None
     payload: bytes | None = None  # of UDP
+    unread: bytes = b""  # what may hold UDP in a form that is not read: aggregated frames, fragments
 
 
 class _Short(Exception):
@@ -87,9 +89,9 @@ def read(link: int | None, length: int, data: bytes) -> Layers:
     found = Layers()
     try:
         if link == RADIOTAP:
-            data, cut = _radiotap(found, data)
+            data, cut, padded = _radiotap(found, data)
             length -= cut
-            _ieee802_11(found, length, data)
+            _ieee802_11(found, length, data, padded)
         elif link == IEEE802_11:
             found.air = length + FCS_BYTES
             _ieee802_11(found, length, data)
@@ -107,8 +109,9 @@ def _need(data: bytes, size: int, what: str) -> None:
         raise _Short(f"{what}: {len(data)} bytes, but its header needs {size}")
 
 
-def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int]:
-    """The frame behind the header, without its check sequence; and how many bytes were cut off."""
+def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int, bool]:
+    """The frame behind the header, without its check sequence; how many bytes were cut off; and whether the driver
+    padded the header of 802.11 to a multiple of 4 bytes."""
     _need(data, 8, "radiotap")
     size, present = struct.unpack_from("<HI", data, 2)
     if data[0] != 0 or not 8 <= size <= len(data):
@@ -135,13 +138,14 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int]:
         elif bit == SIGNAL:
             (found.signal,) = struct.unpack_from("<b", data, at)
         elif bit == MCS and data[at] & 2:
-            found.rate = _ht_rate(data[at + 1], data[at + 2])
+            known = (3 if data[at] & 1 else 0) | data[at] & 4  # width, guard interval
+            found.rate = _ht_rate(data[at + 1] & known, data[at + 2])
         at += width
     frame = data[size:-FCS_BYTES] if flags & FCS_INCLUDED and len(data) >= size + FCS_BYTES else data[size:]
     found.air = len(frame) + FCS_BYTES
     if flags & FCS_WRONG:
         found.fault = "802.11: its check sequence is wrong"
-    return frame, len(data) - len(frame)
+    return frame, len(data) - len(frame), bool(flags & PADDED)
 
 
 def _ht_rate(flags: int, index: int) -> float | None:
@@ -151,7 +155,7 @@ def _ht_rate(flags: int, index: int) -> float | None:
     return HT_RATES[index % 8] * (index // 8 + 1) * wide * short
 
 
-def _ieee802_11(found: Layers, length: int, data: bytes) -> None:
+def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -> None:
     found.air = max(found.air or 0, length + FCS_BYTES)
     if found.fault:  # what its bytes say means nothing
         return
@@ -170,14 +174,25 @@ def _ieee802_11(found: Layers, length: int, data: bytes) -> None:
         found.kind = MANAGEMENT.get(subtype, "802.11 management") if form == 0 else "802.11 extension"
         return
     found.kind = "data"
-    if subtype & 4 or flags & 0x40:  # without data, or encrypted
+    if subtype & 4:  # without data
         return
     head = 24 + (6 if flags & 3 == 3 else 0) + (2 if subtype & 8 else 0)
+    quality = int.from_bytes(data[head - 2 : head], "little") if subtype & 8 else 0  # QoS Control
     if subtype & 8 and flags & 0x80:
         head += 4
+    if padded:
+        found.air -= -head % 4
+        head += -head % 4
+    if flags & 0x40:  # encrypted
+        return
     _need(data, head + 8, "802.11")
+    if quality & 0x180 == 0x100 and data[head] < 3:  # Mesh Control of 802.11s, with up to two more addresses
+        head += 6 + 6 * data[head]
+        _need(data, head + 8, "802.11")
     if data[head : head + 6] == SNAP:
         _network(found, int.from_bytes(data[head + 6 : head + 8], "big"), length - head - 8, data[head + 8 :])
+    else:
+        found.unread = data[head:]
 
 
 def _ethernet(found: Layers, length: int, data: bytes) -> None:
@@ -210,6 +225,8 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
         raise _Short("ip: invalid version or length")
     if protocol == UDP and not later:
         _datagram(found, whole - head, data[head:whole])
+    elif protocol == UDP or kind == IPV6 and protocol in EXTENSIONS:
+        found.unread = data[head:whole]
 
 
 def _datagram(found: Layers, length: int, data: bytes) -> None:

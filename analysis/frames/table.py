@@ -4,6 +4,7 @@ columns into docs/captures.md.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
@@ -17,6 +18,8 @@ from analysis.frames.capture import Packet, Part, packets
 BATCH = 5000  # rows
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "captures.md"
 BEGIN, END = "<!-- frames: written by `python -m analysis.frames.table` -->\n", "<!-- end -->\n"
+_OURS = datagrams.HEADER.magic + bytes([datagrams.HEADER.version])  # how a datagram begins
+_UDP = re.compile(re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}" + re.escape(_OURS), re.DOTALL)
 CHANNEL = pa.struct([("node", pa.int64()), ("nonce", pa.int64()), ("sequence", pa.int64())])
 MESSAGE = pa.struct(
     [
@@ -101,8 +104,9 @@ def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
     head = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
     if packet.link is None:
         return (*head, *[None] * (len(COLUMNS) - len(head) - 1), packet.fault)
-    found = layers.read(packet.link, packet.length or 0, packet.data)
-    fault = packet.fault or found.fault
+    check = layers.FCS_BYTES if packet.checked and packet.link == layers.IEEE802_11 else 0  # radiotap says it itself
+    found = layers.read(packet.link, (packet.length or 0) - check, packet.data)
+    fault = packet.fault or found.fault or _unread(found)
     datagram = None
     if found.payload is not None and found.ports is not None and datagrams.PORT in found.ports and not fault:
         try:
@@ -135,6 +139,15 @@ def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
         *ours,
         fault,
     )
+
+
+def _unread(found: layers.Layers) -> str | None:
+    """Why a datagram of ours in this frame is not read, so that it does not pass for other people's traffic."""
+    if found.unread and _UDP.search(found.unread):
+        return "unread: a datagram in an aggregated frame, in fragments or behind an extension header"
+    if found.ports and datagrams.PORT not in found.ports and (found.payload or b"").startswith(_OURS):
+        return f"unread: a datagram on UDP port {found.ports[1]}; only port {datagrams.PORT} is read"
+    return None
 
 
 def page() -> str:
