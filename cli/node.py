@@ -80,6 +80,7 @@ def run(args: Arguments) -> int:
     try:
         file = None if args.config is None else settings.read(args.config)
         if args.unit:
+            _refuse_flags(args)
             return _print_unit(args.config)
         chosen = _settings(args, file)
     except settings.SettingsError as error:
@@ -146,6 +147,15 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     if file is not None and file.scenario:
         say(f"{args.config}: this is a scenario; only its [node] table is used")
     return Settings(**keys) if file is None else Settings(**keys, config=file.config)
+
+
+def _refuse_flags(args: Arguments) -> None:
+    """A unit starts the node with its file alone."""
+    from cli.errors import UserError
+
+    for key in Arguments.__annotations__:
+        if key not in ("config", "unit") and getattr(args, key) is not None:
+            raise UserError(f"--{key}: found together with --unit, whose node reads only its file; leave it out")
 
 
 def _print_unit(config: Path | None) -> int:

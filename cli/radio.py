@@ -9,7 +9,7 @@ import argparse
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from node.settings import File
@@ -86,6 +86,8 @@ def run(args: Arguments) -> int:
 
 def _wanted(args: Arguments) -> tuple[str, Network | None]:
     """The interface and, where one is given, the network."""
+    from dataclasses import replace
+
     from cli.errors import UserError
     from node import wireless
 
@@ -94,12 +96,25 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
     if not name:
         raise UserError("which interface? `iw dev` lists the radios of this host; give its name, such as wlan0")
     mode = "ibss" if args.ibss is not None else "mesh" if args.mesh is not None else None
+    flags = {
+        "channel": args.channel,
+        "addresses": tuple(args.address) or None,
+        "bssid": args.bssid,
+        "country": args.country,
+    }
+    given: dict[str, Any] = {key: value for key, value in flags.items() if value is not None}
+    if file is not None and file.network is not None:  # flags override the file, key by key
+        if mode is not None:
+            given |= {"mode": mode, "name": getattr(args, mode)}
+        network = replace(file.network, **given)
+        wireless.check(network)
+        return name, network
     if mode is None:
-        if file is None and args.what == "up":
+        if (file is None or given) and args.what == "up":
             raise UserError(
                 "which network? give --ibss NAME or --mesh NAME, the same at every node, or --config node.toml"
             )
-        return name, file.network if file else None
+        return name, None
     if args.channel is None:
         raise UserError("which channel? give --channel, the same at every node, such as 1")
     network = wireless.Network(mode, getattr(args, mode), args.channel, tuple(args.address), args.bssid, args.country)

@@ -163,7 +163,7 @@ def _refuse_beside(
 ) -> None:
     """Options that change nothing there: `only` those where numbers alone are kept, and more. Raises UserError."""
     for key in (*only, *more):
-        if getattr(args, key) not in (None, False, []):
+        if (value := getattr(args, key)) is not False and value not in (None, []):  # 0 is a value
             raise UserError(
                 f"{OPTIONS.get(key, '--' + key.replace('_', '-'))}: found together with {word}, where it "
                 "changes nothing; leave it out"
@@ -187,7 +187,7 @@ def _measure(args: Arguments, path: Path) -> int:
 
 
 def _overrides(args: Arguments) -> dict[str, object]:
-    from topologies.file import value_of
+    from topologies.file import twice, value_of
 
     given = {
         "run.world": args.world,
@@ -202,7 +202,7 @@ def _overrides(args: Arguments) -> dict[str, object]:
         key = key.strip()
         if not is_one or not key or not all(key.split(".")):
             raise UserError(f"--set: found {json.dumps(text)}; give KEY=VALUE, such as node.reconcile=path")
-        if key in found or key == "run.seed" and args.seeds is not None:
+        if key in found:
             raise UserError(f"--set {key}: found its value twice; give it once")
         try:
             found[key] = value_of(value.strip())
@@ -211,6 +211,8 @@ def _overrides(args: Arguments) -> dict[str, object]:
                 f"--set {key}: found {json.dumps(value)}; give a value as written in a scenario: 3, true, [1, 2], a "
                 "word, or a text in quotes ('\"a text\"')"
             ) from None
+    if again := twice([*found.items(), *([] if args.seeds is None else [("run.seed", args.seeds)])]):
+        raise UserError(f"--set {again}: found its value twice; give it once")
     return found
 
 

@@ -99,7 +99,7 @@ def run(args: Arguments) -> int:
             raise UserError("--json: found together with remove; leave it out")
         return _remove(args)
     for key in ("keep", "captures", "yes"):
-        if getattr(args, key) not in (None, False):
+        if (value := getattr(args, key)) is not None and value is not False:  # 0 is a value
             raise UserError(f"--{key}: found together with {args.what}; it goes with remove")
     if args.what == "show" and not args.runs:
         raise UserError("found no RUN to show; give one, such as one that `roamcast runs` lists")

@@ -224,7 +224,7 @@ def _unread(sources: Sequence[Path], files: dict[NodeId, Path]) -> Iterator[str]
             if left:
                 some = ", ".join(left[:NAMED]) + (f" and {len(left) - NAMED} more" if len(left) > NAMED else "")
                 yield f"{source}: not read, because they are neither NAME.jsonl nor a piece of one: {some}"
-            if below := sorted({p.parent.name for p in source.glob("*/*.jsonl*")}):
+            if below := sorted({str(p.parent.relative_to(source)) for p in source.glob("*/**/*.jsonl*")}):
                 yield f"{source}: its subfolders with records were not read: {_several(below)}; give them too"
 
 

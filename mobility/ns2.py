@@ -203,7 +203,7 @@ def _node(path: Path, number: int, word: str, script: _Script) -> _Node:
 def _activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[float, float]]], Path | None]:
     """When each host is there, by the file that SUMO writes beside the movement; and which file said so."""
     switches, file = script.switches, path if script.switches else None
-    if not switches and (beside := _activity_file(path)) and os.path.isfile(beside):
+    if not switches and (beside := activity_file(path)) and os.path.isfile(beside):
         file, switches = beside, []
         for number, line in tcl.joined(beside, read_lines(beside)):
             for said in tcl.understand(beside, number, line):
@@ -239,7 +239,7 @@ def _activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[float, 
     return {name: [(since, until) for since, until in spans] for name, spans in lives.items()}, file
 
 
-def _activity_file(path: Path) -> Path | None:
+def activity_file(path: Path) -> Path | None:
     """Where SUMO's activity is, or would be, for a file of movement: x.ns2activity.tcl for x.ns2mobility.tcl.
 
     Raises TraceError for several.
@@ -375,12 +375,12 @@ def _comings(
                 f"first: host {min(away)[1]} at {min(away)[0]:.15g} s); "
                 "check that movement and activity are from one SUMO run"
             )
-        if activity == path and (other := _activity_file(path)) and os.path.isfile(other):
+        if activity == path and (other := activity_file(path)) and os.path.isfile(other):
             notes.append(f"{other.name} next to it is ignored, because the file itself has such lines")
         return notes
     first_leg = min((leg[2] for node in script.nodes.values() for leg in node.legs), default=0)
     late = [name for name, node in script.nodes.items() if node.line > first_leg and _comes(node)]
-    beside = _activity_file(path)
+    beside = activity_file(path)
     if not late and not (beside and "ns2mobility" in path.name.lower()):
         return []
     cure = (

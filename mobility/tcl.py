@@ -40,7 +40,7 @@ _USUAL = tuple(
         re.compile,
         (
             r"set\s+god_?\s+\[\s*God\s+instance\s*\]",
-            r"\$god_?\s+(?:set-dist|new_node)\s.*",
+            r"\$god_?\s+(?:set-dist|new_node)\s[^\[]*",
             rf"{_NODE}\s+random-motion\s+0",
             rf"\$\w+\s+initial_node_pos\s+{_NODE}\s+{_WORD}",
         ),

@@ -194,6 +194,9 @@ def find_beside(path: Path, names: Sequence[str]) -> Path | None:
     TraceError for several, which may differ.
     """
     wanted = dict.fromkeys((*names, *(name + ".gz" for name in names)))
+    for name in wanted:
+        if os.path.islink(path.with_name(name)) and not os.path.exists(path.with_name(name)):
+            raise TraceError(path, None, f"found {name} next to it, a link to nothing; restore its file, or remove it")
     there = [name for name in wanted if os.path.isfile(path.with_name(name))]  # False too for a name that cannot be
     if not there:
         folded = {name.casefold() for name in wanted}

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from types import ModuleType
 
 from mobility import bonnmotion, lookalikes, ns2
 from mobility.movement import Movement
-from mobility.textfile import NotUnderstood, TraceError
+from mobility.textfile import NotUnderstood, TraceError, companion
 
 # A format is a module with `read(path) -> Movement`, `write(movement, path)`, and ENDINGS, the ends of its files'
 # names.
@@ -42,6 +43,16 @@ def format_of(path: Path | str) -> str | None:
     """The format that a file's name indicates (.movements, .ns_movements, .tcl, ...), or None."""
     name = Path(path).name.lower().removesuffix(".gz")
     return next((format for ending, format in _ENDINGS.items() if name.endswith(ending)), None)
+
+
+def side_files(path: Path) -> list[Path]:
+    """The files next to a trace that a reader may take with it. Raises TraceError."""
+    names = (
+        companion(path, ".params", ".movements"),
+        companion(path, ".ns_params", ".ns_movements"),
+        ns2.activity_file(path),
+    )
+    return [name for name in names if name is not None and os.path.isfile(name)]
 
 
 def looks_like(path: Path | str) -> tuple[str, str] | None:

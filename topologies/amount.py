@@ -72,7 +72,7 @@ def _times(key: str, row: Publish) -> Iterator[Finding]:
                 yield f"{key}.{name}", "it without `day`", "add `day`, the length of a day, or leave it out"
     if row.burst == 1 and row.gap != Publish.model_fields["gap"].default:
         yield f"{key}.gap", "it without `burst`", "add `burst`, the number of events, or leave it out"
-    if not 0 <= mean(row.burst) <= MOST_BURST or bounds(row.burst)[0] == bounds(row.burst)[1] < 0.5:
+    if not 0 <= mean(row.burst) <= MOST_BURST or bounds(row.burst)[0] == bounds(row.burst)[1] <= 0.5:
         yield f"{key}.burst", f"{mean(row.burst):g} events on average", f"expected from 1 to {MOST_BURST:,}"
     if not 0 <= mean(row.payload) <= MOST_PAYLOAD:
         yield f"{key}.payload", f"{mean(row.payload):g} bytes on average", f"expected from 0 to {MOST_PAYLOAD:,}"

@@ -7,7 +7,8 @@ import copy
 import difflib
 import re
 import tomllib
-from collections.abc import Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -144,19 +145,21 @@ def whole(found: Sequence[tuple[Path, Tables]]) -> Tables:
     return tables
 
 
-def on_top(below: Tables, above: Mapping[str, Any]) -> Tables:
+def on_top(below: Tables, above: Mapping[str, Any], inner: bool = False) -> Tables:
     """Tables in which `above` adds keys and replaces values; a list replaces a list. A table [mobility] or [radio] of
-    another kind replaces the whole table, and hosts.names replaces hosts.count."""
+    another kind replaces the whole table, and hosts.names replaces hosts.count; not in `inner` tables, where
+    these names mean something else."""
     found = copy.deepcopy(below)
     for key, value in above.items():
         if (
             isinstance(value, Mapping)
             and isinstance(found.get(key), dict)
-            and not _another_kind(key, found[key], value)
+            and (inner or not _another_kind(key, found[key], value))
         ):
-            for name in SHUT_OUT.get(key, ()) if any(name in value for name in SHUT_OUT.get(key, ())) else ():
+            rivals = () if inner else SHUT_OUT.get(key, ())
+            for name in rivals if any(name in value for name in rivals) else ():
                 found[key].pop(name, None)
-            found[key] = on_top(found[key], value)
+            found[key] = on_top(found[key], value, inner=True)
         else:
             found[key] = copy.deepcopy(value)
     return found
@@ -172,7 +175,8 @@ def _another_kind(key: str, below: Mapping[str, Any], above: Mapping[str, Any]) 
 def override(tables: Tables, overrides: Mapping[str, Any]) -> Tables:
     """The tables with other values, under dotted keys ("run.seed": 3) or as tables. Raises ScenarioError."""
     tables = copy.deepcopy(tables)
-    for key, value in overrides.items():
+    outer = {table for key in overrides for table in _around(key)}  # first, or they could replace what is set in them
+    for key, value in sorted(overrides.items(), key=lambda item: (0, item[0]) if item[0] in outer else (1, "")):
         *sections, last = key.split(".")
         table = tables
         for section in sections:
@@ -180,10 +184,22 @@ def override(tables: Tables, overrides: Mapping[str, Any]) -> Tables:
             if not isinstance(table, dict):
                 raise ScenarioError([line("override", key, "a key inside a value that is not a table", "leave it out")])
         if isinstance(value, Mapping) and isinstance(table.get(last), dict):
-            table[last] = on_top({last: table[last]}, {last: value})[last]
+            table[last] = on_top({last: table[last]}, {last: value}, inner=bool(sections))[last]
         else:
             table[last] = copy.deepcopy(value)
     return tables
+
+
+def twice(values: Iterable[tuple[str, Any]]) -> str | None:
+    """A key to which these dotted keys and tables give two values, if there is one."""
+    keys = Counter(key for name, value in values for key, inner in flat({name: value}) if inner != {})
+    return next((key for key, times in keys.items() if times > 1 or any(map(keys.get, _around(key)))), None)
+
+
+def _around(key: str) -> list[str]:
+    """The tables that hold a dotted key: a and a.b for a.b.c."""
+    parts = key.split(".", MOST_PARTS)
+    return [".".join(parts[:count]) for count in range(1, len(parts))]
 
 
 def blamed(error: ScenarioError, found: Sequence[tuple[Path, Tables]], top: Path | None = None) -> ScenarioError:

@@ -5,6 +5,7 @@ Works on the tables as they were read, which may still contain anything; the sch
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -12,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import mobility
+from mobility.trace import side_files
 from topologies.inexact import Inexact
 from topologies.naming import Naming, NoHost
 from topologies.problems import HOST_LISTS, MOST_TOLD, key_text, line, one_line, show
@@ -90,7 +92,11 @@ def _find_trace(path: Path, motion: Tables) -> str | None:
     """The trace by its whole path, and its format by its name; the problem where that cannot be."""
     named = motion["trace"]
     try:
-        motion["trace"] = str((path.parent / motion["trace"]).resolve())
+        given = path.parent / named
+        stays = os.path.islink(given) and side_files(given)  # they would not be found next to the link's target
+        motion["trace"] = str(given.parent.resolve() / given.name if stays else given.resolve())
+    except mobility.TraceError as error:
+        return f"{path}: mobility.trace: {error}"
     except (OSError, RuntimeError, ValueError):  # symbolic links in a circle, a name too long, a zero byte
         return line(path, "mobility.trace", show(motion["trace"]), "expected the name of a file")
     if "format" in motion:

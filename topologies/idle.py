@@ -21,7 +21,7 @@ class Idle(NamedTuple):
 
 
 _ROAMING = ("client_buffer", "client_age", "handoff_wait", "roam_margin", "roam_dwell")
-_LIMITS = ("medium", "positions", "nodes", "dropped", "records_lost")
+_LIMITS = ("medium", "positions", "nodes", "host", "stall", "dropped", "records_lost")
 
 IDLE = (
     Idle("node", _ROAMING, lambda s: s.run.world == "sim" and not s.workload.roam, "hosts that roam (workload.roam)"),

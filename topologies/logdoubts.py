@@ -45,6 +45,18 @@ def of_column(name: str, kind: str, cells: Cells) -> str | None:
     return None
 
 
+def of_hosts(cells: Cells, hosts: Sequence[int], count: int) -> str | None:
+    """A sentence about a name that is also the id of another of the `count` hosts; `hosts` are those of the cells."""
+    ids = {str(host): host for host in range(count)}
+    for cell, host in zip(cells, hosts):
+        if ids.get(cell[1], host) != host:
+            return (
+                f"{_cell('host', cell)} is read as a name, that of the host with the id {host}; hosts.numbers "
+                "does not apply to a log"
+            )
+    return None
+
+
 def _cell(name: str, cell: tuple[int, str]) -> str:
     return f"{show(cell[1])} in line {cell[0]} of the column {show(name)}"
 

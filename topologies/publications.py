@@ -115,6 +115,8 @@ def _read(path: Path, names: tuple[str, ...] | None, count: int, numbers: str | 
         for k, (name, kind) in enumerate(columns)
         if kind is None
     ]
+    at = columns.index(("host", "text"))
+    told.append(logdoubts.of_hosts([(line, row[at]) for line, row in table], [row.host for row in found], count))
     of_rows = logdoubts.of_rows(table, [row.time for row in found], [row.host for row in found])
     return _Log(tuple(sorted(found, key=lambda row: row.time)), (*filter(None, told), *of_rows))
 
@@ -160,6 +162,8 @@ def _columns(header: list[str]) -> list[tuple[str, str | None]]:
                 f"the column {show(word)}",
                 f"expected one of {', '.join(f':{kind}' for kind in TYPES)} after the name, or nothing",
             )
+        if colon and (name, kind) not in (("time", "number"), ("host", "text")) and name in ("time", "host"):
+            raise LogError(f"the column {show(word)}", f"call it {name}; its type cannot be chosen")
         if not name:
             raise LogError("a column without a name", "name every column in the first line")
         if name in (known for known, _ in found):

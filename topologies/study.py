@@ -17,7 +17,7 @@ import itertools
 import json
 import math
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -149,7 +149,7 @@ def _settings(path: Path, written: Written, numbers: int) -> list[tuple[str, dic
         _grid(path, written.grid, numbers) if written.grid is not None else _list(path, written.settings or [], numbers)
     )
     keys = list(dict.fromkeys(key for _, one in values for key in one))
-    for key in keys:
+    for key in (key for _, one in values for key, _ in file.flat(one)):
         if key in RESERVED:
             raise ScenarioError([line(path, key, "a value for each setting", f"leave it out; {RESERVED[key]}")])
     short = _short(keys)
@@ -163,7 +163,7 @@ def _settings(path: Path, written: Written, numbers: int) -> list[tuple[str, dic
 
 
 def _grid(path: Path, grid: Mapping[str, Any], numbers: int) -> list[tuple[str | None, dict[str, Any]]]:
-    lists = dict(file.flat(grid))
+    lists = _once(path, file.flat(grid), whole=False)
     if not lists:
         raise ScenarioError([line(path, "grid", "nothing in it", "give a key of the scenario with a list of values")])
     for key, value in lists.items():
@@ -172,7 +172,7 @@ def _grid(path: Path, grid: Mapping[str, Any], numbers: int) -> list[tuple[str |
         if not value:
             raise ScenarioError([line(path, f"grid.{key}", "an empty list", "give the values that it is to take")])
     _count(path, math.prod(map(len, lists.values())), numbers)
-    return [(None, dict(zip(lists, chosen, strict=True))) for chosen in itertools.product(*lists.values())]
+    return [(None, _once(path, zip(lists, chosen, strict=True))) for chosen in itertools.product(*lists.values())]
 
 
 def _list(path: Path, settings: Sequence[Mapping[str, Any]], numbers: int) -> list[tuple[str | None, dict[str, Any]]]:
@@ -195,8 +195,18 @@ def _list(path: Path, settings: Sequence[Mapping[str, Any]], numbers: int) -> li
                     )
                 ]
             )
-        found.append((label, dict(file.flat({key: value for key, value in given.items() if key != "label"}))))
+        found.append((label, _once(path, file.flat({key: value for key, value in given.items() if key != "label"}))))
     return found
+
+
+def _once(path: Path, values: Iterable[tuple[str, Any]], whole: bool = True) -> dict[str, Any]:
+    """Values by key. TOML takes "a.b" and a.b for two keys, a study for one. `whole`: they are one setting, so tables
+    among them count with their keys."""
+    pairs = list(values)
+    again = next((key for key, times in Counter(key for key, _ in pairs).items() if times > 1), None)
+    if key := again or (file.twice(pairs) if whole else None):
+        raise ScenarioError([line(path, key, "its value twice", "give it once")])
+    return dict(pairs)
 
 
 def _count(path: Path, settings: int, numbers: int) -> None:

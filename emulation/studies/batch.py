@@ -13,6 +13,7 @@ from emulation.studies import engine, results
 from emulation.studies.overlay import OverlayError
 from emulation.studies.simulators import done
 from node.schema.once import Twice, once
+from topologies import inexact
 
 _KEY = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}")  # the stem of a file in the folder, and nowhere else
 
@@ -60,8 +61,8 @@ def _read(lines: Iterable[str]) -> dict[str, dict[str, Any]]:
             if not line.strip():
                 continue
             try:
-                given = json.loads(line, object_pairs_hook=once)
-                key, values = given["key"], dict(given["parameters"])
+                given = json.loads(line, object_pairs_hook=once, parse_float=inexact.number)
+                key, values = given["key"], {**given["parameters"]}
             except Twice as error:
                 raise OverlayError(f"line {number}: found {str(error)[:60]!r} twice; give it once") from None
             except (ValueError, KeyError, TypeError, RecursionError):

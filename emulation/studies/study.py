@@ -26,6 +26,7 @@ from emulation.studies.folder import alone
 from emulation.studies.sweep import Report
 from mobility import outside
 from mobility.stages import stage
+from mobility.trace import side_files
 from mobility.wholefile import check_place
 from topologies.file import flat
 from topologies.problems import about, one_line, show
@@ -227,7 +228,7 @@ def _key(scenario: dict[str, Any]) -> str:
     lies."""
     motion, workload = dict(scenario["mobility"]), dict(scenario["workload"])
     if "trace" in motion:
-        motion["trace"] = _digest(motion["trace"])
+        motion["trace"] = _digest(motion["trace"], beside=True)
     if "log" in workload:
         workload["log"] = _digest(workload["log"])
     if motion.get("model") == "outside":
@@ -239,7 +240,10 @@ def _key(scenario: dict[str, Any]) -> str:
 
 
 @cache
-def _digest(trace: str) -> str:
+def _digest(trace: str, beside: bool = False) -> str:
+    """`beside`: with the files next to it, which say how it is read and when its hosts are present."""
+    if beside:
+        return "".join(_digest(str(path)) for path in (trace, *side_files(Path(trace))))
     with open(trace, "rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
