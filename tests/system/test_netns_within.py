@@ -229,3 +229,14 @@ def test_a_supervisor_or_a_command_that_stands_still_is_named(tmp_path):
         _, loud = process.communicate(timeout=PATIENCE)
     assert process.returncode == 3 and "supervisor, which carries out the faults, stalled for " in loud
     assert "host 0's command was stopped from outside (SIGSTOP) from " in loud and "host 1" not in loud
+
+
+def test_captures_end_at_their_cap_and_the_run_goes_on(tmp_path):
+    out = tmp_path / "run"
+    with going(scenario(tmp_path, {}, duration=4), out, "--capture-most", "2000") as process:
+        process.communicate(timeout=PATIENCE)
+    manifest = runs.manifest(out)
+    assert manifest["outcome"] == "complete" and manifest["captures_cut"] == 6
+    assert any("run.capture_most" in note for note in manifest["notes"])
+    assert all(500 < (out / "captures" / f"{host}.pcap").stat().st_size <= 2000 for host in range(6))
+    assert deliveries(out, 1, after=3)
