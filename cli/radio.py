@@ -9,7 +9,7 @@ import argparse
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from node.settings import File
@@ -39,9 +39,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "what", choices=("up", "down"), help="join the network, or leave it and go back to managed mode"
     )
-    parser.add_argument(
-        "interface", nargs="?", help="interface of the radio, such as wlan0 (default: that of --config)"
-    )
+    parser.add_argument("interface", nargs="?", help="radio interface, such as wlan0 (default: the one in --config)")
     network = parser.add_mutually_exclusive_group()
     network.add_argument("--ibss", metavar="NAME", help="join or start this ad hoc network")
     network.add_argument("--mesh", metavar="NAME", help="join or start this 802.11s mesh; the mesh does not forward")
@@ -58,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--country", help="set this regulatory domain first, such as DE")
     parser.add_argument(
-        "--config", type=Path, metavar="FILE", help="read all of this from the table [radio] of FILE (node.toml)"
+        "--config", type=Path, metavar="FILE", help="read these options from the [radio] table in FILE (node.toml)"
     )
     parser.add_argument(
         "--wait",
@@ -88,6 +86,8 @@ def run(args: Arguments) -> int:
 
 def _wanted(args: Arguments) -> tuple[str, Network | None]:
     """The interface and, where one is given, the network."""
+    from dataclasses import replace
+
     from cli.errors import UserError
     from node import wireless
 
@@ -96,12 +96,25 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
     if not name:
         raise UserError("which interface? `iw dev` lists the radios of this host; give its name, such as wlan0")
     mode = "ibss" if args.ibss is not None else "mesh" if args.mesh is not None else None
+    flags = {
+        "channel": args.channel,
+        "addresses": tuple(args.address) or None,
+        "bssid": args.bssid,
+        "country": args.country,
+    }
+    given: dict[str, Any] = {key: value for key, value in flags.items() if value is not None}
+    if file is not None and file.network is not None:  # flags override the file, key by key
+        if mode is not None:
+            given |= {"mode": mode, "name": getattr(args, mode)}
+        network = replace(file.network, **given)
+        wireless.check(network)
+        return name, network
     if mode is None:
-        if file is None and args.what == "up":
+        if (file is None or given) and args.what == "up":
             raise UserError(
                 "which network? give --ibss NAME or --mesh NAME, the same at every node, or --config node.toml"
             )
-        return name, file.network if file else None
+        return name, None
     if args.channel is None:
         raise UserError("which channel? give --channel, the same at every node, such as 1")
     network = wireless.Network(mode, getattr(args, mode), args.channel, tuple(args.address), args.bssid, args.country)
@@ -164,7 +177,7 @@ def _interface(args: Arguments, name: str) -> Interface:
     for program in ("iw", "ip"):
         if shutil.which(program) is None:
             raise UserError(
-                f"{program} is not installed here; `apt install {'iw' if program == 'iw' else 'iproute2'}` brings it"
+                f"{program} is not installed here; `apt install {'iw' if program == 'iw' else 'iproute2'}` installs it"
             )
     found = wireless.interfaces(_ask("iw", "dev")[1])
     interface = wireless.choose(found, name, [other for _, other in socket.if_nameindex()])
@@ -226,10 +239,9 @@ def _join(name: str, network: Network, wait: float) -> None:
     while not wireless.joined(network.mode, *(_ask("iw", "dev", name, what)[1] for what in ("link", "info"))):
         if time.monotonic() >= end:
             raise UserError(
-                f"{name} has not joined {network.name} on channel {network.channel} in {wait:g} s; see what "
-                "the kernel says "
-                "(`dmesg | tail`): another program that scans, a driver without ad hoc mode, a blocked radio "
-                "(`rfkill`)"
+                f"{name} has not joined {network.name} on channel {network.channel} in {wait:g} s; check the kernel "
+                "log (`dmesg | tail`); possible causes: another program that scans, a driver without ad hoc mode, a "
+                "blocked radio (`rfkill`)"
             )
         time.sleep(0.2)
     addresses = [line.split()[3] for line in _ask("ip", "-o", "address", "show", "dev", name)[1].splitlines()]

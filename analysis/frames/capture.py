@@ -51,6 +51,7 @@ class Interface(NamedTuple):
     snap: int  # bytes kept of a packet at most, 0: all
     units: int  # of its stamps, in a second
     offset: int  # s to add to them
+    checked: bool = False  # its frames end in their check sequence
 
 
 class Part(NamedTuple):
@@ -73,6 +74,7 @@ class Packet(NamedTuple):
     length: int | None  # bytes on the wire
     data: bytes
     fault: str | None = None  # what is wrong with it
+    checked: bool = False  # it ends in its check sequence
 
 
 class Captured(NamedTuple):
@@ -123,7 +125,8 @@ def _first(path: str, head: bytes, packed: bool) -> Part:
     for order in "<>":
         if len(head) == HEAD and (units := MAGICS.get(struct.unpack_from(order + "I", head)[0])):
             snap, link = struct.unpack_from(order + "II", head, 16)
-            return Part(path, HEAD, None, "pcap", order, (Interface(link & 0xFFFF, snap, units, 0),), packed)
+            checked = bool(link & 1 << 26 and link >> 28)
+            return Part(path, HEAD, None, "pcap", order, (Interface(link & 0xFFFF, snap, units, 0, checked),), packed)
     if len(head) >= 12 and head[:4] == struct.pack("<I", SECTION) and (found := _order_of(head, 0)):
         return Part(path, 0, None, "pcapng", found, (), packed)
     why = "file: empty" if not head else "file: neither pcap nor pcapng"
@@ -243,15 +246,13 @@ class _Reader:
                     None,
                     None,
                     b"",
-                    "record: leads into the middle of the packets behind it",
+                    "record: leads into the middle of the packets after it",
                 )
                 return
             if found is not None:
                 yield found
         if self._damaged:
-            yield Packet(
-                self._offset, 0, None, None, None, b"", "gzip: damaged or cut here; what came after is missing"
-            )
+            yield Packet(self._offset, 0, None, None, None, b"", "gzip: damaged or cut here; the rest is missing")
 
     def _bad(self, why: str, least: int = 1) -> Packet:
         """What is no packet, up to where packets begin again."""
@@ -271,11 +272,11 @@ class _Reader:
         data, at, part = self._data, self._at, self._part
         left = len(data) - at
         if left < RECORD:
-            return self._bad(f"cut: the file ends in the header of a packet, {left} bytes behind its beginning", left)
+            return self._bad(f"cut: the file ends in the header of a packet, {left} bytes after its start", left)
         seconds, fraction, kept, length = struct.unpack_from(part.order + "IIII", data, at)
         face = part.interfaces[0]
         if fraction >= face.units or kept > LARGEST:
-            return self._bad("record: its header makes no sense")
+            return self._bad("record: its header is invalid")
         size = RECORD + kept
         usual = 0 < kept == (min(length, face.snap) if face.snap else length)
         jumps = self._before is not None and abs(seconds - self._before) > CLOSE
@@ -294,6 +295,7 @@ class _Reader:
             length,
             data[at + RECORD : at + size],
             fault,
+            face.checked,
         )
         self._at, self._before = at + size, seconds
         return packet
@@ -302,7 +304,7 @@ class _Reader:
         """A packet that says to be longer than what is left of the file: the last one was cut, or it lies."""
         face, data, at = part.interfaces[0], self._data, self._at
         if _resumes(part, data, at + 1, True, seconds) is not None:
-            return self._bad("record: says to be longer than the rest of the file")
+            return self._bad("record: claims to be longer than the rest of the file")
         packet = Packet(
             self._offset,
             left,
@@ -327,7 +329,7 @@ class _Reader:
             return (
                 self._bad("cut: the file ends within this block", left)
                 if cut and self._ended
-                else self._bad("block: its two lengths differ or make no sense")
+                else self._bad("block: its two lengths differ or are invalid")
             )
         kind, size = block
         offset = self._offset
@@ -337,7 +339,7 @@ class _Reader:
         before = len(self._part.interfaces)
         self._part = _described(self._part, data, at, kind, size)
         if kind == INTERFACE and len(self._part.interfaces) == before:
-            return Packet(offset, size, None, None, None, b"", "block: a description of an interface that is too short")
+            return Packet(offset, size, None, None, None, b"", "block: an interface description is too short")
         if kind not in _BLOCKS:
             return Packet(offset, size, None, None, None, b"", f"block: of the unknown type {kind:#x}")
         return None
@@ -392,6 +394,7 @@ def _described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: in
         return part
     link, snap = struct.unpack_from(part.order + "HxxI", data, at + 8)
     units, offset, option, end = 1_000_000, 0, at + 16, at + size - 4
+    checked = False
     while option + 4 <= end:
         code, length = struct.unpack_from(part.order + "HH", data, option)
         value = data[option + 4 : min(option + 4 + length, end)]
@@ -399,10 +402,12 @@ def _described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: in
             break
         if code == 9 and len(value) == 1:
             units = 2 ** (value[0] & 127) if value[0] & 128 else 10 ** value[0]
+        if code == 13:
+            checked = any(value)
         if code == 14 and len(value) == 8:
             (offset,) = struct.unpack(part.order + "q", value)
         option += 4 + length + -length % 4
-    return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset)))
+    return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset, checked)))
 
 
 def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int) -> Packet:
@@ -437,6 +442,7 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
         length,
         data[start : start + kept],
         fault,
+        face.checked,
     )
 
 

@@ -4,6 +4,7 @@ columns into docs/captures.md.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
@@ -17,6 +18,8 @@ from analysis.frames.capture import Packet, Part, packets
 BATCH = 5000  # rows
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "captures.md"
 BEGIN, END = "<!-- frames: written by `python -m analysis.frames.table` -->\n", "<!-- end -->\n"
+_OURS = datagrams.HEADER.magic + bytes([datagrams.HEADER.version])  # how a datagram begins
+_UDP = re.compile(re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}" + re.escape(_OURS), re.DOTALL)
 CHANNEL = pa.struct([("node", pa.int64()), ("nonce", pa.int64()), ("sequence", pa.int64())])
 MESSAGE = pa.struct(
     [
@@ -42,42 +45,47 @@ COLUMNS = (
         "capture",
         pa.string(),
         "",
-        "the file's name up to its first dot; in a run the id of the host whose radio it was",
+        "the file name up to its first dot; in a run, the id of the capturing host",
     ),
-    Column("offset", pa.int64(), "B", "from the beginning of the file (unpacked) to what this row is of"),
+    Column("offset", pa.int64(), "B", "position of this row's data in the uncompressed file"),
     Column(
         "size",
         pa.int64(),
         "B",
-        "of the file that this row is of, headers of the format included: rows leave out nothing but "
-        "the file's head and the blocks of pcapng that hold no packet",
+        "size of this row's data in the file, including format headers; the rows cover everything except the file "
+        "header and pcapng blocks without a packet",
     ),
-    Column("time", pa.int64(), "ns", "since 1970, by the clock of the capture; null where it has none"),
-    Column("length", pa.int64(), "B", "of the frame, as the capture says"),
-    Column("captured", pa.int64(), "B", "of it that the capture kept"),
+    Column("time", pa.int64(), "ns", "time since 1970 by the capture's clock; null if not recorded"),
+    Column("length", pa.int64(), "B", "frame length according to the capture"),
+    Column("captured", pa.int64(), "B", "how much of the frame was captured"),
     Column("link", pa.string(), "", "`ethernet`, `radiotap`, `802.11`, or the number of another type"),
     Column(
         "kind",
         pa.string(),
         "",
-        "`data`; of 802.11 also `802.11 beacon`, `802.11 ack`, `rts`, `cts`, `probe` and others",
+        "`data`; for 802.11 also `802.11 beacon`, `802.11 ack`, `rts`, `cts`, `probe` and others",
     ),
-    Column("signal", pa.int64(), "dBm", "null where the capture has none, as in what its own radio sent"),
-    Column("rate", pa.float64(), "bit/s", "null where the capture has none"),
-    Column("frequency", pa.int64(), "MHz", "of the channel; null where the capture has none"),
-    Column("air", pa.int64(), "B", "of the 802.11 frame, its check sequence included; null for Ethernet"),
-    Column("retry", pa.bool_(), "", "the radio sent it again; null for Ethernet"),
-    Column("station", pa.string(), "", "Ethernet address of who put it on the air; null where the frame does not tell"),
-    Column("target", pa.string(), "", "Ethernet address of whom it is for"),
+    Column(
+        "signal",
+        pa.int64(),
+        "dBm",
+        "signal strength; null if not recorded, as for frames that the capturing radio sent",
+    ),
+    Column("rate", pa.float64(), "bit/s", "data rate; null if not recorded"),
+    Column("frequency", pa.int64(), "MHz", "channel frequency; null if not recorded"),
+    Column("air", pa.int64(), "B", "size of the 802.11 frame, including its check sequence; null for Ethernet"),
+    Column("retry", pa.bool_(), "", "the frame is a retransmission; null for Ethernet"),
+    Column("station", pa.string(), "", "the transmitter's Ethernet address; null if the frame has none"),
+    Column("target", pa.string(), "", "the recipient's Ethernet address"),
     Column("source", pa.string(), "", "IP address"),
     Column("destination", pa.string(), "", "IP address"),
-    Column("sender", pa.int64(), "", "of a datagram of ours: the node that put it on the air"),
-    Column("epoch", pa.int64(), "", "its boot epoch"),
-    Column("counter", pa.int64(), "", "of the datagram: each of a node's life has the next one"),
-    Column("authenticated", pa.bool_(), "", "it has a tag, which is not checked"),
-    Column("bytes", pa.int64(), "B", "of the datagram: UDP payload"),
-    Column("messages", pa.list_(MESSAGE), "", "what it carries, [below](#messages)"),
-    Column("malformed", pa.string(), "", "what is wrong with it: a word, a colon, the detail; null for most"),
+    Column("sender", pa.int64(), "", "for a Roamcast datagram, the node that transmitted it"),
+    Column("epoch", pa.int64(), "", "the sender's boot epoch"),
+    Column("counter", pa.int64(), "", "datagram counter; increases by one per datagram within a node's life"),
+    Column("authenticated", pa.bool_(), "", "the datagram has an authentication tag; the tag is not verified"),
+    Column("bytes", pa.int64(), "B", "size of the datagram (UDP payload)"),
+    Column("messages", pa.list_(MESSAGE), "", "the messages in the datagram; see [below](#messages)"),
+    Column("malformed", pa.string(), "", "the defect, as a keyword, a colon and details; null if there is none"),
 )
 SCHEMA = pa.schema([(column.name, column.type) for column in COLUMNS])
 
@@ -96,8 +104,9 @@ def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
     head = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
     if packet.link is None:
         return (*head, *[None] * (len(COLUMNS) - len(head) - 1), packet.fault)
-    found = layers.read(packet.link, packet.length or 0, packet.data)
-    fault = packet.fault or found.fault
+    check = layers.FCS_BYTES if packet.checked and packet.link == layers.IEEE802_11 else 0  # radiotap says it itself
+    found = layers.read(packet.link, (packet.length or 0) - check, packet.data)
+    fault = packet.fault or found.fault or _unread(found)
     datagram = None
     if found.payload is not None and found.ports is not None and datagrams.PORT in found.ports and not fault:
         try:
@@ -130,6 +139,15 @@ def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
         *ours,
         fault,
     )
+
+
+def _unread(found: layers.Layers) -> str | None:
+    """Why a datagram of ours in this frame is not read, so that it does not pass for other people's traffic."""
+    if found.unread and _UDP.search(found.unread):
+        return "unread: a datagram in an aggregated frame, in fragments or behind an extension header"
+    if found.ports and datagrams.PORT not in found.ports and (found.payload or b"").startswith(_OURS):
+        return f"unread: a datagram on UDP port {found.ports[1]}; only port {datagrams.PORT} is read"
+    return None
 
 
 def page() -> str:

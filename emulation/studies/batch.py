@@ -1,5 +1,4 @@
-"""Many runs of one simulator, asked for by lines of JSON: `--batch` of `roamcast run` and `roamcast reproduce
-overlay`."""
+"""Many runs of one simulator from JSON Lines: `--batch` of `roamcast run` and `roamcast reproduce overlay`."""
 
 from __future__ import annotations
 
@@ -14,6 +13,7 @@ from emulation.studies import engine, results
 from emulation.studies.overlay import OverlayError
 from emulation.studies.simulators import done
 from node.schema.once import Twice, once
+from topologies import inexact
 
 _KEY = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}")  # the stem of a file in the folder, and nowhere else
 
@@ -25,10 +25,12 @@ def batch(
     say: Callable[[str], None] = lambda note: None,
     at_once: int | None = None,
 ) -> int:
-    """Do the run of each line, a JSON object {"key": file stem, "parameters": {...}}, and write out/KEY.json; prints a
-    line
-    `ended KEY` for each. A run that fails leaves {"failed": why}; `say` hears each note on a scenario once. Returns how
-    many failed. All lines are read first: OverlayError for one that will not do, and nothing has been run."""
+    """Execute one run per line, a JSON object {"key": file stem, "parameters": {...}}, and write out/KEY.json.
+
+    Prints `ended KEY` for each run and returns the number that failed. A failed run writes {"failed": why}. `say`
+    receives each scenario note once. All lines are read first, so an invalid one raises OverlayError before any run
+    starts.
+    """
     todo = [{"key": key, "parameters": values} for key, values in _read(lines).items()]
     failed, noted = 0, set[str]()
 
@@ -59,16 +61,16 @@ def _read(lines: Iterable[str]) -> dict[str, dict[str, Any]]:
             if not line.strip():
                 continue
             try:
-                given = json.loads(line, object_pairs_hook=once)
-                key, values = given["key"], dict(given["parameters"])
+                given = json.loads(line, object_pairs_hook=once, parse_float=inexact.number)
+                key, values = given["key"], {**given["parameters"]}
             except Twice as error:
                 raise OverlayError(f"line {number}: found {str(error)[:60]!r} twice; give it once") from None
             except (ValueError, KeyError, TypeError, RecursionError):
                 raise OverlayError(f"line {number}: not a JSON object with key and parameters: {line[:60]!r}") from None
             if more := [name for name in given if name not in ("key", "parameters")]:
                 raise OverlayError(
-                    f"line {number}: found {more[0][:60]!r} beside key and parameters; put what a run "
-                    "takes into parameters"
+                    f"line {number}: found {more[0][:60]!r} besides key and parameters; put the run's settings into "
+                    "parameters"
                 )
             if not isinstance(key, str) or not _KEY.fullmatch(key):
                 raise OverlayError(

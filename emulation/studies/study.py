@@ -26,6 +26,7 @@ from emulation.studies.folder import alone
 from emulation.studies.sweep import Report
 from mobility import outside
 from mobility.stages import stage
+from mobility.trace import side_files
 from mobility.wholefile import check_place
 from topologies.file import flat
 from topologies.problems import about, one_line, show
@@ -61,13 +62,13 @@ def notes(study: Study) -> list[str]:
     for setting in study.settings:
         if setting.scenario.run.world != "sim":
             raise StudyError(
-                f'{study.path}: run.world: found "{setting.scenario.run.world}"; a sweep simulates, give "sim"'
+                f'{study.path}: run.world: found "{setting.scenario.run.world}"; a sweep only simulates, so give "sim"'
             )
         runner.check(setting.scenario)
     if study.stop is not None and study.stop.metric not in BY_KEY:
         near = difflib.get_close_matches(study.stop.metric, BY_KEY, 1)
         raise StudyError(
-            f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is no metric; "
+            f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is not a metric; "
             + (f'did you mean "{near[0]}"?' if near else "docs/analysis.md lists them by their keys")
         )
     return [
@@ -85,13 +86,12 @@ def _wide(study: Study) -> Iterator[str]:
     if metric.form == "share" and half >= WIDEST:
         yield (
             f"stop.half_width: {half:g} for a share, from 0 to 1, so the sweep ends after {study.stop.least} seeds "
-            "whatever they say; expected a share, not %"
+            "regardless of the results; expected a share, not %"
         )
     elif metric.form == "seconds" and metric.section == "Latency" and half >= WIDEST * longest:
         yield (
             f"stop.half_width: {half:g} s, and no latency exceeds run.deadline = {longest:g} s, so the sweep ends "
-            f"after {study.stop.least} seeds whatever they "
-            "say; expected s, not ms"
+            f"after {study.stop.least} seeds regardless of the results; expected s, not ms"
         )
 
 
@@ -158,9 +158,8 @@ class _Sweep:
         there = {path.stem for path in self._folder.glob("*.json")}
         if there and not any(one.key in there for one in self._plan(self._study.seeds)):
             raise AnalysisError(
-                f"{self._out}: holds the results of {len(there)} runs, and none is a run of this "
-                "study: they are another's, or its scenario was changed; give another --out, or remove "
-                "the folder"
+                f"{self._out}: holds the results of {len(there)} runs, but none belongs to this study: they come "
+                "from another one, or the scenario was changed; give another --out, or remove the folder"
             )
 
     def _do(self, planned: list[Planned]) -> None:
@@ -229,7 +228,7 @@ def _key(scenario: dict[str, Any]) -> str:
     lies."""
     motion, workload = dict(scenario["mobility"]), dict(scenario["workload"])
     if "trace" in motion:
-        motion["trace"] = _digest(motion["trace"])
+        motion["trace"] = _digest(motion["trace"], beside=True)
     if "log" in workload:
         workload["log"] = _digest(workload["log"])
     if motion.get("model") == "outside":
@@ -241,7 +240,10 @@ def _key(scenario: dict[str, Any]) -> str:
 
 
 @cache
-def _digest(trace: str) -> str:
+def _digest(trace: str, beside: bool = False) -> str:
+    """`beside`: with the files next to it, which say how it is read and when its hosts are present."""
+    if beside:
+        return "".join(_digest(str(path)) for path in (trace, *side_files(Path(trace))))
     with open(trace, "rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
