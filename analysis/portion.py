@@ -130,7 +130,7 @@ def _lines(text: list[bytes], where: list[tuple[Piece, int, int]]) -> Lines:
 
 
 def _chunks(piece: Piece) -> Iterator[bytes]:
-    """The text of a piece in whole lines and bounded parts. What is no UTF-8 gets a mark in its place."""
+    """The text of a piece in whole lines and bounded parts. Invalid UTF-8 becomes a byte that JSON forbids."""
     with open(piece.path, "rb") as file:
         left = piece.end - piece.start
         if piece.start:
@@ -151,7 +151,9 @@ def _chunks(piece: Piece) -> Iterator[bytes]:
             try:
                 chunk.decode()
             except UnicodeDecodeError:
-                chunk = chunk.decode(errors="replace").encode()
+                chunk = (
+                    chunk.decode(errors="surrogateescape").translate(dict.fromkeys(range(0xDC80, 0xDD00), 1)).encode()
+                )
             yield chunk
 
 

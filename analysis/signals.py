@@ -176,6 +176,8 @@ def heard(receiver: int, path: Path, began: float) -> tuple[list[Row], int, bool
             continue
         tells = True
         found = layers.read(packet.link, packet.length or 0, packet.data)
+        if packet.fault == capture.GARBLED:
+            continue
         snapped = packet.fault is None and len(packet.data) < (packet.length or 0)  # its signal is there all the same
         if (found.fault and not snapped) or found.station is None or found.signal is None or packet.time is None:
             continue  # an acknowledgement names no sender; what the radio sent itself has no signal

@@ -6,6 +6,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from cli.batch import note
 from cli.progress import add_talk, hint
 
 if TYPE_CHECKING:
@@ -55,7 +56,10 @@ def run(args: Arguments) -> int:
     from node.settings import SettingsError, read
 
     try:
-        config = None if args.config is None else read(args.config).config
+        file = None if args.config is None else read(args.config)
+        if file is not None and file.scenario:
+            note(f"{args.config}: this is a scenario; only its table [node] counts here, not the times of [run]")
+        config = None if file is None else file.config
         found = collect(args.source, args.out, config, args.walk)
     except (CollectError, RunDirError, SettingsError) as error:
         raise UserError(str(error)) from None
@@ -76,8 +80,8 @@ def _tell(found: Collected) -> None:
     )
     for (node, epoch), clock in sorted(found.clocks.items()):
         print(f"  node {node}, life {epoch}: its clock {_HOW[clock.by].format(wrong=1000 * clock.wrong)}")
-    for note in [*found.early, *found.notes]:
-        print(f"  {note}")
+    for sentence in [*found.early, *found.notes]:
+        print(f"  {sentence}")
     hint(f"roamcast analyse {found.path}")
 
 

@@ -89,10 +89,11 @@ def events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
 
     try:
         for number, line in enumerate(lines, 1):
+            line = line.removeprefix("\ufeff")  # a byte order mark is not part of the first name
             if not line.strip():
                 continue
             try:
-                own = _object(line) if line.lstrip().startswith("{") else parse_attributes(_words(line))
+                own = _object(line) if line.lstrip().startswith(("{", "[")) else parse_attributes(_words(line))
                 if twice := common.keys() & own.keys():
                     raise UserError(f"{min(twice)}: given twice; an event has one value per name")
             except UserError as error:

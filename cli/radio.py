@@ -103,6 +103,8 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
         "country": args.country,
     }
     given: dict[str, Any] = {key: value for key, value in flags.items() if value is not None}
+    if args.what == "down" and (mode or given):
+        raise UserError("down: found options of a network, which only `radio up` takes; leave them out")
     if file is not None and file.network is not None:  # flags override the file, key by key
         if mode is not None:
             given |= {"mode": mode, "name": getattr(args, mode)}

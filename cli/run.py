@@ -142,6 +142,8 @@ def run(args: Arguments) -> int:
         return _run_seeds(args, args.scenario, _seeds(args))
     if args.at_once is not None:
         raise UserError("-j: found without --seeds or --batch, where there is one run; leave it out")
+    if args.no_analysis:
+        _refuse_beside("--no-analysis", args, only=("master",))
     return _run(args, args.scenario)
 
 
@@ -187,7 +189,8 @@ def _measure(args: Arguments, path: Path) -> int:
 
 
 def _overrides(args: Arguments) -> dict[str, object]:
-    from topologies.file import twice, value_of
+    from topologies import ScenarioError
+    from topologies.file import names_of, twice, value_of
 
     given = {
         "run.world": args.world,
@@ -205,7 +208,10 @@ def _overrides(args: Arguments) -> dict[str, object]:
         if key in found:
             raise UserError(f"--set {key}: found its value twice; give it once")
         try:
+            names_of(key)
             found[key] = value_of(value.strip())
+        except ScenarioError as error:
+            raise UserError(f"--set: {error}") from None
         except ValueError:
             raise UserError(
                 f"--set {key}: found {json.dumps(value)}; give a value as written in a scenario: 3, true, [1, 2], a "

@@ -270,6 +270,8 @@ def lines(path: Path) -> Iterator[str]:
         file.cut = True
     if file.cut:
         raise ValueError(f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing")
+    if not file.ended:  # scapy stops at a damaged block as if the file ended there
+        raise ValueError(f"{path}: damaged here, and the rest is missing; `roamcast frames` reads past damage")
     if not last:
         raise ValueError(f"{path}: a capture without frames")
 
@@ -279,7 +281,7 @@ class _Whole:
     end: `cut` reports that."""
 
     def __init__(self, file: BufferedReader) -> None:
-        self.cut = False
+        self.cut = self.ended = False
         self.name = file.name
         self._file = gzip.GzipFile(fileobj=file) if file.peek(2)[:2] == GZIP else file
 
@@ -290,6 +292,7 @@ class _Whole:
             self.cut = True
             raise EOFError from None
         self.cut |= 0 < len(data) < size
+        self.ended |= len(data) < size
         return data
 
     def close(self) -> None:

@@ -494,7 +494,7 @@ def _parameters(path: Path) -> _Parameters:
         for number, line in enumerate(read_lines(beside), 1):
             key, equals, value = (part.strip() for part in line.partition("="))
             key = key.lower()
-            if not equals and key and not key.startswith("#"):
+            if (not equals or re.search(r"[\s:]", key)) and key and not key.startswith("#"):
                 strange.append(number)
             elif key in ("duration", "nn", "j", "x", "y", "z") and found.setdefault(key, value) != value:
                 raise TraceError(beside, number, f"found {key} a second time, with another value; keep one of them")

@@ -41,7 +41,7 @@ ENDINGS = (".ns_movements", ".ns2", ".tcl", ".scen", ".setdest")
 _AXES = ("X_", "Y_", "Z_")
 _MOBILITY = re.compile("mobility", re.IGNORECASE)  # in the name of SUMO's file of movement
 # the header that setdest and CORE write; CORE's has a time
-_HEADER = re.compile(r"\s*#\s*nodes:\s*(\d{1,9})\s*(?:$|,)(?:\s*max time:\s*([^,\s]+))?", re.IGNORECASE)
+_HEADER = re.compile(r"\s*#\s*nodes:\s*(\d{1,9})\s*(?:$|,)(?:.*?\bmax time:\s*([^,\s]+))?", re.IGNORECASE)
 _AREA = re.compile(r"\s*#.*\bmax\s+x\s*[:=]\s*([0-9.eE+]+)\s*,\s*max\s+y\s*[:=]\s*([0-9.eE+]+)", re.IGNORECASE)
 _STATUS = (0, 1, 2)  # DisasterArea's
 _FEW, _HASTY = 3, 0.01  # legs; share of the time between two: nobody waits a hundred times as long as it moves
@@ -128,8 +128,11 @@ def _read(path: Path) -> _Script:
             script.asides[_GOES_ON] += 1
             script.first_aside.setdefault(_GOES_ON, comment)
         comment = number if line.lstrip().startswith("#") else 0
-        if script.header is None and (match := _HEADER.match(line)):
-            script.header = int(match[1]), tcl.as_number(path, number, match[2]) if match[2] else None
+        if match := _HEADER.match(line):
+            header = int(match[1]), tcl.as_number(path, number, match[2]) if match[2] else None
+            script.header = script.header or header
+            if header != script.header:
+                _take(path, number, tcl.Aside("a header that differs from the first"), script)
         if script.area is None and (match := _AREA.match(line)):
             script.area = tcl.as_number(path, number, match[1]), tcl.as_number(path, number, match[2])
         for said in tcl.understand(path, number, line):
@@ -166,6 +169,8 @@ def _take(path: Path, number: int, said: tcl.Said, script: _Script) -> None:
     elif isinstance(said, tcl.Switch):
         script.switches.append((_name(said.node), said.time, said.on, number))
     elif isinstance(said, tcl.Made):
+        if said.node in script.made:
+            _take(path, number, tcl.Aside("a new node under the name of an earlier one; both are one host"), script)
         script.made.setdefault(said.node, number)
     elif isinstance(said, tcl.Count):
         script.counts[f"`{said.words}` (line {number})"] = said.nodes

@@ -40,7 +40,7 @@ _USUAL = tuple(
         re.compile,
         (
             r"set\s+god_?\s+\[\s*God\s+instance\s*\]",
-            r"\$god_?\s+(?:set-dist|new_node)\s[^\[]*",
+            rf"\$god_?\s+(?:set-dist(?:\s+(?:{_WORD}|{_ID})){{3}}|new_node\s+(?:{_WORD}|{_ID}))",
             rf"{_NODE}\s+random-motion\s+0",
             rf"\$\w+\s+initial_node_pos\s+{_NODE}\s+{_WORD}",
         ),

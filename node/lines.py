@@ -32,6 +32,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from node.schema.numbers import beyond_doubles
 from node.schema.once import Twice, once
 
 PROTOCOL = 1
@@ -47,10 +48,18 @@ def encode(line: Mapping[str, object]) -> bytes:
     return json.dumps(line, separators=(",", ":"), ensure_ascii=False).encode("utf-8", "surrogatepass") + b"\n"
 
 
+def _exact(number: str) -> float:
+    if beyond_doubles(number):
+        raise BadLine(f"{number[:40]} has more digits than a number can hold; write {float(number)!r}, or text")
+    return float(number)
+
+
 def decode(raw: bytes) -> dict[str, Any]:
     """One line as an object. Raises BadLine."""
     try:
-        line = json.loads(raw, object_pairs_hook=once)
+        line = json.loads(raw, object_pairs_hook=once, parse_float=_exact)
+    except BadLine:
+        raise
     except Twice as error:
         raise BadLine(f"{str(error)!r} stands there twice") from None
     except (ValueError, RecursionError):

@@ -43,6 +43,8 @@ class Uniform(Section):
         return self.uniform
 
     def wrong(self) -> str:
+        if self.uniform[1] - self.uniform[0] == math.inf:
+            return "expected values that are closer together"
         return "" if self.uniform[0] <= self.uniform[1] else "expected the lower value first"
 
 
@@ -121,6 +123,8 @@ class Choice(Section):
             return f"expected from 1 to {MOST_RANKS:,} values"
         if self.weights and len(self.weights) != len(self.choice):
             return f"expected as many weights as values, {len(self.choice)}"
+        if sum(self.weights) == math.inf:
+            return "expected smaller weights"
         return "" if not self.weights or sum(self.weights) > 0 else "expected a weight above 0"
 
 

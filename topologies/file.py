@@ -5,10 +5,12 @@ from __future__ import annotations
 
 import copy
 import difflib
+import json
 import re
 import tomllib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +26,7 @@ SHUT_OUT = {"hosts": ("count", "names")}  # keys of a table of which a file on t
 # tables of several kinds, and the kind of one that does not say
 KINDS = {"mobility": "random_waypoint", "radio": "unit_disk"}
 _PART = r"""(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+\.[ \t]*+"""
+_NAME = re.compile(r"""\s*+(?:("(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')\s*|([^."']+))(\.|\Z)""")
 _DEEP_KEY = re.compile(rf"""(?<![\w'"-])(?:{_PART}){{{MOST_PARTS}}}""")
 
 
@@ -175,9 +178,10 @@ def _another_kind(key: str, below: Mapping[str, Any], above: Mapping[str, Any]) 
 def override(tables: Tables, overrides: Mapping[str, Any]) -> Tables:
     """The tables with other values, under dotted keys ("run.seed": 3) or as tables. Raises ScenarioError."""
     tables = copy.deepcopy(tables)
+    overrides = {dotted(names_of(key)): value for key, value in overrides.items()}
     outer = {table for key in overrides for table in _around(key)}  # first, or they could replace what is set in them
     for key, value in sorted(overrides.items(), key=lambda item: (0, item[0]) if item[0] in outer else (1, "")):
-        *sections, last = key.split(".")
+        *sections, last = names_of(key)
         table = tables
         for section in sections:
             table = table.setdefault(section, {})
@@ -198,8 +202,25 @@ def twice(values: Iterable[tuple[str, Any]]) -> str | None:
 
 def _around(key: str) -> list[str]:
     """The tables that hold a dotted key: a and a.b for a.b.c."""
-    parts = key.split(".", MOST_PARTS)
-    return [".".join(parts[:count]) for count in range(1, len(parts))]
+    parts = names_of(key)[: MOST_PARTS + 1]
+    return [dotted(parts[:count]) for count in range(1, len(parts))]
+
+
+def names_of(key: str) -> list[str]:
+    """The names in a dotted key. As in TOML, one in quotes may contain dots. Raises ScenarioError."""
+    names, at = [], 0
+    with suppress(tomllib.TOMLDecodeError):
+        while match := _NAME.match(key, at):
+            names.append(tomllib.loads(f"name = {match[1]}")["name"] if match[1] else match[2].strip())
+            if not match[3]:
+                return names
+            at = match.end()
+    raise ScenarioError([f'found the key {show(key)}; give names joined by dots, such as workload.event."a.b"'])
+
+
+def dotted(names: Iterable[str]) -> str:
+    """The key of these names, with quotes where they are needed."""
+    return ".".join(name if re.fullmatch(r"[\w-]+", name) else json.dumps(name, ensure_ascii=False) for name in names)
 
 
 def blamed(error: ScenarioError, found: Sequence[tuple[Path, Tables]], top: Path | None = None) -> ScenarioError:
@@ -225,9 +246,9 @@ def _has(tables: object, parts: Sequence[str]) -> bool:
 
 
 def flat(tables: Mapping[str, Any], under: str = "") -> Iterator[tuple[str, Any]]:
-    """Dotted keys and their values; an empty table is a value."""
+    """Dotted keys and their values; an empty table is a value. Only the outermost names are dotted keys themselves."""
     for name, value in tables.items():
-        key = f"{under}.{name}" if under else name
+        key = f"{under}.{dotted([name])}" if under else dotted(names_of(name))
         if isinstance(value, dict) and value:
             yield from flat(value, key)
         else:
@@ -241,4 +262,5 @@ def value_of(text: str) -> Any:
     tables = tomllib.loads(f"value = {text}", parse_float=inexact.number)  # its errors are ValueErrors
     if tables.keys() != {"value"}:
         raise ValueError(text)
+    tomllib.loads(f"value = [{text}]")  # fails if # has turned the end of the text into a comment
     return tables["value"]

@@ -164,6 +164,8 @@ def _columns(header: list[str]) -> list[tuple[str, str | None]]:
             )
         if colon and (name, kind) not in (("time", "number"), ("host", "text")) and name in ("time", "host"):
             raise LogError(f"the column {show(word)}", f"call it {name}; its type cannot be chosen")
+        if name.startswith('"'):  # CSV takes quotes after a blank literally
+            raise LogError(f"the column {show(word)}, with quotes in its name", "remove the blank before them")
         if not name:
             raise LogError("a column without a name", "name every column in the first line")
         if name in (known for known, _ in found):

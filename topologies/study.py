@@ -218,8 +218,9 @@ def _count(path: Path, settings: int, numbers: int) -> None:
 
 def _short(keys: Sequence[str]) -> dict[str, str]:
     """The last part of each key, or the whole key where two end alike."""
-    ends = Counter(key.rpartition(".")[2] for key in keys)
-    return {key: key if ends[key.rpartition(".")[2]] > 1 else key.rpartition(".")[2] for key in keys}
+    last = {key: file.names_of(key)[-1] for key in keys}
+    ends = Counter(last.values())
+    return {key: key if ends[name] > 1 else name for key, name in last.items()}
 
 
 def _label(values: Mapping[str, Any], short: Mapping[str, str]) -> str:

@@ -39,10 +39,11 @@ NAME = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.gz)?", re.IGNORECASE)  # of capt
 GZIP = b"\x1f\x8b"
 HEAD, RECORD = 24, 16  # bytes in front of a pcap file and of each of its packets
 MAGICS = {0xA1B2C3D4: 1_000_000, 0xA1B23C4D: 1_000_000_000}  # of a pcap file -> parts of a second in its stamps
-SECTION, INTERFACE, OLD_PACKET, SIMPLE, PACKET = 0x0A0D0D0A, 1, 2, 3, 6  # types of blocks of pcapng
+SECTION, INTERFACE, OLD_PACKET, SIMPLE, STATISTICS, PACKET = 0x0A0D0D0A, 1, 2, 3, 5, 6  # types of blocks of pcapng
 BYTE_ORDER = 0x1A2B3C4D
 OTHER_BLOCKS = {4, 5, 7, 8, 9, 10, 11, 0xBAD, 0x40000BAD, *range(0x201, 0x20A)}  # known, and without packets
 _BLOCKS = {SECTION, INTERFACE, OLD_PACKET, SIMPLE, PACKET, *OTHER_BLOCKS}
+GARBLED = "block: says that the frame was received with errors"
 LATEST = 2**63 - 1  # ns since 1970
 
 
@@ -75,6 +76,7 @@ class Packet(NamedTuple):
     data: bytes
     fault: str | None = None  # what is wrong with it
     checked: bool = False  # it ends in its check sequence
+    dropped: int = 0  # packets that the capturing host missed just before it
 
 
 class Captured(NamedTuple):
@@ -250,6 +252,8 @@ class _Reader:
                 )
                 return
             if found is not None:
+                if found.dropped:
+                    yield _dropped(found.offset, 0, found.dropped, "here")
                 yield found
         if self._damaged:
             yield Packet(self._offset, 0, None, None, None, b"", "gzip: damaged or cut here; the rest is missing")
@@ -336,6 +340,10 @@ class _Reader:
         self._at += size
         if kind in (PACKET, OLD_PACKET, SIMPLE):
             return _packet(self._part, data, at, kind, size, offset)
+        if kind == STATISTICS:
+            counts = _numbers(self._part, data, at + 20, at + size - 4)
+            if dropped := counts.get(5, 0) + counts.get(7, 0):  # isb_ifdrop, isb_osdrop
+                return _dropped(offset, size, dropped, "so far")
         before = len(self._part.interfaces)
         self._part = _described(self._part, data, at, kind, size)
         if kind == INTERFACE and len(self._part.interfaces) == before:
@@ -393,21 +401,39 @@ def _described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: in
     if kind != INTERFACE or size < 20:
         return part
     link, snap = struct.unpack_from(part.order + "HxxI", data, at + 8)
-    units, offset, option, end = 1_000_000, 0, at + 16, at + size - 4
-    checked = False
-    while option + 4 <= end:
-        code, length = struct.unpack_from(part.order + "HH", data, option)
-        value = data[option + 4 : min(option + 4 + length, end)]
-        if code == 0:
-            break
+    units, offset, checked = 1_000_000, 0, False
+    for code, value in _options(part, data, at + 16, at + size - 4):
         if code == 9 and len(value) == 1:
             units = 2 ** (value[0] & 127) if value[0] & 128 else 10 ** value[0]
         if code == 13:
             checked = any(value)
         if code == 14 and len(value) == 8:
             (offset,) = struct.unpack(part.order + "q", value)
-        option += 4 + length + -length % 4
     return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset, checked)))
+
+
+def _options(part: Part, data: bytes | mmap.mmap, at: int, end: int) -> Iterator[tuple[int, bytes]]:
+    """Code and value of each option of a block."""
+    while at + 4 <= end:
+        code, length = struct.unpack_from(part.order + "HH", data, at)
+        if code == 0:
+            break
+        yield code, data[at + 4 : min(at + 4 + length, end)]
+        at += 4 + length + -length % 4
+
+
+def _numbers(part: Part, data: bytes, at: int, end: int) -> dict[int, int]:
+    """The options of a block that can be numbers, by code."""
+    return {
+        code: int.from_bytes(value, "little" if part.order == "<" else "big")
+        for code, value in _options(part, data, at, end)
+        if len(value) in (4, 8)
+    }
+
+
+def _dropped(offset: int, size: int, count: int, when: str) -> Packet:
+    """A row for packets that the capture says it missed; otherwise they would pass for losses on the air."""
+    return Packet(offset, size, None, None, None, b"", f"dropped: the capturing host missed {count:,} packets {when}")
 
 
 def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int) -> Packet:
@@ -434,6 +460,14 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
         kept, fault = size - room, f"block: says that {kept} bytes were kept and has room for {size - room}"
     elif kept > length:
         fault = f"block: says that {kept} bytes of {length} were kept"
+    flags = dropped = 0
+    if kind != SIMPLE and size - room - kept >= 4:
+        options = _numbers(part, data, start + kept + -kept % 4, at + size - 4)
+        flags, dropped = options.get(2, 0), options.get(4, 0)  # epb_flags, epb_dropcount
+    if kind == OLD_PACKET:
+        dropped = struct.unpack_from(part.order + "H", data, at + 10)[0] % 0xFFFF  # all ones: unknown
+    if flags >> 24:
+        fault = fault or GARBLED
     return Packet(
         offset,
         size,
@@ -442,7 +476,8 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
         length,
         data[start : start + kept],
         fault,
-        face.checked,
+        face.checked or bool(flags >> 5 & 15),
+        dropped,
     )
 
 

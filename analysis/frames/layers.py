@@ -39,7 +39,7 @@ FIELDS = (
     (8, 4),
     (3, 1),
 )
-FLAGS, RATE, CHANNEL, SIGNAL, MCS = 1, 2, 3, 5, 19
+FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, MCS = 1, 2, 3, 5, 14, 19
 FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 HT_RATES = (6.5e6, 13e6, 19.5e6, 26e6, 39e6, 52e6, 58.5e6, 65e6)  # bit/s, one stream, 20 MHz, long guard interval
 FCS_BYTES = 4
@@ -137,6 +137,8 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int, bool]:
             (found.frequency,) = struct.unpack_from("<H", data, at)
         elif bit == SIGNAL:
             (found.signal,) = struct.unpack_from("<b", data, at)
+        elif bit == RX_FLAGS and data[at] & 2:
+            found.fault = "802.11: the check sequence of its PLCP header is wrong"
         elif bit == MCS and data[at] & 2:
             known = (3 if data[at] & 1 else 0) | data[at] & 4  # width, guard interval
             found.rate = _ht_rate(data[at + 1] & known, data[at + 2])

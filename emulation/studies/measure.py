@@ -15,6 +15,7 @@ from emulation import runner
 from emulation.worlds.sim.involvement import Involvement
 from emulation.worlds.sim.observe import observe
 from topologies import Scenario
+from topologies.file import names_of
 
 
 class MeasureError(Exception):
@@ -62,7 +63,7 @@ def tables_of(values: dict[str, Any]) -> dict[str, Any]:
     """Dotted keys as the tables of a scenario. Raises MeasureError for keys that shut each other out."""
     tables: dict[str, Any] = {}
     for key, value in values.items():
-        *sections, last = key.split(".")
+        *sections, last = names_of(key)
         table = tables
         for section in sections:
             table = table.setdefault(section, {})

@@ -28,7 +28,7 @@ from mobility import outside
 from mobility.stages import stage
 from mobility.trace import side_files
 from mobility.wholefile import check_place
-from topologies.file import flat
+from topologies.file import names_of
 from topologies.problems import about, one_line, show
 from topologies.scenario import Scenario
 from topologies.study import Setting, Stop, Study
@@ -231,6 +231,10 @@ def _key(scenario: dict[str, Any]) -> str:
         motion["trace"] = _digest(motion["trace"], beside=True)
     if "log" in workload:
         workload["log"] = _digest(workload["log"])
+    events = [row.get("event", {}) for row in (workload, *workload.get("publish", ()))]
+    drawn = [[name for name, value in event.items() if isinstance(value, dict)] for event in events]
+    if any(names != sorted(names) for names in drawn):  # attributes are drawn in their order, which a key would lose
+        workload["order"] = drawn
     if motion.get("model") == "outside":
         motion["sha256"] = outside.models()[motion["name"]].sha256
     metrics = sorted(part.sha256 for part in outside.parts(outside.METRICS))
@@ -250,8 +254,15 @@ def _digest(trace: str, beside: bool = False) -> str:
 
 def _values(tables: dict[str, Any], keys: Sequence[str]) -> dict[str, Any]:
     """What the keys of a study are in one setting, defaults included."""
-    known = dict(flat(tables))
-    return {key: known.get(key) for key in keys}
+    hosts = tables["hosts"]
+    tables = tables | {"hosts": {"count": len(hosts.get("names", ()))} | hosts}  # names replace the count
+    found = {}
+    for key in keys:
+        value: Any = tables
+        for name in names_of(key):
+            value = value.get(name) if isinstance(value, dict) else None
+        found[key] = value
+    return found
 
 
 def _numbers(result: dict[str, Any]) -> dict[str, float]:
