@@ -146,6 +146,8 @@ class Run:
         epoch, started = self.manifest.get("epoch"), self.manifest.get("started")
         if isinstance(epoch, int | float) and not isinstance(epoch, bool) and math.isfinite(epoch):
             return float(epoch)
+        if epoch is not None:  # damaged; `started` is no substitute, because a simulation has its own clock
+            return None
         try:
             began = datetime.fromisoformat(str(started))
             # without, it is the time of nobody knows where

@@ -65,7 +65,7 @@ def _hosts(path: Path, tables: Tables, read_trace: Callable[[dict[str, Any]], mo
     hosts, motion = _table(tables, "hosts"), _table(tables, "mobility")
     own = [key for key, value in hosts.items() if isinstance(value, dict)]
     if own:  # [hosts.N]: the schema knows them as hosts.each
-        hosts["each"] = {key: hosts.pop(key) for key in own}
+        hosts.setdefault("each", {key: hosts.pop(key) for key in own})  # a stray `each` stays, to be refused
     if isinstance(hosts.get("names"), list) and hosts.get("count") == len(hosts["names"]):
         del hosts["count"]
     given = "count" in hosts or "names" in hosts

@@ -6,6 +6,7 @@ import io
 import json
 import struct
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -13,6 +14,7 @@ import mobility
 import topologies
 from analysis import ingest, local, signals
 from analysis.frames import capture, layers, table
+from analysis.run import Run
 from cli import collect, pub, radio, run
 from cli.errors import UserError
 from emulation import dissect
@@ -180,3 +182,15 @@ def test_a_record_with_damaged_text_is_counted_as_malformed():
     Path("0.jsonl").write_bytes(line % b"\xff" + line % "\ufffd".encode())
     found = ingest.ingest(local.Local(), [Path("0.jsonl")], Path())
     assert (found.malformed, found.counts) == ({"0.jsonl": 1}, {"node_started": 1})
+
+
+def test_a_stray_key_next_to_the_table_of_a_host_is_refused():
+    with pytest.raises(ScenarioError, match="found 5"):
+        topologies.build({"hosts": {"each": 5, "0": {"node": True}}, "mobility": {"positions": [[0, 0], [1, 1]]}})
+
+
+@pytest.mark.parametrize("epoch", ["1767225600", True, [1]])
+def test_a_damaged_epoch_is_not_replaced_by_the_start(epoch):
+    manifest = {"started": "2026-12-25T00:00:00+00:00"}
+    assert Run.began.fget(SimpleNamespace(manifest=manifest)) is not None
+    assert Run.began.fget(SimpleNamespace(manifest=manifest | {"epoch": epoch})) is None
