@@ -145,3 +145,13 @@ def test_a_snapshot_without_one_of_its_parts_counts_for_nothing():
     receive(link, wire.Snapshot(0, False, (A,)))
     receive(link, wire.Snapshot(2, True, (B,)))
     assert not core.routing.table.filters_of(link)
+
+
+def test_a_request_for_a_snapshot_that_a_later_sub_overtook_is_not_answered():
+    core, link = core_of_two()
+    position = core.routing.links[link].position
+    core.clients.subscribe("c", A)
+    core.receive(link, wire.Resync(position))
+    assert not sent(core, wire.Snapshot)
+    core.receive(link, wire.Resync(core.routing.links[link].position))
+    assert sent(core, wire.Snapshot)

@@ -195,6 +195,30 @@ def test_an_event_too_large_to_flood_is_recorded_and_stays_here():
     assert [record["limit"] for record in world.of_kind("refused")] == [flooding.MAX_EVENT]
 
 
+@pytest.mark.parametrize(("left", "reached"), [(1, 1), (0, 0)])
+def test_a_flooded_event_is_repeated_until_its_hops_are_used_up(left, reached):
+    world, got = radio(2, strategy="flood", tree="none")
+    event = wire.Event(9, 1, 1, 0.0, flooding.MAX_HOPS - left, {"x": 6}, b"")
+    world.brokers[1].routing.hop_messages[wire.Flood](world.brokers[0].me, wire.Flood(event))
+    world.run(1.0)
+    assert (len(got[1]), len(got[0])) == (1, reached)
+
+
+def test_hierarchical_forwarding_replays_to_a_new_parent_what_a_subtree_published_meanwhile():
+    """Nobody below wants the event, and subscriptions never come down: only the change of parent can bring it up."""
+    world = RadioWorld(3, strategy="hierarchical")
+    world.link(1, 2)
+    got = []
+    world.brokers[0].attach("c", got.append)
+    world.brokers[0].subscribe("c", parse("x = 6"))
+    world.brokers[1].attach("c", lambda event: None)
+    world.run(12.0)
+    world.brokers[1].publish("c", {"x": 6})
+    world.link(0, 2)  # 1 led, and now hangs below its former child
+    world.run(5.0)
+    assert len(got) == 1
+
+
 def test_a_flood_of_nonsense_is_dropped_and_repetition_is_bounded():
     world, got = radio(2, strategy="flood", tree="none")
     broker, sender = world.brokers[1], world.brokers[0].me
