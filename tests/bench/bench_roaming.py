@@ -1,7 +1,7 @@
 """What a handoff takes, against the client's speed: clients that walk to and fro between two rows of brokers.
 
 Run by name: python tests/bench/bench_roaming.py [--seeds N] [--radio unit_disk|log_distance] [SPEED ...]
-The tables of docs/roaming.md are its output. In virtual time, so the machine's load changes nothing.
+--write puts the table into docs/roaming.md. Time is virtual, so the machine's load changes nothing.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ sys.path.insert(0, str(ROOT))
 import topologies  # noqa: E402
 from analysis.roaming import CONTROL  # noqa: E402
 from emulation.worlds.sim.observe import observe  # noqa: E402
+from tests.bench import measured  # noqa: E402
 
 COLUMNS, SPACING, DEVICES, SETTLED = 8, 80, 4, 15.0  # brokers a row, m, clients, s
 BROKERS = 2 * COLUMNS
@@ -154,11 +155,16 @@ def main() -> None:
     parser.add_argument("--seeds", type=int, default=5)
     parser.add_argument("--radio", choices=RADIOS, default="unit_disk")
     parser.add_argument("speeds", nargs="*", type=float, default=[1.0, 2.0, 5.0, 10.0, 20.0])
+    parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    print(HEAD)
-    print("|" + "---|" * HEAD.count(" | ") + "---|")
-    for speed in args.speeds:
-        print(measure(speed, range(1, args.seeds + 1), args.radio), flush=True)
+    if args.write and sys.argv[1:] != ["--write"]:
+        parser.error("--write takes no other arguments: the page describes the defaults")
+    lines = [measured.stamp(load=False), HEAD, "|" + "---|" * HEAD.count(" | ") + "---|"]
+    lines += [measure(speed, range(1, args.seeds + 1), args.radio) for speed in args.speeds]
+    text = "\n".join(lines) + "\n"
+    print(text)
+    if args.write:
+        measured.write(ROOT / "docs" / "roaming.md", "tests/bench/bench_roaming.py --write", text)
 
 
 if __name__ == "__main__":
