@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -26,13 +27,14 @@ def analyse(
     run_dirs: str | Path | Sequence[str | Path],
     master: str | None = None,
     say: Callable[[str], None] = lambda sentence: None,
+    version: str | None = None,
 ) -> Summary:
     """Analyse one run, or several runs of one scenario (other seeds), and return their Summary.
 
     Writes into each run directory `tables/*.parquet`, `summary.json` and `report.html`. `master` is any Spark master
     URL; without one, Spark runs embedded. `say` is called when the work begins, after every check that can refuse it.
     If several runs share a seed, only the first is used. Raises AnalysisError with a one-line message, for example if
-    the scenarios differ in more than their seed.
+    the scenarios differ in more than their seed. `version` is this Roamcast's; runs of another get a note.
     """
     paths = [run_dirs] if isinstance(run_dirs, str | Path) else list(run_dirs)
     if not paths:
@@ -41,6 +43,7 @@ def analyse(
     from analysis.seeds import samples
 
     read, about = samples([runs.read(path) for path in paths])
+    read = [replace(run, notes=(*run.notes, *runs.version_notes(run, version))) for run in read]
     for run in read:
         for name in ("report.html", "summary.json"):
             _may_write(run.path / name)

@@ -17,6 +17,10 @@ from mobility.wholefile import check_place, write_whole
 
 FORMATS = (".json", ".csv")
 PAGE = ".html"  # several.py writes it
+_KEPT = {  # the file that marks the folder of a run or a study -> its files that no output may replace
+    "scenario.toml": ("manifest.json", "summary.json", "publications.csv", "report.html"),
+    "runs.parquet": ("runs.csv", "columns.csv"),
+}
 
 
 def check_name(path: Path, formats: Sequence[str] = FORMATS) -> None:
@@ -25,6 +29,8 @@ def check_name(path: Path, formats: Sequence[str] = FORMATS) -> None:
         raise AnalysisError(f"{path}: unknown file format; end the name with {' or '.join(formats)}")
     if not path.parent.is_dir():
         raise AnalysisError(f"{path}: there is no folder {path.parent}; make it, or choose another")
+    if path.exists() and any(path.name in names and path.with_name(mark).exists() for mark, names in _KEPT.items()):
+        raise AnalysisError(f"{path}: belongs to the run or study in that folder; choose another name")
     try:
         check_place(path)
     except OSError as error:

@@ -26,7 +26,7 @@ from analysis.metrics import BY_KEY
 from analysis.roaming import SPEEDS
 from analysis.run import Run, read
 from analysis.seeds import samples
-from analysis.sides import SETTINGS, flat, sides
+from analysis.sides import SETTINGS, as_ingested, flat, sides
 
 MOST_BINS = 12  # of the window: fewer than in the report, so that each has pairs enough for an interval
 SINCE = (0.0, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, math.inf)  # s since the last reconfiguration
@@ -54,9 +54,20 @@ def charts(paths: Sequence[Path], over: str, keys: Sequence[str]) -> list[plot.C
     for key in keys:
         if key not in METRICS:
             raise AnalysisError(f"{key}: not a metric for groups of pairs; give one of {', '.join(METRICS)}")
-    found = {label: {run.seed: numbers(run, over) for run in runs} for label, runs in _lines(paths).items()}
+    lines = _lines(paths)
+    found = {label: {run.seed: numbers(run, over) for run in runs} for label, runs in lines.items()}
     names = _ordered([list(of) for by_seed in found.values() for of in by_seed.values()])
-    return [_chart(found, names, over, key) for key in keys]
+    notes = _notes(paths, [run for runs in lines.values() for run in runs])
+    return [_chart(found, names, over, key)._replace(notes=notes) for key in keys]
+
+
+def _notes(paths: Sequence[Path], drawn: Sequence[Run]) -> tuple[str, ...]:
+    """What a figure does not show about its runs."""
+    notes = [f"{run.path} is not valid: {reason}" for run in drawn for reason in run.invalid_because]
+    notes += [f"{run.path} has changed since its analysis; analyse it again" for run in drawn if not as_ingested(run)]
+    if len(drawn) < len(paths):
+        notes.append(f"left out for repeating a seed: {len(paths) - len(drawn)} of {len(paths)} runs")
+    return tuple(notes)
 
 
 def _chart(

@@ -26,7 +26,7 @@ from analysis.errors import AnalysisError  # noqa: E402
 from analysis.metrics import BY_KEY, FORMS, Metric  # noqa: E402
 from analysis.statistics import difference, estimate  # noqa: E402
 from analysis.table import Table  # noqa: E402
-from mobility.wholefile import write_whole  # noqa: E402
+from mobility.wholefile import check_place, write_whole  # noqa: E402
 
 COLUMN = 3.5  # inches: a column of a paper with two
 MOST_LINES, MOST_SETTINGS, MOST_TICKS = 8, 30, 8  # that can be told apart in a figure
@@ -79,6 +79,7 @@ class Chart(NamedTuple):
     against: str  # what the means are differences from; "" where they are none
     missing: list[str]  # points without any value: their settings, or classes
     ticks: tuple[str, ...] = ()  # classes on the axis of x, whose places are 0, 1, ..
+    notes: tuple[str, ...] = ()  # about the runs behind it
 
 
 def chart(table: Table, metric: str, x: str | None = None, against: str | None = None) -> Chart:
@@ -229,10 +230,20 @@ def draw(found: Chart, stem: Path) -> list[Path]:
             ("png", {"dpi": 300}),
         ):
             drawn = io.BytesIO()
-            figure.savefig(drawn, format=name, **more)
+            try:
+                figure.savefig(drawn, format=name, **more)
+            except ValueError:
+                if not (formulas := [label for label in (*found.lines, *found.places) if "$" in label]):
+                    raise
+                raise AnalysisError(
+                    f"label: found {'; '.join(formulas)}, with a formula that cannot be drawn; correct it in the "
+                    "study, or write \\$ for a dollar sign"
+                ) from None
             files.append((stem.with_name(f"{stem.name}.{name}"), drawn.getvalue()))
     files.append((stem.with_name(f"{stem.name}.csv"), _csv(found)))
     try:
+        for path, _ in files:
+            check_place(path)
         for path, content in files:
             write_whole(path, content)
     except OSError as error:

@@ -228,6 +228,23 @@ def _radio_notes(run: Run) -> list[str]:
     ]
 
 
+def version_notes(run: Run, version: str | None) -> list[str]:
+    """A note if the run was recorded by another version of Roamcast than this one."""
+    theirs = run.manifest.get("roamcast")
+    if version is None or theirs in (None, version):
+        return []
+    return [
+        f"{run.path}: was recorded by version {str(theirs)[:40]} of Roamcast, and this is {version}: data "
+        "that only one version supports is missing or listed in the notes"
+    ]
+
+
+def table_bytes(tables: Path, *names: str) -> int:
+    """The size of these tables in a folder together. It changes when a part is lost or cut short."""
+    parts = (part for name in names for part in (tables / f"{name}.parquet").rglob("part-*"))
+    return sum(part.stat().st_size for part in parts if part.is_file())
+
+
 def _manifest_notes(run: Run) -> list[str]:
     """What the manifest says of the run's end, and the notes that it has from before the run and from in it."""
     manifest, notes = run.manifest, list[str]()

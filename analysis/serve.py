@@ -210,7 +210,7 @@ def _listed(folder: Path, name: str) -> Listed:
         str(table.get("world", "")),
         str(table.get("seed", "")),
         _date(manifest.get("started")),
-        f"{100 * ratio:.1f}\u00a0%" if isinstance(ratio, int | float) else "–",
+        f"{100 * ratio:.1f}\u00a0%" if isinstance(ratio, int | float) and 0 <= ratio <= 1 else "–",
         good,
         state,
         "" if there else f"roamcast analyse {shlex.quote(str(path))}",

@@ -21,7 +21,7 @@ from analysis import RULES, metrics
 from analysis.errors import AnalysisError
 from analysis.facts import Families, Sent
 from analysis.metrics import FAMILIES
-from analysis.run import Run, read
+from analysis.run import Run, read, table_bytes
 from analysis.summary import SAFETY
 
 SETTINGS = ("run.world", "node.", "netns.")  # keys that a comparison may be about
@@ -348,26 +348,32 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
         whole = (
             found["rules"] == RULES
             and all(key in found["numbers"] for key in needed)
-            and {"window", "correct", "notes"} <= found.keys()
+            and not any(value is not None and math.isinf(value) for value in found["numbers"].values())
+            and [math.isfinite(end) for end in found["window"]] == [True, True]
+            and isinstance(found["correct"], bool)
+            and isinstance(found["notes"], list)
         )
         written = (run.path / "summary.json").stat().st_mtime
         ended = found["ended"]
-    except (OSError, ValueError, TypeError, KeyError, AttributeError):
+    except (OSError, ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
         return None
     gone_on = (
         not math.isnan(run.ended)
         and ended != min(run.duration, run.ended)
         or any(log.stat().st_mtime > written for log in run.logs if log.is_file())
     )
-    changed = found.get("scenario_sha256", run.digest) != run.digest or not _as_ingested(run)
+    changed = found.get("scenario_sha256", run.digest) != run.digest or not as_ingested(run)
     return found if whole and not gone_on and not changed and run.tables.is_dir() else None
 
 
-def _as_ingested(run: Run) -> bool:
+def as_ingested(run: Run) -> bool:
     """Whether the records are those of the tables: a file that was put in the place of another keeps its own time of
     change."""
     try:
-        files = json.loads((run.tables / "ingested.json").read_text())["records"]["files"]
+        state = json.loads((run.tables / "ingested.json").read_text())
+        files = state["records"]["files"]
+        if "bytes" in state and state["bytes"] != table_bytes(run.tables, *state["kinds"]):
+            return False
     except (OSError, ValueError, TypeError, KeyError):
         return True  # nothing tells
     return bool(files == {log.name: [log.stat().st_size, log.stat().st_mtime_ns] for log in run.logs if log.is_file()})

@@ -4,7 +4,7 @@ frames.
 `tables/ingested.json` says of which files it is: their sizes and times of change (mtime, ns). A file of another size or
 time was changed, and is read again; reading every byte to compare it would cost what the ingest is there to save. It is
 read again, too, after a change of node/schema/ or of the form of what is stored. `tables/ingested.parquet` has what the
-tasks that read the records handed to the command (analysis/ingest.py).
+tasks that read the records handed to the command (analysis/ingest.py). Tables whose size has changed are written again.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ from analysis import ingest, lives
 from analysis.errors import AnalysisError
 from analysis.frames import capture
 from analysis.local import Context
-from analysis.run import Run, some
-from mobility.wholefile import write_whole
+from analysis.run import Run, some, table_bytes
+from mobility.wholefile import SCRATCH, write_whole
 
 FORM = 3  # of what is stored
 STATE, HANDED, FRAMES = "ingested.json", "ingested.parquet", "frames.parquet"
@@ -84,6 +84,7 @@ def has_records(run: Run) -> bool:
         found.get("records") == _records_state(run)
         and (run.tables / HANDED).is_file()
         and all((run.tables / f"{kind}.parquet").is_dir() for kind in kinds)
+        and found.get("bytes") == table_bytes(run.tables, *kinds)
     )
 
 
@@ -103,7 +104,7 @@ def records(context: Context, run: Run, folder: Path) -> ingest.Ingest:
     handed = ingest.read(context, run.logs, folder, lives.pause(run))
     _save(handed, folder / HANDED)
     kinds = sorted(path.name.removesuffix(".parquet") for path in folder.iterdir() if path.is_dir())
-    write_state(folder, {"records": wanted, "kinds": kinds})
+    write_state(folder, {"records": wanted, "kinds": kinds, "bytes": table_bytes(folder, *kinds)})
     return ingest.whole(handed, run.logs, lives.pause(run))
 
 
@@ -126,7 +127,12 @@ def captures(run: Run) -> tuple[list[Path], list[str]]:
 
 def has_frames(run: Run) -> bool:
     """Whether the table of frames is of the captures as they are now."""
-    return bool(state(run).get("captures") == signs(captures(run)[0])) and (run.tables / FRAMES).is_dir()
+    found = state(run)
+    return bool(
+        found.get("captures") == signs(captures(run)[0])
+        and (run.tables / FRAMES).is_dir()
+        and found.get("frame_bytes") == table_bytes(run.tables, "frames")
+    )
 
 
 def notes(run: Run) -> list[str]:
@@ -207,7 +213,10 @@ def growing(run: Run) -> Iterator[Path]:
         new.mkdir()
         yield new
         if run.tables.exists():
-            shutil.rmtree(run.tables)  # of an earlier analysis; nothing else writes there
+            for old in run.tables.iterdir():
+                if old.suffix not in (".parquet", SCRATCH) and not (new / old.name).exists():  # a person put it there
+                    _take_over(old, new / old.name)
+            shutil.rmtree(run.tables)  # of an earlier analysis
         new.rename(run.tables)
     except AnalysisError:
         raise

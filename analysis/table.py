@@ -183,6 +183,7 @@ def read(folder: Path) -> Table:
             )
             for at in range(found.num_rows)
         ]
+        _check(rows)
     except FileNotFoundError:
         raise AnalysisError(
             f"{folder}: has no {NAME}; give the folder of a study, as `roamcast sweep` writes it"
@@ -193,6 +194,20 @@ def read(folder: Path) -> Table:
         ) from None
     written = _csv(found.column_names, zip(*columns.values(), strict=True))
     return Table(keys, rows, _edited(folder / "runs.csv", written))
+
+
+def _check(rows: Sequence[Row]) -> None:
+    """Raises ValueError for rows that no sweep writes, as in a table that was edited or joined with another."""
+    seen = set()
+    for row in rows:
+        if not isinstance(row.setting, str) or not isinstance(row.seed, int):
+            raise ValueError(f"found setting {row.setting!r} and seed {row.seed!r}, not a text and a whole number")
+        if (row.setting, row.seed) in seen:
+            raise ValueError(f"found seed {row.seed} of {row.setting} twice")
+        seen.add((row.setting, row.seed))
+        for key, value in row.numbers.items():
+            if not isinstance(value, int | float) or math.isinf(value):
+                raise ValueError(f"{key}: found {value!r}, not a finite number")
 
 
 def _edited(path: Path, written: str) -> bool:

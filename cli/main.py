@@ -7,6 +7,7 @@ Only the module that was asked for is imported, and what is heavy it imports ins
 from __future__ import annotations
 
 import argparse
+import errno
 import importlib
 import sys
 from collections.abc import Sequence
@@ -114,6 +115,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return FAILED
     except BrokenPipeError:  # `roamcast ... | head`
         return 0
+    except OSError as error:  # even asking whether a path exists raises these
+        if error.filename is None or error.errno not in (errno.ENAMETOOLONG, errno.EACCES):
+            raise
+        cure = "change its permissions, or give another path" if error.errno == errno.EACCES else "give a shorter one"
+        complain(f"roamcast: {error.filename}: {error.strerror}; {cure}")
+        return USAGE_ERROR
 
 
 def commands() -> list[str]:

@@ -81,6 +81,8 @@ def _over(args: Arguments, what: str) -> int:
             )
             if chart.missing:
                 print(f"note: not drawn because there is no value: {'; '.join(chart.missing)}")
+            for note in chart.notes:
+                print(f"note: {note}")
             if seeds[0] == 1:
                 print("note: points with one seed have no interval")
     except AnalysisError as error:

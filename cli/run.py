@@ -430,11 +430,12 @@ def analyse(paths: list[Path], master: str | None, out: Path | None = None) -> b
     UserError if that cannot be."""
     import analysis
     from analysis import means
+    from node import __version__
 
     try:
         if out is not None:
             means.check_name(out, (*means.FORMATS, means.PAGE))
-        summary = analysis.analyse(paths, master, say)
+        summary = analysis.analyse(paths, master, say, __version__)
         if out is not None and out.suffix == means.PAGE:
             from analysis import several
 

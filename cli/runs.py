@@ -130,9 +130,11 @@ def look(path: Path) -> Found | None:
         ):
             return None
         started = datetime.fromisoformat(str(manifest["started"]))
+        started = (started if started.tzinfo else started.replace(tzinfo=UTC)).astimezone(UTC)
+        started.astimezone()  # the list shows local time, which may be out of range
         parts = {name: size_of(path / name) for name in PARTS}
-        return Found(path, manifest, started if started.tzinfo else started.replace(tzinfo=UTC), size_of(path), parts)
-    except (OSError, ValueError, RecursionError):
+        return Found(path, manifest, started, size_of(path), parts)
+    except (OSError, ValueError, OverflowError, RecursionError):
         return None
 
 
@@ -154,11 +156,12 @@ def _chosen(args: Arguments) -> list[Found]:
 
     if args.runs:
         found = []
-        for path in dict.fromkeys(args.runs):
+        for path in args.runs:
             if (one := look(path)) is None:
                 link = "a symbolic link" if path.is_symlink() else "not a run directory"
                 raise UserError(f"{path}: {link}; give one that `roamcast runs` lists")
             found.append(one)
+        found = list({one.path.resolve(): one for one in found}.values())  # however its path is written
     else:
         try:
             paths = [path for path in args.folder.iterdir() if path.is_dir()]
@@ -194,6 +197,7 @@ def _remove(args: Arguments) -> int:
     if not found:
         print("no run to remove")
         return 0
+    _refuse_inner([one.path / "captures" if args.captures else one.path for one in found])
     print("\n".join(_lines(found)))
     size = sum(one.parts["captures"] if args.captures else one.bytes for one in found)
     what = (
@@ -207,6 +211,17 @@ def _remove(args: Arguments) -> int:
         say(f"{path}: could not be removed completely")
     print(f"removed {what}" if not left else f"removed {len(found) - len(left)} of {len(found)}")
     return FAILED if left else 0
+
+
+def _refuse_inner(folders: Sequence[Path]) -> None:
+    """Raises UserError if a run that was not selected would be removed with these folders."""
+    from cli.errors import UserError
+
+    selected = {folder.resolve() for folder in folders}
+    for folder in folders:
+        for inner in (Path(name) for name, _, _ in os.walk(folder)):
+            if inner.resolve() not in selected and look(inner) is not None:
+                raise UserError(f"{folder}: contains another run, {inner}; move that one, or remove it first")
 
 
 def _confirmed(question: str) -> bool:

@@ -17,6 +17,7 @@ from pydantic_core import PydanticCustomError
 from topologies.section import AsTuple, Section
 
 MOST_RANKS = 100_000  # of a Zipf distribution
+LARGEST = 1e100  # of a parameter: sums and draws stay finite
 Number = int | float
 Scalar = str | bool | int | float
 
@@ -185,6 +186,10 @@ def _drawn(value: Any) -> Any:
             if place in KINDS[named[0]].model_fields
             else f"expected {FORMS}"
         ) from None
+    for key, given in draw:
+        numbers = given if isinstance(given, tuple) else (given,)
+        if any(isinstance(number, int | float) and abs(number) > LARGEST for number in numbers):
+            raise _refused(f"{key}: expected numbers between {-LARGEST:g} and {LARGEST:g}")
     if why := draw.wrong():
         raise _refused(why)
     return draw

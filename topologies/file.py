@@ -175,8 +175,9 @@ def _another_kind(key: str, below: Mapping[str, Any], above: Mapping[str, Any]) 
     return key in KINDS and kind(above) is not None and kind(above) != (kind(below) or KINDS[key])
 
 
-def override(tables: Tables, overrides: Mapping[str, Any]) -> Tables:
-    """The tables with other values, under dotted keys ("run.seed": 3) or as tables. Raises ScenarioError."""
+def override(tables: Tables, overrides: Mapping[str, Any], source: str = "override") -> Tables:
+    """The tables with other values, under dotted keys ("run.seed": 3) or as tables. Raises ScenarioError, which
+    names `source`."""
     tables = copy.deepcopy(tables)
     overrides = {dotted(names_of(key)): value for key, value in overrides.items()}
     outer = {table for key in overrides for table in _around(key)}  # first, or they could replace what is set in them
@@ -186,7 +187,7 @@ def override(tables: Tables, overrides: Mapping[str, Any]) -> Tables:
         for section in sections:
             table = table.setdefault(section, {})
             if not isinstance(table, dict):
-                raise ScenarioError([line("override", key, "a key inside a value that is not a table", "leave it out")])
+                raise ScenarioError([line(source, key, "a key inside a value that is not a table", "leave it out")])
         if isinstance(value, Mapping) and isinstance(table.get(last), dict):
             table[last] = on_top({last: table[last]}, {last: value}, inner=bool(sections))[last]
         else:

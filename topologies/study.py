@@ -240,7 +240,7 @@ def _checked(path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]
     known: dict[str, str] = {}
     for label, values in settings:
         try:
-            scenario = build(file.override(tables, values), path)
+            scenario = build(file.override(tables, values, str(path)), path)
         except ScenarioError as error:
             raise file.blamed(error, [(path, file.override({}, values)), *below], path) from None
         alike = known.setdefault(scenario.model_dump_json(), label)

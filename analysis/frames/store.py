@@ -24,7 +24,7 @@ from analysis.frames import agree, capture, job, table
 from analysis.frames.air import BASE_RATE, DATA_RATE
 from analysis.frames.flat import Asked
 from analysis.frames.walk import HOST
-from analysis.run import Run
+from analysis.run import Run, table_bytes, version_notes
 
 
 class Frames(NamedTuple):
@@ -55,12 +55,7 @@ def check(runs: Sequence[Run], version: str) -> list[str]:
                 f"started {name[3]}); give it once"
             )
         ids[name] = run
-        theirs = run.manifest.get("roamcast")
-        if theirs is not None and theirs != version:
-            notes.append(
-                f"{run.path}: was recorded by version {str(theirs)[:40]} of Roamcast, and this is {version}: data "
-                "that only one version supports is missing or listed in the notes"
-            )
+        notes += version_notes(run, version)
     return notes
 
 
@@ -132,6 +127,7 @@ def frames(context: SparkContext, run: Run) -> Frames:
         new.rename(run.tables / stored.FRAMES)
         rows, malformed = sum(count for count, _ in found), sum((bad for _, bad in found), Counter[str]())
         before.pop("disagreements", None)  # it was of other frames
+        before["frame_bytes"] = table_bytes(run.tables, "frames")
         stored.write_state(run.tables, {**before, "captures": signs, "rows": rows, "malformed": dict(malformed)})
     except OSError as error:
         raise AnalysisError(f"{run.tables}: cannot be written: {error.strerror}; frames are stored there") from None

@@ -22,7 +22,7 @@ def alone(out: Path, kind: str, name: str, lost: str) -> Iterator[Path]:
             raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another --out")
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        file = (out / kind).open("a+", encoding="utf-8")
+        file = (out / kind).open("a+", encoding="utf-8", errors="replace")
     except OSError as error:
         raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another --out") from None
     with file:

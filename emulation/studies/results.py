@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,7 @@ from mobility.wholefile import SCRATCH, write_whole
 
 # in front of the digest: the form of these files, whichever simulator did the run, and its version
 FORMAT = "roamcast-overlay 1"
+_LEFT = re.compile(rf"\.[0-9a-f]+{re.escape(SCRATCH)}|[0-9a-f]{{20}}\.[0-9]+")
 
 
 class Damaged(ValueError):
@@ -50,7 +52,7 @@ def remove_scratch(folder: Path) -> None:
     """Remove what a process left that was ended while it wrote: .HEX.part of mobility/wholefile.py, and KEY.PID, as
     earlier versions named it."""
     for path in folder.iterdir():
-        if path.suffix == SCRATCH or path.suffix[1:].isdigit():
+        if _LEFT.fullmatch(path.name):
             path.unlink(missing_ok=True)
 
 

@@ -104,9 +104,13 @@ def sweep(
 ) -> Outcome:
     """Do what is missing of a study in `out`, and write its table. Raises AnalysisError, one line; whatever ends this
     early keeps what is done."""
+    names = (table.NAME, "runs.csv", "columns.csv")
     try:
+        if not (out / "study").exists():
+            for path in (out / name for name in names if (out / name).is_file()):
+                raise AnalysisError(f"{path}: would be replaced, but no sweep made this folder; give another --out")
         with alone(out, "study", study.name, "table") as folder:
-            for name in (table.NAME, "runs.csv", "columns.csv"):
+            for name in names:
                 check_place(out / name)
             return _Sweep(study, out, folder, report, at_once, master).outcome()
     except OSError as error:
