@@ -26,7 +26,7 @@ from analysis.metrics import BY_KEY
 from analysis.roaming import SPEEDS
 from analysis.run import Run, read
 from analysis.seeds import samples
-from analysis.sides import SETTINGS, as_ingested, flat, sides
+from analysis.sides import SETTINGS, as_ingested, check_outcomes, flat, sides
 
 MOST_BINS = 12  # of the window: fewer than in the report, so that each has pairs enough for an interval
 SINCE = (0.0, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, math.inf)  # s since the last reconfiguration
@@ -139,7 +139,9 @@ def _pairs(run: Run) -> pd.DataFrame:
         raise AnalysisError(
             f"{run.path}: has no readable outcomes table ({error}); analyse it: roamcast analyse {run.path}"
         ) from None
-    return pairs[~pairs["local"] & ~pairs["node_down"]].sort_values(["published", "source", "node"], ignore_index=True)
+    pairs = pairs[~pairs["local"] & ~pairs["node_down"]]
+    check_outcomes(run.path, len(pairs))
+    return pairs.sort_values(["published", "source", "node"], ignore_index=True)
 
 
 def _delivered(pairs: pd.DataFrame, radio_known: bool) -> Delivered:

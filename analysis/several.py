@@ -18,7 +18,7 @@ import pyarrow.parquet as pq
 from analysis import breakdown, compare, figures, means, page
 from analysis.errors import AnalysisError
 from analysis.metrics import METRICS, Metric
-from analysis.sides import Side
+from analysis.sides import Side, check_outcomes
 from analysis.statistics import estimate
 from analysis.summary import SAFETY, Summary, one, show
 
@@ -211,6 +211,7 @@ def _parts(entry: Entry) -> breakdown.Breakdown | None:
     if not counts:
         return None
     whole = {way: breakdown.together(way, [part[way] for part in counts]) for way in breakdown.WAYS}
+    check_outcomes(entry.folder, int(whole["node"]["expected"].sum()))
     return breakdown.breakdown(whole, tuple(window))
 
 

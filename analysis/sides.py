@@ -366,6 +366,19 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
     return found if whole and not gone_on and not changed and run.tables.is_dir() else None
 
 
+def check_outcomes(folder: Path, pairs: int) -> None:
+    """Raises AnalysisError if the run's summary counted other than the `pairs` that its table `outcomes` holds now."""
+    try:
+        expected = int(json.loads((folder / "summary.json").read_text())["numbers"]["expected"])
+    except (OSError, ValueError, TypeError, KeyError, OverflowError):
+        return  # nothing to compare with
+    if expected != pairs:
+        raise AnalysisError(
+            f"{folder}: found {pairs:,} expected pairs in tables/outcomes.parquet and {expected:,} in summary.json; "
+            f"analyse it again: roamcast analyse {folder}"
+        )
+
+
 def as_ingested(run: Run) -> bool:
     """Whether the records are those of the tables: a file that was put in the place of another keeps its own time of
     change."""

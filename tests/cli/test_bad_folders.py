@@ -161,3 +161,9 @@ def test_the_replay_window_is_idle_only_where_nothing_replays(said):
     for strategy, idle in (("hierarchical", False), ("event", True)):
         Path("w.toml").write_text(f'base = "{CHAIN}"\n[node]\nstrategy = "{strategy}"\nreplay_window = 5')
         assert ("replay_window: has no effect" in said(0, "check w.toml")) == idle
+
+
+def test_outcomes_with_a_part_too_many_or_too_few_are_not_drawn(run, said):
+    outcomes = run / "tables" / "outcomes.parquet"
+    shutil.copy(outcomes / "part-0.parquet", outcomes / "part-1.parquet")
+    assert "analyse it again" in said(2, "plot run --over time --out .")
