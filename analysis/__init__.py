@@ -48,10 +48,13 @@ def analyse(
         for name in ("report.html", "summary.json"):
             _may_write(run.path / name)
     from analysis import machine
-    from analysis.session import begin, check_master, reaching
+    from analysis.session import begin, check_master, reaching, watched
 
     check_master(master)
     machine.check()
+    for run in read:
+        for note in runs.version_notes(run, version):
+            say(note)
     say(f"Analysing {f'{len(paths)} runs ' if len(paths) > 1 else ''}(Spark) ...")
     started = begin(master)
     from analysis.findings import findings
@@ -63,7 +66,7 @@ def analyse(
         spark = started()
     numbers, notes, reports, invalid = [], [], [], []
     for run in read:
-        with reaching(master):
+        with reaching(master), watched(spark):
             found = findings(spark, run)
         single = Summary(title(found.run), [found.numbers], found.notes, invalid=found.run.invalid_because)
         _save(run.path / "summary.json", found.run, single)

@@ -266,12 +266,23 @@ def figure_of(found: Chart) -> Figure:
         else:
             _draw_places(axes, found, factor)
             axes.set(xlabel=label)
+        if found.metric.form == "share" and not found.against:
+            _limit_to_shares(axes, found, factor)
         if len(found.lines) > 1:  # below, where it covers nothing
             longest = max(map(len, found.lines))
             figure.legend(
                 loc="outside lower center", ncols=max(1, min(4, int((COLUMN - 0.2) / (0.55 + 0.062 * longest))))
             )
     return figure
+
+
+def _limit_to_shares(axes: Axes, found: Chart, factor: float) -> None:
+    """End the axis just beyond 0 and 100 %. Around equal values, matplotlib would go on to 104 %."""
+    low, high = axes.get_ylim() if found.x else axes.get_xlim()
+    points = [point for of in found.lines.values() for point in of]  # total airtime can exceed the duration
+    top = factor * max([1.0, *(p.mean for p in points), *(p.high for p in points if p.mean > 1 and p.runs > 1)])
+    margin = 0.05 * (min(high, top) - max(low, 0.0))
+    axes.set(**{"ylim" if found.x else "xlim": (max(low, -margin), min(high, top + margin))})
 
 
 def _scaled(found: Chart) -> tuple[float, str]:
@@ -344,8 +355,8 @@ def _draw_places(axes: Axes, found: Chart, factor: float) -> None:
 def _bars(found: Chart, of: Sequence[Point], factor: float) -> list[list[float]]:
     """How far the interval goes below and above; that of a share ends where shares end."""
     whole = found.metric.form == "share" and not found.against
-    lows = [max(0.0, point.low) if whole else point.low for point in of]
-    highs = [min(1.0, point.high) if whole else point.high for point in of]
+    lows = [max(0.0, point.low) if whole and point.runs > 1 else point.low for point in of]
+    highs = [min(1.0, point.high) if whole and point.mean <= 1 and point.runs > 1 else point.high for point in of]
     return [
         [0.0 if math.isnan(low) else factor * (point.mean - low) for low, point in zip(lows, of, strict=True)],
         [0.0 if math.isnan(high) else factor * (high - point.mean) for high, point in zip(highs, of, strict=True)],

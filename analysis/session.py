@@ -16,19 +16,21 @@ import socket
 import sys
 import tempfile
 import threading
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO
 
 from py4j.java_gateway import JavaGateway
-from py4j.protocol import Py4JJavaError
+from py4j.protocol import Py4JError, Py4JJavaError
 from pyspark import SparkConf, SparkContext
 from pyspark.java_gateway import launch_gateway
 
 from analysis import machine
 from analysis.errors import AnalysisError
+from mobility.stages import PROGRESS
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -45,8 +47,11 @@ _MASTER = re.compile(
 
 # as a worker's Python says it
 _MISSING = re.compile(r"FileNotFoundError: \[Errno 2\] No such file or directory: '([^'\n]*)'")
+_NO_CODE = re.compile(r"""Cannot run program "[^"\n]*"|No module named '[^'\n]*'""")  # as its Java or Python says it
 
 _PATIENCE = 5.0  # s for a master to take a connection; Spark itself would be silent for a minute or two
+_FIRST_WORKER = 45.0  # s without a worker until a note says so; Spark waits forever
+_LOOPBACK = re.compile(r"spark://(localhost|127(\.[0-9]+){3}):[0-9]+")
 
 _COMMON = {
     "spark.app.name": "roamcast",
@@ -129,7 +134,7 @@ def begin(master: str | None = None, load: Callable[[int], None] = _load) -> Cal
 
     def start() -> None:
         try:
-            with _LOADING:
+            with _LOADING, reaching(master):
                 running = context(master)
                 if (running.applicationId, load) not in _loaded:
                     running.parallelize([0], 1).foreach(load)
@@ -151,6 +156,8 @@ def _start(master: str) -> SparkContext:
             settings[OPTIONS] += f" -XX:SharedArchiveFile={classes} -Xlog:disable"
         # it looks for an address of this machine's name before it reads its settings, and the name may have none
         os.environ.setdefault("SPARK_LOCAL_IP", "127.0.0.1")
+    elif _LOOPBACK.fullmatch(master):  # its workers are on this machine, so no other needs to reach us
+        os.environ.setdefault("SPARK_LOCAL_IP", "127.0.0.1")
     # workers run this Python
     os.environ.setdefault("PYSPARK_PYTHON", sys.executable)
     for name, value in child_environment().items():
@@ -162,9 +169,49 @@ def _start(master: str) -> SparkContext:
     logging.getLogger("py4j").setLevel(logging.CRITICAL)  # it logs what it raises, and how it ended after Ctrl-C
     said = tempfile.TemporaryFile()  # for Java's chatter, instead of the terminal; it keeps it for its life
     try:
-        return SparkContext(conf=conf, gateway=SparkContext._gateway or _java(conf, said))
+        started = SparkContext(conf=conf, gateway=SparkContext._gateway or _java(conf, said))
     except Exception as error:
         raise AnalysisError(_why(master, error, said)) from error
+    if master.startswith("spark://"):
+        timer = threading.Timer(_FIRST_WORKER, _note_no_worker, [started])
+        timer.daemon = True
+        timer.start()
+    return started
+
+
+def _note_no_worker(spark: SparkContext) -> None:
+    """A note rather than an error, because a busy cluster may have room later."""
+    with suppress(Py4JError, OSError):  # Java has ended, which the command reports
+        java = spark._jsc
+        if java is not None and java.sc().getExecutorMemoryStatus().size() == 1:  # the driver alone
+            PROGRESS.warning(
+                "still waiting for a worker of %s: start one with a free core and 1 GB of memory that can reach this "
+                "machine, or press Ctrl-C and leave out --master",
+                spark.master,
+            )
+
+
+@contextmanager
+def watched(spark: SparkContext, every: float = 5.0) -> Iterator[None]:
+    """Report the time spent and the tasks of the current Spark stages to PROGRESS, at intervals of `every` s."""
+    began, ended = time.monotonic(), threading.Event()
+
+    def watch() -> None:
+        with suppress(Py4JError, OSError):  # Java has ended, which the command reports
+            while not ended.wait(every):
+                tracker = spark.statusTracker()
+                stages = [info for info in map(tracker.getStageInfo, tracker.getActiveStageIds()) if info]
+                done, tasks = sum(info.numCompletedTasks for info in stages), sum(info.numTasks for info in stages)
+                what = f"{done} of {tasks} tasks done in this step" if tasks else "combining results"
+                if not ended.is_set():
+                    PROGRESS.info("%.0f s: %s ...", time.monotonic() - began, what)
+
+    if PROGRESS.isEnabledFor(logging.INFO):
+        threading.Thread(target=watch, daemon=True).start()
+    try:
+        yield
+    finally:
+        ended.set()
 
 
 @contextmanager
@@ -173,8 +220,15 @@ def reaching(master: str | None) -> Iterator[None]:
     try:
         yield
     except Py4JJavaError as error:
+        if master is None or master.startswith("local"):
+            raise
+        if lacking := _NO_CODE.search(str(error)):
+            raise AnalysisError(
+                f"a worker of {master} cannot run Roamcast ({lacking[0]}); set up the checkout under the same path "
+                "on every worker, or leave out --master for the embedded one"
+            ) from None
         missing = _MISSING.search(str(error))
-        if missing is None or master is None or master.startswith("local"):
+        if missing is None:
             raise
         raise AnalysisError(
             f"a worker of {master} does not find {missing[1]}: its workers must reach the files under "

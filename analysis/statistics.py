@@ -24,9 +24,9 @@ class Estimate(NamedTuple):
     runs: int
 
     def interval(self, form: str) -> tuple[float, float]:
-        """The confidence interval; that of a share ends where shares end."""
+        """The confidence interval; that of a share ends where shares end, unless its mean is above 1 (airtime)."""
         low, high = self.mean - self.half, self.mean + self.half
-        return (max(0.0, low), min(1.0, high)) if form == "share" else (low, high)
+        return (max(0.0, low), min(1.0, high) if self.mean <= 1 else high) if form == "share" else (low, high)
 
 
 def estimate(values: Iterable[float]) -> Estimate:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 LINES = 10  # of a run whose output is no terminal
 STAGES = logging.getLogger("roamcast.stages")  # mobility/stages.py
+PROGRESS = logging.getLogger("roamcast.progress")  # likewise
 _quiet = False
 
 
@@ -43,9 +44,13 @@ def talking(args: argparse.Namespace) -> Iterator[None]:
     if heard is not None:
         STAGES.addHandler(heard)
         STAGES.setLevel(logging.INFO)
+    progress = _Progress()
+    PROGRESS.addHandler(progress)
+    PROGRESS.setLevel(logging.INFO if sys.stderr.isatty() else logging.WARNING)
     try:
         yield
     finally:
+        PROGRESS.removeHandler(progress)
         _quiet = False
         if heard is not None:
             STAGES.removeHandler(heard)
@@ -54,6 +59,11 @@ def talking(args: argparse.Namespace) -> Iterator[None]:
 class _Stages(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         print(f"roamcast: {record.getMessage()}", file=sys.stderr, flush=True)
+
+
+class _Progress(logging.Handler):
+    def emit(self, record: logging.LogRecord) -> None:
+        say(record.getMessage())
 
 
 def say(sentence: str) -> None:

@@ -105,7 +105,7 @@ def load(path: Path) -> Study:
 def counted(study: Study) -> str:
     some = f"{len(study.settings)} setting{'s' if len(study.settings) > 1 else ''}"
     return (
-        f"{some}, {'up to ' if study.stop else ''}{len(study.seeds)} seeds each: "
+        f"{some}, {'up to ' if study.stop else ''}{len(study.seeds)} seed{'s' * (len(study.seeds) != 1)} each: "
         f"{'at most ' if study.stop else ''}{study.runs:,} runs"
     )
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 STAGES = logging.getLogger("roamcast.stages")
+PROGRESS = logging.getLogger("roamcast.progress")  # INFO: how far the work is; WARNING: why it cannot go on
 
 
 @contextmanager

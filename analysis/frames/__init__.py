@@ -37,7 +37,7 @@ def ingest(
     from analysis import machine
     from analysis import run as runs
     from analysis.frames import store
-    from analysis.session import begin, check_master, reaching
+    from analysis.session import begin, check_master, reaching, watched
 
     check_master(master)
     read = [runs.read(path) for path in paths]
@@ -54,7 +54,7 @@ def ingest(
             with stage("start Spark"):
                 started = begin(master, _load)
                 started()
-        with stage(f"ingest {run.path}"), reaching(master):
+        with stage(f"ingest {run.path}"), reaching(master), watched(started()):
             found = store.ingest(started(), run)
         yield store.told(run, found)
 
@@ -72,7 +72,7 @@ def tell(
     """
     from analysis import machine
     from analysis.frames import show, store
-    from analysis.session import begin, check_master, reaching
+    from analysis.session import begin, check_master, reaching, watched
 
     check_master(master)
     runs, captures = show.divided(paths)
@@ -89,7 +89,7 @@ def tell(
     ]
     with reaching(master), show.growing(out) as folder:
         for (run, files), place in zip(groups, places, strict=True):
-            with stage("read and count frames"):
+            with stage("read and count frames"), watched(spark):
                 yield from show.texts(spark, run, files, None if folder is None else folder / place)
     if out is not None:
         yield f"All rows: {out}"

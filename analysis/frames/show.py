@@ -156,11 +156,21 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
         for note in (*notes(), *(stored.captures(run)[1] if run is not None else _numbered(captures)), *merged)
     )
     for name, table in tables.items():
-        order = [
-            (column.removeprefix("-"), "descending" if column.startswith("-") else "ascending", "at_start")
-            for column in ORDER[name]
-        ]
-        yield _table(TITLES[name], table.take(pc.sort_indices(table, sort_keys=order)))
+        yield _table(TITLES[name], ordered(name, table))
+
+
+def ordered(name: str, table: pa.Table) -> pa.Table:
+    """A table's rows in the order in which they are printed."""
+    keys, columns = table, list(ORDER[name])
+    if name == "hearing":  # only the first rows are printed: those with signal and loss lead, and 2 comes before 10
+        keys = keys.append_column("hearsay", pc.is_null(table["frames"]))
+        keys = keys.append_column("digits", pc.utf8_length(table["receiver"]))
+        columns = ["hearsay", "digits", *columns]
+    order = [
+        (column.removeprefix("-"), "descending" if column.startswith("-") else "ascending", "at_start")
+        for column in columns
+    ]
+    return table.take(pc.sort_indices(keys, sort_keys=order))
 
 
 def of_run(

@@ -59,8 +59,13 @@ def work(
 
 
 def _one(context: SparkContext, run: Callable[[Given], Result], given: Given) -> Result:
+    from analysis.session import reaching
+
     try:
-        [result] = context.parallelize([given], 1).map(run).collect()
+        with reaching(context.master):
+            [result] = context.parallelize([given], 1).map(run).collect()
+    except AnalysisError:
+        raise
     except Exception as error:
         told = [line.strip() for line in str(error).splitlines() if line.strip()]
         if any(sign in str(error) for sign in DIED):

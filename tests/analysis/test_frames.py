@@ -9,6 +9,7 @@ import struct
 from pathlib import Path
 
 import pandas as pd
+import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
@@ -18,6 +19,7 @@ from analysis import run as runs
 from analysis.frames import agree, capture, job, show, store
 from analysis.frames.flat import Asked
 from analysis.frames.walk import Walk, walk
+from cli.main import main
 from emulation import airtime, runner
 from node import __version__
 from tests.analysis import captures as made
@@ -414,3 +416,16 @@ def test_a_damaged_state_is_as_none(tmp_path):
     assert not stored.has_records(run)
     with pytest.raises(AnalysisError):
         list(frames.ingest([tmp_path / "nothing"], __version__))
+
+
+def test_what_a_capture_heard_is_printed_before_what_nodes_said():
+    hearing = pa.table({"receiver": ["10", "2", "walk"], "sender": [1, 1, 1], "frames": [None, None, 7]})
+    assert show.ordered("hearing", hearing)["receiver"].to_pylist() == ["walk", "2", "10"]
+
+
+@pytest.mark.parametrize("command", ["analyse", "ingest", "frames"])
+def test_every_command_names_another_version_before_it_works(spark, copy, capsys, command):
+    manifest = copy / "manifest.json"
+    manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"roamcast": "0.0.1"}))
+    assert main([command, str(copy)]) == 0
+    assert "was recorded by version 0.0.1" in capsys.readouterr().err.splitlines()[0]

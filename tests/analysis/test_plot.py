@@ -13,7 +13,7 @@ from analysis import plot, table
 from analysis.errors import AnalysisError
 from analysis.metrics import METRICS
 from analysis.sides import sides
-from analysis.statistics import difference
+from analysis.statistics import difference, estimate
 from cli.main import main
 
 
@@ -226,3 +226,32 @@ def test_what_is_not_drawn_is_said(tmp_path, capsys):
     table.write(tmp_path, made(LIST, 1))
     assert main(["plot", str(tmp_path)]) == 0
     assert "note: points with one run have no interval" in capsys.readouterr().out
+
+
+def _shares(settings: dict[str, dict], values: list[float]):
+    """The axis of values and the lengths of the bars, where every setting has these values."""
+    given = made(settings, len(values))
+    for row in given.rows:
+        row.numbers["airtime_share"] = values[row.seed - 1]
+    [axes] = plot.figure_of(plot.chart(given, "airtime_share")).axes
+    bars = [math.dist(*ends) for lines in axes.collections for ends in lines.get_segments()]
+    return axes.yaxis if settings is GRID else axes.xaxis, bars
+
+
+@pytest.mark.parametrize("settings", [GRID, LIST])
+@pytest.mark.parametrize("value", [0.0, 1.0])
+def test_the_axis_of_a_share_has_no_impossible_ticks(settings, value):
+    axis, _ = _shares(settings, [value] * 2)
+    low, high = axis.get_view_interval()
+    assert low < 100 * value < high
+    assert all(0 <= round(tick, 9) <= 100 for tick in axis.get_ticklocs() if low <= tick <= high)
+
+
+def test_a_share_of_one_seed_has_no_bar():
+    assert set(_shares(GRID, [0.9])[1]) == {0}
+
+
+def test_a_share_above_one_is_drawn_with_its_whole_bar():
+    axis, bars = _shares(GRID, [1.4, 1.5, 1.6])
+    assert bars[0] == pytest.approx(49.7, abs=0.1) and axis.get_view_interval()[1] > 175
+    assert estimate([1.4, 1.5, 1.6]).interval("share") == pytest.approx((1.25, 1.75), abs=0.01)

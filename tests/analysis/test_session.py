@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import argparse
 import os
+import signal
 import socket
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
 from py4j.protocol import Py4JJavaError
 
 from analysis.errors import AnalysisError
-from analysis.session import check_master, reaching, session
+from analysis.session import check_master, reaching, session, watched
+from cli.progress import talking
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -104,3 +108,35 @@ def test_a_worker_that_does_not_reach_the_files_is_a_sentence(spark):
     for master, of in (("spark://far:7077", int), (None, open), ("local[2]", open)):
         with pytest.raises(Py4JJavaError), reaching(master):
             job.foreach(of)
+
+
+def test_a_worker_without_the_code_is_a_sentence(spark):
+    with (
+        pytest.raises(AnalysisError, match="cannot run Roamcast .No module named 'gone'"),
+        reaching("spark://far:7077"),
+    ):
+        spark.parallelize(["gone"], 1).foreach(__import__)
+
+
+def test_a_master_on_loopback_is_given_a_loopback_address_to_answer_to():
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("SPARK_LOCAL")}
+    with socket.create_server(("127.0.0.2", 0)) as master:
+        master.settimeout(300)
+        program = f"from analysis.session import context; context('spark://127.0.0.2:{master.getsockname()[1]}')"
+        environment["PYTHONPATH"] = str(ROOT)
+        with subprocess.Popen([sys.executable, "-c", program], env=environment, start_new_session=True) as driver:
+            try:
+                master.accept()[0].close()  # the check that a master answers
+                with master.accept()[0] as java:
+                    first = java.recv(100, socket.MSG_WAITALL)  # Spark's messages begin with the sender's address
+            finally:
+                os.killpg(driver.pid, signal.SIGKILL)
+    assert b"localhost" in first or b"127.0.0.1" in first
+
+
+@pytest.mark.parametrize(("terminal", "quiet"), [(True, False), (True, True), (False, False)])
+def test_a_terminal_shows_how_many_tasks_are_done(spark, capsys, monkeypatch, terminal, quiet):
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: terminal)
+    with talking(argparse.Namespace(quiet=quiet)), watched(spark, every=0.05):
+        spark.parallelize([1, 1], 2).foreach(time.sleep)
+    assert ("of 2 tasks done" in capsys.readouterr().err) == (terminal and not quiet)
