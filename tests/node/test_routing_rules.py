@@ -155,3 +155,13 @@ def test_a_request_for_a_snapshot_that_a_later_sub_overtook_is_not_answered():
     assert not sent(core, wire.Snapshot)
     core.receive(link, wire.Resync(core.routing.links[link].position))
     assert sent(core, wire.Snapshot)
+
+
+def test_a_filter_told_while_others_are_held_back_asks_for_what_the_link_missed():
+    core, link = core_of_two()
+    core.routing.subscribed(link, [A], None)
+    core.routing.add_link(NEW, [A.hash])
+    core.sent.clear()
+    core.routing.subscribed(link, [parse("kind exists")], None)
+    (sub,) = sent(core, wire.Sub)
+    assert sub.since
