@@ -267,7 +267,7 @@ def test_a_merge_of_several_captures_is_told(spark, tmp_path):
         (6e6, 24e6),
         None,
     )
-    assert [note.partition(",")[0] for note in found[2]] == ["merged repeats 30 of its 30 datagrams"]
+    assert [note.partition(" although")[0] for note in found[2]] == ["merged repeats 30 of its 30 datagrams"]
 
 
 def test_a_number_that_begins_with_0_is_the_name_of_a_sniffer(spark, tmp_path):

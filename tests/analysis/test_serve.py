@@ -201,7 +201,7 @@ def test_a_browser_that_leaves_is_no_trouble(ask, folder, capfd):
         client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")  # reset
     with socket.create_connection(("127.0.0.1", port)) as client:
         client.sendall(b"\0nonsense\r\n\r\n")
-        assert b"not a request" in client.recv(10_000)
+        assert b"malformed request" in client.recv(10_000)
     assert ask("/")[0] == 200 and capfd.readouterr().err == ""
 
 

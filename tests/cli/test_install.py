@@ -16,7 +16,6 @@ import shutil
 import subprocess
 import sys
 import sysconfig
-import tarfile
 import zipfile
 from collections.abc import Iterator
 from importlib import metadata
@@ -94,8 +93,8 @@ def unpacked(checkout: Path, folder: Path) -> Path:
     """The source as its sdist has it."""
     done = backend("sdist", checkout, folder)
     assert done.returncode == 0, done.stdout + done.stderr
-    with tarfile.open(next(folder.glob("roamcast-*.tar.gz"))) as archive:
-        archive.extractall(folder, filter="data")
+    # Not tarfile: Debian 12's Python has no extraction filter, and newer ones warn without it.
+    subprocess.run(["tar", "-xzf", next(folder.glob("roamcast-*.tar.gz")), "-C", folder], check=True)
     return next(path for path in folder.glob("roamcast-*") if path.is_dir())
 
 

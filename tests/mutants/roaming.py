@@ -215,7 +215,6 @@ MUTANTS = [
         "onward = [other for other in self._routing.told_links() if other != link]",
         "onward = list(self._routing.told_links())",
         "STOP goes back to its sender",
-        "it finds itself on the route, and drops it: one message more",
     ),
     _in(
         "handoff",

@@ -442,7 +442,6 @@ MUTANTS = [
         "if state.parts is not None:\n            state.parts, state.filters = None, []",
         "pass",
         "a snapshot under way undoes a SUB that came between its parts",
-        "the channel keeps the order, and whoever sends a snapshot sends all its parts at once",
     ),
     _in(
         "resync",

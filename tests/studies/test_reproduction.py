@@ -193,9 +193,8 @@ def test_a_sweep_is_resumed_and_damage_is_redone(tmp_path):
     }
     assert all(row["runs"] == "3" and float(row["low"]) < float(row["mean"]) < float(row["high"]) for row in rows)
     assert (tmp_path / "figure-14b.svg").read_text().count("<svg") == 1
-    assert "a link is replaced by one that an old end" in found_page(
-        tmp_path
-    ) and "sent to neighbors are not remembered" in found_page(tmp_path)
+    assert "one that a random old end finds" in found_page(tmp_path)
+    assert "sent to neighbors are not remembered" in found_page(tmp_path)
     assert (tmp_path / "figure-14b.png").stat().st_size > 5000
 
 
