@@ -23,6 +23,7 @@ import pyarrow.parquet as pq
 
 import node.schema as schema
 from analysis import ingest, lives
+from analysis.columns import DERIVED
 from analysis.errors import AnalysisError
 from analysis.frames import capture
 from analysis.local import Context
@@ -213,8 +214,9 @@ def growing(run: Run) -> Iterator[Path]:
         new.mkdir()
         yield new
         if run.tables.exists():
+            ours = {FRAMES, *(f"{name}.parquet" for name in (*schema.records(), *DERIVED))}
             for old in run.tables.iterdir():
-                if old.suffix not in (".parquet", SCRATCH) and not (new / old.name).exists():  # a person put it there
+                if old.name not in ours and old.suffix != SCRATCH and not (new / old.name).exists():  # the user's
                     _take_over(old, new / old.name)
             shutil.rmtree(run.tables)  # of an earlier analysis
         new.rename(run.tables)

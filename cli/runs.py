@@ -18,6 +18,7 @@ from cli.arguments import number, whole
 from cli.progress import say
 
 HELP = "list, show and remove run directories"
+FOLDER = Path("runs")
 MOST_MANIFEST = 1 << 20  # bytes
 DAY = 86_400.0  # s
 PARTS = ("captures", "nodes", "journals", "tables")  # folders of which sizes are told
@@ -76,7 +77,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="run directories (default: all in the folder; for remove, those that the options select)",
     )
     parser.add_argument(
-        "--folder", type=Path, default=Path("runs"), metavar="DIR", help="folder of run directories (default: runs)"
+        "--folder", type=Path, default=FOLDER, metavar="DIR", help="folder of run directories (default: runs)"
     )
     parser.add_argument(
         "--older", type=number(0, 1e6, "days"), metavar="DAYS", help="only runs that started longer ago than this"
@@ -94,6 +95,8 @@ def run(args: Arguments) -> int:
     """0: done; 1: not confirmed, or something is still there."""
     from cli.errors import UserError
 
+    if args.runs and args.folder != FOLDER:
+        raise UserError("--folder: found together with RUN; leave it out, and give the path of each run")
     if args.what == "remove":
         if args.as_json:
             raise UserError("--json: found together with remove; leave it out")

@@ -6,11 +6,12 @@ import json
 import math
 import shutil
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 import topologies
-from analysis import serve, table
+from analysis import serve, stored, table
 from cli.main import main
 from emulation import runner
 from emulation.studies import results
@@ -126,6 +127,16 @@ def test_a_sweep_removes_only_its_own_scratch(tmp_path):
         (tmp_path / name).touch()
     results.remove_scratch(tmp_path)
     assert {path.name for path in tmp_path.iterdir()} == {"trial.1", "film.part"}
+
+
+def test_new_tables_replace_ours_and_keep_those_of_the_user(tmp_path):
+    run = SimpleNamespace(path=tmp_path, tables=tmp_path / "tables")
+    run.tables.mkdir()
+    for name in ("mine.parquet", "notes.txt", "moves.parquet", "delivered.parquet", "frames.parquet"):
+        (run.tables / name).touch()
+    with stored.growing(run) as new:
+        (new / "outcomes.parquet").touch()
+    assert {path.name for path in run.tables.iterdir()} == {"mine.parquet", "notes.txt", "outcomes.parquet"}
 
 
 def test_a_key_inside_a_value_names_the_study(said):

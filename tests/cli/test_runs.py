@@ -128,6 +128,7 @@ def test_captures_alone_are_removed(folder, capsys):
         (("show",), 2, "found no RUN to show"),
         (("list", "--yes"), 2, "--yes: found together with list"),
         (("--folder", "nowhere"), 2, "nowhere: no such file or directory"),
+        (("remove", "runs/r1", "--folder", "elsewhere", "--yes"), 2, "--folder: found together with RUN"),
         (("remove", "--json"), 2, "--json"),
     ],
 )
