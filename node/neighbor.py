@@ -74,6 +74,7 @@ class Neighbor:
         "beacons",
         "counter",
         "exact",
+        "guessed",
         "heard_at",
         "interval",
         "known",
@@ -116,6 +117,7 @@ class Neighbor:
         """Begin anew, as if no beacon had ever come."""
         self.sequence: int | None = None  # of the latest beacon
         self.exact = False  # `sequence` is right; if not, modulo TURN only
+        self.guessed = False  # a turn was added to `sequence` after a silence, perhaps wrongly
         self.unknown = 0  # latest beacons in a row that did not fit what is known
         self.beacons = 0  # bit i: beacon `sequence - i` has come
         self.loss = PRIOR_LOSS
@@ -151,13 +153,14 @@ class Neighbor:
         if not self.newest and not 0 < ahead <= TURN // 2:
             return None
         silent = now - self.beacon_at > 0.75 * TURN * self.interval  # more than one turn may have been missed
+        self.guessed |= silent
         return latest + (ahead + TURN if silent or not ahead else ahead)
 
     def align(self, sequence: int) -> None:
         """A HELLO says the whole number of a beacon: what was known of it modulo TURN is known for good."""
-        if self.sequence is not None and not self.exact:
+        if self.sequence is not None and (not self.exact or self.guessed and sequence <= self.sequence):
             self.sequence = sequence - ((sequence - self.sequence) % TURN or TURN)
-        self.exact = True
+        self.exact, self.guessed = True, False
 
     def accepts(self, counter: int) -> bool:
         """Slide the window over this life's datagrams; False for one that has come before."""

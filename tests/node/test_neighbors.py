@@ -9,6 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from node import wire
+from node.beacon import TURN
 from node.ids import Peer
 from node.neighbor import PATIENCE_MOST, Neighbor, patience, suspicion
 from node.neighbors import FORGET, PEERS, Neighbors
@@ -246,6 +247,17 @@ def test_a_twin_of_the_same_epoch_is_named_too():
     assert a.two_way() == {2: Peer(2, 1)}
     downs = [c for c in changes(a) if c[0] == "down"]
     assert downs == []
+
+
+def test_no_run_of_missed_beacons_is_mistaken_for_a_twin():
+    for gap in range(1, 3 * TURN):
+        air, sender = Air(), Peer(2, 1)
+        (a,) = hosts(air, 1)
+        for sequence, beacon in ((1, hello(1)), (1 + gap, wire.Beat((1 + gap) % TURN, 0)), (2 + gap, hello(2 + gap))):
+            air.run(float(sequence))
+            a.neighbors.heard(sender, sequence)
+            a.neighbors.hop_messages[type(beacon)](sender, beacon)
+        assert not a.recorded("identity_conflict"), gap
 
 
 def test_a_stranger_with_our_own_id_out_of_earshot_is_known_from_the_lists_of_others():
