@@ -40,6 +40,13 @@ class _Slab(NamedTuple):
     reach: np.ndarray  # (n,)
 
 
+def clipped(contacts: np.recarray, start: float, end: float) -> np.recarray:
+    """A copy of the contacts that overlap [start, end] (s), clipped to it and sorted by up, then i, j."""
+    kept = contacts[(contacts.down >= start) & (contacts.up <= end)].view(np.recarray)
+    kept.up, kept.down = np.maximum(kept.up, start), np.minimum(kept.down, end)
+    return kept[np.lexsort((kept.j, kept.i, kept.up))].view(np.recarray)
+
+
 def find_contacts(pieces: Pieces, radius: float, start: float, end: float, of: np.ndarray | None = None) -> np.recarray:
     """Record array of i < j (host indices), up, down (s), sorted by up, then i, j.
 

@@ -7,7 +7,8 @@ from collections.abc import Sequence
 import numpy as np
 from scipy.spatial import cKDTree
 
-from mobility.contacts import TooDense, effort, find_contacts
+from mobility.contacts import TooDense, clipped, effort, find_contacts
+from mobility.geo import Origin
 from mobility.pieces import Pieces, pieces
 from mobility.trajectory import Trajectory
 
@@ -22,6 +23,9 @@ class Movement:
 
     notes: what the reader of a trace assumed or ignored, one sentence each.
     lasts: where the duration comes from, and how to declare a longer one; "" without a trace.
+    origin: where x = y = 0 is on Earth, if that is known.
+    links: for a contact trace, its contacts in the form of `contacts.find_contacts`. Its trajectories then say only
+        when hosts exist, and their points mean nothing.
     """
 
     def __init__(
@@ -31,6 +35,9 @@ class Movement:
         duration: float,
         notes: Sequence[str] = (),
         lasts: str = "",
+        *,
+        origin: Origin | None = None,
+        links: np.recarray | None = None,
     ) -> None:
         if len(names) != len(trajectories):
             raise ValueError(f"found {len(names)} names for {len(trajectories)} trajectories; expected one for each")
@@ -41,6 +48,8 @@ class Movement:
         self.duration = float(duration)
         self.notes = tuple(notes)
         self.lasts = lasts
+        self.origin = origin
+        self.links = links
         self.dimensions = max((t.points.shape[1] for t in self.trajectories), default=2)
         self._pieces: Pieces | None = None
         self._span = (np.inf, np.inf)  # while the current pieces hold
@@ -69,8 +78,14 @@ class Movement:
         return np.asarray(~np.isnan(self.positions(t)[:, 0]))
 
     def contacts(self, radius: float, start: float = 0.0, end: float | None = None) -> np.recarray:
-        """Every contact within `radius` (m) in [start, end], in the form of `contacts.find_contacts`."""
-        return find_contacts(self.pieces, radius, start, self.duration if end is None else end)
+        """Every contact within `radius` (m) in [start, end], in the form of `contacts.find_contacts`.
+
+        A contact trace has the same contacts for every radius.
+        """
+        end = self.duration if end is None else end
+        if self.links is not None:
+            return clipped(self.links, start, end)
+        return find_contacts(self.pieces, radius, start, end)
 
     def met(self, radius: float, most: int) -> np.ndarray | None:
         """(n,) of bool: which hosts are ever within `radius` (m) of another one, from 0 to the duration.
@@ -97,11 +112,17 @@ class Movement:
     def window(self, start: float, duration: float) -> Movement:
         """`duration` seconds from `start`, with times relative to `start`."""
         parts = [trajectory.window(start, duration) for trajectory in self.trajectories]
-        return Movement(self.names, parts, duration, self.notes)
+        links = None if self.links is None else clipped(self.links, start, start + duration)
+        if links is not None:
+            links.up = np.minimum(links.up - start, duration)
+            links.down = np.where(links.down == start + duration, duration, links.down - start)
+        return Movement(self.names, parts, duration, self.notes, origin=self.origin, links=links)
 
     def first(self, count: int, names: Sequence[str] | None = None) -> Movement:
         """The first `count` hosts, under other names if given."""
-        return Movement(names or self.names[:count], self.trajectories[:count], self.duration, self.notes, self.lasts)
+        links = None if self.links is None else self.links[self.links.j < count].view(np.recarray)
+        names, trajectories = names or self.names[:count], self.trajectories[:count]
+        return Movement(names, trajectories, self.duration, self.notes, self.lasts, origin=self.origin, links=links)
 
     def _seek(self, t: float) -> None:
         """Find the piece of every host that holds at `t`, from the last ones if time went on."""

@@ -1,0 +1,43 @@
+"""Latitude and longitude (WGS 84) as meters east and north of an origin, and back.
+
+The plane is PROJ's azimuthal equidistant projection. Distances from the origin are exact. Other distances, at r from
+the origin, are too long by at most (r / 6350 km)² / 6: 0.4 mm per km at 10 km, and 4 cm per km at 100 km (Snyder, Map
+Projections: A Working Manual, 1987, chapter 25).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+import numpy as np
+
+if TYPE_CHECKING:
+    from pyproj import Proj
+
+
+class Origin(NamedTuple):
+    """The point on Earth at x = y = 0, in degrees."""
+
+    latitude: float
+    longitude: float
+
+    def to_meters(self, latitude: np.ndarray, longitude: np.ndarray) -> np.ndarray:
+        """(k, 2): m east and north, for k points in degrees."""
+        return np.column_stack(self._plane()(longitude, latitude))
+
+    def to_degrees(self, points: np.ndarray) -> np.ndarray:
+        """(k, 2): latitude and longitude, for points (k, 2 or 3) in m."""
+        longitude, latitude = self._plane()(points[:, 0], points[:, 1], inverse=True)
+        return np.column_stack((latitude, longitude))
+
+    def _plane(self) -> Proj:
+        from pyproj import Proj  # most scenarios do not need it
+
+        return Proj(proj="aeqd", ellps="WGS84", lat_0=self.latitude, lon_0=self.longitude)
+
+
+def origin_of(latitude: np.ndarray, longitude: np.ndarray) -> Origin:
+    """The middle of points in degrees, also across the 180th meridian; rounded, so that a scenario can repeat it."""
+    east = (longitude - longitude[0] + 180) % 360 - 180
+    middle = (longitude[0] + np.median(east) + 180) % 360 - 180
+    return Origin(round(float(np.median(latitude)), 5), round(float(middle), 5))

@@ -1,0 +1,26 @@
+"""The local plane keeps distances as well as its docstring says, anywhere on Earth."""
+
+import numpy as np
+import pytest
+from pyproj import Geod
+
+from mobility.geo import Origin, origin_of
+
+
+@pytest.mark.parametrize("origin", [Origin(50.7, 7.1), Origin(0.0, 0.0), Origin(-17.0, 179.99), Origin(89.9, -40.0)])
+@pytest.mark.parametrize("away", [1e4, 1e5])
+def test_a_kilometer_is_a_kilometer(origin, away):
+    points = np.array([[away, -500.0], [away, 500.0]])
+    latitude, longitude = origin.to_degrees(points).T
+    on_earth = Geod(ellps="WGS84").line_length(longitude, latitude)
+    assert 0 < 1000 / on_earth - 1 <= (away / 6350e3) ** 2 / 6
+    assert origin.to_meters(latitude, longitude) == pytest.approx(points, abs=1e-6)
+
+
+def test_x_is_east_and_y_is_north():
+    found = Origin(0.0, 0.0).to_meters(np.array([0.0, 0.001]), np.array([0.001, 0.0]))
+    assert found == pytest.approx(np.array([[111.319, 0], [0, 110.574]]), abs=1e-3)
+
+
+def test_the_origin_of_a_walk_across_the_180th_meridian_is_on_the_walk():
+    assert origin_of(np.array([-17.0, -17.2]), np.array([179.9, -179.7])) == (-17.1, -179.9)
