@@ -75,7 +75,7 @@ class Run:
     manifest: dict[str, Any] = field(repr=False)
     notes: tuple[str, ...]  # what a reader of the numbers must know
     logs: tuple[Path, ...] = ()  # the record files that count: of the hosts, and the world's
-    silent: tuple[int, ...] = ()  # hosts without a record file
+    silent: tuple[int, ...] = ()  # hosts whose record file is missing
 
     @property
     def tables(self) -> Path:
@@ -305,21 +305,16 @@ def _with_logs(run: Run, notes: list[str]) -> Run:
             raise AnalysisError(f"{file}: cannot be read: {os.strerror(errno.EACCES)}")
     hosts = run.hosts
     if run.world == "field":  # whatever the scenario counts: numbers in a field need not begin at 0, nor go on
-        named = run.manifest.get("nodes")
-        given = (
-            {node for node in named if type(node) is int and 0 <= node < MOST_HOSTS}
-            if isinstance(named, list)
-            else set()
-        )
-        hosts = {host: str(host) for host in sorted(found.keys() | given)}
-    silent = sorted(hosts.keys() - found.keys())
+        hosts = {host: str(host) for host in sorted(found.keys() | _listed(run, "nodes"))}
+    never_up = _listed(run, "never_up")  # they had nothing to record
+    silent = sorted(hosts.keys() - found.keys() - never_up)
     if silent:
         notes.append(
             f"no records of {len(silent)} of {len(hosts)} hosts ({some([hosts[host] for host in silent])}): their "
             "traffic is unknown"
         )
     empty = [host for host, file in sorted(found.items()) if file.is_file() and not file.stat().st_size]
-    if empty:
+    if empty := [host for host in empty if host not in never_up]:
         notes.append(
             f"the record files of {len(empty)} of {len(hosts)} hosts are empty "
             f"({some([hosts[host] for host in empty])}): their activity is unknown"
@@ -330,6 +325,14 @@ def _with_logs(run: Run, notes: list[str]) -> Run:
         )
     logs = [found[host] for host in sorted(found)] + ([world] if world.is_file() else [])
     return replace(run, hosts=hosts, logs=tuple(logs), silent=tuple(silent))
+
+
+def _listed(run: Run, key: str) -> set[int]:
+    """The hosts that the manifest lists under `key`."""
+    named = run.manifest.get(key)
+    return (
+        {host for host in named if type(host) is int and 0 <= host < MOST_HOSTS} if isinstance(named, list) else set()
+    )
 
 
 def _inside(folder: Path) -> list[Path]:

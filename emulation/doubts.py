@@ -14,7 +14,7 @@ from emulation import timing
 from node.filters import Filter, parse
 from topologies import Scenario, publications
 from topologies.notes.words import named
-from topologies.notes.workload import MANY_AT_ONCE, down
+from topologies.notes.workload import MANY_AT_ONCE, Spans, down, why_down
 from topologies.publications import Publication
 from topologies.workload import Subscribe
 
@@ -40,7 +40,7 @@ def of_log(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:
     if missed:
         yield (
             f"workload.log: {missed.total():,} of its rows {_is(missed.total())} due while "
-            f"{_down(scenario, missed)}, so they are not published"
+            f"{_down(scenario, spans, missed)}, so they are not published"
         )
     yield from _at_once(rows)
     yield from _unwanted(scenario, rows, drawn)
@@ -115,12 +115,12 @@ def at_random(scenario: Scenario) -> Iterator[str]:
         if missed.total():
             yield (
                 f"workload.publish[{number}]: {missed.total():,} of its events {_is(missed.total())} due while "
-                f"{_down(scenario, +missed)}, so they are not published"
+                f"{_down(scenario, spans, +missed)}, so they are not published"
             )
 
 
-def _down(scenario: Scenario, missed: Counter[int]) -> str:
-    return f"{named(scenario, sorted(missed))} {_is(len(missed))} down because of [[faults]]"
+def _down(scenario: Scenario, spans: Spans, missed: Counter[int]) -> str:
+    return f"{named(scenario, sorted(missed))} {_is(len(missed))} {why_down(scenario, spans, missed)}"
 
 
 def _is(count: int) -> str:

@@ -47,10 +47,17 @@ class RunDirectory:
     """The folder of one run and its open files. Times are the run's, in s."""
 
     def __init__(
-        self, path: Path, scenario_toml: str, *, world: str, now: Callable[[], float], notes: Sequence[str] = ()
+        self,
+        path: Path,
+        scenario_toml: str,
+        *,
+        world: str,
+        now: Callable[[], float],
+        notes: Sequence[str] = (),
+        **more: object,
     ) -> None:
-        """Makes the folder; `notes` on the scenario are for its report, as many as fit. Raises RunDirError when it
-        exists, or cannot be created."""
+        """Makes the folder; `notes` on the scenario are for its report, as many as fit, and `more` goes into the
+        manifest. Raises RunDirError when it exists, or cannot be created."""
         try:
             str(path.absolute()).encode()
         except UnicodeEncodeError:
@@ -81,7 +88,9 @@ class RunDirectory:
             "packages": _versions(),
             "fidelity": {},
             "notes": _fitting(notes),
+            **more,
         }
+        self._reserved = MANIFEST_BYTES + (len(json.dumps(more, indent=1)) if more else 0)
         self._began = time.monotonic()
         try:
             for folder in ("nodes", "captures", "journals"):
@@ -190,7 +199,7 @@ class RunDirectory:
         try:
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666)
             with open(descriptor, "wb", buffering=0) as file:
-                data = memoryview(text.ljust(MANIFEST_BYTES))
+                data = memoryview(text.ljust(self._reserved))
                 while data:  # what fits is written without a complaint
                     data = data[file.write(data) :]
                 if last:

@@ -30,6 +30,7 @@ from node import trial
 from node.config import NodeConfig
 from node.schema import config
 from topologies import Scenario
+from topologies.churn import churn
 from topologies.motion import Outside
 
 LOG = "publications.csv"  # in a run directory: the log that is replayed
@@ -67,7 +68,12 @@ def run(
     run = world.prepare(scenario, movement, progress, say)
     path = out or rundir.default_path(scenario.run.name, scenario.run.seed)
     directory = RunDirectory(
-        path, scenario.to_toml("trace.movements.gz", LOG), world=scenario.run.world, now=run.now, notes=notes(scenario)
+        path,
+        scenario.to_toml("trace.movements.gz", LOG),
+        world=scenario.run.world,
+        now=run.now,
+        notes=notes(scenario),
+        **_about(scenario, movement),
     )
     outcome, reason = rundir.FAILED, None
     try:
@@ -95,6 +101,16 @@ def run(
             outcome, run.now(), reason, **run.told(), truth={"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL}
         )
     return path
+
+
+def _about(scenario: Scenario, movement: mobility.Movement) -> dict[str, object]:
+    """The manifest's entries about the movement, if they apply."""
+    found: dict[str, object] = {}
+    if movement.origin is not None:
+        found["origin"] = movement.origin._asdict()
+    if never_up := churn(scenario.faults, movement).never_up():
+        found["never_up"] = never_up
+    return found
 
 
 def _keep_parts(scenario: Scenario, directory: RunDirectory) -> None:

@@ -5,13 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import NamedTuple, Protocol
 
 from emulation.rundir import RunDirectory
 from mobility import Movement
 from topologies import Scenario
-from topologies.faults import HostFault, LinkFault
 
 
 class Progress(NamedTuple):
@@ -60,12 +59,3 @@ class World(Protocol):
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> Run:
         """Create a run without starting it. `progress` is called for each second of the run; `say` receives notes that
         the user should see beforehand."""
-
-
-def joining_late(faults: Iterable[HostFault | LinkFault]) -> set[int]:
-    """Hosts whose first fault is `start`: they are absent until then."""
-    first: dict[int, str] = {}
-    for fault in sorted(faults, key=lambda fault: fault.at):
-        if isinstance(fault, HostFault):
-            first.setdefault(fault.host, fault.action)
-    return {host for host, action in first.items() if action == "start"}

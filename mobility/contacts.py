@@ -47,6 +47,19 @@ def clipped(contacts: np.recarray, start: float, end: float) -> np.recarray:
     return kept[np.lexsort((kept.j, kept.i, kept.up))].view(np.recarray)
 
 
+def united(contacts: np.ndarray) -> np.recarray:
+    """Contacts in any order and direction, in the form of `find_contacts`: those that overlap or touch become one."""
+    i, j = (np.tile(end(contacts["i"], contacts["j"]), 2) for end in (np.minimum, np.maximum))
+    times = np.concatenate((contacts["up"], contacts["down"]))
+    order = np.lexsort((times, j, i))  # stable, so at one instant contacts begin before others end
+    begins = order < len(contacts)
+    depth = np.cumsum(np.where(begins, 1, -1))
+    first, last = order[begins & (depth == 1)], order[depth == 0]
+    found = np.empty(len(first), dtype=CONTACT)
+    found["i"], found["j"], found["up"], found["down"] = i[first], j[first], times[first], times[last]
+    return found[np.argsort(found["up"], kind="stable")].view(np.recarray)
+
+
 def find_contacts(pieces: Pieces, radius: float, start: float, end: float, of: np.ndarray | None = None) -> np.recarray:
     """Record array of i < j (host indices), up, down (s), sorted by up, then i, j.
 

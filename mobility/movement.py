@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import numpy as np
 from scipy.spatial import cKDTree
 
-from mobility.contacts import TooDense, clipped, effort, find_contacts
+from mobility.contacts import TooDense, clipped, effort, find_contacts, united
 from mobility.geo import Origin
 from mobility.pieces import Pieces, pieces
 from mobility.trajectory import Trajectory
@@ -25,7 +25,7 @@ class Movement:
     lasts: where the duration comes from, and how to declare a longer one; "" without a trace.
     origin: where x = y = 0 is on Earth, if that is known.
     links: for a contact trace, its contacts in the form of `contacts.find_contacts`. Its trajectories then say only
-        when hosts exist, and their points mean nothing.
+        when hosts exist, and asking for positions raises ValueError.
     """
 
     def __init__(
@@ -49,17 +49,27 @@ class Movement:
         self.notes = tuple(notes)
         self.lasts = lasts
         self.origin = origin
-        self.links = links
+        self.links = None if links is None else _checked(links, len(names))
         self.dimensions = max((t.points.shape[1] for t in self.trajectories), default=2)
         self._pieces: Pieces | None = None
         self._span = (np.inf, np.inf)  # while the current pieces hold
         self._current = np.empty(0, dtype=np.intp)
+
+    @classmethod
+    def of_contacts(
+        cls, names: Sequence[str], links: np.ndarray, duration: float, notes: Sequence[str] = (), lasts: str = ""
+    ) -> Movement:
+        """A contact trace whose hosts always exist. `links`: of dtype CONTACT, in any order. Raises ValueError."""
+        nowhere = Trajectory(np.zeros(1), np.zeros((1, 2)))
+        return cls(names, [nowhere] * len(names), duration, notes, lasts, links=links.view(np.recarray))
 
     def __len__(self) -> int:
         return len(self.names)
 
     @property
     def pieces(self) -> Pieces:
+        if self.links is not None:
+            raise ValueError("a contact trace has no positions")
         if self._pieces is None:
             self._pieces = pieces(self.trajectories, self.dimensions)
         return self._pieces
@@ -75,6 +85,8 @@ class Movement:
 
     def present(self, t: float) -> np.ndarray:
         """(n,) of bool: which hosts exist at `t`."""
+        if self.links is not None:
+            return np.array([way.present(t) for way in self.trajectories], dtype=bool)
         return np.asarray(~np.isnan(self.positions(t)[:, 0]))
 
     def contacts(self, radius: float, start: float = 0.0, end: float | None = None) -> np.recarray:
@@ -93,6 +105,10 @@ class Movement:
         Exact. None if that takes more than `most` positions, or if there are too many contacts to count.
         """
         found = np.zeros(len(self), dtype=bool)
+        if self.links is not None:
+            contacts = self.contacts(radius)
+            found[contacts.i] = found[contacts.j] = True
+            return found
         if effort(self.pieces, radius, 0.0, self.duration) > most:
             return None
         for t in np.linspace(0.0, self.duration, GLANCES):  # most hosts meet somebody soon, and need no more
@@ -115,7 +131,7 @@ class Movement:
         links = None if self.links is None else clipped(self.links, start, start + duration)
         if links is not None:
             links.up = np.minimum(links.up - start, duration)
-            links.down = np.where(links.down == start + duration, duration, links.down - start)
+            links.down = np.where(links.down == start + duration, duration, np.minimum(links.down - start, duration))
         return Movement(self.names, parts, duration, self.notes, origin=self.origin, links=links)
 
     def first(self, count: int, names: Sequence[str] | None = None) -> Movement:
@@ -137,3 +153,11 @@ class Movement:
         self._span = (p.begin[current].max(initial=-np.inf), p.end[current].min(initial=np.inf))
         self._origin, self._velocity = p.origin[current], p.velocity[current]
         self._reference = p.reference[current][:, None]
+
+
+def _checked(links: np.recarray, hosts: int) -> np.recarray:
+    """The links in the form of `contacts.find_contacts`. Raises ValueError."""
+    low, high = np.minimum(links.i, links.j), np.maximum(links.i, links.j)
+    if not ((low >= 0) & (low < high) & (high < hosts) & (links.up <= links.down)).all():
+        raise ValueError("a contact must join two different hosts of the movement, and must not end before it begins")
+    return united(links)

@@ -16,6 +16,7 @@ from topologies import amount
 from topologies.faults import LinkFault
 from topologies.motion import Outside, RandomWaypoint, Static, Trace
 from topologies.problems import line, nearest, show
+from topologies.radio import UnitDiskRadio
 from topologies.run import HostPrograms, Hosts
 from topologies.workload import MOST_FILTERS, Publish, Subscribe
 
@@ -44,6 +45,8 @@ def problems(
     ]
     if not {"mobility", "hosts", "run"} & set(broken) and isinstance(scenario.mobility, Trace):
         found += _trace(scenario, read_trace())
+    if not found and not broken and isinstance(scenario.mobility, Trace | Outside):
+        found += _contacts(scenario, read_trace() if isinstance(scenario.mobility, Trace) else scenario.movement())
     return [line(path, *finding) for finding in found]
 
 
@@ -199,6 +202,19 @@ def _trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
             "use places in 2D, or hosts that stay",
         )
     yield from _span(scenario, trace, motion.start)
+
+
+def _contacts(scenario: Scenario, movement: mobility.Movement) -> Iterator[Finding]:
+    """Settings that need positions, which a contact trace does not have."""
+    if movement.links is None:
+        return
+    radio, without = scenario.radio, "with a contact trace, which has no positions"
+    if scenario.run.world == "mininet":
+        yield "run.world", f'"mininet" {without}', 'use "sim", "netns" or "hwsim"'
+    if not isinstance(radio, UnitDiskRadio):
+        yield "radio.model", f"{show(radio.model)} {without}", "leave it out, and use radio.loss for lossy links"
+    elif radio.range != UnitDiskRadio.model_fields["range"].default:
+        yield "radio.range", f"{radio.range:g} {without}", "leave it out, because the trace says who is in range"
 
 
 def _span(scenario: Scenario, trace: mobility.Movement, start: float) -> Iterator[Finding]:

@@ -14,9 +14,9 @@ from emulation.realtime.clock import RealTime
 from emulation.realtime.fidelity import Tally, tallies
 from emulation.realtime.stations import Stations
 from emulation.records import AppendOnly
-from emulation.world import joining_late
 from mobility import Movement
 from topologies import Scenario
+from topologies.churn import Churn, churn
 
 
 class Air(Protocol):
@@ -113,6 +113,7 @@ class Plan:
     neighbors: bytes = b""  # netlink messages: the addresses of all hosts, where they are permanent
     stations: list[int] = field(default_factory=list)  # by host: namespaces that there are before the hosts' processes
     network: Channel | None = None  # to the program that made them
+    churn: Churn = field(init=False)
     nodes: list[Tally] = field(init=False)  # by host
     medium: Tally = field(init=False)
     positions: Tally = field(init=False)
@@ -120,6 +121,7 @@ class Plan:
     poll: select.epoll = field(init=False)  # the medium's; made early, for its number must be below 1024
 
     def __post_init__(self) -> None:
+        self.churn = churn(self.scenario.faults, self.movement)
         self.poll = select.epoll()
         *self.nodes, self.medium, self.positions, self.supervisor = tallies(self.hosts + 3)
 
@@ -134,5 +136,5 @@ class Plan:
         return {host: name for host in range(self.hosts) if (name := hosts.interface_of(host)) is not None}
 
     def late(self) -> set[int]:
-        """Hosts whose first fault is `start`: they are not there before it."""
-        return joining_late(self.scenario.faults)
+        """Hosts that are down when the run begins."""
+        return self.churn.late

@@ -64,9 +64,18 @@ class Socket:
 
 def standing(movement: mobility.Movement) -> mobility.Movement:
     """The hosts at their places of time 0, for as long as the probing takes."""
+    if movement.links is not None:
+        links = _first_links(movement.links)
+        links.down = np.inf
+        return mobility.Movement.of_contacts(movement.names, links, movement.duration)
     still_at = places(movement)
     still = [mobility.Trajectory(np.zeros(1), place[None]) for place in still_at]
     return mobility.Movement(list(movement.names), still, movement.duration)
+
+
+def _first_links(links: np.recarray) -> np.recarray:
+    """A copy of the contacts that are up at time 0."""
+    return links[(links.up <= 0.0) & (links.down > 0.0)].view(np.recarray)
 
 
 def places(movement: mobility.Movement, t: float = 0.0) -> np.ndarray:
@@ -87,7 +96,23 @@ def reception(
 ) -> np.ndarray:
     """The probability that one broadcast of a host (row) is received by another (column) at time 0; NaN within
     the share `edge` of the range about it, at the least at the very edge of a unit disk."""
-    at = places(movement)
+    if movement.links is None:
+        found = _by_distance(places(movement), propagation, edge)
+    else:
+        links, found = _first_links(movement.links), np.zeros((len(movement), len(movement)))
+        found[links.i, links.j] = found[links.j, links.i] = 1.0
+    loss = np.full(found.shape, radio.loss)
+    for link in radio.links:
+        loss[link.from_, link.to] = link.loss
+    found *= 1.0 - loss
+    np.fill_diagonal(found, 0.0)
+    for host in off:
+        found[host] = found[:, host] = 0.0
+    return found
+
+
+def _by_distance(at: np.ndarray, propagation: UnitDisk | LogDistance, edge: float) -> np.ndarray:
+    """`reception` by propagation alone, for hosts at these positions."""
     distance: np.ndarray = np.linalg.norm(at[:, None] - at[None], axis=2)
     found: np.ndarray = (distance <= propagation.reach).astype(float)
     if isinstance(propagation, LogDistance):
@@ -96,13 +121,6 @@ def reception(
                 found[sender, receiver] = propagation.probability(sender, receiver, 0.0, True)
     else:
         found[np.abs(distance - propagation.reach) <= max(EDGE, edge * propagation.reach)] = np.nan
-    loss = np.full(found.shape, radio.loss)
-    for link in radio.links:
-        loss[link.from_, link.to] = link.loss
-    found *= 1.0 - loss
-    np.fill_diagonal(found, 0.0)
-    for host in off:
-        found[host] = found[:, host] = 0.0
     return found
 
 

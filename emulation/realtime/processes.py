@@ -194,6 +194,7 @@ class Hosts:
     def stop(self, number: int) -> None:
         """Ask a host's programs to end; its radio goes off when the node has had its last words."""
         host = self.all[number]
+        host.again = False
         if not host.up:
             return
         self._tell(number, "nothing" if host.node is not None else "leave", "host_down", how="stop")
@@ -207,6 +208,7 @@ class Hosts:
     def crash(self, number: int) -> None:
         """The host is gone from one instant to the next."""
         host = self.all[number]
+        host.again = False
         if not host.up:
             return
         for pid in host.pids():

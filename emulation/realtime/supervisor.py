@@ -36,7 +36,6 @@ from emulation.realtime.fidelity import (
 from emulation.realtime.interfaces import Interfaces
 from emulation.realtime.plan import Plan
 from emulation.realtime.processes import Failed, Hosts, fork, reaped, wait_for
-from topologies.scenario import HostFault
 
 LEAD = 0.05, 0.002  # s from the word to the begin of the run: for all, and for each host besides
 PROBE_LEAD = 0.05, 0.0002  # the same of the self-check, for which nothing is to be prepared
@@ -129,9 +128,8 @@ class Supervisor:
         self._write_live()
         self._caller.send({"began": self._began, "epoch": epoch, "up": round(self._began - begun, 3)})
         self._at(0.0, partial(hosts.start_commands, late))
-        for fault in plan.scenario.faults:
-            if isinstance(fault, HostFault):
-                self._at(fault.at, partial(getattr(hosts, fault.action), fault.host))
+        for change in plan.churn.of_hosts():
+            self._at(change.at, partial(getattr(hosts, change.action), change.host))
         self._at(TICK, self._tick)
 
     def _write_live(self) -> None:

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from topologies import idle
+from topologies.churn import joining_late
 from topologies.faults import HostFault, LinkFault
 from topologies.notes.words import named
 from topologies.notes.workload import FRAME
@@ -104,12 +105,7 @@ def _recovery(scenario: Scenario) -> Iterator[str]:
 
 
 def _faults(scenario: Scenario) -> Iterator[str]:
-    first: dict[int, HostFault] = {}
-    for fault in sorted(scenario.faults, key=lambda fault: fault.at):
-        if isinstance(fault, HostFault):
-            first.setdefault(fault.host, fault)
-    late = [host for host, fault in first.items() if fault.action == "start"]
-    if late:
+    if late := joining_late(scenario.faults):
         yield (
             f"faults: {named(scenario, sorted(late))} {'is' if len(late) == 1 else 'are'} absent before the first "
             '"start"'

@@ -98,9 +98,8 @@ def _trace(scenario: Scenario) -> Iterator[str]:
 
 
 def _never_there(way: Trajectory, start: float, end: float) -> bool:
-    """Whether a trajectory has no place in a span: at its waypoints within, and at both ends."""
-    times = [start, end, *(float(t) for t in way.times if start <= t <= end)]
-    return not any(way.present(t) for t in times)
+    """Whether a host is absent throughout a span."""
+    return not (np.minimum(way.lives[:, 1], end) > np.maximum(way.lives[:, 0], start)).any()
 
 
 def _meetings(scenario: Scenario) -> Iterator[str]:
@@ -115,8 +114,25 @@ def _meetings(scenario: Scenario) -> Iterator[str]:
         return
 
 
+def _reach(scenario: Scenario, movement: Movement) -> tuple[float, str]:
+    """Distance (m) beyond which hosts are out of range, and the words for it."""
+    return farthest(scenario.radio) if movement.links is None else (math.inf, "according to the contact trace")
+
+
+def _pairs(whole: Movement, hosts: list[int], reach: float) -> set[frozenset[int]] | None:
+    """Pairs that are ever in range, at least all of those among `hosts`; None if finding them would take too long."""
+    if whole.links is not None:
+        return set(map(frozenset, zip(whole.links.i.tolist(), whole.links.j.tolist())))
+    some = Movement([whole.names[host] for host in hosts], [whole.trajectories[host] for host in hosts], whole.duration)
+    if effort(some.pieces, reach, 0.0, some.duration) <= MOST_LOOKS:
+        with suppress(TooDense):
+            contacts = some.contacts(reach)
+            return {frozenset((hosts[i], hosts[j])) for i, j in zip(contacts.i.tolist(), contacts.j.tolist())}
+    return None
+
+
 def _alone(scenario: Scenario, movement: Movement) -> Iterator[str]:
-    most, said = farthest(scenario.radio)
+    most, said = _reach(scenario, movement)
     key = "mobility.trace" if isinstance(scenario.mobility, Trace) else "mobility.name"
     met = movement.met(most, MOST_LOOKS)
     if met is None:
@@ -139,20 +155,15 @@ def _apart(scenario: Scenario) -> Iterator[str]:
     if not links:
         return
     hosts = sorted({host for link in links.values() for host in link})
-    most, said = farthest(scenario.radio)
-    whole, duration = scenario.movement(), scenario.run.duration
-    some = Movement([whole.names[host] for host in hosts], [whole.trajectories[host] for host in hosts], duration)
-    contacts = None
-    if effort(some.pieces, most, 0.0, duration) <= MOST_LOOKS:
-        with suppress(TooDense):
-            contacts = some.contacts(most, 0.0, duration)
-    if contacts is None:
+    movement = scenario.movement()
+    most, said = _reach(scenario, movement)
+    pairs = _pairs(movement, hosts, most)
+    if pairs is None:
         yield (
             f"radio.links: {len(hosts):,} hosts, so it would take too long to find out whether the ends of each "
             "link are ever in range of each other; not checked"
         )
         return
-    pairs = {frozenset((hosts[i], hosts[j])) for i, j in zip(contacts.i.tolist(), contacts.j.tolist())}
     for key, (one, other) in links.items():
         if frozenset((one, other)) not in pairs:
             yield (

@@ -83,6 +83,9 @@ def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
 
 def _times(whole: Movement, start: float, end: float) -> Iterator[str]:
     """Where the span that is replayed lies in the trace; times of the trace."""
+    if whole.links is not None:
+        yield from _contact_times(whole.links, start, end)
+        return
     begin = min(float(t.times[0]) for t in whole.trajectories)
     moving = [span for span in map(_moving, whole.trajectories) if span]
     if begin < 0:
@@ -108,6 +111,18 @@ def _times(whole: Movement, start: float, end: float) -> Iterator[str]:
             f"it begins at {begin:.15g} s, and until then no host moves; use mobility.start = {begin:.15g} "
             "to begin there"
         )
+
+
+def _contact_times(links: np.recarray, start: float, end: float) -> Iterator[str]:
+    """The same for a contact trace."""
+    if len(links) and links.up[0] < 0:
+        yield f"the first {-links.up[0]:.15g} s are before 0 and are not replayed"
+    ahead = links.up[links.down > start]
+    if not len(ahead):
+        yield "no hosts are in contact in this run"
+    elif ahead[0] > (start + end) / 2:
+        first = f"{ahead[0]:.15g}"
+        yield f"no hosts are in contact until {first} s of it; use mobility.start = {first} to begin there"
 
 
 def _two_clocks(scenario: Scenario, start: float) -> Iterator[str]:
@@ -147,6 +162,8 @@ def _at_the_start(names: list[str], whole: Movement, start: float) -> Iterator[s
 
 def _twins(moved: Movement) -> Iterator[str]:
     """Hosts that go the same way all the time: a line twice, more likely than two hosts."""
+    if moved.links is not None:
+        return
     first: dict[bytes, str] = {}
     twins = []
     for name, way in zip(moved.names, moved.trajectories):
@@ -166,8 +183,11 @@ def _ways(moved: Movement) -> Iterator[str]:
     if absent:
         yield (
             f"{len(absent)} of {len(moved)} hosts {'is' if len(absent) == 1 else 'are'} absent at times: an absent "
-            "host is out of range, but its programs run, and its events and subscriptions count"
+            "host is down, so it publishes nothing and no event is expected there, but rates per host count it"
         )
+    if moved.links is not None:
+        yield "it has contacts instead of positions, so radio.range is not used and the report has no map"
+        return
     legs = _legs(moved)
     at_once = np.flatnonzero((legs.took == 0) & (legs.way > 0))
     if len(at_once):

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from itertools import islice
 
+from mobility import TraceError
+from topologies.churn import Churn, churn, joining_late
 from topologies.draws import bounds, mean
-from topologies.faults import HostFault
+from topologies.motion import Outside, Trace
 from topologies.notes.words import MOST_NAMED, named
 from topologies.scenario import Scenario
 
@@ -16,6 +19,8 @@ FEWEST = 0.1  # subscribers of an event on average: below, next to nothing happe
 FRAME = 2e-4  # s: of a frame on the air, whatever it carries
 MOST_INSTANTS = 200_000  # of explicit events that are looked at
 MANY_AT_ONCE = 3  # hosts that publish at one time, from which on it is said: two wait for each other, and that is all
+
+Spans = dict[int, list[tuple[float, float]]]  # by host: from, until (s)
 
 
 def _workload(scenario: Scenario) -> Iterator[str]:
@@ -204,16 +209,33 @@ def _bursts(scenario: Scenario) -> Iterator[str]:
     )
 
 
-def down(scenario: Scenario) -> dict[int, list[tuple[float, float]]]:
-    """When hosts are down or frozen by [[faults]]: spans in s, by host."""
-    spans: dict[int, list[tuple[float, float]]] = {}
-    for fault in sorted(scenario.faults, key=lambda fault: fault.at):
-        if not isinstance(fault, HostFault):
-            continue
+def down(scenario: Scenario) -> Spans:
+    """When hosts are absent, down or frozen."""
+    if isinstance(scenario.mobility, Trace | Outside):
+        with suppress(TraceError):  # the run reports a trace that has changed since the check
+            return _spans(churn(scenario.faults, scenario.movement()))
+    return _down_by_faults(scenario)
+
+
+def why_down(scenario: Scenario, spans: Spans, hosts: Iterable[int]) -> str:
+    """The words for the state of these hosts in the `spans` that `down` returned."""
+    by_faults, hosts = _down_by_faults(scenario), list(hosts)
+    if all(spans.get(host) == by_faults.get(host) for host in hosts):
+        return "down because of [[faults]]"
+    return "absent or down because of [[faults]]" if by_faults.keys() & hosts else "absent"
+
+
+def _down_by_faults(scenario: Scenario) -> Spans:
+    return _spans(Churn(joining_late(scenario.faults), [], list(scenario.faults)))
+
+
+def _spans(schedule: Churn) -> Spans:
+    spans = {host: [(0.0, math.inf)] for host in schedule.late}
+    for fault in schedule.of_hosts():
         of = spans.setdefault(fault.host, [])
         is_open = bool(of) and of[-1][1] == math.inf
         if fault.action in ("start", "thaw"):
-            of.append((of.pop()[0] if is_open else 0.0, fault.at))
+            of.append((of.pop()[0], fault.at))
         elif not is_open:
             of.append((fault.at, math.inf))
     return spans
@@ -222,9 +244,11 @@ def down(scenario: Scenario) -> dict[int, list[tuple[float, float]]]:
 def _gone(scenario: Scenario) -> Iterator[str]:
     """Hosts that are down for good before anything counts for them."""
     run, workload, hosts = scenario.run, scenario.workload, range(len(scenario.names))
-    ends = {host: of[-1][0] for host, of in down(scenario).items() if of and of[-1][1] == math.inf}
+    spans = down(scenario)
+    ends = {host: of[-1][0] for host, of in spans.items() if of and of[-1][1] == math.inf}
     if len(ends) == len(hosts) and (last := max(ends.values())) < run.last_measured:
-        yield f"faults: all hosts are down from {last:g} s on, but events are measured until {run.last_measured:g} s"
+        key = "faults" if spans == _down_by_faults(scenario) else "mobility"
+        yield f"{key}: all hosts are down from {last:g} s on, but events are measured until {run.last_measured:g} s"
     # events all along, or none, which another note says
     if workload.kinds or workload.log is not None or not workload.publish:
         return
@@ -234,7 +258,7 @@ def _gone(scenario: Scenario) -> Iterator[str]:
         if all(ends.get(host, math.inf) <= max(first, row.at + run.grace) for host in subscribers):
             yield (
                 f"workload.subscribe[{k}]: {named(scenario, subscribers)} {'is' if len(subscribers) == 1 else 'are'} "
-                "down because of [[faults]] before any event counts there, so nothing is expected"
+                f"{why_down(scenario, spans, subscribers)} before any event counts there, so nothing is expected"
             )
 
 
@@ -248,7 +272,7 @@ def _absent(scenario: Scenario) -> Iterator[str]:
     for k, hosts in missed.items():
         yield (
             f"workload.publish[{k}]: {hosts.total():,} of its events are due while {named(scenario, sorted(hosts))} "
-            f"{'is' if len(hosts) == 1 else 'are'} down because of [[faults]], so they are not published"
+            f"{'is' if len(hosts) == 1 else 'are'} {why_down(scenario, spans, hosts)}, so they are not published"
         )
 
 

@@ -98,6 +98,11 @@ class Simulation:
             broker.stop()
             self._end(host, "stop", self.medium.host_leaves)
 
+    def leave(self, host: int) -> None:
+        """The host leaves the movement: its node stops cleanly, but is already out of everybody's range."""
+        self.medium.neighborhood.down(host)
+        self.stop(host)
+
     def crash(self, host: int) -> None:
         """The host is gone from one instant to the next, without a word."""
         if self.brokers[host] is not None:

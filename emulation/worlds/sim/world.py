@@ -16,13 +16,14 @@ from emulation.clock import Clock
 from emulation.records import AppendOnly
 from emulation.rundir import RunDirectory
 from emulation.workload import Workload
-from emulation.world import Progress, Report, Say, WorldError, joining_late
+from emulation.world import Progress, Report, Say, WorldError
 from emulation.worlds.sim.simulation import Simulation
 from node import wire
 from node.broker import Broker
 from node.config import NodeConfig
 from node.journal import JournaledBroker
 from topologies import Scenario, publications
+from topologies.churn import churn
 from topologies.faults import HostFault, LinkFault
 
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
@@ -57,7 +58,7 @@ class Simulated:
         self._recorders = recorders
         self._duration = scenario.run.duration
         self._progress = progress
-        late, roaming = joining_late(scenario.faults), frozenset(scenario.workload.roam)
+        schedule, roaming = churn(scenario.faults, movement), frozenset(scenario.workload.roam)
         self.simulation = Simulation(
             movement,
             scenario.radio,
@@ -69,8 +70,11 @@ class Simulated:
             capture=captures,
             clock=clock,
             make_broker=devices.maker(scenario.run.seed, roaming, make_broker),
-            off=late,
+            off=schedule.late,
         )
+        for change in schedule.presence:  # ahead of the workload: a host publishes as it arrives, but not as it leaves
+            action = self.simulation.start if change.action == "start" else self.simulation.leave
+            clock.call_at(change.at, partial(action, change.host))
         self.workload = Workload(
             clock,
             scenario.workload,
@@ -82,9 +86,9 @@ class Simulated:
         )
         self.simulation.started.append(self.workload.started)
         for host in range(hosts):
-            if host not in late:
+            if host not in schedule.late:
                 clock.call_at(0.0, partial(self.simulation.start, host))
-        for fault in scenario.faults:
+        for fault in schedule.faults:
             clock.call_at(fault.at, partial(self._strike, fault))
         self._tick()
 

@@ -1,0 +1,80 @@
+"""Hosts that are absent in the movement are down, in the simulator, in namespaces and in the analysis."""
+
+from __future__ import annotations
+
+import math
+import tomllib
+from pathlib import Path
+
+import pytest
+
+import mobility
+import topologies
+from analysis import run as analysed
+from analysis.findings import findings
+from analysis.local import Local
+from analysis.tally import Tally
+from emulation import runner
+from emulation.worlds.sim.observe import observe
+from tests.system import runs, test_netns
+
+LIVES = [None, [10, 30, 40, math.inf], [0, 25], [70, 80]]  # s: always, twice, leaves early, after the run
+
+
+def together(folder: Path, lives: list, **tables) -> topologies.Scenario:
+    """A scenario whose hosts are all in range while they are present."""
+    ways = [mobility.Trajectory([0], [[20 * host, 5]], own) for host, own in enumerate(lives)]
+    mobility.write(mobility.Movement(list(map(str, range(len(ways)))), ways, 100), folder / "t.movements")
+    run = {"duration": 60, "grace": 5, "deadline": 2, "capture": False}
+    return topologies.build({"run": run, "mobility": {"trace": "t.movements"}} | tables, folder / "s.toml")
+
+
+def times(path: Path, host: int, *kinds: str) -> list[float]:
+    return [row["t"] for row in runs.of_kind(path, *kinds) if row.get("host", row["node"]) == host]
+
+
+@pytest.mark.parametrize("roam", [[], [1, 3]], ids=["brokers", "devices"])
+def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
+    publish = [{"hosts": [0], "at": 0.5, "every": 1, "event": {"a": 1}}]
+    scenario = together(
+        tmp_path, LIVES, workload={"roam": roam, "subscribe": [{"filter": "a = 1"}], "publish": publish}
+    )
+    path = runner.run(scenario, tmp_path / "run")
+    assert [times(path, host, "node_started", "node_stopped") for host in range(4)] == [[0], [10, 30, 40], [0, 25], []]
+    assert times(path, 1, "subscribed") == [10, 40] and runs.manifest(path)["never_up"] == [3]
+    found, tally = findings(Local(), analysed.read(path)), Tally(scenario)
+    observe(scenario, tally.record)
+    for numbers in (found.numbers, tally.numbers()):  # published at 15-28 and 45-58 s for host 1, at 5-23 s for host 2
+        assert numbers["expected"] == numbers["delivered"] == 13 + 13 + 18 and numbers["bound"] == 1
+    assert not [note for note in found.notes if "record" in note]
+
+
+def test_a_host_publishes_as_it_arrives_but_not_as_it_leaves(tmp_path):
+    publish = [{"hosts": [1], "at": at, "event": {"a": 1}} for at in (5, 10, 30, 40)]
+    scenario = together(tmp_path, LIVES, workload={"publish": publish})
+    assert times(runner.run(scenario, tmp_path / "run"), 1, "published") == [10, 40]
+    skipped = [note.split(":")[0] for note in runner.notes(scenario) if "due while host 1 is absent, so" in note]
+    assert skipped == ["workload.publish[0]", "workload.publish[2]"]
+
+
+def test_faults_combine_with_absence_and_the_run_can_be_repeated(tmp_path):
+    faults = [{"at": 20, "host": 1, "action": "crash"}, {"at": 35, "host": 1, "action": "start"}]
+    path = runner.run(together(tmp_path, LIVES, faults=faults), tmp_path / "run")
+    assert times(path, 1, "host_up", "host_down") == [10, 20, 40]
+    assert min(t for t in times(path, 0, "neighbor_down") if t >= 25) > 25.1  # host 2 left without a goodbye
+    assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
+
+
+class TestInNamespaces:
+    pytestmark = test_netns.pytestmark
+
+    def test_processes_run_only_while_their_host_is_present(self, tmp_path):
+        run = tomllib.loads(test_netns.CHAIN)["run"] | {"duration": 4}
+        hosts = {"command": ["sh", "-c", "echo $$; exec sleep 60"], "node": True}
+        lives = [None, [1, 2, 3, math.inf], [0, 2, 2.0001, 2.0002], [70, 80]]  # 2 is back before its node has ended
+        path = runner.run(together(tmp_path, lives, run=run, hosts=hosts), tmp_path / "run")
+        assert [len(times(path, host, "node_started", "node_stopped")) for host in range(4)] == [1, 3, 2, 0]
+        assert all(t >= due - 0.01 for t, due in zip(times(path, 1, "node_started", "node_stopped"), (1, 2, 3)))
+        assert len(set((path / "programs" / "1.log").read_text().split())) == 2
+        assert not (path / "programs" / "3.log").exists()
+        assert runs.manifest(path)["fidelity"]["valid"] and not analysed.read(path).silent

@@ -1,0 +1,44 @@
+"""A host runs exactly while it is present and no fault keeps it down."""
+
+from __future__ import annotations
+
+import random
+
+from mobility import Movement, Trajectory
+from topologies.churn import churn
+from topologies.faults import HostFault
+
+NEXT = {
+    "up": {"stop": "down", "crash": "down", "freeze": "frozen"},
+    "frozen": {"stop": "down", "crash": "down", "thaw": "up"},
+    "down": {"start": "up"},
+}
+
+
+def state_at(time: float, state: str, changes: list[HostFault]) -> str:
+    """Raises KeyError for a change that makes no sense in the state that it meets."""
+    for change in changes:
+        if change.at <= time:
+            state = NEXT[state][change.action]
+    return state
+
+
+def test_any_faults_combine_with_any_stays():
+    draw = random.Random(1)
+    for _ in range(500):
+        way = Trajectory([0], [[0, 0]], sorted(draw.choices(range(-1, 12), k=2 * draw.randrange(4))))
+        times = sorted(draw.sample(range(1, 10), draw.randrange(6)))
+        first, faults = draw.choice(["up", "down"]) if times else "up", []
+        for at in times:
+            faults.append(HostFault(at=at, host=0, action=draw.choice(list(NEXT[state_at(at, first, faults)]))))
+        found = churn(faults, Movement(["a"], [way], 10))
+        states = [state_at(t, "down" if found.late else "up", found.of_hosts()) for t in range(10)]
+        for t, state in enumerate(states):
+            assert (state == "up") == (way.present(t) and state_at(t, first, faults) == "up")
+            assert way.present(t) or state == "down"
+        assert len({change.at for change in found.of_hosts()}) == len(found.of_hosts())
+        assert found.never_up() == ([] if "up" in states else [0])
+
+
+def test_a_stay_too_short_for_the_records_starts_nothing():
+    assert churn([], Movement(["a"], [Trajectory([0], [[0, 0]], [3, 3 + 1e-9])], 10)).never_up() == [0]

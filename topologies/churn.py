@@ -1,0 +1,86 @@
+"""When hosts are up: a scenario's faults combined with the arrivals and departures in its movement.
+
+A host runs only while the movement has it present and the faults have it up. All worlds follow this schedule.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from mobility import Movement, Trajectory
+from topologies.faults import HostFault, LinkFault
+
+SHORTEST = 1e-5  # s: a shorter stay starts nothing, because records could not tell its start from its end
+_LEAVES, _FAULT, _ARRIVES = range(3)  # the order within one instant, so that no host starts only to stop at once
+
+
+class Churn(NamedTuple):
+    """What a world does to its hosts and links. Both lists are sorted by time."""
+
+    late: set[int]  # hosts that are down when the run begins
+    presence: list[HostFault]  # "start" on arrival, "stop" on departure
+    faults: list[HostFault | LinkFault]  # the scenario's faults, without those that hit an absent host
+
+    def of_hosts(self) -> list[HostFault]:
+        """Everything that happens to hosts, sorted by time."""
+        changes = [change for change in (*self.presence, *self.faults) if isinstance(change, HostFault)]
+        return sorted(changes, key=lambda change: change.at)
+
+    def never_up(self) -> list[int]:
+        """The hosts that are down for the whole run."""
+        return sorted(self.late - {change.host for change in self.of_hosts()})
+
+
+def churn(faults: Sequence[HostFault | LinkFault], movement: Movement) -> Churn:
+    """The schedule of a run that lasts as long as `movement`."""
+    held = joining_late(faults)  # down or frozen because of a fault
+    stays = [list(_stays(way, movement.duration)) for way in movement.trajectories]
+    absent = {host for host, spans in enumerate(stays) if not spans or spans[0][0] > 0}
+    found, down = Churn(held | absent, [], []), held | absent
+    for at, kind, change in _in_order(faults, stays, movement.duration):
+        if isinstance(change, LinkFault):
+            found.faults.append(change)
+            continue
+        host, reasons = change.host, held if kind == _FAULT else absent
+        (reasons.discard if change.action in ("start", "thaw") else reasons.add)(host)
+        changes = found.faults if kind == _FAULT else found.presence
+        if host not in down:
+            changes.append(change)
+            if change.action in ("stop", "crash"):
+                down.add(host)
+        elif host not in held and host not in absent:  # this includes the thaw of a host that left while frozen
+            changes.append(HostFault(at=at, host=host, action="start"))
+            down.remove(host)
+    return found
+
+
+def joining_late(faults: Iterable[HostFault | LinkFault]) -> set[int]:
+    """Hosts whose first fault is `start`: they are down until then."""
+    first: dict[int, str] = {}
+    for fault in sorted(faults, key=lambda fault: fault.at):
+        if isinstance(fault, HostFault):
+            first.setdefault(fault.host, fault.action)
+    return {host for host, action in first.items() if action == "start"}
+
+
+def _stays(way: Trajectory, duration: float) -> Iterator[tuple[float, float]]:
+    """The spans (s) of the run in which a host is present. Lives that touch are one stay."""
+    borders: list[float] = []
+    for time in way.lives.clip(0.0, duration).ravel().tolist():
+        if borders and borders[-1] == time:
+            borders.pop()
+        else:
+            borders.append(time)
+    return (stay for stay in zip(borders[::2], borders[1::2]) if stay[1] - stay[0] >= min(SHORTEST, duration))
+
+
+def _in_order(
+    faults: Sequence[HostFault | LinkFault], stays: list[list[tuple[float, float]]], duration: float
+) -> list[tuple[float, int, HostFault | LinkFault]]:
+    """(time, kind, change) of all faults, arrivals and departures."""
+    changes = [(fault.at, _FAULT, fault) for fault in faults]
+    for host, spans in enumerate(stays):
+        changes += [(at, _ARRIVES, HostFault(at=at, host=host, action="start")) for at, _ in spans if at > 0]
+        changes += [(at, _LEAVES, HostFault(at=at, host=host, action="stop")) for _, at in spans if at < duration]
+    return sorted(changes, key=lambda change: change[:2])
