@@ -6,7 +6,7 @@ import json
 from typing import Any
 
 from analysis.run import LONGEST, Run
-from analysis.sides import flat
+from analysis.sides import flat, moves_by_seed
 
 WORLDS = {
     "sim": "simulated (sim)",
@@ -50,7 +50,7 @@ def facts(run: Run) -> list[tuple[str, str]]:
     made = (
         f"the trace {mobility['trace']}"
         if mobility.get("trace")
-        else f"the model {mobility.get('model', '')} by the seed"
+        else f"the model {mobility.get('model', '')}{' by the seed' if moves_by_seed(run) else ''}"
     )
     lines = [
         ("version", version),

@@ -23,6 +23,7 @@ from analysis.facts import Families, Sent
 from analysis.metrics import FAMILIES
 from analysis.run import Run, read, table_bytes
 from analysis.summary import SAFETY
+from mobility.models import MODELS
 
 SETTINGS = ("run.world", "node.", "netns.")  # keys that a comparison may be about
 # Keys by which runs of one setting may differ: they say what is drawn, what is kept or when a run is valid, and change
@@ -199,7 +200,7 @@ def must_replay_alike(runs: Sequence[Run], cure: str) -> None:
     known: dict[tuple[str, int | None], tuple[str, Run]] = {}
     for run in runs:
         # of a model each seed has its own movement; of a trace or of fixed places there is one
-        own = run.scenario.get("mobility", {}).get("model") == "random_waypoint" or _model(run) is not None
+        own = moves_by_seed(run)
         for name, what in REPLAYED.items():
             if (print_ := _fingerprint(run, name)) is None:
                 continue
@@ -207,6 +208,12 @@ def must_replay_alike(runs: Sequence[Run], cure: str) -> None:
             wanted_print, other = known.setdefault((name, which), (print_, run))
             if print_ != wanted_print:
                 raise AnalysisError(f"{run.path}: {name}: {what} {other.path}; {cure}")
+
+
+def moves_by_seed(run: Run) -> bool:
+    """Whether the run's movement comes from a model that depends on the seed."""
+    model = MODELS.get(str(run.scenario.get("mobility", {}).get("model")))
+    return (model is not None and model.seeded) or _model(run) is not None
 
 
 def _model(run: Run) -> dict[str, object] | None:

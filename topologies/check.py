@@ -9,12 +9,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 import mobility
-from mobility import outside, waypoint
+from mobility import outside
+from mobility.models import Model, ParameterError
 from node.schema import config
 from node.schema.outside import PARTS
 from topologies import amount
 from topologies.faults import LinkFault
-from topologies.motion import Outside, RandomWaypoint, Static, Trace
+from topologies.motion import Outside, Static, Trace
 from topologies.problems import line, nearest, show
 from topologies.radio import UnitDiskRadio
 from topologies.run import HostPrograms, Hosts
@@ -135,13 +136,11 @@ def _mobility(scenario: Scenario) -> Iterator[Finding]:
             )
     elif isinstance(motion, Outside):
         yield from _outside(scenario, motion)
-    elif isinstance(motion, RandomWaypoint):
+    elif isinstance(motion, Model):
         try:
-            waypoint.check(count, motion.area, motion.speed, motion.pause, scenario.run.duration, motion.start)
-        except ValueError as error:  # "parameter: found this; expected that"
-            key, finding = str(error).split(": found ", 1)
-            found, cure = finding.split("; ", 1)
-            yield f"mobility.{key}", found, cure
+            motion.check(count, scenario.run.duration)
+        except ParameterError as error:
+            yield f"mobility.{error.key}", error.found, error.cure
 
 
 def _outside(scenario: Scenario, motion: Outside) -> Iterator[Finding]:

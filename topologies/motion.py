@@ -3,33 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Annotated, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
 
 from pydantic import AfterValidator, Discriminator, Field, Tag
 from pydantic_core import PydanticCustomError
 
 import mobility
 from mobility import Movement, TraceError, outside
+from mobility.models import MODELS, Model
 from topologies.section import AsTuple, NotNegative, Section
 
 FARTHEST = 1e9  # m
-Side = Annotated[float, Field(ge=1e-6, le=FARTHEST)]
-Speed = Annotated[float, Field(ge=0, le=1e6)]
-Pause = Annotated[float, Field(ge=0, le=1e9)]
 Coordinate = Annotated[float, Field(ge=-FARTHEST, le=FARTHEST)]
 Place = Annotated[tuple[Coordinate, ...], AsTuple, Field(min_length=2, max_length=3)]
-
-
-class RandomWaypoint(Section):
-    model: Literal["random_waypoint"] = Field("random_waypoint", description="go somewhere, pause, repeat")
-    area: Annotated[tuple[Side, Side], AsTuple] = Field(description="m: width and height")
-    speed: Annotated[tuple[Speed, Speed], AsTuple] = Field(
-        (0.5, 2.0), description="m/s: minimum, above 0, and maximum; uniform"
-    )
-    pause: Annotated[tuple[Pause, Pause], AsTuple] = Field((0.0, 30.0), description="s: minimum and maximum; uniform")
-    start: Literal["steady", "classic"] = Field(
-        "steady", description="in the steady state, or all at uniform places at the start of a leg"
-    )
 
 
 class Outside(Section):
@@ -102,22 +88,25 @@ def reader_options(table: Mapping[str, object]) -> dict[str, object]:
     }
 
 
-def _kind(table: object) -> str | None:
-    if isinstance(table, Section):
-        return {RandomWaypoint: "<random_waypoint>", Outside: "<outside>", Static: "<static>", Trace: "<trace>"}[
-            type(table)
-        ]
+def kind_of(table: object) -> str | None:
+    """The model that a checked or unchecked table selects, or "trace"; None if it is not a table."""
+    if isinstance(table, Section | Model):
+        table = dict(table)
     if not isinstance(table, dict):
         return None
     if "trace" in table:
-        return "<trace>"
-    return f"<{table.get('model', 'static' if 'positions' in table else 'random_waypoint')}>"
+        return "trace"
+    return str(table.get("model", "static" if "positions" in table else "random_waypoint"))
 
 
-Mobility = Annotated[
-    Annotated[RandomWaypoint, Tag("<random_waypoint>")]
-    | Annotated[Static, Tag("<static>")]
-    | Annotated[Outside, Tag("<outside>")]
-    | Annotated[Trace, Tag("<trace>")],
-    Discriminator(_kind),
-]
+def _tag(table: object) -> str | None:
+    return None if (kind := kind_of(table)) is None else f"<{kind}>"
+
+
+if TYPE_CHECKING:
+    Mobility = Model | Static | Outside | Trace
+else:
+    _KINDS = MODELS | {"static": Static, "outside": Outside, "trace": Trace}
+    Mobility = Annotated[
+        Union[*(Annotated[kind, Tag(f"<{name}>")] for name, kind in _KINDS.items())], Discriminator(_tag)
+    ]

@@ -12,7 +12,9 @@ from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
+from mobility.models import Model
 from node.schema import config
+from topologies import spelling
 from topologies.run import NAME
 
 OPEN_KEYS = tuple(f"node.{key}" for key in config.OPEN)
@@ -111,7 +113,8 @@ def _tell(path: Path | str, problem: Mapping[str, Any], schema: type[BaseModel])
         model = problem["input"]["model"]
         tags = [tag.strip("'<> ") for tag in context["expected_tags"].split(",")]
         names = [tag for tag in tags if tag != "trace"]
-        return line(path, f"{key}.model", show(model), f"expected {_or(names)}, {nearest(str(model), names)}")
+        guess = "".join(f', did you mean "{name}"?' for name in _near(str(model).lower(), names))
+        return line(path, f"{key}.model", show(model), f"expected {_or(names)}{guess}")
     if kind == "int_type" and [part for part in problem["loc"] if isinstance(part, str)][-1] in HOST_KEYS:
         return line(path, key, found, "expected a host, by id or name")
     if kind == "tuple_type" and isinstance(problem["input"], dict):
@@ -160,10 +163,17 @@ def _unknown(place: tuple[Any, ...], schema: type[BaseModel]) -> str:
         return "give either a trace or a model, not both"
     if place[-1] in ("link", "host") and place[0] == "faults":
         return "give either a host or a link, not both"
-    for other in _models_at(tuple(part for part in place[:-1] if not str(part).startswith("<")), schema):
-        field = other.model_fields.get("model")
-        if field and place[-1] in other.model_fields and other is not model:
-            return f'it is for model = "{field.default}"'
+    if issubclass(model, Model) and (advice := spelling.advice(place[-1], model.model_fields)):
+        return advice
+    owners = [
+        other.model_fields["model"].default
+        for other in _models_at(tuple(part for part in place[:-1] if not str(part).startswith("<")), schema)
+        if "model" in other.model_fields and place[-1] in spelling.keys(other.model_fields) and other is not model
+    ]
+    if owners:
+        return f"it is for model = {_or(owners)}"
+    if issubclass(model, Model):
+        return nearest(place[-1], spelling.keys(model.model_fields))
     return nearest(str(place[-1]), [field.alias or name for name, field in model.model_fields.items()])
 
 
@@ -248,6 +258,9 @@ UNITS = ("bit/s", "bytes", "dB", "dBm", "m", "m/s", "s")  # with which descripti
 def about(key: str, schema: type[BaseModel]) -> tuple[str, str]:
     """Unit ("" if it has none) and description of a dotted key; empty for one that the schema does not know."""
     *sections, last = key.split(".")
+    if sections == ["mobility"] and (pair := spelling.PAIR_OF.get(last)):
+        which = ("first", "second")[spelling.PAIRS[pair].index(last)]
+        return about(f"mobility.{pair}", schema)[0], f"the {which} number of mobility.{pair}"
     for model in _models_at(tuple(re.sub(r"\[\d+\]", "", part) for part in sections), schema):
         for name, field in model.model_fields.items():
             if last in (name, field.alias):

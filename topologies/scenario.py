@@ -17,17 +17,19 @@ from pydantic import Field, TypeAdapter, ValidationError
 
 import mobility
 from mobility import Movement
+from mobility.models import RandomWaypoint
 from node.schema import config
 from topologies import check, file, fill
 from topologies.faults import Fault, Faults, HostFault, LinkFault
-from topologies.motion import Mobility, Outside, RandomWaypoint, Static, Trace, reader_options
+from topologies.motion import Mobility, Outside, Static, Trace, reader_options
 from topologies.naming import Naming
 from topologies.netns import Fidelity, Netns
 from topologies.node import Node
-from topologies.problems import ScenarioError, from_validation
+from topologies.problems import ScenarioError, from_validation, line
 from topologies.radio import LogDistanceRadio, Radio, RadioLink, UnitDiskRadio
 from topologies.run import Hosts, Run
 from topologies.section import Section
+from topologies.spelling import Spelling
 from topologies.workload import Publish, Subscribe, Workload
 
 __all__ = [
@@ -102,10 +104,7 @@ class Scenario(Section):
         if isinstance(motion, Static):
             parts = [mobility.Trajectory(np.zeros(1), np.array([place])) for place in motion.positions]
             return mobility.Movement(names, parts, duration)
-        model = mobility.random_waypoint(
-            len(names), motion.area, motion.speed, motion.pause, duration, self.run.seed, motion.start
-        )
-        return model.first(len(names), names).window(0.0, duration)
+        return motion.movement(len(names), duration, self.run.seed).first(len(names), names)
 
     def to_toml(self, trace: str | None = None, log: str | None = None) -> str:
         """The scenario with all its defaults, as TOML; loading it gives an equal scenario.
@@ -146,6 +145,10 @@ def build(tables: dict[str, Any], path: Path = Path("scenario")) -> Scenario:
     Raises ScenarioError, as `load` does.
     """
     problems, broken = fill.defaults(path, tables, _trace_of)
+    spelling = Spelling(tables["mobility"])
+    if spelling.conflicts:
+        problems += [line(path, *conflict) for conflict in spelling.conflicts]
+        broken.add("mobility")
     more = 0
     try:
         scenario = Scenario.model_validate(tables)
@@ -155,7 +158,7 @@ def build(tables: dict[str, Any], path: Path = Path("scenario")) -> Scenario:
         scenario = _sound_part(tables, broken)
     problems += check.problems(path, scenario, lambda: _trace_of(tables["mobility"]), broken)
     if problems:
-        raise ScenarioError(problems, more)
+        raise ScenarioError(map(spelling.as_written, problems), more)
     return scenario
 
 

@@ -247,6 +247,15 @@ def test_each_seed_may_have_its_movement_but_a_trace_is_one(tmp_path):
         compare([made(tmp_path / "c", 1, **static), made(tmp_path / "d", 2, trace=b"5", **static)])
 
 
+def test_only_models_that_use_the_seed_may_move_differently(tmp_path):
+    def runs(model):
+        return [made(tmp_path / f"{model}{seed}", seed, trace=b"%d" % seed, mobility__model=model) for seed in (1, 2)]
+
+    compare(runs("gauss_markov"))
+    with pytest.raises(AnalysisError, match="move differently"):
+        compare(runs("static_grid"))
+
+
 def test_a_log_of_publications_has_one_name_everywhere_and_is_compared_by_its_content(tmp_path):
     paths = [
         made(tmp_path / name, workload__log="publications.csv", **more)

@@ -10,7 +10,7 @@ import pytest
 from scipy import stats
 
 import mobility
-from mobility.waypoint import mean_leg, mean_pace, mean_speed, moving_share
+from mobility.models.waypoint import mean_leg, mean_pace, mean_speed, moving_share
 
 AREA, SPEED, PAUSE = (800.0, 500.0), (0.5, 2.0), (0.0, 60.0)
 HOSTS = 3000

@@ -224,7 +224,9 @@ ONE_PROBLEM = [
     ({"node": 'tree = "fixed"'}, 'node.tree: found "fixed"; expected "maodv"'),
     (
         {"mobility": 'model = "random_waypont"\narea = [3, 4]'},
-        'mobility.model: found "random_waypont"; expected "random_waypoint" or "static" or "outside", did you mean '
+        'mobility.model: found "random_waypont"; expected "random_waypoint" or "random_walk" or "random_direction" or '
+        '"gauss_markov" or "manhattan_grid" or "rpgm" or "static_grid" or "static_random" or '
+        '"static" or "outside", did you mean '
         '"random_waypoint"?',
     ),
     (

@@ -11,6 +11,7 @@ import pytest
 from annotated_types import Ge, Gt, Le, Lt, MaxLen, MinLen
 from pydantic_core import PydanticUndefined
 
+from mobility.models import MODELS
 from topologies import faults, motion, netns, radio, run, workload
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "scenario.md"
@@ -21,7 +22,7 @@ SECTIONS = {
     "[run.fidelity]": (netns.Fidelity, {}),
     "[hosts]": (run.Hosts, {}),
     "[hosts.N]": (run.HostPrograms, {}),
-    "[mobility] with random_waypoint": (motion.RandomWaypoint, {}),
+    **{f"[mobility] with {name}": (model, {}) for name, model in MODELS.items()},
     "[mobility] with static": (motion.Static, {}),
     "[mobility] with outside": (motion.Outside, {}),
     "[mobility] with a trace": (motion.Trace, {"format": "by the file's name"}),

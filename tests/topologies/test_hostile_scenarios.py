@@ -10,6 +10,7 @@ import pytest
 
 import mobility
 import topologies
+from mobility.models import RandomWaypoint
 from topologies import check, faults, motion, netns, node, problems, radio, run, workload
 
 VALUES = [
@@ -21,7 +22,7 @@ TABLES = {
     "[run.fidelity]": (netns.Fidelity, ""),
     "[hosts]": (run.Hosts, ""),
     "[hosts.1]": (run.HostPrograms, ""),
-    "[mobility]": (motion.RandomWaypoint, 'model = "random_waypoint"\narea = [300, 200]'),
+    "[mobility]": (RandomWaypoint, 'model = "random_waypoint"\narea = [300, 200]'),
     "[mobility] ": (motion.Static, 'model = "static"\npositions = [[1, 2], [3, 4], [5, 6]]'),
     "[mobility]  ": (motion.Trace, 'trace = "t.movements"'),
     "[radio]": (radio.UnitDiskRadio, ""),

@@ -10,11 +10,12 @@ from contextlib import suppress
 import numpy as np
 from scipy.spatial import cKDTree
 
-from mobility import Movement, TooDense, TraceError, Trajectory, waypoint
+from mobility import Movement, TooDense, TraceError, Trajectory
 from mobility.contacts import effort
+from mobility.models import Model
 from topologies import placing
 from topologies.faults import HostFault, LinkFault
-from topologies.motion import Outside, RandomWaypoint, Static, Trace
+from topologies.motion import Outside, Static, Trace, kind_of
 from topologies.notes import trace
 from topologies.notes.radio import farthest, half_range
 from topologies.notes.words import named
@@ -29,7 +30,7 @@ def _places(scenario: Scenario) -> Iterator[str]:
     """Static places that cannot have been meant, and hosts that nobody can hear."""
     motion = scenario.mobility
     radio = scenario.radio
-    if isinstance(motion, RandomWaypoint) and len(scenario.names) > 1:
+    if isinstance(motion, Model) and motion.scattered and len(scenario.names) > 1:
         disk = not isinstance(radio, LogDistanceRadio)
         reach = half_range(radio, radio.sensitivity) if isinstance(radio, LogDistanceRadio) else radio.range
         near = (len(scenario.names) - 1) * math.pi * reach**2 / (motion.area[0] * motion.area[1])
@@ -62,17 +63,17 @@ def _places(scenario: Scenario) -> Iterator[str]:
 
 
 def _model(scenario: Scenario) -> Iterator[str]:
-    """Parameters of random waypoint that look like other units, or with which hardly anybody moves."""
+    """Parameters of a model that look like other units, or with which hardly anybody moves."""
     motion, duration = scenario.mobility, scenario.run.duration
-    if not isinstance(motion, RandomWaypoint):
+    if not isinstance(motion, Model):
         return
-    if motion.speed[1] > trace.FASTEST or motion.speed[1] < trace.SLOW or motion.speed[0] > trace.FAST:
-        yield f"mobility.speed: up to {motion.speed[1]:g} m/s ({3.6 * motion.speed[1]:.4g} km/h); expected m/s"
+    if speeds := motion.speeds():
+        key, (low, high) = speeds
+        if high > trace.FASTEST or high < trace.SLOW or low > trace.FAST:
+            yield f"mobility.{key}: up to {high:g} m/s ({3.6 * high:.4g} km/h); expected m/s"
     if max(motion.area) < trace.SMALL:
         yield f"mobility.area: {motion.area[0]:g} m x {motion.area[1]:g} m; expected lengths in m"
-    if motion.pause[1] > duration and waypoint.moving_share(motion.area, motion.speed, motion.pause) < 0.5:
-        pauses = f"{motion.pause[0]:g} s and more" if motion.pause[0] > duration else f"up to {motion.pause[1]:g} s"
-        yield f"mobility.pause: {pauses}, but the run lasts {duration:g} s, so most hosts never move; expected s"
+    yield from (f"mobility.{note}" for note in motion.notes(duration))
 
 
 def _trace(scenario: Scenario) -> Iterator[str]:
@@ -104,10 +105,10 @@ def _never_there(way: Trajectory, start: float, end: float) -> bool:
 
 def _meetings(scenario: Scenario) -> Iterator[str]:
     """Hosts of a trace that nobody ever hears, and what is said of links between hosts that never hear each other."""
-    if isinstance(scenario.mobility, RandomWaypoint) or len(scenario.names) < 2:
+    if (isinstance(scenario.mobility, Model) and scenario.mobility.speeds()) or len(scenario.names) < 2:
         return
     try:
-        if isinstance(scenario.mobility, Trace | Outside):
+        if isinstance(scenario.mobility, Trace | Outside | Model):
             yield from _alone(scenario, scenario.movement())
         yield from _apart(scenario)
     except TraceError:  # it was there when the scenario was checked; who starts the run will be told
@@ -133,7 +134,7 @@ def _pairs(whole: Movement, hosts: list[int], reach: float) -> set[frozenset[int
 
 def _alone(scenario: Scenario, movement: Movement) -> Iterator[str]:
     most, said = _reach(scenario, movement)
-    key = "mobility.trace" if isinstance(scenario.mobility, Trace) else "mobility.name"
+    key = {"trace": "mobility.trace", "outside": "mobility.name"}.get(kind_of(scenario.mobility) or "", "mobility.area")
     met = movement.met(most, MOST_LOOKS)
     if met is None:
         yield (

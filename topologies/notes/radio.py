@@ -6,8 +6,8 @@ import math
 from collections.abc import Iterator
 
 from mobility import TraceError
+from mobility.models import Model
 from node.schema.air import OFDM
-from topologies.motion import RandomWaypoint
 from topologies.notes import trace
 from topologies.radio import LogDistanceRadio, UnitDiskRadio
 from topologies.scenario import Scenario
@@ -66,7 +66,7 @@ def _wide(scenario: Scenario) -> Iterator[str]:
     radio, motion = scenario.radio, scenario.mobility
     reach = half_range(radio, radio.sensitivity) if isinstance(radio, LogDistanceRadio) else radio.range
     try:
-        size = math.hypot(*(motion.area if isinstance(motion, RandomWaypoint) else trace.extent(scenario.movement())))
+        size = math.hypot(*(motion.area if isinstance(motion, Model) else trace.extent(scenario.movement())))
     except TraceError:  # it was there when the scenario was checked; who starts the run will be told
         return
     if len(scenario.names) > 1 and size >= trace.SMALL and reach > WIDE * size:

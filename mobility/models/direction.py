@@ -1,0 +1,66 @@
+"""Random direction: go straight to the border, pause, and leave at a uniformly random angle.
+
+Royer, Melliar-Smith and Moser, "An analysis of the optimum node density for ad hoc mobile networks" (2001). We know
+no closed form for the steady-state position in a rectangle, so the first `ignore` seconds are discarded.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from random import Random
+from typing import Literal
+
+from pydantic import Field
+
+from mobility.models.model import (
+    Ignore,
+    Pauses,
+    SpeedRangeModel,
+    check_pause,
+    check_speed,
+    check_work,
+    long_pauses,
+    short_ignore,
+)
+from mobility.models.paths import Waypoint, advance, anywhere, collect, mean_pace, steady_speed, streams
+from mobility.trajectory import Trajectory
+
+
+class RandomDirection(SpeedRangeModel):
+    """BonnMotion's RandomDirection."""
+
+    model: Literal["random_direction"] = Field("random_direction", description="go to the border, pause, repeat")
+    pause: Pauses = (0.0, 60.0)
+    ignore: Ignore = 3600.0
+
+    def check(self, count: int, duration: float) -> None:
+        check_speed(self.speed)
+        check_pause(self.pause)
+        legs = (self.ignore + duration) / (self._leg() + sum(self.pause) / 2)
+        check_work(2 * count * legs, "area", "a larger area, lower speeds, a shorter ignore")
+
+    def notes(self, duration: float) -> Iterator[str]:
+        yield from long_pauses("pause", self.pause, self._leg(), duration)
+        yield from short_ignore(self.ignore, 3 * (self._leg() + sum(self.pause) / 2))
+
+    def _leg(self) -> float:
+        """Roughly how long a leg lasts (s), from Cauchy's mean chord: pi * area / perimeter."""
+        return math.pi * math.prod(self.area) / (2 * sum(self.area)) * mean_pace(self.speed)
+
+    def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
+        return (collect(self._path(stream), duration) for stream in streams(count, seed))
+
+    def _path(self, stream: Random) -> Iterator[Waypoint]:
+        t, (x, y) = -self.ignore, anywhere(stream, self.area)
+        heading, speed = stream.uniform(0.0, math.tau), steady_speed(stream, self.speed)
+        yield t, x, y
+        while True:
+            distance, x, y, normal = advance(self.area, x, y, heading, math.inf)
+            assert normal is not None
+            t += distance / speed
+            yield t, x, y
+            if pause := stream.uniform(*self.pause):
+                t += pause
+                yield t, x, y
+            heading, speed = normal + stream.uniform(-math.pi / 2, math.pi / 2), stream.uniform(*self.speed)

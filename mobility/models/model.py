@@ -1,0 +1,133 @@
+"""The base class of the mobility models, with the parameter types and checks that they share."""
+
+from __future__ import annotations
+
+import math
+from abc import abstractmethod
+from collections.abc import Iterator
+from typing import Annotated, ClassVar
+
+from pydantic import BaseModel, ConfigDict, Field, Strict
+
+from mobility.models.paths import Pair
+from mobility.movement import Movement
+from mobility.trajectory import Trajectory
+
+SLOWEST = 1e-6  # m/s; slower legs last too long for floating-point times
+MOST_STEPS = 20_000_000  # expected, for all hosts together, to bound time and memory
+
+Length = Annotated[float, Field(ge=1e-6, le=1e9)]
+Speed = Annotated[float, Field(ge=0, le=1e6)]
+Seconds = Annotated[float, Field(ge=0, le=1e9)]
+Probability = Annotated[float, Field(ge=0, le=1)]
+# Strict(False) accepts a TOML list as a pair; the numbers in it stay strict.
+Area = Annotated[tuple[Length, Length], Strict(False), Field(description="m: width and height")]
+Speeds = Annotated[tuple[Speed, Speed], Strict(False), Field(description="m/s: minimum, above 0, and maximum; uniform")]
+Pauses = Annotated[tuple[Seconds, Seconds], Strict(False), Field(description="s: minimum and maximum; uniform")]
+Ignore = Annotated[Seconds, Field(description="s: movement discarded before time 0, to approach the steady state")]
+
+
+class ParameterError(ValueError):
+    """A parameter that a model cannot use."""
+
+    def __init__(self, key: str, found: str, cure: str) -> None:
+        super().__init__(key, found, cure)
+        self.key, self.found, self.cure = key, found, cure
+
+    def __str__(self) -> str:
+        return f"{self.key}: found {self.found}; {self.cure}"
+
+
+class Model(BaseModel):
+    """A model with its parameters. Descriptions begin with the unit, where there is one.
+
+    The constructor raises pydantic's ValidationError for an unknown key, a wrong type or a value out of range.
+    """
+
+    model_config = ConfigDict(strict=True, frozen=True, extra="forbid", allow_inf_nan=False, defer_build=True)
+    seeded: ClassVar[bool] = True  # whether the movement depends on the seed
+    scattered: ClassVar[bool] = True  # whether hosts are independent, so that their density predicts the node degree
+
+    model: str
+    area: Area
+
+    def movement(self, count: int, duration: float, seed: int) -> Movement:
+        """The 2D movement of hosts "0", "1", ... from 0 to `duration` (s). Raises ParameterError."""
+        check_size(count, duration)
+        self.check(count, duration)
+        paths = [path.window(0.0, duration) for path in self._trajectories(count, duration, seed)]
+        return Movement([str(host) for host in range(count)], paths, duration)
+
+    def check(self, count: int, duration: float) -> None:
+        """Raise ParameterError if the parameters conflict, or need too much work for these hosts and `duration` (s)."""
+
+    def notes(self, duration: float) -> Iterator[str]:
+        """Doubts about valid parameters in a run of `duration` (s), each as "key: finding; advice"."""
+        return iter(())
+
+    def speeds(self) -> tuple[str, Pair] | None:
+        """The key that sets the speed, and the range of typical speeds (m/s); None if nobody moves."""
+        return None
+
+    @abstractmethod
+    def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
+        """One trajectory per host, covering at least 0 to `duration`."""
+
+
+class SpeedRangeModel(Model):
+    """A model whose speeds lie between a minimum and a maximum."""
+
+    speed: Speeds = (0.5, 1.5)
+
+    def speeds(self) -> tuple[str, Pair]:
+        return "speed", self.speed
+
+
+def check_size(count: int, duration: float) -> None:
+    """Raise ParameterError for an impossible host count or duration (s)."""
+    if count < 0:
+        raise ParameterError("count", str(count), "expected 0 or more")
+    if not 0 <= duration < math.inf:
+        raise ParameterError("duration", str(duration), "expected 0 s or more")
+
+
+def check_speed(speed: Pair, *, may_stop: bool = False) -> None:
+    """Raise ParameterError for an unusable range (m/s). Only hosts whose legs end by the clock `may_stop`."""
+    found = f"a minimum speed of {speed[0]:g}"
+    if not may_stop and not speed[0] > 0:
+        raise ParameterError(
+            "speed",
+            found,
+            "expected above 0 m/s, because with 0 the mean speed keeps falling towards 0 and there is no steady state "
+            "(Yoon, Liu, Noble)",
+        )
+    if not may_stop and speed[0] < SLOWEST:
+        raise ParameterError("speed", found, f"expected {SLOWEST:g} m/s or more")
+    if not speed[0] <= speed[1] < math.inf:
+        raise ParameterError("speed", f"{speed[0]:g} to {speed[1]:g}", "expected the lower one first")
+
+
+def check_pause(pause: Pair) -> None:
+    """Raise ParameterError for an unusable range (s)."""
+    if not 0 <= pause[0] <= pause[1] < math.inf:
+        raise ParameterError("pause", f"{pause[0]:g} to {pause[1]:g}", "expected 0 s or more, the lower one first")
+
+
+def check_work(steps: float, key: str, cure: str) -> None:
+    """Raise ParameterError, which blames `key`, if generating the movement would take too many steps."""
+    if steps > MOST_STEPS:
+        found = f"a movement that takes about {steps:.1e} steps to generate (the limit is {MOST_STEPS:,})"
+        raise ParameterError(key, found, f"use {cure}, fewer hosts or a shorter run")
+
+
+def long_pauses(key: str, pause: Pair, moving: float, duration: float) -> Iterator[str]:
+    """A note if pauses outlast the run and the mean time spent `moving` between them; all in s."""
+    if pause[1] > duration and moving < sum(pause) / 2:
+        pauses = f"{pause[0]:g} s and more" if pause[0] > duration else f"up to {pause[1]:g} s"
+        yield f"{key}: {pauses}, but the run lasts {duration:g} s, so most hosts never move; expected s"
+
+
+def short_ignore(ignore: float, needed: float) -> Iterator[str]:
+    """A note if less time is discarded than the model needs to forget its start; both in s."""
+    if ignore < needed:
+        yield f"ignore: {ignore:g} s is probably too short to reach the steady state; use {math.ceil(needed)} or more"
