@@ -3,9 +3,13 @@
 from typing import TYPE_CHECKING
 
 from mobility.contacts import CONTACT, TooDense
-from mobility.movement import Movement
+from mobility.detect import files_of, format_of
+from mobility.formats.registry import FORMATS
+from mobility.losses import Loss
+from mobility.movement import Movement, Trouble
+from mobility.options import Options
 from mobility.textfile import TraceError
-from mobility.trace import FORMATS, OPTIONS, format_of, looks_like, read, write
+from mobility.trace import read, write
 from mobility.trajectory import Trajectory
 
 if TYPE_CHECKING:
@@ -24,13 +28,15 @@ else:
 __all__ = [
     "CONTACT",
     "FORMATS",
-    "OPTIONS",
+    "Loss",
     "Movement",
+    "Options",
     "TooDense",
     "TraceError",
     "Trajectory",
+    "Trouble",
+    "files_of",
     "format_of",
-    "looks_like",
     "random_waypoint",
     "read",
     "write",

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 from scipy.spatial import cKDTree
@@ -15,6 +17,19 @@ from mobility.trajectory import Trajectory
 GLANCES = 4  # instants
 
 
+@dataclass(frozen=True)
+class Trouble:
+    """Something that a trace leaves open, and the reader option that resolves it."""
+
+    option: str
+    found: str
+    cure: str
+    at: float  # s in the file: when it first occurs
+
+    def __str__(self) -> str:
+        return f"found {self.found}; {self.cure}"
+
+
 class Movement:
     """names[h] and trajectories[h] belong to host h; times run from 0 to `duration` (s).
 
@@ -24,6 +39,8 @@ class Movement:
     notes: what the reader of a trace assumed or ignored, one sentence each.
     lasts: where the duration comes from, and how to declare a longer one; "" without a trace.
     origin: where x = y = 0 is on Earth, if that is known.
+    unplaced: hosts that a trace names without a starting position; they need not be among `names`.
+    trouble: what a trace leaves open and no option resolved; a run refuses it.
     links: for a contact trace, its contacts in the form of `contacts.find_contacts`. Its trajectories then say only
         when hosts exist, and asking for positions raises ValueError.
     """
@@ -38,6 +55,8 @@ class Movement:
         *,
         origin: Origin | None = None,
         links: np.recarray | None = None,
+        unplaced: Sequence[str] = (),
+        trouble: Sequence[Trouble] = (),
     ) -> None:
         if len(names) != len(trajectories):
             raise ValueError(f"found {len(names)} names for {len(trajectories)} trajectories; expected one for each")
@@ -49,6 +68,8 @@ class Movement:
         self.notes = tuple(notes)
         self.lasts = lasts
         self.origin = origin
+        self.unplaced = tuple(unplaced)
+        self.trouble = tuple(trouble)
         self.links = None if links is None else _checked(links, len(names))
         self.dimensions = max((t.points.shape[1] for t in self.trajectories), default=2)
         self._pieces: Pieces | None = None
@@ -139,6 +160,11 @@ class Movement:
         links = None if self.links is None else self.links[self.links.j < count].view(np.recarray)
         names, trajectories = names or self.names[:count], self.trajectories[:count]
         return Movement(names, trajectories, self.duration, self.notes, self.lasts, origin=self.origin, links=links)
+
+    def replace(self, **changes: Any) -> Movement:
+        """A copy with some of the constructor's arguments changed."""
+        kept = ("names", "trajectories", "duration", "notes", "lasts", "origin", "links", "unplaced", "trouble")
+        return Movement(**{name: getattr(self, name) for name in kept} | changes)
 
     def _seek(self, t: float) -> None:
         """Find the piece of every host that holds at `t`, from the last ones if time went on."""

@@ -1,4 +1,4 @@
-"""Trace files as lines of text, gzipped or not, and the error that names file and line.
+"""Trace files as bytes or lines, plain or packed with gzip or xz, and the error that names file and line.
 
 Files are read as streams within bounds, so neither a file of gigabytes nor a small one that unpacks to
 gigabytes exhausts memory.
@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import gzip
 import io
+import lzma
 import os
+import tempfile
 import zlib
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from mobility.wholefile import write_whole
+from mobility.wholefile import SCRATCH, check_place, write_whole
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer as Buffer
@@ -23,6 +25,8 @@ if TYPE_CHECKING:
 MOST_BYTES = 1 << 29  # of a trace, unpacked: some 20 million waypoints
 MOST_LINE = 1 << 24  # characters of one line: a week of one node's places, one a second
 MOST_RATIO = 20  # unpacked to packed; traces have 2 to 10
+MOST_XZ_RATIO = 50  # xz packs tighter
+XZ_MEMORY = 80 << 20  # bytes for unpacking; `xz -9` needs 65 MiB
 ALWAYS_UNPACKED = 1 << 23  # bytes that may be unpacked whatever the ratio
 FARTHEST = 1e12  # of times (s) and coordinates (m): sums and squares of them are still numbers
 MOST_NODES = 100_000  # of a trace
@@ -37,8 +41,8 @@ _BREAKS = {
     "\u2028": "a line separator (U+2028)",
     "\u2029": "a paragraph separator (U+2029)",
 }
-# what a packed file that is not gzip begins with
-_PACKED = {b"PK\x03\x04": "zip", b"BZh": "bzip2", b"\xfd7zXZ": "xz", b"\x28\xb5\x2f\xfd": "zstd", b"7z\xbc\xaf": "7z"}
+# what a packed file that is neither gzip nor xz begins with
+_PACKED = {b"PK\x03\x04": "zip", b"BZh": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"7z\xbc\xaf": "7z"}
 
 
 class TraceError(Exception):
@@ -53,11 +57,35 @@ class NotUnderstood(TraceError):
     """A line that does not fit its format: the file may have another format."""
 
 
+class _Xz(io.RawIOBase):
+    """Unpacks xz. Unlike lzma.LZMAFile, it limits the memory that a header can ask for."""
+
+    def __init__(self, file: io.BufferedReader) -> None:
+        self._file, self._xz = file, lzma.LZMADecompressor(lzma.FORMAT_XZ, XZ_MEMORY)
+
+    def readinto(self, buffer: Buffer) -> int:
+        view, data = memoryview(buffer), b""
+        while not data:
+            packed = b""
+            if self._xz.eof:  # padding and another stream may follow
+                packed = self._xz.unused_data
+                while not (packed := packed.lstrip(b"\0")):
+                    if not (packed := self._file.read(1 << 16)):
+                        return 0
+                self._xz = lzma.LZMADecompressor(lzma.FORMAT_XZ, XZ_MEMORY)
+            elif self._xz.needs_input and not (packed := self._file.read(1 << 16)):
+                raise lzma.LZMAError("truncated")
+            data = self._xz.decompress(packed, len(view))
+        view[: len(data)] = data
+        return len(data)
+
+
 class _Bounded(io.RawIOBase):
     """The unpacked bytes of a file, as far as they stay within the bounds."""
 
-    def __init__(self, path: Path, stream: io.BufferedIOBase, packed: int | None) -> None:
+    def __init__(self, path: Path, stream: io.BufferedIOBase | _Xz, packed: int | None) -> None:
         self._path, self._stream, self._packed, self._read = path, stream, packed, 0
+        self._ratio = MOST_XZ_RATIO if isinstance(stream, _Xz) else MOST_RATIO
 
     def readable(self) -> bool:
         return True
@@ -67,21 +95,24 @@ class _Bounded(io.RawIOBase):
             count = self._stream.readinto(buffer)
         except (gzip.BadGzipFile, EOFError, zlib.error):
             raise TraceError(self._path, None, "damaged gzip file; download or create it again") from None
+        except lzma.LZMAError:
+            found = f"damaged xz file, or one that needs more than {XZ_MEMORY >> 20} MiB to unpack"
+            raise TraceError(self._path, None, f"{found}; create it again, or unpack it first") from None
         self._read += count
         if self._read > MOST_BYTES:
             raise TraceError(self._path, None, f"more than {MOST_BYTES >> 20} MiB of text; split it")
-        if self._packed is not None and self._read > max(ALWAYS_UNPACKED, MOST_RATIO * self._packed):
+        if self._packed is not None and self._read > max(ALWAYS_UNPACKED, self._ratio * self._packed):
             raise TraceError(
                 self._path,
                 None,
-                f"unpacks to more than {MOST_RATIO} times its size, unlike any trace; "
+                f"unpacks to more than {self._ratio} times its size, unlike any trace; "
                 "if it is a trace, unpack it first",
             )
         return count
 
 
 def read_lines(path: Path, doubts: list[str] | None = None) -> Iterator[str]:
-    """The lines of a file without their ends (LF, CRLF or CR); unpacks gzip whatever the file's name.
+    """The lines of a file without their ends (LF, CRLF or CR); unpacks gzip and xz whatever the file's name.
 
     doubts: gets a sentence if the last line has no end, as in a truncated file, and one if the text has a character
     that ends a line for some programs only. Without `doubts`, such a character is refused.
@@ -89,34 +120,47 @@ def read_lines(path: Path, doubts: list[str] | None = None) -> Iterator[str]:
     Raises TraceError for a file that cannot be read, is not text, or exceeds the bounds above; some lines
     may have been yielded by then.
     """
+    with open_bytes(path) as stream:
+        try:
+            yield from _lines(path, stream, doubts)
+        except UnicodeDecodeError:
+            raise NotUnderstood(path, None, "not a UTF-8 text file; give a trace, saved as UTF-8") from None
+
+
+@contextmanager
+def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
+    """The unpacked bytes of a file, within the bounds above. Opening and reading raise TraceError."""
     try:
         if path.exists() and not path.is_file() and not path.is_dir():  # a pipe would wait, a device never end
             raise TraceError(path, None, "not a file; give a trace file")
-        with path.open("rb") as file:
-            yield from _lines(path, file, doubts)
+        try:
+            file = path.open("rb")
+        except ValueError:  # a zero byte in the name
+            raise TraceError(path, None, "not a valid file name; check it") from None
+        with file:
+            yield io.BufferedReader(_unpacked(path, file), 1 << 16)
     except FileNotFoundError:
         raise TraceError(path, None, "no such file; check the name") from None
     except OSError as error:
         raise TraceError(path, None, f"cannot be read: {error.strerror}; give a trace file") from None
-    except UnicodeDecodeError:
-        raise TraceError(path, None, "not a UTF-8 text file; give a BonnMotion or ns-2 trace, saved as UTF-8") from None
-    except ValueError:  # a zero byte in the name
-        raise TraceError(path, None, "not a valid file name; check it") from None
 
 
-def _lines(path: Path, file: io.BufferedReader, doubts: list[str] | None) -> Iterator[str]:
+def _unpacked(path: Path, file: io.BufferedReader) -> _Bounded:
     head = file.peek(6)[:6]
     for magic, name in _PACKED.items():
         if head.startswith(magic):
-            raise TraceError(path, None, f"packed with {name}; unpack it, or use gzip")
+            raise TraceError(path, None, f"packed with {name}; unpack it, or use gzip or xz")
     if head[:2] in (b"\xff\xfe", b"\xfe\xff"):
         raise TraceError(path, None, "not a UTF-8 text file (it begins like UTF-16); save it as UTF-8")
     if head[:2] == b"\x1f\x8b":
-        packed = path.stat().st_size
-        raw = _Bounded(path, gzip.GzipFile(fileobj=file), packed)
-    else:
-        raw = _Bounded(path, file, None)
-    text = io.TextIOWrapper(io.BufferedReader(raw, 1 << 16), encoding="utf-8-sig", newline=None)
+        return _Bounded(path, gzip.GzipFile(fileobj=file), path.stat().st_size)
+    if head == b"\xfd7zXZ\0":
+        return _Bounded(path, _Xz(file), path.stat().st_size)
+    return _Bounded(path, file, None)
+
+
+def _lines(path: Path, stream: io.BufferedReader, doubts: list[str] | None) -> Iterator[str]:
+    text = io.TextIOWrapper(stream, encoding="utf-8-sig", newline=None)
     number, told = 0, False
     while line := text.readline(MOST_LINE + 1):
         number += 1
@@ -152,20 +196,41 @@ def _tell_break(path: Path, number: int, line: str, doubts: list[str] | None) ->
     )
 
 
-def write_text(path: Path, text: str) -> None:
-    """Write UTF-8; if the name ends in .gz, gzipped with the same bytes every time."""
-    data = text.encode()
-    if path.suffix == ".gz":
-        data = gzip.compress(data, compresslevel=6, mtime=0)
+def write_files(path: Path, files: Mapping[Path, str | bytes]) -> None:
+    """Write a trace: `path` and files next to it, or else files in `path`, a new or empty folder.
+
+    No file appears until all are written. Raises TraceError.
+    """
+    at = path
     try:
-        write_whole(path, data)
+        with tempfile.TemporaryDirectory(SCRATCH, ".", path.parent) as scratch:
+            staged = Path(scratch, "files")
+            staged.mkdir()
+            for at, content in files.items():
+                if at.parent != (path.parent if path in files else path):
+                    raise TraceError(path, None, "found a host whose name cannot be a file name; rename it")
+                check_place(at)
+                write_whole(staged / at.name, _packed(at, content))
+            if path in files:
+                for at in files:
+                    os.replace(staged / at.name, at)
+            else:
+                os.rename(staged, at := path)
     except OSError as error:
-        raise TraceError(path, None, f"cannot be written: {error.strerror}") from error
+        raise TraceError(at, None, f"cannot be written: {error.strerror}") from error
+
+
+def _packed(path: Path, content: str | bytes) -> bytes:
+    """Packed as the name says, with the same bytes every time."""
+    data = content.encode() if isinstance(content, str) else content
+    if path.suffix.lower() == ".gz":
+        return gzip.compress(data, compresslevel=6, mtime=0)
+    return lzma.compress(data, preset=3) if path.suffix.lower() == ".xz" else data
 
 
 def base_name(path: Path, *endings: str) -> str:
-    """The file's name without .gz and without the first of `endings` that fits, whatever its case."""
-    name = _without(path.name, ".gz")
+    """The file's name without .gz or .xz and without the first of `endings` that fits, whatever its case."""
+    name = _without(_without(path.name, ".gz"), ".xz")
     for ending in endings:
         if (rest := _without(name, ending)) != name:
             return rest
@@ -188,12 +253,12 @@ def companion(path: Path, ending: str, own: str) -> Path:
 
 
 def find_beside(path: Path, names: Sequence[str]) -> Path | None:
-    """The file next to a trace that has one of these names, packed (.gz) or not; None if there is none.
+    """The file next to a trace that has one of these names, packed (.gz, .xz) or not; None if there is none.
 
     An exact match comes first; without one, case is ignored, because archives come from systems that ignore it. Raises
     TraceError for several, which may differ.
     """
-    wanted = dict.fromkeys((*names, *(name + ".gz" for name in names)))
+    wanted = dict.fromkeys(name + packing for packing in ("", ".gz", ".xz") for name in names)
     for name in wanted:
         if os.path.islink(path.with_name(name)) and not os.path.exists(path.with_name(name)):
             raise TraceError(path, None, f"found {name} next to it, a link to nothing; restore its file, or remove it")

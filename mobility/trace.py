@@ -1,71 +1,103 @@
-"""Trace files by format: which formats exist, and which one a file's name indicates."""
+"""Reads and writes traces in any format of the registry."""
 
 from __future__ import annotations
 
 import os
+from collections.abc import Iterator, Mapping
 from pathlib import Path
-from types import ModuleType
 
-from mobility import bonnmotion, lookalikes, ns2
+from pydantic import ValidationError
+
+from mobility import detect, losses, trouble
+from mobility.formats.format import Format, Source, Target
+from mobility.formats.registry import FORMATS
+from mobility.formats.values import quoted
+from mobility.geo import Origin
 from mobility.movement import Movement
-from mobility.textfile import NotUnderstood, TraceError, companion
+from mobility.options import Options
+from mobility.textfile import NotUnderstood, TraceError, write_files
 
-# A format is a module with `read(path) -> Movement`, `write(movement, path)`, and ENDINGS, the ends of its files'
-# names.
-FORMATS: dict[str, ModuleType] = {"bonnmotion": bonnmotion, "ns2": ns2}
-OPTIONS = {"dimensions": ("bonnmotion", (2, 3)), "zero_speed": ("ns2", ("stop", "jump"))}  # of which reader, and values
-_ENDINGS: dict[str, str] = {ending: name for name, module in FORMATS.items() for ending in module.ENDINGS}
+STEP = 1.0  # s between written samples, by default
 
 
 def read(path: Path | str, format: str | None = None, **options: object) -> Movement:
-    """Read a trace; without `format`, its name decides. `options` go to the format's reader.
+    """Read a trace file, or a folder with a file per host. Without `format`, the content decides.
 
-    Raises TraceError ("file:line: ..."). If the file has another format that is known, the error names it.
+    options: the fields of `Options`; None counts as not given. What they leave open is in the result's `trouble`.
+    Raises TraceError ("file:line: ..."), also for an option that the format does not take.
     """
     path = Path(path)
-    chosen = _format(path, format)
+    chosen = _named(path, format or detect.format_of(path))
+    checked = _options(path, options)
+    for name, cure in misplaced(chosen.name, checked):
+        raise TraceError(path, None, f"found {name} for a trace in {chosen.name}; {cure}")
+    files, skipped = detect.members(path, chosen) if chosen.folder and os.path.isdir(path) else ([path], [])
+    source = Source(path, tuple(files), checked)
     try:
-        movement: Movement = FORMATS[chosen].read(path, **options)
-        return movement
+        movement = chosen.read(source)
     except NotUnderstood as error:
-        if found := lookalikes.of_file(path, chosen):
-            raise TraceError(path, error.line, f"looks like {found[0]}; {found[1]}") from None
+        if error.path in files and (found := detect.mistaken(error.path, chosen)):
+            raise TraceError(error.path, error.line, f"looks like {found[0]}; {found[1]}") from None
         raise
+    if skipped:
+        note = f"files that are not {chosen.name} are skipped ({len(skipped)}, the first: {quoted(skipped[0].name)})"
+        movement = movement.replace(notes=(*movement.notes, note))
+    if checked.origin:
+        movement = movement.replace(origin=Origin(*checked.origin))
+    return trouble.resolve(movement, chosen, source)
 
 
-def write(movement: Movement, path: Path | str, format: str | None = None) -> None:
-    """Write a trace, gzipped if its name ends in .gz. Raises TraceError if the format cannot express the movement."""
+def write(
+    movement: Movement,
+    path: Path | str,
+    format: str | None = None,
+    *,
+    step: float | None = None,
+    radius: float | None = None,
+) -> list[losses.Loss]:
+    """Write a trace and return what it loses. Without `format`, the name decides; .gz or .xz packs the file.
+
+    step: s between positions, for a format of samples. radius: the radio range in m, for a format of contacts.
+    Raises TraceError, and writes nothing, if the format cannot hold the movement.
+    """
     path = Path(path)
-    FORMATS[_format(path, format)].write(movement, path)
+    writable = [one for one in FORMATS.values() if one.write]
+    fitting = [_named(path, format)] if format else detect.by_name(path, writable)
+    if len(fitting) != 1:
+        raise TraceError(
+            path, None, f"the name does not indicate the format; give {detect.listed(fitting or writable)}"
+        )
+    [chosen] = fitting
+    if chosen.write is None:
+        raise TraceError(path, None, f"{chosen.name} can only be read; give {detect.listed(writable)}")
+    if step is not None and chosen.holds.motion not in ("samples", "steps"):
+        raise TraceError(path, None, f"found a step, but {chosen.name} is not sampled; leave it out")
+    target = Target(path, _options(path, {"step": step}).step or STEP)
+    fitted, lost = losses.fit(movement, chosen, target, radius)
+    write_files(path, chosen.write(fitted, target))
+    return lost
 
 
-def format_of(path: Path | str) -> str | None:
-    """The format that a file's name indicates (.movements, .ns_movements, .tcl, ...), or None."""
-    name = Path(path).name.lower().removesuffix(".gz")
-    return next((format for ending, format in _ENDINGS.items() if name.endswith(ending)), None)
+def misplaced(format: str, options: Options) -> Iterator[tuple[str, str]]:
+    """(name, what to do) for each given option that the format does not take."""
+    for name in options.given():
+        if not FORMATS[format].takes(name):
+            takers = ", ".join(one.name for one in FORMATS.values() if one.takes(name))
+            yield name, "leave it out" + (f"; it is for {takers}" if takers else "")
 
 
-def side_files(path: Path) -> list[Path]:
-    """The files next to a trace that a reader may take with it. Raises TraceError."""
-    names = (
-        companion(path, ".params", ".movements"),
-        companion(path, ".ns_params", ".ns_movements"),
-        ns2.activity_file(path),
-    )
-    return [name for name in names if name is not None and os.path.isfile(name)]
+def _named(path: Path, format: str) -> Format:
+    if format not in FORMATS:
+        raise TraceError(path, None, f"found format {quoted(format)}; give {detect.listed(FORMATS.values())}")
+    return FORMATS[format]
 
 
-def looks_like(path: Path | str) -> tuple[str, str] | None:
-    """(what a file seems to be, what to do with it) for a known format that its name does not indicate."""
-    return lookalikes.of_file(Path(path))
-
-
-def _format(path: Path, format: str | None) -> str:
-    chosen = format or format_of(path)
-    if chosen in FORMATS:
-        return chosen
-    known = " or ".join(f'"{name}"' for name in FORMATS)
-    if not format and (found := lookalikes.of_file(path)):
-        raise TraceError(path, None, f"looks like {found[0]}; {found[1]}")
-    said = f'found format "{format}"' if format else "the name does not indicate the format"
-    raise TraceError(path, None, f"{said}; give {known}")
+def _options(path: Path, options: Mapping[str, object]) -> Options:
+    try:
+        return Options.model_validate({name: value for name, value in options.items() if value is not None})
+    except ValidationError as error:
+        first = error.errors()[0]
+        name, cure = str(first["loc"][0]), first["msg"].replace("Input should", "it should")
+        if name not in Options.model_fields:
+            cure = f"the options are {', '.join(Options.model_fields)}"
+        raise TraceError(path, None, f"found {name} = {options[name]!r:.40}; {cure}") from None

@@ -42,10 +42,10 @@ def test_the_recipes_hold(tmp_path):
             continue
         with (tmp_path / name).open("a", encoding="utf-8") as file:
             file.write(f"\n\n{text}" if (tmp_path / name).stat().st_size else text)
-    formats = tmp_path / "mobility" / "trace.py"
-    source = formats.read_text(encoding="utf-8").replace("import bonnmotion,", "import places, bonnmotion,")
-    assert '"ns2": ns2}' in source
-    formats.write_text(source.replace('"ns2": ns2}', '"ns2": ns2, "places": places}'), encoding="utf-8")
+    formats = tmp_path / "mobility" / "formats" / "registry.py"
+    source = formats.read_text(encoding="utf-8").replace(" bonnmotion,", " places, bonnmotion,")
+    assert "ns2.FORMAT," in source
+    formats.write_text(source.replace("ns2.FORMAT,", "ns2.FORMAT, places.FORMAT,"), encoding="utf-8")
     # the copy's rooms, also where the launcher or a Spark of another test has set these for the checkout's
     own = {**{key: value for key, value in os.environ.items() if key != "PYTHONSAFEPATH"}, "PYTHONPATH": str(tmp_path)}
     written = subprocess.run(

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TypeVar
 import mobility
 from mobility import outside
 from mobility.models import Model, ParameterError
+from mobility.trace import misplaced
 from node.schema import config
 from node.schema.outside import PARTS
 from topologies import amount
@@ -177,14 +178,11 @@ def _trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
             f"{len(names)} hosts, but the trace has {len(trace)}",
             f"use at most {len(trace)}, or another trace",
         )
-    for key, (format, _) in mobility.OPTIONS.items():
-        value = getattr(motion, key)
-        if value != type(motion).model_fields[key].default and motion.format != format:
-            yield (
-                f"mobility.{key}",
-                f"{show(value)} for a trace in {motion.format}",
-                f"leave it out; it is for {format}",
-            )
+    for key, cure in misplaced(motion.format, motion):
+        yield f"mobility.{key}", f"{show(getattr(motion, key))} for a trace in {motion.format}", cure
+    for trouble in trace.trouble:
+        if not (trouble.option == "time_zero" and 0 < trouble.at <= motion.start):  # then `start` says where to begin
+            yield "mobility.trace", trouble.found, trouble.cure
     if scenario.hosts.names is not None and trace.names != [str(k) for k in range(len(trace))]:
         for name, own in zip(names, trace.names):
             if name != own and name in trace.names:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import mobility
-from mobility.trace import side_files
+from mobility.detect import by_name, side_files
 from topologies.inexact import Inexact
 from topologies.naming import Naming, NoHost
 from topologies.problems import HOST_LISTS, MOST_TOLD, key_text, line, one_line, show
@@ -82,14 +82,13 @@ def _hosts(path: Path, tables: Tables, read_trace: Callable[[dict[str, Any]], mo
     try:
         trace = read_trace(motion)
     except mobility.TraceError as error:
-        gone = error.problem.startswith("no such file")
-        return [f"{path}: mobility.trace: {error}{'; the path is relative to the scenario' if gone else ''}"]
+        return [_unreadable(path, error)]
     _name_hosts(hosts, trace, len(trace) if not given else hosts.get("count"))
     return []
 
 
 def _find_trace(path: Path, motion: Tables) -> str | None:
-    """The trace by its whole path, and its format by its name; the problem where that cannot be."""
+    """The trace by its whole path, and its format by its content; the problem where that cannot be."""
     named = motion["trace"]
     try:
         given = path.parent / named
@@ -101,26 +100,24 @@ def _find_trace(path: Path, motion: Tables) -> str | None:
         return line(path, "mobility.trace", show(motion["trace"]), "expected the name of a file")
     if "format" in motion:
         return None
-    motion["format"] = mobility.format_of(motion["trace"])
-    if motion["format"] is not None:
-        return None
-    motion["format"] = "bonnmotion"
-    if not Path(motion["trace"]).is_file():
+    motion["format"] = "bonnmotion"  # so that the schema does not report it as missing too
+    if not named or not os.path.exists(motion["trace"]) and not by_name(given, mobility.FORMATS.values()):
         return line(
             path,
             "mobility.trace",
             f"{show(named)}, which is not a file",
             "give the path of a trace, relative to the scenario",
         )
-    name = show(Path(motion["trace"]).name)
-    if seems := mobility.looks_like(motion["trace"]):
-        return line(path, "mobility.trace", f"{name}, which looks like {seems[0]}", seems[1])
-    return line(
-        path,
-        "mobility.trace",
-        f"{name}, whose name does not indicate its format",
-        f"add format = {' or '.join(map(show, mobility.FORMATS))}",
-    )
+    try:
+        motion["format"] = mobility.format_of(motion["trace"])
+    except mobility.TraceError as error:
+        return _unreadable(path, error)
+    return None
+
+
+def _unreadable(path: Path, error: mobility.TraceError) -> str:
+    gone = error.problem.startswith("no such file")
+    return f"{path}: mobility.trace: {error}{'; the path is relative to the scenario' if gone else ''}"
 
 
 def _name_hosts(hosts: Tables, trace: mobility.Movement, count: object) -> None:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
 
-from pydantic import AfterValidator, Discriminator, Field, Tag
+from pydantic import AfterValidator, Discriminator, Field, Tag, ValidationError
 from pydantic_core import PydanticCustomError
 
 import mobility
@@ -61,31 +62,25 @@ def _of_a_format(name: str) -> str:
     return name
 
 
-class Trace(Section):
-    trace: str = Field(min_length=1, description="the file, relative to the scenario's")
+class _TraceFile(Section):
+    trace: str = Field(min_length=1, description="the file or folder, relative to the scenario's")
     format: Annotated[str, AfterValidator(_of_a_format)] = Field(
-        description="format of the file (see [mobility.md](mobility.md)); by default recognized by its name"
+        description="format of the file (see [formats](formats/README.md)); by default recognized by its content"
     )
     start: NotNegative = Field(0.0, description="s: time in the trace at which the run begins")
-    dimensions: int | None = Field(
-        None,
-        ge=2,
-        le=3,
-        description="dimensions of a BonnMotion file that could be `t x y` or `t x y z`",
-    )
-    zero_speed: Literal["stop", "jump"] = Field(
-        "stop",
-        description="an ns-2 `setdest` of speed 0 stops the node (ns-2) or moves it there at once (CORE)",
-    )
 
 
-def reader_options(table: Mapping[str, object]) -> dict[str, object]:
-    """What of a table [mobility], which may not be in order, goes to the reader of its format, defaults left out."""
-    return {
-        key: table[key]
-        for key, (format, values) in mobility.OPTIONS.items()
-        if table.get("format") == format and table.get(key) in values and table[key] != Trace.model_fields[key].default
-    }
+class Trace(mobility.Options, _TraceFile):
+    """A trace and the options for reading it."""
+
+
+def reader_options(table: Mapping[str, Any]) -> dict[str, object]:
+    """The valid options in [mobility] that its format takes. The schema and the checks report the others."""
+    options: dict[str, object] = {}
+    for key in filter(mobility.FORMATS[table["format"]].takes, table):
+        with suppress(ValidationError):
+            options |= mobility.Options.model_validate({key: table[key]}).given()
+    return options
 
 
 def kind_of(table: object) -> str | None:

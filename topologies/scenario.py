@@ -120,6 +120,8 @@ class Scenario(Section):
             del tables["parts"]
         if trace is not None and isinstance(self.mobility, Trace | Outside):
             tables["mobility"] = {"trace": trace, "format": "bonnmotion", "start": 0.0}
+            if mobility.FORMATS[tables["mobility"]["format"]].takes("teleports"):
+                tables["mobility"]["teleports"] = "line"  # the copy is what hosts did, however fast
         if log is not None and self.workload.log is not None:
             tables["workload"]["log"] = log
         return tomli_w.dumps(tables)
@@ -199,13 +201,12 @@ def _trace_of(motion: Mapping[str, Any]) -> mobility.Movement:
     return _read_trace(motion["trace"], motion["format"], options, _stamp(motion["trace"]))
 
 
-def _stamp(trace: str) -> tuple[int, int] | None:
-    """What changes when the file does, so that a trace is read once and not served stale."""
+def _stamp(trace: str) -> tuple[object, ...] | None:
+    """What changes when one of its files does, so that a trace is read once and not served stale."""
     try:
-        status = Path(trace).stat()
-    except OSError:
+        return tuple((path, path.stat().st_mtime_ns, path.stat().st_size) for path in mobility.files_of(Path(trace)))
+    except (OSError, ValueError, mobility.TraceError):  # the reader reports it
         return None
-    return status.st_mtime_ns, status.st_size
 
 
 @lru_cache(maxsize=4)

@@ -25,8 +25,8 @@ from emulation.studies import engine, results, simulators
 from emulation.studies.folder import alone
 from emulation.studies.sweep import Report
 from mobility import outside
+from mobility.detect import files_of
 from mobility.stages import stage
-from mobility.trace import side_files
 from mobility.wholefile import check_place
 from topologies.file import names_of
 from topologies.problems import about, one_line, show
@@ -249,9 +249,10 @@ def _key(scenario: dict[str, Any]) -> str:
 
 @cache
 def _digest(trace: str, beside: bool = False) -> str:
-    """`beside`: with the files next to it, which say how it is read and when its hosts are present."""
+    """`beside`: with the side files that say how it is read, or all files of a folder."""
     if beside:
-        return "".join(_digest(str(path)) for path in (trace, *side_files(Path(trace))))
+        named = Path(trace).is_dir()  # the files of a folder name its hosts
+        return "".join((path.name if named else "") + _digest(str(path)) for path in files_of(Path(trace)))
     with open(trace, "rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
 

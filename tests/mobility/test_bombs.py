@@ -9,6 +9,7 @@ import lzma
 import subprocess
 import sys
 import zipfile
+import zlib
 from pathlib import Path
 
 import pytest
@@ -76,6 +77,15 @@ def test_ratio_and_length_are_bounds_of_what_is_packed_only(tmp_path, monkeypatc
     assert len(mobility.read(tmp_path / "x.movements")) == 5000
 
 
+def _greedy_xz(text: bytes) -> bytes:
+    """A valid file whose block header asks for a dictionary of 1 GiB."""
+    data = bytearray(lzma.compress(text, preset=0))
+    data[16] = 36
+    data[20:24] = zlib.crc32(data[12:20]).to_bytes(4, "little")
+    assert lzma.decompress(data) == text
+    return bytes(data)
+
+
 def _zip(text: bytes) -> bytes:
     file = io.BytesIO()
     with zipfile.ZipFile(file, "w") as archive:
@@ -87,7 +97,11 @@ def _zip(text: bytes) -> bytes:
     ("pack", "problem"),
     [
         (bz2.compress, "bzip2"),
-        (lzma.compress, "xz"),
+        (lzma.compress, None),
+        (lambda text: lzma.compress(text[:6]) + bytes(4) + lzma.compress(text[6:]), None),
+        (lambda text: lzma.compress(text)[:-9], "damaged xz"),
+        (_greedy_xz, "needs more than 80 MiB"),
+        (lambda text: lzma.compress(b"#" * MEGABYTE + b"\n", preset=0) * 1000, "more than 50 times its size"),
         (_zip, "zip"),
         (lambda text: text.decode().encode("utf-16"), "UTF-16"),
         (lambda text: b"\xef\xbb\xbf" + text, None),
@@ -109,6 +123,6 @@ def test_a_long_line_in_pieces_is_the_same(tmp_path, monkeypatch):
     numbers = " ".join(f"{t} {t % 7}.25 -{t % 5}e1" for t in range(3000))
     (tmp_path / "x.movements").write_text(numbers)
     whole = mobility.read(tmp_path / "x.movements").trajectories[0]
-    monkeypatch.setattr("mobility.bonnmotion._AT_ONCE", 100)
+    monkeypatch.setattr("mobility.formats.bonnmotion.movements._AT_ONCE", 100)
     parts = mobility.read(tmp_path / "x.movements").trajectories[0]
     assert (whole.times == parts.times).all() and (whole.points == parts.points).all()

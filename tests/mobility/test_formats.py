@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import gzip
-import re
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -12,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import mobility
-from mobility import TraceError, trace
+from mobility import TraceError
 
 coordinates = st.floats(-1e4, 1e4, allow_subnormal=False).map(lambda value: round(value, 6))
 
@@ -84,13 +82,10 @@ def test_gzip_is_the_same_every_time(tmp_path):
     assert (tmp_path / "a/x.movements.gz").read_bytes() == (tmp_path / "b/x.movements.gz").read_bytes()
 
 
-def test_ns2_cannot_say_absence_or_jumps(tmp_path):
+def test_absences_that_a_format_cannot_hold(tmp_path):
     here = mobility.Trajectory(np.zeros(1), np.zeros((1, 2)), [(0.0, 5.0)])
-    with pytest.raises(TraceError, match="absent at times, which ns-2 cannot express; use BonnMotion"):
-        mobility.write(mobility.Movement(["0"], [here], 9.0), tmp_path / "x.ns_movements")
-    jump = mobility.Trajectory(np.array([0.0, 1.0, 1.0]), np.array([[0.0, 0], [1, 0], [5, 5]]))
-    with pytest.raises(TraceError, match="jumps at 1 s"):
-        mobility.write(mobility.Movement(["0"], [jump], 9.0), tmp_path / "x.ns_movements")
+    [loss] = mobility.write(mobility.Movement(["0"], [here], 9.0), tmp_path / "x.ns_movements")
+    assert "absences of 1 of 1 hosts are lost" in str(loss)
     high = mobility.Trajectory(np.zeros(1), np.zeros((1, 3)), [(0.0, 5.0)])
     with pytest.raises(TraceError, match="absent hosts in 3D"):
         mobility.write(mobility.Movement(["0"], [high], 9.0), tmp_path / "x.movements")
@@ -131,6 +126,14 @@ def test_ns2_speed_zero_stops_and_a_leg_is_cut_short(tmp_path):
     assert track.position(6.5).tolist() == [4, 1]
     assert track.position(8.0).tolist() == [2, 2]
     assert track.times[-1] == 9.0
+
+
+@pytest.mark.parametrize(("order", "later"), [((0, 1), [50, 2]), ((1, 0), [50, 0])])
+def test_ns2_a_position_set_at_a_time_is_a_jump_that_ends_the_leg(tmp_path, order, later):
+    commands = "; ".join(("$n(0) set X_ 50", "$n(0) setdest 50 9 1")[k] for k in order)
+    (tmp_path / "x").write_text(f'$ns_ at 0 "$n(0) setdest 10 0 1"\n$ns_ at 4 "{commands}"\n')
+    [way] = mobility.read(tmp_path / "x").trajectories
+    assert [way.position(t).tolist() for t in (3.0, 4.0, 6.0)] == [[3, 0], [50, 0], later]
 
 
 def test_ns2_four_numbers_are_3d_where_z_is_placed(tmp_path):
@@ -211,8 +214,8 @@ def test_bonnmotion_params_declare_the_duration_even_of_a_gzipped_file(tmp_path)
         ),
         ("x.tcl", '$ns_ at $t "$node_(0) setdest 1 2 3"\n', ':1: found "$t"; expected a number'),
         ("x.tcl", "$node_(0) setdest 1 2 3\n", "`$ns_ at TIME"),
-        ("x.tcl", '$ns_ at 5 "$node_(0) set X_ 3"\n', ":1: found X_ set at a time"),
-        ("x.xyz", "0 1 2\n", 'the name does not indicate the format; give "bonnmotion" or "ns2"'),
+        ("x.tcl", '$ns_ at 5 "$node_(0) set X_ 3 4"\n', ":1: found X_ without exactly one number"),
+        ("x.xyz", "0 1 2\n", 'could be read in several ways; give format = "bonnmotion" or'),
     ],
 )
 def test_errors_name_file_line_finding_and_cure(tmp_path, name, text, problem):
@@ -240,8 +243,8 @@ def test_errors_of_files(tmp_path):
         mobility.read(tmp_path / "absent.movements")
     with pytest.raises(TraceError, match="cannot be read"):
         mobility.read(tmp_path, "bonnmotion")
-    with pytest.raises(TraceError, match='format "gpx"; give "bonnmotion" or "ns2"'):
-        mobility.read(tmp_path / "x.movements", "gpx")
+    with pytest.raises(TraceError, match='format "nonesuch"; give "bonnmotion" or'):
+        mobility.read(tmp_path / "x.movements", "nonesuch")
     (tmp_path / "d.movements").write_text("0 1 2\n")
     (tmp_path / "d.params").write_text("duration=long\n")
     with pytest.raises(TraceError, match=r"d\.params: found duration=long; expected a number of seconds"):
@@ -249,16 +252,3 @@ def test_errors_of_files(tmp_path):
     movement = mobility.random_waypoint(1, (1, 1), (1, 1), (0, 0), 1, 1)
     with pytest.raises(TraceError, match="cannot be written"):
         mobility.write(movement, tmp_path / "no" / "x.movements")
-
-
-def test_the_page_has_each_format_with_its_endings():
-    page = (Path(__file__).resolve().parents[2] / "docs" / "mobility.md").read_text(encoding="utf-8")
-    formats, endings = (
-        re.search(rf"^\| {row} \| (.*) \|$", page, re.MULTILINE).group(1).split(" | ")
-        for row in ("`format`", "recognized by its name")
-    )
-    told = {
-        name.strip("`"): set(re.findall(r"`(\.\w+)`", cell)) - {".gz"}
-        for name, cell in zip(formats, endings, strict=True)
-    }
-    assert told == {name: set(trace.FORMATS[name].ENDINGS) for name in told} and len(told) > 1

@@ -32,9 +32,9 @@ KNOWN = {
     "imn": ("CORE", "node n1 {\n    type router\n    iconcoords {100.0 200.0}\n}\n"),
     "one's contacts": ("The ONE's connectivity", "1.00 CONN 11 13 up\n29.00 CONN 8 9 down\n"),
     "dtnsim2": ("DTNSim2", "@1.00 c11 <-> c13 up\n@1.00 p1 <-> c11 up\n"),
-    "csv": ("CSV", "node,time,x,y\n0,0.0,43.0,781.4\n"),
+    "csv": ("CSV", "node,time,east,north\n0,0.0,43.0,781.4\n"),
     "csv, bare": ("CSV", "0;0.0;677.6;297.5\n0;74.0;235.9;56.2\n"),
-    "csv, quoted": ("CSV", '"node","time","x","y"\r\n"0","0.0","43.0","781.4"\r\n'),
+    "csv, quoted": ("CSV", '"node","time","east","north"\r\n"0","0.0","43.0","781.4"\r\n'),
     "fcd": ("SUMO's floating car", '<?xml version="1.0"?>\n<!-- long -->\n<fcd-export>\n<timestep time="0.00">\n'),
     "fcd, csv": ("SUMO's floating car", "timestep_time;vehicle_id;vehicle_x\n0.0;a;3.5\n"),
     "gpx": ("GPX", '<?xml version="1.0"?>\n<gpx version="1.0"><trk>\n'),
@@ -83,7 +83,7 @@ def test_a_table_is_known_by_all_of_it(tmp_path, row, told):
     ("format", "text", "cure"),
     [
         ("bonnmotion", "# x\n$node_(0) set X_ 4\n", 'format = "ns2"'),
-        (None, '$ns_ at 1 "$node_(0) setdest 1 2 3"\n', 'format = "ns2"'),
+        ("bonnmotion", '$ns_ at 1 "$node_(0) setdest 1 2 3"\n', 'format = "ns2"'),
         ("ns2", "0 1 2 10 11 2\n0 3 4 10 5 6\n", 'format = "bonnmotion"'),
     ],
 )

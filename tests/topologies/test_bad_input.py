@@ -501,14 +501,14 @@ def test_damaged_trace_names_its_line(tmp_path):
 def test_trace_of_unknown_format(tmp_path):
     (tmp_path / "t.dat").write_text("0 1 1\n")
     (problem,) = _with_trace(tmp_path, trace="t.dat")
-    assert problem.startswith(
-        'mobility.trace: found "t.dat", whose name does not indicate its format; add format = "bonnmotion" or "ns2"'
-    )
-    for missing in ("u.dat", "", "."):
+    assert 't.dat: could be read in several ways; give format = "bonnmotion" or' in problem
+    (problem,) = _with_trace(tmp_path, trace=".")
+    assert "found a folder whose format is not clear" in problem
+    for missing in ("u.trace", ""):
         (problem,) = _with_trace(tmp_path, trace=missing)
         assert problem.startswith(f'mobility.trace: found "{missing}", which is not a file; ')
-    (problem,) = _with_trace(tmp_path, rest='format = "gpx"')
-    assert problem.startswith('mobility.format: found "gpx"; expected "bonnmotion" or "ns2"')
+    (problem,) = _with_trace(tmp_path, rest='format = "nonesuch"')
+    assert problem.startswith('mobility.format: found "nonesuch"; expected "bonnmotion"')
 
 
 def test_a_trace_and_a_model_exclude_each_other(tmp_path):

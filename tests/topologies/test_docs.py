@@ -25,7 +25,7 @@ SECTIONS = {
     **{f"[mobility] with {name}": (model, {}) for name, model in MODELS.items()},
     "[mobility] with static": (motion.Static, {}),
     "[mobility] with outside": (motion.Outside, {}),
-    "[mobility] with a trace": (motion.Trace, {"format": "by the file's name"}),
+    "[mobility] with a trace": (motion.Trace, {"format": "by its content"}),
     "[radio] with unit_disk": (radio.UnitDiskRadio, {}),
     "[radio] with log_distance": (radio.LogDistanceRadio, {"data_sensitivity": "`sensitivity`"}),
     "[[radio.links]]": (radio.RadioLink, {}),

@@ -29,7 +29,10 @@ UNIX = "1353301460 10 10 1353301520 70 10\n1353301460 0 0 1353301520 0 0\n"
 
 
 def test_times_since_1970_are_said_with_what_shifts_them(tmp_path):
-    [note] = _told(tmp_path, "x.movements", UNIX)
+    for rest in ("", "start = 5"):
+        with pytest.raises(topologies.ScenarioError, match="1353301460 s instead of 0; use time_zero"):
+            _scenario(tmp_path, "x.movements", UNIX, rest)
+    [_, note] = _told(tmp_path, "x.movements", UNIX, 'time_zero = "file"')
     assert "no host moves in this run" in note and "use mobility.start = 1353301460 to begin there" in note
     moved = _scenario(tmp_path, "x.movements", UNIX, "start = 1353301460")
     assert topologies.notes(moved) == []
@@ -42,7 +45,7 @@ def test_times_since_1970_are_said_with_what_shifts_them(tmp_path):
         (
             "x.movements",
             "10 1 1 60 9 9\n",
-            "",
+            'time_zero = "file"',
             "it begins at 10 s, and until then no host moves; use mobility.start = 10",
         ),
         (
@@ -68,7 +71,7 @@ def test_times_since_1970_are_said_with_what_shifts_them(tmp_path):
             "",
             "1 of 3 hosts moves exactly like another host (the first: host 2, like host 0)",
         ),
-        ("x.movements", "0 1 1 10 1 9000 60 2 2\n", "", "moves at 900 m/s"),
+        ("x.movements", "0 1 1 10 1 9000 60 2 2\n", "max_speed = 1000", "moves at 900 m/s"),
         (
             "x.movements",
             "#2D\n0 0 0 1 80 0 2 80 70 9 20 60 20 30 60\n",
@@ -128,7 +131,7 @@ def test_names_that_hosts_cannot_have_are_said(tmp_path):
         ("x.tcl", FIRST, "dimensions = 3", "mobility.dimensions"),
         ("x.movements", "0 1 1 60 9 9\n", "dimensions = 4", "mobility.dimensions"),
         ("x.movements", "0 1 2 3 10 4 5 6 20 21 8 9\n", "", "dimensions = 2 or 3"),
-        ("x.dat", "1.00 CONN 11 13 up\n", "", 'found "x.dat", which looks like The ONE'),
+        ("x.dat", "1.00 CONN 11 13 up\n", "", "x.dat: looks like The ONE"),
     ],
 )
 def test_options_and_formats_that_do_not_fit_are_refused(tmp_path, name, text, rest, found):

@@ -6,7 +6,7 @@ a new node wherever t decreases; status 2 = leaves, 1 = is back, 0 = no change.
 
 Any table of numbers could be such a file. So an ambiguous file is refused until the scenario says which
 reading is right, and a file that looks like another format is refused unless .params give the right number of
-nodes. Remaining doubts become notes (mobility/doubts.py).
+nodes. Remaining doubts become notes (doubts.py).
 """
 
 from __future__ import annotations
@@ -20,9 +20,13 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility import comments, doubts, lookalikes, marks
-from mobility.area import outside
+from mobility.formats import lookalikes, marks
+from mobility.formats.area import outside
+from mobility.formats.bonnmotion import comments, doubts
+from mobility.formats.format import Files, Target
+from mobility.formats.values import is_number
 from mobility.movement import Movement
+from mobility.options import Options
 from mobility.textfile import (
     FARTHEST,
     MOST_NODES,
@@ -31,12 +35,10 @@ from mobility.textfile import (
     base_name,
     companion,
     read_lines,
-    write_text,
 )
 from mobility.trajectory import Trajectory
 
 LEAVES, RETURNS = 2.0, 1.0
-ENDINGS = (".movements",)
 _NOTHING = np.empty(0)
 _AT_ONCE = 1 << 20  # characters of a line that are split at once; more would take memory with their words
 _DIMENSIONS = re.compile(r"\s*#\s*([23])\s*D\b", re.IGNORECASE)
@@ -79,12 +81,9 @@ class _Parameters:
     doubts: tuple[str, ...] = ()  # sentences about lines that say nothing
 
 
-def read(path: Path, dimensions: int | None = None) -> Movement:
-    """Nodes are named by their line's number among nodes, from "0". Raises TraceError.
-
-    dimensions: 2 or 3, for a file that does not say which and may be read as either.
-    """
-    lines = _take(path)
+def read(path: Path, options: Options) -> Movement:
+    """Nodes are named by their line's number among nodes, from "0". Raises TraceError."""
+    lines, dimensions = _take(path), options.dimensions
     parameters = _parameters(path)
     told = _told_dimensions(path, lines, parameters, dimensions)
     notes = [*lines.doubts, *lines.asides[:3], *lines.misnamed]
@@ -108,7 +107,8 @@ def read(path: Path, dimensions: int | None = None) -> Movement:
         )
     last = max(t.times[-1] for t in trajectories)
     notes += [*marks.nowhere(trajectories), *marks.places(trajectories), *marks.clock(trajectories)]
-    notes += _partial(trajectories, last if parameters.duration is None else -math.inf)
+    if options.absent != "down":
+        notes += _partial(trajectories, last if parameters.duration is None else -math.inf)
     notes += _beside(trajectories, parameters)
     names = [str(k) for k in range(len(trajectories))]
     if parameters.duration is None:
@@ -260,7 +260,7 @@ def _take(path: Path) -> _Lines:
         if line.lstrip().startswith("#"):
             _take_comment(lines, number, line)
             continue
-        if not lines.rows and len(line) < 64 and len(line.split(None, 1)) == 1 and _is_number(line.strip()):
+        if not lines.rows and len(line) < 64 and len(line.split(None, 1)) == 1 and is_number(line.strip()):
             value = float(line.strip())
             if abs(value) <= FARTHEST:  # nor nan; else as below, which tells it
                 lines.singles.append(value)
@@ -298,7 +298,7 @@ def _take_comment(lines: _Lines, number: int, line: str) -> None:
             "numbered by their lines, from 0"
         )
     # a head may have a date, a size
-    elif len(words := line[:4096].strip("# \t").split()) > (2 if lines.rows else 5) and all(map(_is_number, words)):
+    elif len(words := line[:4096].strip("# \t").split()) > (2 if lines.rows else 5) and all(map(is_number, words)):
         lines.off.append(number)
     elif match := _SAYING.match(line):
         lines.asides.append(
@@ -405,18 +405,10 @@ def _wrong_word(line: str) -> str:
     A name may lead to a file that is no trace and nobody's business.
     """
     words = line[:4096].split()
-    wrong = [word for word in words if not _is_number(word)]
+    wrong = [word for word in words if not is_number(word)]
     if not wrong:
         return "a character that is not ASCII"
     return f'"{wrong[0][:40]}"' if 2 * len(wrong) < len(words) else "words"
-
-
-def _is_number(word: str) -> bool:
-    try:
-        float(word)
-    except ValueError:
-        return False
-    return word.isascii() and "_" not in word
 
 
 def _disaster_area(path: Path, lines: _Lines, parameters: _Parameters) -> list[np.ndarray]:
@@ -522,13 +514,13 @@ def _parameters(path: Path) -> _Parameters:
 
 def _side(text: str | None) -> float | None:
     """A side of the area; only compared with, so what is no number says nothing."""
-    return float(text) if text is not None and _is_number(text) and 0 < float(text) <= FARTHEST else None
+    return float(text) if text is not None and is_number(text) and 0 < float(text) <= FARTHEST else None
 
 
 def _declared_duration(beside: Path, text: str | None) -> float | None:
     if text is None:
         return None
-    if not _is_number(text) or not 0 <= float(text) <= FARTHEST:
+    if not is_number(text) or not 0 <= float(text) <= FARTHEST:
         raise TraceError(beside, None, f"found duration={text[:40]}; expected a number of seconds")
     return float(text)
 
@@ -550,12 +542,13 @@ def _declared_dimensions(beside: Path, text: str | None) -> int | None:
     return int(match[1])
 
 
-def write(movement: Movement, path: Path) -> None:
-    """Write the trace and, next to it, its .params; names are lost, because the format has none.
+def write(movement: Movement, target: Target) -> Files:
+    """The trace and its .params.
 
     A movement with absent hosts is written in the DisasterArea dialect, the only one that can
     express absence. Numbers read back exactly. Raises TraceError for absent hosts in 3D.
     """
+    path = target.path
     absent = not all(t.always_present for t in movement.trajectories)
     if absent and movement.dimensions == 3:
         raise TraceError(
@@ -564,9 +557,9 @@ def write(movement: Movement, path: Path) -> None:
     lines = ["#3D"] if movement.dimensions == 3 else []
     for trajectory in movement.trajectories:
         lines += _status_lines(trajectory, movement.duration) if absent else [_line(trajectory, movement.dimensions)]
-    write_text(path, "\n".join(lines) + "\n")
     parameters = [f"nn={len(movement)}", f"duration={movement.duration!r}", f"J={movement.dimensions}D"]
-    write_text(path.with_name(base_name(path, ".movements") + ".params"), "\n".join(parameters) + "\n")
+    beside = path.with_name(base_name(path, ".movements") + ".params")
+    return {path: "\n".join(lines) + "\n", beside: "\n".join(parameters) + "\n"}
 
 
 def _line(trajectory: Trajectory, dimensions: int) -> str:

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from mobility import tcl
-from mobility.area import outside
+from mobility.formats.area import outside
+from mobility.formats.ns2 import tcl
 from mobility.textfile import TraceError, companion, read_lines
 
 _SET = re.compile(r'set\s+(?:(?:\w+\((\w+)\))|(\w+))\s+(?:"([^"]*)"|\{([^{}]*)\}|(\S+))')

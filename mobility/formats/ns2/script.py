@@ -5,7 +5,7 @@
 
 A leg begins at its time, wherever the node then is, and the node stays where it arrives. A later setdest
 replaces an unfinished leg; of two at one instant, the later line applies; speed 0 stops the node. Each line is
-understood, known not to be movement, or refused (mobility/tcl.py). Duration and area are not in the file:
+understood, known not to be movement, or refused (tcl.py). Duration and area are not in the file:
 BonnMotion's NSFile puts them into a .ns_params file next to it, CORE puts the duration into a comment, and SUMO
 says in an activity file when each car is present.
 """
@@ -22,8 +22,9 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility import nsdoubts, nsparams, tcl
-from mobility.area import outside
+from mobility.formats.area import outside
+from mobility.formats.format import Source
+from mobility.formats.ns2 import nsdoubts, nsparams, tcl
 from mobility.movement import Movement
 from mobility.textfile import (
     FARTHEST,
@@ -33,12 +34,9 @@ from mobility.textfile import (
     base_name,
     find_beside,
     read_lines,
-    write_text,
 )
 from mobility.trajectory import Trajectory
 
-ENDINGS = (".ns_movements", ".ns2", ".tcl", ".scen", ".setdest")
-_AXES = ("X_", "Y_", "Z_")
 _MOBILITY = re.compile("mobility", re.IGNORECASE)  # in the name of SUMO's file of movement
 # the header that setdest and CORE write; CORE's has a time
 _HEADER = re.compile(r"\s*#\s*nodes:\s*(\d{1,9})\s*(?:$|,)(?:.*?\bmax time:\s*([^,\s]+))?", re.IGNORECASE)
@@ -47,6 +45,7 @@ _STATUS = (0, 1, 2)  # DisasterArea's
 _FEW, _HASTY = 3, 0.01  # legs; share of the time between two: nobody waits a hundred times as long as it moves
 _GOES_ON = "a comment that continues after a backslash, as in Tcl"
 _MOST_COUNTS = 3  # wrong numbers of nodes that are reported
+_ROUNDING = 1e-9  # s by which an arrival computed from a speed may be late
 _APART = 0.01  # m; a setdest of speed 0 to a place farther away would have moved the node
 
 
@@ -56,6 +55,8 @@ class _Node:
     line: int  # where
     place: list[float | None] = field(default_factory=lambda: [None, None, None])
     legs: list[tuple[float, tuple[float, ...], int]] = field(default_factory=list)  # time, numbers, line
+    # scheduled `set X_`: how many legs are written before it, time, (axis, value), line
+    sets: list[tuple[int, float, tuple[float, ...], int]] = field(default_factory=list)
 
     @property
     def origin(self) -> tuple[float, ...]:
@@ -82,18 +83,21 @@ class _Script:
     left: list[float] = field(default_factory=list)  # m to go of each leg that is replaced before its end
 
 
-def read(path: Path, zero_speed: str = "stop") -> Movement:
+def read(source: Source) -> Movement:
     """Nodes are named by their ids as written, in numerical order. Raises TraceError.
 
-    Without a declared duration, the movement ends with its last leg. zero_speed: whether a setdest of
-    speed 0 makes the node "stop" (ns-2) or "jump" to the place (CORE).
+    Without a declared duration, the movement ends with its last leg.
     """
+    path, zero_speed = source.path, source.options.zero_speed
     script = _read(path)
     if not script.nodes:
         raise NotUnderstood(path, None, "found no node; expected lines like `$node_(0) set X_ 83.4`")
     nodes = script.nodes
     flat = not any(
-        node.origin[2] or (script.high and any(len(leg[1]) == 4 for leg in node.legs)) for node in nodes.values()
+        node.origin[2]
+        or (script.high and any(len(leg[1]) == 4 for leg in node.legs))
+        or any(axis == 2 and value for _, _, (axis, value), _ in node.sets)
+        for node in nodes.values()
     )
     names = sorted(nodes, key=lambda name: (0, int(name), name) if name.isdecimal() else (1, 0, name))
     lives, activity = _activity(path, script)
@@ -108,6 +112,7 @@ def read(path: Path, zero_speed: str = "stop") -> Movement:
     legs = {name: nodes[name].legs for name in names}
     notes = [
         *script.doubts,
+        *(() if source.options.unplaced else _defaulted(script)),
         *_remarks(script, zero_speed, last),
         *nsdoubts.order(legs),
         *nsdoubts.unfinished(script.left, sum(map(len, legs.values()))),
@@ -117,7 +122,9 @@ def read(path: Path, zero_speed: str = "stop") -> Movement:
         *beside.notes(low, high),
         *_beyond(script, beside),
     ]
-    return Movement(names, trajectories, duration, notes, lasts)
+    return Movement(
+        names, trajectories, duration, notes, lasts, unplaced=[*_without_place(script), *_only_made(script)]
+    )
 
 
 def _read(path: Path) -> _Script:
@@ -138,6 +145,10 @@ def _read(path: Path) -> _Script:
         for said in tcl.understand(path, number, line):
             _take(path, number, said, script)
     _refuse_heights(path, script)
+    for node in script.nodes.values():  # a position that is set by time 0 is a starting position
+        for _, time, (axis, value), _ in sorted(node.sets, key=lambda one: one[1]):
+            if time <= 0 and node.place[int(axis)] is None:
+                node.place[int(axis)] = value
     return script
 
 
@@ -162,9 +173,12 @@ def _take(path: Path, number: int, said: tcl.Said, script: _Script) -> None:
         _node(path, number, said.node, script).legs.append((said.time, said.numbers, number))
     elif isinstance(said, tcl.Place):
         node = _node(path, number, said.node, script)
-        if node.place[said.axis] not in (None, said.value):
-            script.twice.append(said.node)
-        node.place[said.axis] = said.value
+        if said.time is None:
+            if node.place[said.axis] not in (None, said.value):
+                script.twice.append(said.node)
+            node.place[said.axis] = said.value
+        else:
+            node.sets.append((len(node.legs), said.time, (said.axis, said.value), number))
         script.high |= said.axis == 2
     elif isinstance(said, tcl.Switch):
         script.switches.append((_name(said.node), said.time, said.on, number))
@@ -258,11 +272,36 @@ def _activity_for(found: re.Match[str]) -> str:
     return "".join(new.upper() if old.isupper() else new for old, new in zip(found[0], "activity"))
 
 
+def _without_place(script: _Script) -> list[str]:
+    return [name for name, node in script.nodes.items() if None in node.place[:2]]
+
+
+def _only_made(script: _Script) -> dict[str, int]:
+    """Nodes that are created but neither placed nor moved, with their lines."""
+    written, found = {node.word for node in script.nodes.values()}, {}
+    for word, line in script.made.items():
+        if word not in written:
+            name = _name(match[2] or match[3]) if (match := tcl.NODE.fullmatch(word)) else word[:64]
+            found[word if name in script.nodes else name] = line
+    return found
+
+
+def _defaulted(script: _Script) -> Iterator[str]:
+    """What happens to nodes without a position until the option `unplaced` decides."""
+    if unplaced := _without_place(script):
+        yield f"{_some(unplaced)} without X_ or Y_: 0 is used, as in ns-2"
+    if made := _only_made(script):
+        yield (
+            f"{_some(list(made))} made (line {min(made.values())}) but neither placed nor moved: not used "
+            "as a host, while ns-2 puts such a node at 0, 0; place it if it should take part"
+        )
+
+
 def _remarks(script: _Script, zero_speed: str, last: float) -> list[str]:
     """What was assumed, and what was passed over."""
     notes, nodes = [], script.nodes
-    if unplaced := [name for name, node in nodes.items() if None in node.place[:2]]:
-        notes.append(f"{_some(unplaced)} without X_ or Y_: 0 is used, as in ns-2")
+    if jumping := [name for name, node in nodes.items() if any(time > 0 for _, time, _, _ in node.sets)]:
+        notes.append(f"{_some(jumping)} with a position set at a time: the node jumps there, and its current leg ends")
     if script.twice:
         notes.append(
             f"{_some(list(dict.fromkeys(script.twice)))} placed a second time before the start: the later line applies"
@@ -328,19 +367,11 @@ def _setdest_remarks(script: _Script) -> list[str]:
 def _missing(script: _Script, last: float) -> Iterator[str]:
     """What a file says about hosts and time but does not contain."""
     there = len(script.nodes)
-    written = {node.word for node in script.nodes.values()}
-    if unplaced := [word for word in script.made if word not in written]:
-        named = [_name(match[2] or match[3]) if (match := tcl.NODE.fullmatch(word)) else word for word in unplaced]
-        shown = [word if name in script.nodes else name for name, word in zip(named, unplaced)]
-        yield (
-            f"{_some(shown)} made (line {script.made[unplaced[0]]}) but neither placed nor moved: not used "
-            "as a host, while ns-2 puts such a node at 0, 0; place it if it should take part"
-        )
     for said, count in [item for item in script.counts.items() if item[1] != there][:_MOST_COUNTS]:
         yield f"{said} says {count} nodes, but the file has {there}: those take part"
     if script.header and script.header[0] != there:
         yield f"the header says {script.header[0]} nodes, but the file has {there}: those take part"
-    if script.header and script.header[1] is not None and script.header[1] < last:
+    if script.header and script.header[1] is not None and script.header[1] < last - _ROUNDING:
         yield f"the header says {script.header[1]:g} s, but the last leg ends at {last:g} s: the trace lasts until then"
 
 
@@ -423,7 +454,7 @@ def _drive(
 ) -> Trajectory:
     """Carry out a node's legs in order of time; sorting is stable, so the later line comes last."""
     place = node.origin
-    legs = sorted(node.legs, key=lambda leg: leg[0])
+    legs = sorted(_commands(node), key=lambda leg: leg[0])
     times, points = [legs[0][0] if legs and legs[0][0] < 0 else 0.0], [place]
     origin, left, target, arrival = place, times[0], place, times[0]
     for time, numbers, line in legs:
@@ -437,6 +468,13 @@ def _drive(
             script.left.append(math.dist(place, target))
         _reach(times, points, min(arrival, time), place)
         _reach(times, points, time, place)
+        if len(numbers) == 2:
+            place = tuple(numbers[1] if axis == numbers[0] else value for axis, value in enumerate(place))
+            if len(times) > 1 and times[-2] == time:  # X_ and Y_ at one time are one jump
+                del times[-1], points[-1]
+            _reach(times, points, time, place)
+            origin, left, target, arrival = place, time, place, time
+            continue
         target, speed = _leg(numbers, place, script.high)
         if speed < 0:
             raise TraceError(path, line, f"found speed {speed:g}; expected 0 m/s (stop) or more")
@@ -453,6 +491,16 @@ def _drive(
         _reach(times, points, arrival, target)
     alive = () if lives is None else (np.array(lives).reshape(-1, 2),)
     return Trajectory(np.array(times), np.array(points)[:, :dimensions], *alive)
+
+
+def _commands(node: _Node) -> Iterator[tuple[float, tuple[float, ...], int]]:
+    """Legs and scheduled positions, in the order of the file."""
+    done = 0
+    for before, time, numbers, line in node.sets:
+        yield from node.legs[done:before]
+        yield time, numbers, line
+        done = before
+    yield from node.legs[done:]
 
 
 def _reach(times: list[float], points: list[tuple[float, ...]], time: float, place: tuple[float, ...]) -> None:
@@ -482,41 +530,6 @@ def _duration(path: Path, script: _Script, beside: nsparams.Parameters, last: fl
     if beside.duration is not None:
         return beside.duration, f"from {beside.path.name}"
     more = f"a line `set val(duration) SECONDS` in {beside.path.name} next to it declares more"
-    if script.header and script.header[1] is not None and script.header[1] >= last:
+    if script.header and script.header[1] is not None and script.header[1] >= last - _ROUNDING:
         return script.header[1], f"from max time in its header; {more}"
     return last, f"from its last leg; {more}"
-
-
-def write(movement: Movement, path: Path) -> None:
-    """Write the trace and, next to it, its .ns_params.
-
-    Node ids are the hosts' names if all of them are numbers, else 0, 1, .. Raises TraceError for
-    what the format cannot express: absent hosts and jumps. Positions read back within rounding,
-    because the format has speeds, not arrival times.
-    """
-    plain = all(name.isdecimal() and str(int(name)) == name for name in movement.names)
-    lines = []
-    for host, (name, trajectory) in enumerate(zip(movement.names, movement.trajectories)):
-        if not trajectory.always_present:
-            raise TraceError(path, None, f"host {name} is absent at times, which ns-2 cannot express; use BonnMotion")
-        node = f"$node_({name if plain else host})"
-        lines += _node_lines(path, name, node, trajectory, movement.dimensions)
-    write_text(path, "\n".join(lines) + "\n")
-    beside = path.with_name(base_name(path, ".ns_movements") + ".ns_params")
-    write_text(beside, f"set val(nn) {len(movement)}\nset val(duration) {movement.duration!r}\n")
-
-
-def _node_lines(path: Path, name: str, node: str, trajectory: Trajectory, dimensions: int) -> list[str]:
-    times, points = trajectory.times.tolist(), trajectory.points.tolist()
-    if dimensions == 3:
-        points = [(*point, 0.0)[:3] for point in points]
-    lines = [f"{node} set {axis} {value!r}" for axis, value in zip(_AXES, points[0])]
-    for t, until, origin, target in zip(times, times[1:], points, points[1:]):
-        if origin == target:
-            continue
-        if until == t:
-            raise TraceError(path, None, f"host {name} jumps at {t:g} s, which ns-2 cannot express; use BonnMotion")
-        speed = math.dist(origin, target) / (until - t)
-        where = " ".join(map(repr, target))
-        lines.append(f'$ns_ at {t!r} "{node} setdest {where} {speed!r}"')
-    return lines

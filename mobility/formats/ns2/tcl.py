@@ -83,11 +83,12 @@ _NO_MOVEMENT = tuple(
 
 @dataclass(slots=True)
 class Place:
-    """`$node_(3) set X_ 83.4`; axis 0, 1 or 2."""
+    """`$node_(3) set X_ 83.4`; axis 0, 1 or 2. It has a time if it is scheduled with `$ns_ at`."""
 
     node: str
     axis: int
     value: float
+    time: float | None = None
 
 
 @dataclass(slots=True)
@@ -233,13 +234,11 @@ def _other(path: Path, number: int, command: str) -> Said:
     if len(verbs) >= 3 and verbs[1] == "set" and verbs[2] in ("X_", "Y_", "Z_"):
         if len(verbs) == 3:
             raise TraceError(path, number, f"found {verbs[2]} without a number; expected `set {verbs[2]} 83.4`")
-        if timed:
-            raise TraceError(
-                path, number, f"found {verbs[2]} set at a time; use setdest to move a node after the start"
-            )
         if len(verbs) != 4:
             raise TraceError(path, number, f"found {verbs[2]} without exactly one number; {PLAIN}")
-        return _place(path, number, verbs[0], verbs[2][0], verbs[3])
+        place = _place(path, number, verbs[0], verbs[2][0], verbs[3])
+        place.time = as_number(path, number, words[2]) if timed else None
+        return place
     if "$" in command or "[" in command:
         raise NotUnderstood(path, number, f"found a Tcl command that may or may not move nodes; {PLAIN}")
     raise NotUnderstood(path, number, f"found neither movement nor a known ns-2 command; {PLAIN}")

@@ -14,9 +14,10 @@ from mobility.textfile import TraceError, read_lines
 
 ENOUGH = 40  # lines that say something, from the begin of a file
 _WIDEST = 4096  # characters of a line that are looked at
-_BONNMOTION = "convert it to BonnMotion: one line of `t x y t x y ...` per node, in s and m"
+_CONVERT = "convert it to CSV with the columns time, node, x and y, in s and m"
+_TABLE = 'give format = "csv" and name its columns, such as columns = "node,time,x,y"'
 _CONTACTS = "contacts are not supported yet; give movement, as BonnMotion or ns-2"
-_DEGREES = f"degrees are not supported yet: project them to meters and {_BONNMOTION}"
+_DEGREES = "convert it to CSV with the columns time, node, lat and lon"
 _N = r"[-+]?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 
 # A file whose text holds this ..: what it is, and what to do. The first that fits is told.
@@ -33,11 +34,11 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
     ),
     (r"<gpx\b", "GPX, a GPS track", _DEGREES),
     (r"<kml\b|<gx:Track", "KML, a GPS track", _DEGREES),
-    (r"<wiseml|<timestamp>|<snapshot\b", "WiseML or Shawn's snapshots", _BONNMOTION),
+    (r"<wiseml|<timestamp>|<snapshot\b", "WiseML or Shawn's snapshots", _CONVERT),
     (
         r"<simulation|<position_change>|<mobility>",
         "ANSim's XML",
-        f"export it from BonnMotion again, without SPPXml, or {_BONNMOTION}",
+        f"export it from BonnMotion again, without SPPXml, or {_CONVERT}",
     ),
     (
         r"<xmlns:xsi|<waypoint\b|<create\b",
@@ -49,7 +50,7 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
     (
         r"\A\s*(MULTI)?(LINESTRING|POINT|POLYGON)\b",
         "WKT, a map such as The ONE's",
-        f"a map has no times; {_BONNMOTION}",
+        f"a map has no times; {_CONVERT}",
     ),
     (
         r"(?m)^node n\d+ \{",
@@ -63,21 +64,20 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
         "run sumo with --fcd-output FILE.xml, then convert that to ns-2 with traceExporter.py --ns2mobility-output",
     ),
     (rf"^{_N}\s+nem:\d+\s", "EMANE's event log (EEL)", _DEGREES),
-    (rf"^now=\+?{_N}ns node=\d+ pos=", "ns-3's ascii mobility trace", _BONNMOTION),
-    (rf"^\d+\s+{_N}S?\s+\({_N},", "GloMoSim's or QualNet's mobility", _BONNMOTION),
+    (rf"^now=\+?{_N}ns node=\d+ pos=", "ns-3's ascii mobility trace", _CONVERT),
+    (rf"^\d+\s+{_N}S?\s+\({_N},", "GloMoSim's or QualNet's mobility", _CONVERT),
     (rf"^{_N}\s+CONN\s+\S+\s+\S+\s+(up|down)\b", "The ONE's connectivity trace (contacts)", _CONTACTS),
     (rf"^@{_N}\s+\S+\s+<->\s+\S+\s+(up|down)\b", "DTNSim2's connectivity trace (contacts)", _CONTACTS),
-    (rf"^\S+\t\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d\t{_N}\t", "SUMO's gpsdat", _BONNMOTION),
+    (rf"^\S+\t\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d\t{_N}\t", "SUMO's gpsdat", _CONVERT),
     (r"^#X\s[^\n]*\n#Y\s", "BonnMotion's interval format", "use the .movements file that it was made from"),
     (
         r"(?i)^\W{0,2}(no|id|name|lat|lon|latitude|longitude|time|timestamp|date|node|node_?id|user|device|x|y)\W{0,2}"
         r"[,;\t|][^\n]*[,;\t|]?",
         "CSV with a header",
-        _BONNMOTION,
+        _TABLE,
     ),
-    (r'^\s*[\[{]\s*("|\{|\[|$)', "JSON", _BONNMOTION),
-    (r"^\s*<(\?xml|!DOCTYPE|!--|\w)", "other XML", _BONNMOTION),
-    (r'(?m)^\s*(\$\w+\([^)]*\)\s+set\s+[XYZ]_\s|\$\w+\s+at\s+\S+\s+["{])', "an ns-2 file", 'give format = "ns2"'),
+    (r'^\s*[\[{]\s*("|\{|\[|$)', "JSON", _CONVERT),
+    (r"^\s*<(\?xml|!DOCTYPE|!--|\w)", "other XML", _CONVERT),
 )
 
 
@@ -91,7 +91,7 @@ def told(lines: Iterable[str], own: str) -> tuple[str, str] | None:
             break
     text = "\n".join(head)
     for sign, name, cure in _SIGNS:
-        if re.search(sign, text) and not (own == "ns2" and cure.endswith('"ns2"')):
+        if re.search(sign, text):
             return name, cure
     return _table([line for line in head if not line.lstrip().startswith("#")], own)
 
@@ -101,7 +101,7 @@ def _table(rows: Sequence[str], own: str) -> tuple[str, str] | None:
     if not rows:
         return None
     if all(re.fullmatch(rf"\s*\S+?\s*([,;|]\s*{_N}\s*){{2,}}", row) for row in rows):
-        return "CSV, a table with separators", _BONNMOTION
+        return "CSV, a table with separators", _TABLE
     words = [row.split() for row in rows]
     widths = {len(row) for row in words}
     if (
@@ -111,7 +111,7 @@ def _table(rows: Sequence[str], own: str) -> tuple[str, str] | None:
     ):
         return "SocioPatterns' contacts, `t i j Ci Cj`", _CONTACTS
     if len(words) > 1 and len(words[0]) in (6, 8) and {len(row) for row in words[1:]} <= {4, len(words[0]) // 2 + 1}:
-        return "The ONE's external movement (a header of bounds, then `t id x y`)", _BONNMOTION
+        return "The ONE's external movement (a header of bounds, then `t id x y`)", _CONVERT
     if own == "ns2" and re.match(rf"\s*({_N}\s+){{2,}}{_N}\s*$", rows[0]) and len(words[0]) % 3 == 0:
         found = columns(words)
         return found or ("a table of numbers, perhaps BonnMotion", 'give format = "bonnmotion" if it is')
@@ -142,9 +142,9 @@ def columns(words: Sequence[Sequence[str]], begins: Collection[float] = ()) -> t
     if width == 5 and all(whole) and several:
         return "contacts, such as SocioPatterns' `t i j Ci Cj`", _CONTACTS
     if width in (4, 5) and several and (whole[0] or whole[1]):
-        return "a table with one place per line, such as `node time x y` or `time node x y`", _BONNMOTION
+        return "a table with one place per line, such as `node time x y` or `time node x y`", _TABLE
     if width == 2:
-        return "two numbers per line, such as places without times", _BONNMOTION
+        return "two numbers per line, such as places without times", _CONVERT
     if width == 3 and several and not steady:
         if all(whole) and all(row[1] >= 0 and row[2] >= 0 and row[1] != row[2] for row in table):
             return "contacts `t i j` (SocioPatterns), or one node's track, `t x y` per line", (
@@ -152,7 +152,7 @@ def columns(words: Sequence[Sequence[str]], begins: Collection[float] = ()) -> t
             )
         return "one node's track, `t x y` per line", "join its lines into one, which is one node of a BonnMotion file"
     if len(table) > 2 and not steady and 1 < width <= 12:
-        return "a table whose lines have equal length and begin with different numbers", _BONNMOTION
+        return "a table whose lines have equal length and begin with different numbers", _TABLE
     return None
 
 

@@ -9,7 +9,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from mobility import marks
+from mobility.formats import marks
 from mobility.trajectory import Trajectory
 
 _FEW = 3  # legs, from which on something is said of all of them

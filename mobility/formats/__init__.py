@@ -1,0 +1,1 @@
+"""Trace formats, one module or package each, and what they share. `registry` lists them."""

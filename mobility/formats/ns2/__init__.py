@@ -1,0 +1,42 @@
+"""ns-2's `setdest` files, and the subset that CORE plays: docs/formats/ns2.md and docs/formats/scen.md."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from functools import partial
+
+from mobility.formats.format import Format, Head, Holds, Match
+from mobility.formats.ns2 import script, writer
+from mobility.textfile import companion
+
+_COMMAND = re.compile(r'(?m)^[ \t]*\$\w+(?:(?:\(\S{1,64}\))?\s+set\s+[XYZ]_\s|\s+at\s+\S+\s+["{])')
+_CORE = re.compile(r"(?m)^# *nodes: *\d+, *max time:")
+
+
+def _recognize(head: Head, core: bool) -> Match:
+    if head.tags or not _COMMAND.search(head.text) or re.search(r"(?m)^node n\d+ \{", head.text):
+        return Match.NO  # CORE's .xml and .imn files may embed a script
+    return Match.SURE if bool(_CORE.search(head.text)) == core else Match.MAYBE
+
+
+FORMAT = Format(
+    name="ns2",
+    title="an ns-2 file",
+    endings=(".ns_movements", ".ns2", ".tcl", ".setdest"),
+    recognize=partial(_recognize, core=False),
+    read=script.read,
+    write=writer.write,
+    holds=Holds(names=r"0|[1-9][0-9]{0,63}", heights=True, jumps=True),
+    options=("zero_speed", "unplaced"),
+    side_files=lambda path: [companion(path, ".ns_params", ".ns_movements"), script.activity_file(path)],
+)
+SCEN = replace(
+    FORMAT,
+    name="scen",
+    title="CORE's mobility script",
+    endings=(".scen",),
+    recognize=partial(_recognize, core=True),
+    write=writer.write_scen,
+    holds=Holds(names=r"[1-9][0-9]{0,63}", first_id=1),
+)

@@ -1,0 +1,265 @@
+"""Tables with one position per row, as CSV (RFC 4180) or Parquet: docs/formats/csv.md."""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import chain
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
+from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, RECORDED, Samples
+from mobility.formats.sampling import extent, segments
+from mobility.formats.values import is_number, number, quoted, timestamp
+from mobility.movement import Movement
+from mobility.options import METERS, SECONDS, Options
+from mobility.textfile import ALWAYS_UNPACKED, MOST_BYTES, MOST_RATIO, NotUnderstood, TraceError, open_bytes, read_lines
+
+_HEADINGS = {
+    "time": "time t timestamp datetime",
+    "date": "date",
+    "node": "node host id name node_id nodeid host_id user device vehicle",
+    "x": "x",
+    "y": "y",
+    "z": "z alt altitude ele elevation height",
+    "lat": "lat latitude",
+    "lon": "lon lng long longitude",
+}
+_ROLES = {heading: role for role, headings in _HEADINGS.items() for heading in headings.split()}
+_DEGREES = {"deg": 1.0, "degrees": 1.0}
+_UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({'|'.join(SECONDS | METERS | _DEGREES)})")
+_NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
+_MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
+Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the cells
+
+
+def _heading(cell: str) -> tuple[str | None, str | None]:
+    """The role and the unit that a heading such as `x_km` or `Time (ms)` states."""
+    name = cell.strip(' "').lower()
+    match = _UNIT.fullmatch(name)
+    return (_ROLES.get(match[1] or match[3]), match[2] or match[4]) if match else (_ROLES.get(name), None)
+
+
+def _complete(headings: Sequence[str]) -> bool:
+    roles = {_heading(cell)[0] for cell in headings}
+    return roles >= {"time", "x", "y"} or roles >= {"time", "lat", "lon"}
+
+
+class _Layout:
+    """What the columns of one file mean, from its first row and the options. Raises TraceError."""
+
+    def __init__(self, path: Path, line: int, first: Sequence[str], options: Options) -> None:
+        self._error = partial(TraceError, path, line)
+        headings = options.columns.split(",") if options.columns else first
+        if not _complete(headings):
+            raise self._error(f"found no columns named time, x and y, or time, lat and lon; {_NAME_THEM}")
+        self.width = len(headings)
+        if self.width != len(first):
+            raise self._error(f"found {len(first)} columns, but the option names {self.width}; {_NAME_THEM}")
+        self.at: dict[str, int] = {}
+        self.notes: list[str] = []
+        self._stated: dict[str, str | None] = {}
+        for column, cell in enumerate(headings):
+            role, unit = _heading(cell)
+            if role in self.at or role is None and options.columns and cell.strip() != "-":
+                raise self._error(f"found {'a second' if role else 'an unknown'} column {quoted(cell)}; {_NAME_THEM}")
+            if role:
+                self.at[role], self._stated[role] = column, unit or _heading(first[column])[1]
+        if not options.columns and (ignored := [quoted(cell) for cell in first if not _heading(cell)[0]]):
+            self.notes.append(f"unknown columns are ignored ({len(ignored)}): {', '.join(ignored[:8])}")
+        geographic = bool(self.at.keys() & {"lat", "lon"})
+        if geographic and (self.at.keys() & {"x", "y"} or options.coordinates == "meters"):
+            raise self._error(f"found both degrees and meters for the columns; {_NAME_THEM}")
+        self.degrees = geographic or options.coordinates == "degrees"
+        east, north = ("lon", "lat") if geographic else ("x", "y")
+        self.x, self.y, self.z = self.at[east], self.at[north], self.at.get("z")
+        plane = (_DEGREES, None) if self.degrees else (METERS, options.length_unit)
+        self.x_unit, self.y_unit = self._unit(east, *plane), self._unit(north, *plane)
+        self.z_unit = self._unit("z", METERS, options.length_unit)
+        self.time_unit = self._unit("time", SECONDS, options.time_unit)
+        self.header = not options.columns or any(first[k].strip() for k in (self.x, self.y))
+        self.header &= not any(is_number(first[k]) for k in (self.x, self.y, self.at["time"]))
+
+    def _unit(self, role: str, units: dict[str, float], option: str | None) -> float:
+        stated = self._stated.get(role)
+        allowed = [option] if option else list(units)
+        if stated and stated not in allowed:
+            raise self._error(f"found {role} in {quoted(stated)}; expected {' or '.join(allowed)}")
+        if unit := stated or option:
+            return units[unit]
+        if role in self.at and units is not _DEGREES:
+            self.notes.append("numbers without a stated unit are read as s and m; see time_unit and length_unit")
+        return 1.0
+
+
+def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movement:
+    samples, degrees = Samples(source), set[bool]()
+    for path in source.files:
+        rows = rows_of(path, samples.notes)
+        first = next(rows, None)
+        if first is None:
+            raise NotUnderstood(path, None, "found no row; expected a table with one position per row")
+        layout = _Layout(path, *first, source.options)
+        degrees.add(layout.degrees)
+        if len(degrees) > 1:
+            raise TraceError(path, first[0], "found degrees and meters in one folder; use the same in all files")
+        host = samples.begin(path)
+        if "node" not in layout.at:
+            samples.declare(first[0], host, once=True)
+            layout.notes.append("without a column named node, each file is one host, named after the file")
+        samples.notes += layout.notes
+        _take(path, rows if layout.header or first[0] == 0 else chain([first], rows), layout, host, samples)
+    samples.notes = list(dict.fromkeys(samples.notes))
+    return samples.movement(degrees=degrees.pop())
+
+
+def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) -> None:
+    node, date, clock = layout.at.get("node"), layout.at.get("date"), layout.at["time"]
+    for line, cells in rows:
+        if len(cells) != layout.width:
+            raise TraceError(path, line, f"found {len(cells)} columns; expected {layout.width}, as in the first row")
+        if node is not None:
+            host = cells[node].strip()
+        when = cells[clock] if date is None else f"{cells[date].replace('/', '-')}T{cells[clock]}"
+        time = timestamp(path, line, when, samples.notes) if ":" in when else number(path, line, when, layout.time_unit)
+        x, y, z = cells[layout.x], cells[layout.y], "" if layout.z is None else cells[layout.z]
+        if x or y:
+            east, north = number(path, line, x, layout.x_unit), number(path, line, y, layout.y_unit)
+            samples.add(line, host, time, east, north, number(path, line, z, layout.z_unit) if z else None)
+        else:
+            samples.leave(line, host, time)
+
+
+def _separator(line: str) -> str:
+    return next((sign for sign in ";\t,|" if sign in line), " ")
+
+
+def _csv_rows(path: Path, notes: list[str]) -> Rows:
+    separator = ""
+    for line, text in enumerate(read_lines(path, notes), 1):
+        if not text.strip() or text.lstrip().startswith("#"):
+            continue
+        if len(text) > _MOST_ROW:
+            raise TraceError(path, line, f"found a row of more than {_MOST_ROW} characters; give one position per row")
+        separator = separator or _separator(text)
+        if '"' not in text:
+            yield line, text.split(None if separator == " " else separator)
+            continue
+        try:
+            yield line, next(csv.reader([text.strip(" ")], delimiter=separator, skipinitialspace=True, strict=True))
+        except csv.Error:
+            raise NotUnderstood(path, line, "found unmatched quotes; close them within the line") from None
+
+
+def _recognize_csv(head: Head) -> Match:
+    if not head.lines or head.tags or head.lines[0][0] in "{[$":
+        return Match.NO
+    separator = _separator(head.lines[0])
+    rows = [line.split(None if separator == " " else separator) for line in head.lines]
+    if _complete(rows[0]):
+        return Match.SURE
+    numbers = sum(is_number(cell.strip(' "')) for cell in rows[-1])
+    return Match.MAYBE if numbers >= 2 and len(rows[0]) >= 3 and len(set(map(len, rows))) == 1 else Match.NO
+
+
+def _parquet_rows(path: Path, notes: list[str]) -> Rows:
+    """The names as row 0, then the cells as text, which keeps every digit and lets both formats share one reader."""
+    import pyarrow as pa  # slow to import
+    import pyarrow.parquet as pq
+
+    with open_bytes(path) as stream:
+        data = stream.read()
+    try:
+        meta = pq.read_metadata(pa.BufferReader(data))
+        size = sum(meta.row_group(k).total_byte_size for k in range(meta.num_row_groups))
+        most = min(MOST_BYTES, max(ALWAYS_UNPACKED, MOST_RATIO * len(data)))
+        if meta.num_rows > min(MOST_SAMPLES, most // 8) or meta.num_columns > _MOST_COLUMNS or size > most:
+            raise TraceError(path, None, "the table is too large when unpacked; split it, or save it as CSV")
+        schema = meta.schema.to_arrow_schema()
+        if any(
+            pa.types.is_nested(t) or pa.types.is_duration(t) or pa.types.is_fixed_size_binary(t) for t in schema.types
+        ):
+            raise TraceError(path, None, "found a column that is not numbers, text or timestamps; convert or remove it")
+        yield 0, schema.names
+        batches = pq.ParquetFile(pa.BufferReader(data), read_dictionary=schema.names).iter_batches(
+            2048, use_threads=False
+        )
+        yield from enumerate(chain.from_iterable(zip(*map(_cells, batch.columns)) for batch in batches), 1)
+    except (pa.ArrowException, OSError, ValueError, LookupError):
+        raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
+
+
+def _cells(column: Any) -> list[str]:
+    if not hasattr(column, "dictionary"):
+        return [cell or "" for cell in column.cast("string").to_pylist()]
+    indices = column.indices.to_pylist()  # a long text that many rows repeat is unpacked only once
+    texts = {k: "" if k is None else str(column.dictionary[k].as_py()) for k in set(indices)}
+    return [texts[k] for k in indices]
+
+
+def _table(movement: Movement) -> tuple[list[str], list[tuple[object, ...]]]:
+    """Headings and rows. Every host has rows at the first and last time; one without a position marks an absence."""
+    origin, (first, last) = movement.origin, extent(movement)
+    axes = (["lat", "lon", "alt_m"] if origin else ["x_m", "y_m", "z_m"])[: movement.dimensions]
+    rows: list[tuple[object, ...]] = []
+    for name, way in zip(movement.names, movement.trajectories):
+        parts = list(segments(way, first, last)) or [(np.array([first]), way.points[:1])]
+        gone = (name, *[None] * len(axes))
+        if parts[0][0][0] > first:
+            rows.append((first, *gone))
+        for times, points in parts:
+            if origin:
+                points = np.column_stack((origin.to_degrees(points), points[:, 2:]))
+            rows += [(time, name, *point) for time, point in zip(times.tolist(), points.tolist())]
+            if not way.present(times[-1]):
+                rows.append((float(times[-1]), *gone))
+        if parts[-1][0][-1] < last:
+            rows.append((last, *gone))
+    return ["time_s", "node", *axes], rows
+
+
+def _write_csv(movement: Movement, target: Target) -> Files:
+    headings, rows = _table(movement)
+    text = io.StringIO()
+    csv.writer(text, lineterminator="\n").writerows([headings, *rows])
+    return {target.path: text.getvalue()}
+
+
+def _write_parquet(movement: Movement, target: Target) -> Files:
+    import pyarrow as pa  # slow to import
+    import pyarrow.parquet as pq
+
+    headings, rows = _table(movement)
+    data = io.BytesIO()
+    pq.write_table(pa.table(dict(zip(headings, zip(*rows)))), data)
+    return {target.path: data.getvalue()}
+
+
+CSV = Format(
+    name="csv",
+    title="a CSV table",
+    endings=(".csv",),
+    recognize=_recognize_csv,
+    read=partial(_read, _csv_rows),
+    write=_write_csv,
+    holds=Holds(names=rf"(?! )[\w -~]{{1,{MOST_NAME}}}(?<! )", heights=True, absences="any", degrees="if known"),
+    options=(*RECORDED, "columns", "time_unit", "length_unit", "coordinates"),
+    asks_absent=True,
+    folder=True,
+)
+PARQUET = replace(
+    CSV,
+    name="parquet",
+    title="a Parquet table",
+    endings=(".parquet",),
+    recognize=lambda head: Match.SURE if head.data.startswith(b"PAR1") else Match.NO,
+    read=partial(_read, _parquet_rows),
+    write=_write_parquet,
+)

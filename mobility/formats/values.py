@@ -1,0 +1,58 @@
+"""Numbers and ISO 8601 timestamps in trace files."""
+
+from __future__ import annotations
+
+import math
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from mobility.textfile import FARTHEST, TraceError
+
+NO_ZONE = "timestamps without a time zone are read as UTC"
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+
+
+def is_number(word: str) -> bool:
+    """Whether a word is a number in plain digits, NaN and infinity included."""
+    try:
+        float(word)
+    except ValueError:
+        return False
+    return word.isascii() and "_" not in word  # float() takes 1_000 and digits of all scripts
+
+
+def quoted(word: str) -> str:
+    """A word from a file, short and printable, for a message."""
+    return '"' + "".join(sign if sign.isprintable() else "?" for sign in word[:40]) + '"'
+
+
+def number(path: Path, line: int, word: str, unit: float = 1.0) -> float:
+    """A finite number within bounds, multiplied by `unit`. Raises TraceError."""
+    try:
+        value = float(word) * unit
+    except ValueError:
+        value = math.nan
+    if -FARTHEST <= value <= FARTHEST and word.isascii() and "_" not in word:
+        return value
+    raise TraceError(path, line, f"found {quoted(word)}; expected a number within +-{FARTHEST / unit:g}")
+
+
+def timestamp(path: Path, line: int, word: str, notes: list[str]) -> float:
+    """An ISO 8601 date and time as s since 1970. Adds a note, once, if it has no time zone. Raises TraceError."""
+    try:
+        moment = datetime.fromisoformat(word.strip())
+    except ValueError:
+        raise TraceError(path, line, f"found {quoted(word)}; expected a time such as 2020-12-18T06:15:50Z") from None
+    if moment.tzinfo is None:
+        moment = moment.replace(tzinfo=UTC)
+        if NO_ZONE not in notes:
+            notes.append(NO_ZONE)
+    return (moment - _EPOCH).total_seconds()
+
+
+def iso(path: Path, time: float) -> str:
+    """s since 1970 as an ISO 8601 timestamp in UTC, to the microsecond. Raises TraceError."""
+    try:
+        return (_EPOCH + timedelta(seconds=time)).isoformat().replace("+00:00", "Z")
+    except OverflowError:
+        raise TraceError(path, None, f'found time {time:g} s, which has no date; use time_zero = "first"') from None

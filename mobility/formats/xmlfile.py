@@ -1,0 +1,122 @@
+"""XML as a stream of elements with line numbers, in bounded memory (expat).
+
+Entity declarations are refused, so nothing expands and no other file is opened. Namespace prefixes are dropped
+unchecked, because some exporters do not declare theirs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from xml.parsers import expat
+
+from mobility.formats import values
+from mobility.textfile import MOST_LINE, NotUnderstood, TraceError, open_bytes
+
+MOST_DEPTH, MOST_NAMES, MOST_TAG = 32, 10_000, 1 << 19  # elements; distinct tags and attributes; bytes
+_CHUNK = 1 << 16
+
+
+@dataclass(slots=True)
+class Element:
+    """`text` is complete once the element has closed, and empty if it has children."""
+
+    path: Path
+    line: int
+    tag: str
+    attributes: dict[str, str]
+    parent: Element | None
+    text: str = ""
+
+    def need(self, attribute: str) -> str:
+        """The value of an attribute. Raises TraceError if it is missing."""
+        try:
+            return self.attributes[attribute]
+        except KeyError:
+            raise TraceError(self.path, self.line, f"found <{self.tag[:40]}> without {attribute}; add it") from None
+
+    def number(self, attribute: str | None = None) -> float:
+        """An attribute, or else the text, as a finite number. Raises TraceError."""
+        return values.number(self.path, self.line, self.need(attribute) if attribute else self.text)
+
+
+def elements(path: Path, fragment: bool = False) -> Iterator[tuple[bool, Element]]:
+    """(True, element) when an element opens and (False, element) when it closes. Raises TraceError.
+
+    fragment: a file without an XML declaration may lack a root, and is read as if inside <fragment>.
+    """
+    parser = _Parser(path)
+    with open_bytes(path) as stream:
+        chunk = stream.read(_CHUNK).removeprefix(b"\xef\xbb\xbf")
+        wrapped = fragment and not chunk.startswith(b"<?xml")
+        if wrapped:
+            chunk = b"<fragment>" + chunk
+        while chunk:
+            yield from parser.feed(chunk, False)
+            chunk = stream.read(_CHUNK)
+    yield from parser.feed(b"</fragment>" if wrapped else b"", True)
+
+
+class _Parser:
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._events: list[tuple[bool, Element]] = []
+        self._open: list[Element] = []
+        self._parts: list[str] | None = None  # the text since a start tag; None after an end tag
+        self._names: dict[str, str] = {}
+        self._fed = self._done = self._length = 0
+        self._expat = expat.ParserCreate(intern=self._names)
+        self._expat.buffer_text = True
+        self._expat.StartElementHandler = self._start
+        self._expat.EndElementHandler = self._end
+        self._expat.CharacterDataHandler = self._text
+        self._expat.StartDoctypeDeclHandler = self._doctype
+
+    def feed(self, chunk: bytes, last: bool) -> list[tuple[bool, Element]]:
+        self._events = []
+        try:
+            self._expat.Parse(chunk, last)
+        except expat.ExpatError as error:
+            if last and self._open:
+                raise self._error("the XML ends before its closing tags; give the complete file") from None
+            found = f"found malformed XML ({expat.ErrorString(error.code)})"
+            raise NotUnderstood(self._path, error.lineno, f"{found}; correct it, or export it again") from None
+        except (LookupError, ValueError):
+            raise self._error("found an unsupported encoding; save the file as UTF-8") from None
+        self._fed += len(chunk)
+        self._done = max(self._done, self._expat.CurrentByteIndex)
+        if self._fed - self._done > MOST_TAG:
+            raise self._error(f"found a tag or comment of more than {MOST_TAG >> 10} KiB; shorten it")
+        if len(self._names) > MOST_NAMES:
+            raise self._error(f"found more than {MOST_NAMES} different tags and attributes; give a trace")
+        return self._events
+
+    def _error(self, problem: str) -> TraceError:
+        return TraceError(self._path, self._expat.CurrentLineNumber, problem)
+
+    def _doctype(self, *_: object) -> None:
+        raise self._error("found a DOCTYPE, whose entities could expand without limit; remove it")
+
+    def _start(self, tag: str, attributes: dict[str, str]) -> None:
+        if len(self._open) == MOST_DEPTH:
+            raise self._error(f"found elements nested more than {MOST_DEPTH} deep; give a trace")
+        parent = self._open[-1] if self._open else None
+        element = Element(self._path, self._expat.CurrentLineNumber, tag.rpartition(":")[2], attributes, parent)
+        self._open.append(element)
+        self._events.append((True, element))
+        self._parts, self._length = [], 0
+
+    def _end(self, tag: str) -> None:
+        element = self._open.pop()
+        if self._parts:
+            element.text = "".join(self._parts).strip()
+        self._parts = None
+        self._events.append((False, element))
+
+    def _text(self, text: str) -> None:
+        if self._parts is not None:
+            self._parts.append(text)
+            self._length += len(text)
+            if self._length > MOST_LINE:
+                raise self._error(f"found more than {MOST_LINE >> 20} MiB of text in one element; split it")

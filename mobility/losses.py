@@ -1,0 +1,166 @@
+"""Reduces a movement to what a format can hold, and states what is lost."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Literal
+
+import numpy as np
+
+from mobility.formats.format import Format, Holds, Target
+from mobility.formats.samples import in_order
+from mobility.formats.sampling import extent, instants, points_at, present_at
+from mobility.movement import Movement
+from mobility.textfile import TraceError
+from mobility.trajectory import Trajectory
+
+JUMP = 1e-3  # s that a jump takes in a format without jumps
+
+
+@dataclass(frozen=True)
+class Loss:
+    """Something that a written trace lacks. `meters` is the largest position error that it causes, if measured."""
+
+    kind: Literal["names", "heights", "absences", "jumps", "sampling", "rounding", "positions", "origin", "duration"]
+    sentence: str
+    meters: float = 0.0
+
+    def __str__(self) -> str:
+        return self.sentence
+
+
+def fit(movement: Movement, format: Format, target: Target, radius: float | None) -> tuple[Movement, list[Loss]]:
+    """The movement for the format's writer, all hosts in the same dimensions, and the losses. Raises TraceError."""
+    holds, losses = format.holds, list[Loss]()
+    _refuse(movement, format, target, radius)
+    if radius is not None:
+        losses.append(Loss("positions", f"positions are lost: only the contacts within {radius:g} m are written"))
+        movement = movement.replace(links=movement.contacts(radius, *extent(movement)))
+    movement = _absences(_names(movement, holds, losses), holds, losses)
+    if not holds.duration:
+        losses.append(Loss("duration", f"the duration, {movement.duration:.15g} s, is not stored"))
+    if holds.motion == "contacts":
+        return movement, losses
+    movement = _heights(movement, holds, losses)
+    if holds.motion == "static":
+        movement = _static(movement, losses)
+    elif holds.motion != "waypoints":
+        losses += _sampling(movement, target, holds.motion == "steps")
+    elif not holds.jumps:
+        movement = _jumps(movement, losses)
+    if holds.rounding:
+        losses.append(Loss("rounding", f"positions are rounded by up to {holds.rounding:g} m", holds.rounding))
+    if movement.origin is not None:
+        what = "place on Earth" if holds.degrees == "never" else "x and y"
+        cure = f"read the file with origin = {list(movement.origin)} to get the same {what}"
+        losses.append(Loss("origin", f"the origin is not stored; {cure}"))
+    return movement, losses
+
+
+def _refuse(movement: Movement, format: Format, target: Target, radius: float | None) -> None:
+    contacts = format.holds.motion == "contacts"
+    computed = contacts and movement.links is None
+    if not len(movement):
+        problem = "found no host to write; give a movement with hosts"
+    elif movement.links is not None and not contacts:
+        problem = f"{format.name} needs positions, but a contact trace has none; choose a format for contacts"
+    elif computed and not (radius and 0 < radius < np.inf):
+        problem = f"{format.name} holds contacts, not positions; give a radio range above 0 m"
+    elif radius is not None and not computed:
+        problem = "found a radio range, which only serves to turn positions into contacts; leave it out"
+    elif format.holds.degrees == "always" and movement.origin is None:
+        problem = f"{format.name} needs degrees; give origin, the latitude and longitude of x = y = 0"
+    else:
+        return
+    raise TraceError(target.path, None, problem)
+
+
+def _names(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+    names = movement.names
+    if holds.names and all(re.fullmatch(holds.names, name) for name in names):
+        if in_order(names) != names:
+            losses.append(Loss("names", "the order of the hosts is lost: they are read back in numerical order"))
+        return movement
+    numbers = [str(holds.first_id + k) for k in range(len(names))]
+    if numbers != names:
+        losses.append(Loss("names", f"names are lost: hosts are numbered from {holds.first_id}, in their order"))
+    return movement.replace(names=numbers)
+
+
+def _absences(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+    if holds.absences == "any":
+        return movement
+    ways, changed = list(movement.trajectories), 0
+    for host, way in enumerate(ways):
+        if not way.always_present and (holds.absences == "none" or len(way.lives) != 1):
+            ends = (way.lives.ravel()[[0, -1]],) if holds.absences == "ends" and len(way.lives) else ()
+            ways[host], changed = Trajectory(way.times, way.points, *ends), changed + 1
+    if changed:
+        when = "throughout" if holds.absences == "none" else "from their first appearance to their last"
+        losses.append(Loss("absences", f"absences of {changed} of {len(ways)} hosts are lost: hosts exist {when}"))
+    return movement.replace(trajectories=ways)
+
+
+def _heights(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+    if movement.dimensions == 2:
+        return movement
+    if not holds.heights:
+        losses.append(Loss("heights", "heights are lost: the format has only x and y"))
+    ways = [
+        Trajectory(way.times, np.pad(way.points, ((0, 0), (0, 1)))[:, : 2 + holds.heights], way.lives)
+        for way in movement.trajectories
+    ]
+    return movement.replace(trajectories=ways)
+
+
+def _static(movement: Movement, losses: list[Loss]) -> Movement:
+    ways = movement.trajectories
+    if error := max(float(np.linalg.norm(way.points - way.held(0.0), axis=1).max()) for way in ways):
+        sentence = f"motion is lost: hosts stay where they start, up to {error:.3g} m from their later positions"
+        losses.append(Loss("sampling", sentence, error))
+    return movement.replace(trajectories=[Trajectory(np.zeros(1), way.held(0.0)[None], way.lives) for way in ways])
+
+
+def _jumps(movement: Movement, losses: list[Loss]) -> Movement:
+    """One waypoint per time: a jump becomes a short leg that ends at the time of the jump."""
+    ways, count = [], 0
+    for way in movement.trajectories:
+        times, firsts, repeats = np.unique(way.times, return_index=True, return_counts=True)
+        points = way.points[firsts + repeats - 1]
+        jumps = np.flatnonzero((points != way.points[firsts]).any(axis=1))
+        count += len(jumps)
+        starts = times[jumps] - JUMP
+        room = starts > np.append(0.0, times)[jumps]  # otherwise the leg before is short enough
+        jumps, starts = jumps[room], starts[room]
+        points = np.insert(points, jumps, points_at(way, starts), axis=0)
+        ways.append(Trajectory(np.insert(times, jumps, starts), points, way.lives))
+    if count:
+        losses.append(Loss("jumps", f"jumps ({count}) become moves of at most {JUMP:g} s"))
+    return movement.replace(trajectories=ways)
+
+
+def _sampling(movement: Movement, target: Target, hold: bool) -> list[Loss]:
+    """The exact error: both paths are piecewise linear, so they are farthest apart at a waypoint or a sample."""
+    grid, error, missed = instants(movement, target), 0.0, 0
+    for way in movement.trajectories:
+        times = grid[present_at(way, grid)]
+        if not len(times):
+            missed += 1
+            continue
+        points = points_at(way, times)
+        if hold:
+            times, points = np.repeat(times, 2)[1:], np.repeat(points, 2, axis=0)[:-1]
+        at = np.concatenate((way.times, times))
+        at = np.concatenate((at, np.nextafter(at, -np.inf)))  # both sides of a jump
+        at = at[(at >= times[0]) & (at <= times[-1]) & present_at(way, at)]
+        apart = points_at(Trajectory(times, points), at) - points_at(way, at)
+        error = max(error, float(np.linalg.norm(apart, axis=1).max()))
+    sentence = f"positions are sampled every {target.step:g} s, and are off by up to {error:.3g} m in between"
+    losses = [Loss("sampling", sentence, error)]
+    if not all(way.always_present for way in movement.trajectories):
+        lost = f", and hosts that are present at none ({missed}) are lost" if missed else ""
+        losses.append(Loss("absences", f"hosts come and go only at the times of samples{lost}"))
+    if grid[-1] < movement.duration - 1e-9:
+        losses.append(Loss("duration", f"the last sample is at {grid[-1]:.15g} s of {movement.duration:.15g} s"))
+    return losses

@@ -1,0 +1,100 @@
+"""How to read a trace. Each option is a key of [mobility], a keyword of `mobility.read` and a command-line flag."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Annotated, Any, Literal, NamedTuple
+
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
+
+SECONDS = {"s": 1.0, "ms": 1e-3, "us": 1e-6, "ns": 1e-9, "min": 60.0, "h": 3600.0}
+METERS = {"m": 1.0, "km": 1e3, "cm": 1e-2, "mm": 1e-3, "ft": 0.3048}
+MAX_SPEED = 350.0  # m/s, about the speed of sound
+GAP_STEPS, SHORTEST_GAP = 10, 60.0  # median steps; s
+_Degrees = Annotated[
+    tuple[Annotated[float, Field(ge=-90, le=90)], Annotated[float, Field(ge=-180, le=180)]],
+    BeforeValidator(lambda value: tuple(value) if isinstance(value, list | tuple) else value),
+]
+
+
+class Options(BaseModel):
+    """None means that the user did not say. `Format.takes` tells which options apply to a format."""
+
+    model_config = ConfigDict(strict=True, frozen=True, extra="forbid", allow_inf_nan=False, defer_build=True)
+
+    dimensions: int | None = Field(
+        None, ge=2, le=3, description="dimensions of a BonnMotion file that could be `t x y` or `t x y z`"
+    )
+    zero_speed: Literal["stop", "jump"] = Field(
+        "stop", description="an ns-2 `setdest` of speed 0 stops the node (ns-2) or moves it there at once (CORE)"
+    )
+    columns: str | None = Field(
+        None, max_length=1000, description='the columns of a table, such as `"node,time,x,y"`; `-` skips one'
+    )
+    time_unit: Literal["s", "ms", "us", "ns", "min", "h"] | None = Field(
+        None, description="unit of times, if the file does not state it"
+    )
+    length_unit: Literal["m", "km", "cm", "mm", "ft"] | None = Field(
+        None, description="unit of lengths, if the file does not state it"
+    )
+    coordinates: Literal["meters", "degrees"] | None = Field(
+        None, description="whether x and y are lengths, or longitude and latitude"
+    )
+    origin: _Degrees | None = Field(
+        None, description="degrees: latitude and longitude of x = y = 0; by default the middle of a trace in degrees"
+    )
+    step: float | None = Field(None, ge=1e-6, le=1e9, description="s: time between records, if the file lacks it")
+    unsorted: Literal["sort"] | None = Field(None, description="sort each host's records if their times decrease")
+    duplicates: Literal["first", "last"] | None = Field(
+        None, description="which position counts if a host has several at one time"
+    )
+    time_zero: Literal["first", "file"] | None = Field(
+        None, description="count time from the first record, or keep the file's times"
+    )
+    absent: Literal["down", "stay"] | None = Field(
+        None, description="before its first record and after its last, a host is down, or stays at that position"
+    )
+    gaps: Literal["down", "line", "stay"] | None = Field(
+        None, description="during a gap, a host is down, moves in a straight line, or stays and then jumps"
+    )
+    max_gap: float | None = Field(
+        None,
+        gt=0,
+        description=f"s: a longer time between records is a gap; by default {GAP_STEPS} median steps, "
+        f"and at least {SHORTEST_GAP:g} s",
+    )
+    teleports: Literal["down", "line", "stay"] | None = Field(
+        None, description="during a teleport, a host is down, moves in a straight line, or stays and then jumps"
+    )
+    max_speed: float | None = Field(
+        None, gt=0, description=f"m/s: a faster move is a teleport; by default {MAX_SPEED:g}"
+    )
+    unplaced: Literal["drop", "origin"] | None = Field(
+        None, description="a host without a starting position is left out, or starts at 0, 0"
+    )
+
+    def given(self) -> dict[str, Any]:
+        """The reader options that differ from their defaults."""
+        fields = Options.model_fields
+        return {name: getattr(self, name) for name in fields if getattr(self, name) != fields[name].default}
+
+
+class Flag(NamedTuple):
+    """An option in argparse's terms. Its flag is `--name`, with hyphens for underscores."""
+
+    name: str
+    type: Callable[[str], object]
+    choices: list[str] | None
+    nargs: int | None
+    help: str
+
+
+def flags() -> list[Flag]:
+    """All options, for a command line. `mobility.read` checks the values, and takes None for a flag left out."""
+    types: dict[str, Callable[[str], object]] = {"integer": int, "number": float, "array": float, "string": str}
+    found = []
+    for name, schema in Options.model_json_schema()["properties"].items():
+        value = schema.get("anyOf", [schema])[0]
+        choices = [value["const"]] if "const" in value else value.get("enum")
+        found.append(Flag(name, types[value["type"]], choices, value.get("maxItems"), schema["description"]))
+    return found

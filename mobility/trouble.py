@@ -1,0 +1,184 @@
+"""What a trace leaves open: unplaced, late and early hosts, gaps, teleports, and a time zero that is not zero.
+
+Each finding is resolved as its option says, with a note, or else listed in `Movement.trouble` (docs/mobility.md).
+Sentences give times as the file has them.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from mobility.formats.format import Format, Source
+from mobility.formats.samples import after, in_order
+from mobility.formats.sampling import present_at
+from mobility.movement import Movement, Trouble
+from mobility.options import GAP_STEPS, MAX_SPEED, SHORTEST_GAP, Options
+from mobility.textfile import TraceError
+from mobility.trajectory import ALWAYS, Trajectory
+
+_NEAR = 1.0  # m: a shorter move is rounding or noise, however fast
+_BRIDGES = {
+    "down": "the host is down",
+    "line": "the host moves in a straight line",
+    "stay": "the host stays, then jumps",
+}
+_CHOICES = {
+    "unplaced": {"drop": "they are left out", "origin": "they start at 0, 0"},
+    "absent": {"down": "they are down meanwhile", "stay": "they wait at their first and last positions"},
+    "gaps": _BRIDGES,
+    "teleports": _BRIDGES,
+    "time_zero": {"first": "time counts from there", "file": "the file's times are kept"},
+}
+
+
+def resolve(movement: Movement, format: Format, source: Source) -> Movement:
+    """Apply the options to what a reader found, and list the trouble that remains. Raises TraceError."""
+    options = source.options
+    if movement.links is None:
+        movement = _unplaced(movement, source)
+        if format.takes("absent"):
+            movement = _absent(movement, options.absent, format.asks_absent)
+        if format.takes("gaps"):
+            movement = _gaps(movement, options)
+        movement = _teleports(movement, options)
+    return _time_zero(movement, options.time_zero)
+
+
+def _report(movement: Movement, option: str, choice: str | None, found: str, at: float, more: str = "") -> Movement:
+    """Add a note if there is a choice, and trouble if there is none."""
+    if choice:
+        return movement.replace(notes=(*movement.notes, f'{found}: {_CHOICES[option][choice]} ({option} = "{choice}")'))
+    choices = " or ".join(f'"{name}" ({effect})' for name, effect in _CHOICES[option].items())
+    return movement.replace(trouble=(*movement.trouble, Trouble(option, found, f"use {option} = {choices}{more}", at)))
+
+
+def _unplaced(movement: Movement, source: Source) -> Movement:
+    unplaced, choice = movement.unplaced, source.options.unplaced
+    if not unplaced:
+        return movement
+    ways = dict(zip(movement.names, movement.trajectories))
+    ends = np.array([first := _first(movement), max(first, movement.duration)])
+    for name in unplaced:
+        if choice == "drop":
+            ways.pop(name, None)
+        elif choice == "origin":
+            ways.setdefault(name, Trajectory(ends, np.zeros((2, movement.dimensions))))
+    if not ways:
+        raise TraceError(source.path, None, 'no host has a starting position; add some, or use unplaced = "origin"')
+    names = in_order(list(ways))
+    found = f"hosts without a starting position ({len(unplaced)}, the first: host {unplaced[0]})"
+    movement = movement.replace(names=names, trajectories=[ways[name] for name in names])
+    return _report(movement, "unplaced", choice, found, first)
+
+
+def _absent(movement: Movement, choice: str | None, ask: bool) -> Movement:
+    """Hosts whose records begin late or end early. Where a reader lets a host stay at its end, that is a pause."""
+    ways, first = list(movement.trajectories), _first(movement)
+    last = max(way.times[-1] for way in ways)
+    events = []
+    for host, way in enumerate(ways):
+        if not len(way.lives):
+            continue
+        begin, end, lives = float(way.times[0]), after(way.times[-1]), way.lives.copy()
+        late = lives[0, 0] == begin or lives[0, 0] < begin > first and (ask or choice == "down")
+        early = lives[-1, 1] == end or lives[-1, 1] > end <= last and len(way.times) > 1 and choice == "down"
+        if late:
+            lives[0, 0] = begin if choice == "down" else -np.inf
+        if early:
+            lives[-1, 1] = end if choice == "down" else np.inf
+        if late or early:
+            events.append((begin, host, "begins") if late else (float(way.times[-1]), host, "ends"))
+            ways[host] = Trajectory(way.times, way.points, lives) if choice else way
+    if not events:
+        return movement
+    at, host, verb = min(events)
+    found = (
+        f"hosts whose records begin late or end early ({len(events)} of {len(ways)}, the first: host "
+        f"{movement.names[host]} {verb} at {at:.15g} s)"
+    )
+    return _report(movement.replace(trajectories=ways), "absent", choice or (None if ask else "down"), found, at)
+
+
+def _legs(way: Trajectory) -> tuple[np.ndarray, np.ndarray]:
+    """The time (s) and length (m) of each leg; both 0 while the host is absent."""
+    took, steps = way.times[1:] - way.times[:-1], way.points[1:] - way.points[:-1]
+    there = way.always_present or present_at(way, way.times[:-1] + took / 2)
+    return took * there, np.sqrt((steps * steps).sum(axis=1)) * there
+
+
+def _gaps(movement: Movement, options: Options) -> Movement:
+    """Unless the user states a limit, a host that is found at exactly the same position has only paused."""
+    legs = [_legs(way) for way in movement.trajectories]
+    steps = np.concatenate([took[took > 0] for took, _ in legs])
+    if not len(steps):
+        return movement
+    most = options.max_gap or max(SHORTEST_GAP, GAP_STEPS * float(np.median(steps)))
+    gaps = [np.flatnonzero((took > most) & ((length > 0) | bool(options.max_gap))) for took, length in legs]
+    return _bridge(movement, gaps, "gaps", options.gaps, f"gaps of more than {most:g} s", "max_gap")
+
+
+def _teleports(movement: Movement, options: Options) -> Movement:
+    """Unless the user states a limit, a jump that takes no time is what the file means."""
+    most = options.max_speed or MAX_SPEED
+    fast = [
+        np.flatnonzero((length > _NEAR) & (length / most > took) & ((took > 0) | bool(options.max_speed)))
+        for took, length in map(_legs, movement.trajectories)
+    ]
+    return _bridge(movement, fast, "teleports", options.teleports, f"moves faster than {most:g} m/s", "max_speed")
+
+
+def _bridge(
+    movement: Movement, legs: list[np.ndarray], option: str, choice: str | None, what: str, limit: str
+) -> Movement:
+    """Report the given legs of each host, and replace them as chosen."""
+    ways = list(movement.trajectories)
+    hosts = [host for host, own in enumerate(legs) if len(own)]
+    if not hosts:
+        return movement
+    at, host = min((float(ways[host].times[legs[host][0]]), host) for host in hosts)
+    took, length = (column[legs[host][0]] for column in _legs(ways[host]))
+    found = (
+        f"{what} ({sum(map(len, legs))}, the first: host {movement.names[host]} at {at:.15g} s, "
+        f"{length:.6g} m in {took:.6g} s)"
+    )
+    for host in hosts:
+        way, own = ways[host], legs[host]
+        if choice == "stay":
+            times = np.insert(way.times, own + 1, way.times[own + 1])
+            ways[host] = Trajectory(times, np.insert(way.points, own + 1, way.points[own], axis=0), way.lives)
+        elif choice == "down":
+            ways[host] = _down(way, own[way.times[own] < way.times[own + 1]])
+    return _report(movement.replace(trajectories=ways), option, choice, found, at, f", or raise {limit}")
+
+
+def _down(way: Trajectory, legs: np.ndarray) -> Trajectory:
+    """The same path, with the host absent strictly between the ends of the given legs."""
+    holes = np.column_stack((np.nextafter(way.times[legs], np.inf), way.times[legs + 1])).ravel()
+    edges = np.unique(np.concatenate((way.lives.ravel(), holes, ALWAYS[0])))
+    there = present_at(way, edges) & (np.searchsorted(holes, edges, side="right") % 2 == 0)
+    return Trajectory(way.times, way.points, edges[np.diff(there, prepend=False)])
+
+
+def _first(movement: Movement) -> float:
+    if movement.links is not None:
+        return float(movement.links.up.min()) if len(movement.links) else 0.0
+    return min(float(way.times[0]) for way in movement.trajectories)
+
+
+def _time_zero(movement: Movement, choice: str | None) -> Movement:
+    """Times before 0 are a warm-up, and the first contact may take a while: neither is trouble by itself."""
+    first = _first(movement)
+    usual = first <= (0.0 if movement.links is None else movement.duration / 2) and movement.duration >= 0
+    if first == 0 or usual and choice != "first":
+        return movement
+    if choice == "first":
+        ways = [Trajectory(way.times - first, way.points, way.lives - first) for way in movement.trajectories]
+        links = movement.links
+        if links is not None:
+            links = links.copy()
+            links.up, links.down = links.up - first, links.down - first
+            ways = [Trajectory(np.zeros(1), way.points[:1], way.lives) for way in ways]
+        # a declared duration that ends before the first record can only count from that record
+        duration = movement.duration - first if movement.duration >= first else movement.duration
+        movement = movement.replace(trajectories=ways, duration=duration, links=links)
+    return _report(movement, "time_zero", choice, f"a first record at {first:.15g} s instead of 0", first)

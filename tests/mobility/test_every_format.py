@@ -1,0 +1,243 @@
+"""What holds for every format in the registry. A new format is tested here without further work.
+
+A real file is checked against its facts once its entry in expected.json has "read_as": its format and options.
+"""
+
+from __future__ import annotations
+
+import gzip
+import json
+import lzma
+import re
+import shutil
+from pathlib import Path
+
+import numpy as np
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+import mobility
+from mobility import FORMATS, Movement, TraceError, Trajectory
+from mobility.formats.format import Head, Match
+from mobility.geo import Origin
+from mobility.textfile import open_bytes
+
+ROOT = Path(__file__).resolve().parents[2]
+TRACES = ROOT / "tests" / "data" / "traces"
+FACTS = {
+    path: facts for path, facts in json.loads((TRACES / "expected.json").read_text()).items() if "read_as" in facts
+}
+WRITTEN = [name for name, format in FORMATS.items() if format.write]
+BONN, RADIUS = Origin(50.73, 7.1), 150.0
+TIMES = np.array([0.0, 2.5, 4.0, 7.0, 12.0])
+WALK = np.array([[210.0, 320], [240.5, 320], [240.5, 320], [260, 355.25], [330, 370]])
+STAND = Trajectory(np.zeros(1), np.array([[400.0, 400]]))
+
+
+def _with(way: Trajectory, names: str = "0 1 2", origin: Origin | None = None) -> Movement:
+    return Movement(names.split(), [way, Trajectory(TIMES, WALK[::-1] + 30), STAND], 12.0, origin=origin)
+
+
+MOVEMENTS = {
+    "plain": _with(Trajectory(TIMES, WALK)),
+    "names": _with(Trajectory(TIMES, WALK), "ann bob cy"),
+    "odd names": _with(Trajectory(TIMES, WALK), '#a,"1 b<&;ü c/d'),
+    "heights": _with(Trajectory(TIMES, np.column_stack((WALK, TIMES + 1)))),
+    "late": _with(Trajectory(TIMES, WALK, [(2.0, 9.5)])),
+    "returns": _with(Trajectory(TIMES, WALK, [(-np.inf, 3.0), (8.0, np.inf)])),
+    "jump": _with(Trajectory(np.array([0.0, 2.5, 4, 4, 12]), WALK)),
+    "origin": _with(Trajectory(TIMES, WALK), origin=BONN),
+}
+
+
+def _write(name: str, movement: Movement, folder: Path, packing: str = "") -> tuple[Path, dict, dict]:
+    """The path, the options for reading it back, and the losses in m by kind."""
+    format = FORMATS[name]
+    if format.holds.degrees == "always":
+        movement = movement.replace(origin=BONN)
+    path = folder / f"x{''.join(format.endings[:1])}{packing}"
+    losses = mobility.write(movement, path, name, radius=RADIUS if format.holds.motion == "contacts" else None)
+    options = {key: value for key, value in {"origin": movement.origin, "step": 1.0}.items() if format.takes(key)}
+    return path, options | {"format": name}, {loss.kind: loss.meters for loss in losses}
+
+
+class Example:
+    """A valid trace, and one of its files to damage: a written one, or else the smallest real one."""
+
+    def __init__(self, name: str, folder: Path) -> None:
+        if FORMATS[name].write:
+            self.path, self.options, _ = _write(name, MOVEMENTS["plain"], folder)
+        else:
+            real = [path for path, facts in FACTS.items() if facts["read_as"]["format"] == name]
+            path = min(real, key=lambda path: (TRACES / path).stat().st_size)
+            self.path, *_ = [Path(shutil.copy(file, folder)) for file in mobility.files_of(TRACES / path)]
+            self.options = FACTS[path]["read_as"]
+        self.file = mobility.files_of(self.path)[0]
+        with open_bytes(self.file) as stream:
+            self.data = stream.read()
+        self.text = b"\0" not in self.data
+        self.whole = mobility.read(self.path, **self.options)
+
+    def read(self, data: bytes) -> Movement | TraceError:
+        self.file.write_bytes(data)
+        try:
+            return mobility.read(self.path, **self.options)
+        except TraceError as error:
+            assert str(error).startswith(str(self.path.parent)) and "\n" not in str(error) and len(error.problem) < 900
+            return error
+
+    def unchanged(self, found: Movement | TraceError) -> bool:
+        return isinstance(found, Movement) and _content(found) == _content(self.whole)
+
+    def noticed(self, found: Movement | TraceError) -> bool:
+        return isinstance(found, TraceError) or (found.notes, found.trouble) != (self.whole.notes, self.whole.trouble)
+
+
+def _content(movement: Movement) -> tuple:
+    ways = [(way.times.tolist(), way.points.tolist(), way.lives.tolist()) for way in movement.trajectories]
+    return movement.names, movement.duration, ways, None if movement.links is None else movement.links.tolist()
+
+
+@pytest.fixture(scope="module", params=FORMATS)
+def example(request, tmp_path_factory):
+    return Example(request.param, tmp_path_factory.mktemp("example"))
+
+
+@pytest.mark.parametrize("case", MOVEMENTS)
+@pytest.mark.parametrize("name", WRITTEN)
+def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
+    movement = MOVEMENTS[case]
+    path, options, lost = _write(name, movement, tmp_path, {"names": ".gz", "heights": ".xz"}.get(case, ""))
+    back = mobility.read(path, **options)
+    names = [str(FORMATS[name].holds.first_id + k) for k in range(3)] if "names" in lost else movement.names
+    assert sorted(back.names) == sorted(names)
+    assert "duration" in lost or back.duration == pytest.approx(movement.duration)
+    if "positions" in lost:
+        wanted, found = (
+            sorted((*sorted((called[i], called[j])), round(up, 6), round(down, 6)) for i, j, up, down in links.tolist())
+            for called, links in ((names, movement.contacts(RADIUS)), (back.names, back.links))
+        )
+        assert found == wanted
+        return
+    assert back.dimensions == (2 if "heights" in lost else movement.dimensions)
+    for t in np.arange(0.01, 12, 0.23):
+        wanted = movement.positions(t)[:, : back.dimensions]
+        found = back.positions(t)[[back.names.index(host) for host in names]]
+        assert "absences" in lost or (np.isnan(wanted) == np.isnan(found)).all()
+        assert np.nanmax(np.linalg.norm(wanted - found, axis=1)) <= sum(lost.values()) + 1e-6
+
+
+def test_a_neutral_name_is_recognized_or_asked_about(example, tmp_path):
+    name, path = example.options["format"], tmp_path / "trace"
+    path.write_bytes(example.data)
+    if FORMATS[name].recognize(Head(path)) is Match.SURE:
+        assert mobility.format_of(path) == name
+        assert mobility.format_of(path.rename(tmp_path / "misnamed.tcl")) == name
+    else:
+        with pytest.raises(TraceError, match=f'could be .*"{name}"'):
+            mobility.format_of(path)
+
+
+def test_packing_line_ends_and_a_byte_order_mark_change_nothing(example):
+    same = [gzip.compress(example.data), lzma.compress(example.data, preset=0)]
+    if example.text:
+        same += [re.sub(rb"\r?\n", b"\r\n", example.data), b"\xef\xbb\xbf" + example.data]
+    for data in same:
+        assert example.unchanged(example.read(data))
+
+
+def test_damaged_files_do_not_pass_in_silence(example):
+    data = example.data
+    cut = data[: len(data) * 2 // 3].rstrip()[:-1]
+    for damaged in (b"", cut, gzip.compress(data)[:-12], data + b"7" * 1_000_000 + b"\n"):
+        assert example.noticed(example.read(damaged)), damaged[-80:]
+
+
+@pytest.mark.parametrize("name", [name for name in FORMATS if name != "parquet"])
+def test_numbers_that_are_not_finite_are_never_used(tmp_path, name):
+    example = Example(name, tmp_path)
+    numbers = list(re.finditer(rb"\d+\.\d+", example.data)) or list(re.finditer(rb"\d+", example.data))
+    for number in numbers[-6:]:
+        for word in (b"nan", b"inf", b"1e999"):
+            found = example.read(example.data[: number.start()] + word + example.data[number.end() :])
+            if isinstance(found, TraceError):
+                assert found.line, found
+            else:
+                assert example.noticed(found) or example.unchanged(found) or word.decode() in found.names
+
+
+def test_bombs_are_refused(example):
+    entities = "".join(f'<!ENTITY e{k + 1} "{f"&e{k};" * 10}">' for k in range(10))
+    laughs = f'<?xml version="1.0"?>\n<!DOCTYPE a [<!ENTITY e0 "ha">{entities}]>\n<a>&e10;</a>\n'.encode()
+    found = example.read(laughs)
+    assert isinstance(found, TraceError) or example.path.is_dir() and example.noticed(found)
+    assert isinstance(example.read(gzip.compress(example.data) + gzip.compress(b" " * (1 << 20)) * 100), TraceError)
+
+
+WORDS = st.sampled_from([b"", b"nan", b"-1", b"0", b"1e308", b"1e-320", b"9" * 5000, b"\n", b'"', b"<", "²".encode()])
+
+
+@settings(max_examples=30, deadline=None)
+@given(st.lists(st.tuples(st.integers(0, 9999), st.integers(0, 9999), st.none() | WORDS | st.binary(max_size=4))))
+def test_fuzzed_files_give_a_movement_or_a_sentence(example, edits):
+    """Replaces words, and repeats lines elsewhere: decreasing times, duplicate stamps and hosts named twice."""
+    lines = example.data.splitlines(keepends=True)
+    for line, place, word in edits[:4]:
+        line %= len(lines)
+        if word is None:
+            lines.insert(place % len(lines), lines[line])
+        else:
+            words = re.split(rb"([\w.]+)", lines[line])
+            words[place % len(words)] = word
+            lines[line] = b"".join(words)
+    found = example.read(b"".join(lines))
+    if isinstance(found, Movement):
+        assert len(found) and np.isfinite(found.duration)
+        head = Head(example.file)
+        assert all(format.recognize(head) in Match for format in FORMATS.values())
+
+
+def test_options_of_other_formats_are_refused(example):
+    name = example.options["format"]
+    assert set(FORMATS[name].options) <= set(mobility.Options.model_fields)
+    option, value = ("zero_speed", "jump") if FORMATS[name].takes("dimensions") else ("dimensions", 3)
+    with pytest.raises(TraceError, match=f"found {option} for a trace in {name}; leave it out"):
+        mobility.read(example.path, name, **{option: value})
+
+
+@pytest.mark.parametrize("path", FACTS)
+def test_real_files_agree_with_their_facts(path):
+    facts = FACTS[path]
+    movement = mobility.read(TRACES / path, **facts["read_as"])
+    assert FORMATS[facts["read_as"]["format"]].recognize(Head(TRACES / path)) is not Match.NO
+    assert len(movement) == facts.get("nodes", len(movement))
+    assert set(facts.get("node_ids", ())) - {"..."} <= set(movement.names)
+    for place in facts.get("positions", ()):
+        host = place["track"] if "track" in place else movement.names.index(place["node"])
+        found = movement.trajectories[host].position(place.get("t", place.get("t_unix")))
+        if not place.get("present", True):
+            assert np.isnan(found).all()
+        elif "lat" in place:
+            assert movement.origin.to_degrees(found[None])[0] == pytest.approx([place["lat"], place["lon"]], abs=1e-6)
+        else:
+            assert found == pytest.approx([place[axis] for axis in "xyz" if axis in place], abs=1e-6)
+    for fact in facts.get("links", ()):
+        places = movement.positions(fact["t"])[movement.present(fact["t"]), : 2 if movement.origin else 3]
+        near = np.linalg.norm(places[:, None] - places[None], axis=2) <= fact["radius"]
+        assert (len(places), (near.sum() - len(places)) // 2) == (fact["present"], fact["links"])
+
+
+def test_no_real_file_is_claimed_by_two_formats():
+    for path in TRACES.glob("*/*.*"):
+        head = Head(path)
+        sure = [name for name, format in FORMATS.items() if format.recognize(head) is Match.SURE]
+        assert len(sure) <= 1, path
+
+
+@pytest.mark.parametrize("name", FORMATS)
+def test_the_index_links_to_a_page_and_lists_the_endings(name):
+    index = (ROOT / "docs" / "formats" / "README.md").read_text(encoding="utf-8")
+    row = re.search(rf"^\| \[`{name}`\]\(([\w.-]+)\) \|[^|]*\|([^|]*)\|", index, re.MULTILINE)
+    assert row and set(re.findall(r"`(\S+)`", row[2])) == set(FORMATS[name].endings)
+    assert "```" in (ROOT / "docs" / "formats" / row[1]).read_text(encoding="utf-8")
