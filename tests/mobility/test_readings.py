@@ -12,6 +12,10 @@ from mobility import TraceError
 FIRST = "$node_(0) set X_ 5\n$node_(0) set Y_ 6\n"
 
 
+def _write(path, text):
+    mobility.textfile.write_files(path, {path: text})
+
+
 def _read(tmp_path, text, name="x.tcl", **options):
     path = tmp_path / name
     path.write_text(text)
@@ -284,15 +288,15 @@ def test_activity_of_another_run_is_refused(tmp_path, text, problem):
     ],
 )
 def test_the_activity_file_is_found_however_its_name_is_written(tmp_path, name, beside):
-    mobility.textfile.write_text(tmp_path / beside, ACTIVITY)
-    mobility.textfile.write_text(tmp_path / name, CARS)
+    _write(tmp_path / beside, ACTIVITY)
+    _write(tmp_path / name, CARS)
     movement = mobility.read(tmp_path / name)
     assert movement.present(20.0).tolist() == [False, False] and beside in movement.notes[0]
 
 
 def test_two_activity_files_beside_one_movement_are_refused(tmp_path):
     for name in ("x.ns2activity.tcl", "x.ns2activity.tcl.gz"):
-        mobility.textfile.write_text(tmp_path / name, ACTIVITY)
+        _write(tmp_path / name, ACTIVITY)
     assert "x.ns2activity.tcl and x.ns2activity.tcl.gz next to it" in _refused(tmp_path, CARS, "x.ns2mobility.tcl")
 
 
@@ -489,7 +493,7 @@ def test_heights_of_some_are_said(tmp_path):
 
 
 def test_packed_params_count_too(tmp_path):
-    mobility.textfile.write_text(tmp_path / "x.params.gz", "nn=2\n")
+    _write(tmp_path / "x.params.gz", "nn=2\n")
     assert "1 nodes, but nn=2 in x.params.gz" in _refused(tmp_path, "0 1 1 60 9 9\n", "x.movements")
 
 

@@ -170,7 +170,7 @@ def test_a_run_repeats_from_its_own_directory(tmp_path, start):
     out.mkdir()
     mobility.write(first.movement(), out / "trace.movements.gz")
     again = load(out, first.to_toml("trace.movements.gz"), name="scenario.toml")
-    assert again.mobility == Trace(trace=str((out / "trace.movements.gz").resolve()), format="bonnmotion", start=0.0)
+    assert again.mobility == Trace(trace=str((out / "trace.movements.gz").resolve()), format="bonnmotion", teleports="line", start=0.0)
     assert again.model_copy(update={"mobility": first.mobility}) == first
     for one, other in zip(first.movement().trajectories, again.movement().trajectories):
         assert (one.times == other.times).all() and (one.points == other.points).all()
