@@ -95,7 +95,7 @@ class Format:
     `write` returns the content of each file: `target.path` and its side files, or files in the folder `target.path`.
     """
 
-    name: str  # in scenarios, and of its page in docs/formats
+    name: str  # in scenarios, and in docs/formats/README.md
     title: str  # completes "looks like ..."
     endings: tuple[str, ...]  # lower case, without .gz or .xz
     recognize: Callable[[Head], Match]

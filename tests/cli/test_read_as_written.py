@@ -59,7 +59,7 @@ def test_set_refuses_open_quotes_comments_and_a_second_spelling(words):
 )
 def test_the_table_of_a_study_has_the_value_of_each_key(text, value):
     write("x.tcl", LEG.replace("(0)", "(7)"))
-    write("x.toml", 'run.duration = 60\nmobility.trace = "x.tcl"')
+    write("x.toml", 'run.duration = 60\nmobility.trace = "x.tcl"\nmobility.unplaced = "origin"')
     keys, (tables,) = settings(text)
     assert sweep._values(tables, keys) == {keys[0]: value}
 

@@ -516,6 +516,7 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
     {LIMITS}
     [mobility]
     trace = "walk.movements"
+    max_speed = 500
     [hosts]
     node = false
     command = ["sh", "-c", "{babeld}"]
