@@ -148,7 +148,7 @@ def test_all_hosts_of_a_trace_by_default_with_its_names(tmp_path):
     (tmp_path / "x.scen").write_text('$node_(6) set X_ 1\n$node_(9) set X_ 7\n$ns_ at 0 "$node_(9) setdest 99 0 1"\n')
     scenario = load(
         tmp_path,
-        '[run]\nduration = 60\n[mobility]\ntrace = "x.scen"\nunplaced = "origin"\n[[faults]]\nat = 1\nhost = "9"\naction = "stop"\n',
+        '[run]\nduration = 60\n[mobility]\ntrace = "x.scen"\n[[faults]]\nat = 1\nhost = "9"\naction = "stop"\n',
     )
     assert (scenario.names, scenario.mobility.format, scenario.faults[0].host) == (["6", "9"], "ns2", 1)
     assert scenario.movement().names == ["6", "9"]

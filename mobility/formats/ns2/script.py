@@ -112,7 +112,7 @@ def read(source: Source) -> Movement:
     legs = {name: nodes[name].legs for name in names}
     notes = [
         *script.doubts,
-        *(() if source.options.unplaced else _defaulted(script)),
+        *_defaulted(script, source.options.unplaced is not None),
         *_remarks(script, zero_speed, last),
         *nsdoubts.order(legs),
         *nsdoubts.unfinished(script.left, sum(map(len, legs.values()))),
@@ -273,7 +273,7 @@ def _activity_for(found: re.Match[str]) -> str:
 
 
 def _without_place(script: _Script) -> list[str]:
-    return [name for name, node in script.nodes.items() if None in node.place[:2]]
+    return [name for name, node in script.nodes.items() if node.place[:2] == [None, None]]
 
 
 def _only_made(script: _Script) -> dict[str, int]:
@@ -286,11 +286,12 @@ def _only_made(script: _Script) -> dict[str, int]:
     return found
 
 
-def _defaulted(script: _Script) -> Iterator[str]:
-    """What happens to nodes without a position until the option `unplaced` decides."""
-    if unplaced := _without_place(script):
+def _defaulted(script: _Script, decided: bool) -> Iterator[str]:
+    """What happens to nodes that lack a coordinate. decided: the option `unplaced` covers those that lack both."""
+    lacking = (1,) if decided else (1, 2)
+    if unplaced := [name for name, node in script.nodes.items() if node.place[:2].count(None) in lacking]:
         yield f"{_some(unplaced)} without X_ or Y_: 0 is used, as in ns-2"
-    if made := _only_made(script):
+    if not decided and (made := _only_made(script)):
         yield (
             f"{_some(list(made))} made (line {min(made.values())}) but neither placed nor moved: not used "
             "as a host, while ns-2 puts such a node at 0, 0; place it if it should take part"
