@@ -14,6 +14,7 @@ import mobility
 from analysis import figures
 from analysis.findings import Findings
 from analysis.journeys import journeys, left_out
+from analysis.place import place
 
 MAX_LINKS = 300_000  # intervals of one sort that the page holds
 MAX_WAYPOINTS = 1_000_000
@@ -39,14 +40,17 @@ def playback(whole: Findings) -> tuple[dict[str, object], list[str], str]:
         leaders = leaders.head(0)
     shown = [*([] if run.treeless else ["fragments"]), *(["partitions"] if run.radio_known else [])]
     events = journeys(whole)
-    notes += left_out(events)
+    box = _box(whole, ways)
+    ground, missing = ({}, []) if no_map else place(run, box)
+    notes += [*left_out(events), *missing]
     return (
         {
             "end": int(round(run.ended * 100)),
             "names": [run.hosts.get(i, str(i)) for i in range(max(len(ways), 1 + max(run.hosts, default=-1)))],
             "ways": ways,
             "present": spans,
-            "box": _box(whole, ways),
+            "box": box,
+            **ground,
             "lives": _rows(whole.lives, ["node"]),
             "radio": _rows(radio, ["i", "j"]),
             "tree": _rows(tree, ["i", "j"]),

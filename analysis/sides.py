@@ -24,6 +24,7 @@ from analysis.metrics import FAMILIES
 from analysis.run import Run, read, table_bytes
 from analysis.summary import SAFETY
 from mobility.models import MODELS
+from topologies.obstacles import FOOTPRINTS
 
 SETTINGS = ("run.world", "node.", "netns.")  # keys that a comparison may be about
 # Keys by which runs of one setting may differ: they say what is drawn, what is kept or when a run is valid, and change
@@ -34,6 +35,7 @@ TRACE, LOG = "trace.movements.gz", "publications.csv"
 REPLAYED = {
     TRACE: "the hosts move differently from those in",  # file of a run -> what to say of two that differ
     LOG: "the publication log differs from the one in",
+    FOOTPRINTS: "the obstacles differ from those in",
 }
 ONE_SCENARIO = "only runs of one scenario can be compared"
 _NOTHING = object()

@@ -134,6 +134,7 @@ class Medium:
         self._loss = radio.loss
         self._link_loss = {(link.from_, link.to): link.loss for link in radio.links}
         self._propagation = propagation_of(radio, movement, seed)
+        self._obstacles = self._propagation.obstacles if isinstance(self._propagation, LogDistance) else None
         self._certain = not (self._propagation.varies or self._loss or self._link_loss)
         self._keys = [chance.key(seed, "radio", host) for host in range(count)]
         silence = Transmission(Frame(-1, None, b""), -1.0, -1.0, ())
@@ -278,6 +279,8 @@ class Medium:
             self._capture.sent(frame, now)
         host = radio.host
         receivers = self.neighborhood.of[host]
+        if (obstacles := self._obstacles) is not None:  # a blocked host neither senses the frame nor suffers from it
+            receivers = tuple(other for other in receivers if not obstacles.between(host, other, now).blocked)
         transmission = Transmission(frame, now, end, receivers)
         self._occupy(host, transmission, now)
         if self._shared:
@@ -409,4 +412,5 @@ def propagation_of(radio: UnitDiskRadio | LogDistanceRadio, movement: Movement, 
         fading=radio.fading,
         sensitivity=radio.sensitivity,
         data_sensitivity=radio.data_sensitivity,
+        shadows=radio.obstacles.site(movement.origin).shadows if radio.obstacles else None,
     )

@@ -12,11 +12,9 @@ from heapq import heappop, heappush
 
 import numpy as np
 
-from emulation.propagation import LINK_EXISTS, LogDistance, UnitDisk
+from emulation.propagation import LINK_EXISTS, TRUTH_INTERVAL, LogDistance, UnitDisk
 from emulation.scheduler import Scheduler
 from mobility import Movement
-
-TRUTH_INTERVAL = 0.5  # s between two looks at links whose quality varies
 
 
 class Neighborhood:

@@ -3,7 +3,7 @@
 Two models: the unit disk of the papers' evaluations, and log-distance path loss with log-normal
 shadowing (Rappaport, "Wireless communications", section 4.9), whose shadowing drifts slowly and
 whose reception probability falls smoothly with the distance. A model gives the probability that
-one frame is received; the medium draws.
+one frame is received; the medium draws. Obstacles add to the log-distance path loss.
 """
 
 from __future__ import annotations
@@ -11,10 +11,17 @@ from __future__ import annotations
 import math
 from bisect import bisect_right
 from collections.abc import Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+import numpy as np
 
 from emulation import chance
 from mobility import Trajectory
 
+if TYPE_CHECKING:
+    from mobility.footprints.shadows import Shadows
+
+TRUTH_INTERVAL = 0.5  # s between two looks at links whose quality varies
 LINK_EXISTS = 0.1  # a radio link "exists" while a base-rate frame is received with this probability
 NOMINAL = -50.0  # dBm: what mac80211_hwsim itself shows of any frame
 _TAIL = 3.0  # standard deviations beyond which a frame is not looked at
@@ -38,8 +45,55 @@ class Locator:
         part = (time - times[k]) / (times[k + 1] - times[k])
         return tuple(a + (b - a) * part for a, b in zip(points[k], points[k + 1], strict=True))
 
+    def positions(self, time: float) -> np.ndarray:
+        """(hosts, 3) in meters."""
+        return np.array([self.position(host, time) for host in range(len(self._times))])
+
     def distance(self, a: int, b: int, time: float) -> float:
         return math.dist(self.position(a, time), self.position(b, time))
+
+
+class Shade(NamedTuple):
+    loss: float  # dB
+    blocked: bool  # the loss puts the hosts out of each other's reach
+
+
+class ObstacleLoss:
+    """What obstacles take from the signal between two hosts, the same in both directions.
+
+    Walls make and break links abruptly. The loss therefore changes only when the links are recorded, every
+    TRUTH_INTERVAL, so that no frame slips through a gap between buildings that the records do not show.
+    """
+
+    def __init__(self, locator: Locator, shadows: Shadows, reach: float, slope: float) -> None:
+        """reach: m in the open. slope: dB of path loss for ten times the distance."""
+        self._locator = locator
+        self._shadows = shadows
+        self._reach = reach
+        self._slope = slope
+        self._steps: dict[int, tuple[np.ndarray, dict[tuple[int, int], Shade]]] = {}
+
+    def between(self, a: int, b: int, time: float) -> Shade:
+        """The effect of obstacles on two hosts at `time` (s)."""
+        step = int(time / TRUTH_INTERVAL)
+        if step not in self._steps:
+            self._begin(step)
+        at, known = self._steps[step]
+        a, b = (a, b) if a < b else (b, a)
+        if (a, b) not in known:  # the host's other neighbors are needed next, and cost less together
+            distance = np.linalg.norm(at - at[a], axis=1)
+            near = np.flatnonzero(distance <= self._reach).tolist()
+            others = list({b, *(other for other in near if other > a and (a, other) not in known)})
+            loss = self._shadows.losses(at[a, :2], at[others, :2])
+            blocked = (loss > 0) & (distance[others] > self._reach * 10.0 ** (-loss / self._slope))
+            for other, lost, hidden in zip(others, loss.tolist(), blocked.tolist(), strict=True):
+                known[a, other] = Shade(lost, hidden)
+        return known[a, b]
+
+    def _begin(self, step: int) -> None:
+        at = self._locator.positions(step * TRUTH_INTERVAL)
+        self._steps = {k: kept for k, kept in self._steps.items() if abs(k - step) == 1}  # a frame may span two steps
+        self._steps[step] = next((kept for kept in self._steps.values() if np.array_equal(kept[0], at)), (at, {}))
 
 
 class UnitDisk:
@@ -60,7 +114,7 @@ class UnitDisk:
 
 
 class LogDistance:
-    """Received power = tx_power - loss(d0) - 10 n log10(d/d0) + X(pair, time), in dBm.
+    """Received power = tx_power - loss(d0) - 10 n log10(d/d0) + X(pair, time) - obstacles, in dBm.
 
     X is normal with `sigma` dB, the same in both directions, and drifts: values `coherence`
     seconds apart are independent. A frame is received with probability Phi((power -
@@ -83,6 +137,7 @@ class LogDistance:
         fading: float,
         sensitivity: float,
         data_sensitivity: float,
+        shadows: Shadows | None = None,
     ) -> None:
         self._locator = locator
         self._seed = seed
@@ -96,6 +151,7 @@ class LogDistance:
         self._knots: dict[tuple[int, int], tuple[int, float, float]] = {}
         margin = self._budget - min(sensitivity, data_sensitivity) + _TAIL * math.hypot(sigma, fading)
         self.reach = self._d0 * 10.0 ** (max(margin, 0.0) / self._slope)
+        self.obstacles = None if shadows is None else ObstacleLoss(locator, shadows, self.reach, self._slope)
 
     def mean_power(self, distance: float) -> float:
         """dBm at `distance` meters, shadowing and fading averaged out."""
@@ -116,12 +172,16 @@ class LogDistance:
 
     def probability(self, sender: int, receiver: int, time: float, base_rate: bool) -> float:
         """Of one frame received, the path's state at `time` (s) given."""
+        if self.obstacles is not None and self.obstacles.between(sender, receiver, time).blocked:
+            return 0.0
         margin = self.power(sender, receiver, time) - self._sensitivity[base_rate]
         return _normal_cdf(margin, self._fading)
 
     def power(self, sender: int, receiver: int, time: float) -> float:
         """dBm received at `time` (s), fading from frame to frame averaged out."""
         power = self.mean_power(self._locator.distance(sender, receiver, time))
+        if self.obstacles is not None:
+            power -= self.obstacles.between(sender, receiver, time).loss
         return power + self.shadowing(sender, receiver, time)
 
 

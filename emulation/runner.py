@@ -17,8 +17,7 @@ from typing import Any
 import mobility
 import topologies
 from emulation import rundir, worlds
-from emulation.neighborhood import TRUTH_INTERVAL
-from emulation.propagation import LINK_EXISTS
+from emulation.propagation import LINK_EXISTS, TRUTH_INTERVAL
 from emulation.records import DiskFull, is_full
 from emulation.rundir import RunDirectory
 from emulation.workload import check_log, check_workload
@@ -32,6 +31,7 @@ from node.schema import config
 from topologies import Scenario
 from topologies.churn import churn
 from topologies.motion import Outside
+from topologies.obstacles import FOOTPRINTS
 
 LOG = "publications.csv"  # in a run directory: the log that is replayed
 
@@ -69,7 +69,7 @@ def run(
     path = out or rundir.default_path(scenario.run.name, scenario.run.seed)
     directory = RunDirectory(
         path,
-        scenario.to_toml("trace.movements.gz", LOG),
+        scenario.to_toml("trace.movements.gz", LOG, FOOTPRINTS),
         world=scenario.run.world,
         now=run.now,
         notes=notes(scenario),
@@ -81,6 +81,8 @@ def run(
         _write_trace(movement, path)
         if scenario.workload.log is not None:
             directory.copy(Path(scenario.workload.log), LOG)
+        if scenario.obstacles is not None:
+            directory.copy(Path(scenario.obstacles.file), FOOTPRINTS)
         with stage("run"), _stop_on_interrupt(run):
             run.run(directory)
         outcome = rundir.INTERRUPTED if run.stopping else rundir.COMPLETE

@@ -11,7 +11,7 @@ SECONDS = {"s": 1.0, "ms": 1e-3, "us": 1e-6, "ns": 1e-9, "min": 60.0, "h": 3600.
 METERS = {"m": 1.0, "km": 1e3, "cm": 1e-2, "mm": 1e-3, "ft": 0.3048}
 MAX_SPEED = 350.0  # m/s, about the speed of sound
 GAP_STEPS, SHORTEST_GAP = 10, 60.0  # median steps; s
-_Degrees = Annotated[
+Degrees = Annotated[
     tuple[Annotated[float, Field(ge=-90, le=90)], Annotated[float, Field(ge=-180, le=180)]],
     BeforeValidator(lambda value: tuple(value) if isinstance(value, list | tuple) else value),
 ]
@@ -40,7 +40,7 @@ class Options(BaseModel):
     coordinates: Literal["meters", "degrees"] | None = Field(
         None, description="whether x and y are lengths, or longitude and latitude"
     )
-    origin: _Degrees | None = Field(
+    origin: Degrees | None = Field(
         None, description="degrees: latitude and longitude of x = y = 0; by default the middle of a trace in degrees"
     )
     step: float | None = Field(None, ge=1e-6, le=1e9, description="s: time between records, if the file lacks it")

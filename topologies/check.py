@@ -52,6 +52,17 @@ def problems(
     return [line(path, *finding) for finding in found]
 
 
+def obstacles(path: Path, scenario: Scenario) -> list[str]:
+    """The problem of [radio.obstacles], if any. This needs the movement, so the rest of the scenario must be valid."""
+    if scenario.obstacles is None:
+        return []
+    try:
+        problem = scenario.obstacles.problem(scenario.movement())
+    except mobility.TraceError as error:
+        problem = str(error)
+    return [f"{path}: radio.obstacles: {problem}"] if problem else []
+
+
 def _run(scenario: Scenario) -> Iterator[Finding]:
     run = scenario.run
     low, high = run.window
@@ -438,7 +449,9 @@ def _mininet(scenario: Scenario) -> Iterator[Finding]:
     if scenario.run.world != "mininet":
         return
     radio, other = scenario.radio, 'run.world = "hwsim", which uses our medium'
-    if radio.model != "unit_disk":
+    if scenario.obstacles is not None:
+        yield "radio.obstacles", 'obstacles in world "mininet", whose wmediumd does not model them', f"use {other}"
+    elif radio.model != "unit_disk":
         yield (
             "radio.model",
             f'{show(radio.model)} in world "mininet", whose wmediumd has its own model of losses',

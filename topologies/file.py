@@ -134,8 +134,9 @@ def _below(above: Path, base: object) -> Path:
 
 
 def _anchor(tables: Tables, path: Path) -> None:
-    for name, key in (("mobility", "trace"), ("workload", "log")):
-        table = tables.get(name)
+    radio = tables.get("radio")
+    obstacles = radio.get("obstacles") if isinstance(radio, dict) else None
+    for table, key in ((tables.get("mobility"), "trace"), (tables.get("workload"), "log"), (obstacles, "file")):
         if isinstance(table, dict) and isinstance(table.get(key), str):
             table[key] = str(path.parent.absolute() / table[key])
 

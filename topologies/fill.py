@@ -43,10 +43,11 @@ def defaults(
     workload = _table(tables, "workload")
     workload.setdefault("kinds", 0 if any(workload.get(key) for key in ("subscribe", "publish", "log")) else 20)
     workload.setdefault("subscriptions", 0 if workload["kinds"] == 0 else 2)
-    if isinstance(workload.get("log"), str):
-        # links in a circle, a zero byte: whoever reads it will say so
-        with suppress(OSError, RuntimeError, ValueError):
-            workload["log"] = str((path.parent / workload["log"]).resolve())
+    for table, key in ((workload, "log"), (radio.get("obstacles"), "file")):
+        if isinstance(table, dict) and isinstance(table.get(key), str):
+            # links in a circle, a zero byte: whoever reads it will say so
+            with suppress(OSError, RuntimeError, ValueError):
+                table[key] = str((path.parent / table[key]).resolve())
     problems = _hosts(path, tables, read_trace)
     broken = {"mobility", "hosts"} if problems else set()  # the hosts may be those of the trace
     unknown, where = _ids(path, tables)

@@ -252,7 +252,7 @@ def _or(words: list[str]) -> str:
     return " or ".join(f'"{word}"' for word in words)
 
 
-UNITS = ("bit/s", "bytes", "dB", "dBm", "m", "m/s", "s")  # with which descriptions begin
+UNITS = ("bit/s", "bytes", "dB", "dB/m", "dBm", "m", "m/s", "s")  # with which descriptions begin
 
 
 def about(key: str, schema: type[BaseModel]) -> tuple[str, str]:

@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import Discriminator, Field, Tag
 
+from topologies.obstacles import Obstacles
 from topologies.section import AsTuple, Host, NotNegative, Section, Share
 
 
@@ -58,6 +59,7 @@ class LogDistanceRadio(_Radio):
     data_sensitivity: float = Field(
         -88.0, ge=-200, le=50, description="dBm: the same for data-rate frames; by default `sensitivity`"
     )
+    obstacles: Obstacles | None = Field(None, description="buildings and terrain: the table [radio.obstacles]")
 
 
 def _kind(table: object) -> str | None:

@@ -25,6 +25,7 @@ from topologies.motion import Mobility, Outside, Static, Trace, reader_options
 from topologies.naming import Naming
 from topologies.netns import Fidelity, Netns
 from topologies.node import Node
+from topologies.obstacles import Obstacles
 from topologies.problems import ScenarioError, from_validation, line
 from topologies.radio import LogDistanceRadio, Radio, RadioLink, UnitDiskRadio
 from topologies.run import Hosts, Run
@@ -87,6 +88,11 @@ class Scenario(Section):
         """The names and ids by which people may refer to hosts of this scenario."""
         return Naming(self.hosts.names, len(self.names), self.hosts.numbers)
 
+    @property
+    def obstacles(self) -> Obstacles | None:
+        """The table [radio.obstacles], if there is one."""
+        return self.radio.obstacles if isinstance(self.radio, LogDistanceRadio) else None
+
     def trace(self) -> Movement | None:
         """The whole trace that hosts follow, with all its hosts; None without a trace. Raises mobility.TraceError."""
         return _trace_of(self.mobility.model_dump()) if isinstance(self.mobility, Trace) else None
@@ -106,12 +112,13 @@ class Scenario(Section):
             return mobility.Movement(names, parts, duration)
         return motion.movement(len(names), duration, self.run.seed).first(len(names), names)
 
-    def to_toml(self, trace: str | None = None, log: str | None = None) -> str:
+    def to_toml(self, trace: str | None = None, log: str | None = None, footprints: str | None = None) -> str:
         """The scenario with all its defaults, as TOML; loading it gives an equal scenario.
 
         It has the SHA-256 of parts from outside the checkout, so that only the same text runs again. `trace`: path of a
         BonnMotion copy of `movement()`, relative to where the text will be; a scenario that follows a trace, or has a
         model from outside, then names this copy instead. `log`: of a copy of workload.log, likewise.
+        `footprints`: of a copy of radio.obstacles.file, likewise.
         """
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
         tables["hosts"].update(tables["hosts"].pop("each"))
@@ -124,6 +131,11 @@ class Scenario(Section):
                 tables["mobility"]["teleports"] = "line"  # the copy is what hosts did, however fast
         if log is not None and self.workload.log is not None:
             tables["workload"]["log"] = log
+        if footprints is not None and self.obstacles is not None:  # the copy of the movement is in meters
+            tables["radio"]["obstacles"] |= {
+                "file": footprints,
+                "origin": self.obstacles.origin or self.movement().origin,
+            }
         return tomli_w.dumps(tables)
 
 
@@ -159,7 +171,7 @@ def build(tables: dict[str, Any], path: Path = Path("scenario")) -> Scenario:
         problems, broken = told + problems, broken | invalid
         scenario = _sound_part(tables, broken)
     problems += check.problems(path, scenario, lambda: _trace_of(tables["mobility"]), broken)
-    if problems:
+    if problems := problems or check.obstacles(path, scenario):
         raise ScenarioError(map(spelling.as_written, problems), more)
     return scenario
 

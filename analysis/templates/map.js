@@ -98,6 +98,7 @@
       pen.strokeStyle = ink.blob; pen.lineWidth = 34;
       for (const edges of parts.values()) line(edges);
     }
+    drawGround(pen, ([x, y]) => [x0 + zoom * (x - left), height - foot - y0 - zoom * (y - bottom)], width, height - foot - 2);
     if ($("show-radio").checked) { pen.strokeStyle = ink.radio; pen.lineWidth = 1; line(radio); }
     pen.lineWidth = 3.5;
     for (const [f, paint] of color) { pen.strokeStyle = paint; line(tree.filter(([i]) => fragment[i] === f)); }
@@ -128,6 +129,35 @@
     $("count-hosts").textContent = living.length;
     $("count-partitions").textContent = data.radio.length ? new Set(living.map((h) => partition[h])).size : "–";
     if (!data.treeless) $("count-fragments").textContent = new Set(living.map((h) => fragment[h])).size;
+  }
+
+  // footprints, latitude and longitude (analysis/place.py); `pixel` turns a place into a point on the canvas
+  function drawGround(pen, pixel, width, height) {
+    if (!data.origin) return;
+    pen.save();
+    pen.beginPath(); pen.rect(0, 0, width, height); pen.clip();
+    for (const { terrain, solid, outlines } of data.footprints) {
+      pen.beginPath();
+      for (const outline of outlines) outline.map(pixel).forEach((p, k) => k ? pen.lineTo(...p) : pen.moveTo(...p));
+      pen.strokeStyle = pen.fillStyle = terrain ? ink.terrain : ink.building;
+      if (solid) { pen.globalAlpha = 0.4; pen.fill("evenodd"); }
+      pen.globalAlpha = 1; pen.lineWidth = solid ? 1 : 2.5; pen.stroke();
+    }
+    pen.font = "11px system-ui, sans-serif"; pen.textAlign = "left";
+    pen.strokeStyle = pen.fillStyle = ink.faint; pen.lineWidth = 1;
+    let free = 0;  // where the next meridian's label may begin
+    for (const { parallel, label, line } of data.graticule) {
+      const points = line.map(pixel);
+      pen.globalAlpha = 0.25; trace(pen, points); pen.globalAlpha = 1;
+      const [x, y] = points.findLast(([x, y]) => parallel ? x <= 0 : y >= 0) ?? points[0];  // at the left or top edge
+      const end = x + pen.measureText(label).width + 8;
+      if (parallel && y > 32 && y < height) pen.fillText(label, Math.max(x, 0) + 4, y - 3);
+      if (!parallel && x >= free && end <= width) { pen.fillText(label, x + 4, 13); free = end; }
+    }
+    pen.strokeStyle = pen.fillStyle = ink.ink; pen.lineWidth = 1.5; pen.textAlign = "center";
+    pen.translate(width - 12, 38);
+    pen.fillText("N", 0, -4); trace(pen, [[0, 20], [0, 0]]); trace(pen, [[-4, 7], [0, 0], [4, 7]]);
+    pen.restore();
   }
 
   // bars of a round length and of the radio range; `meter` is in pixels, and so is the room to the right of x

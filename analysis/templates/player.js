@@ -9,7 +9,7 @@ const run = (() => {
 
   const readInk = () => {
     const style = getComputedStyle(document.documentElement);
-    for (const name of ["ink", "faint", "blob", "radio", "host-edge", "alone", "warm", "bound", "rule", "bad", "good"])
+    for (const name of ["ink", "faint", "blob", "radio", "host-edge", "alone", "warm", "bound", "rule", "bad", "good", "building", "terrain"])
       ink[name] = style.getPropertyValue("--" + name).trim();
   };
 

@@ -70,7 +70,7 @@ def standing(movement: mobility.Movement) -> mobility.Movement:
         return mobility.Movement.of_contacts(movement.names, links, movement.duration)
     still_at = places(movement)
     still = [mobility.Trajectory(np.zeros(1), place[None]) for place in still_at]
-    return mobility.Movement(list(movement.names), still, movement.duration)
+    return mobility.Movement(list(movement.names), still, movement.duration, origin=movement.origin)
 
 
 def _first_links(links: np.recarray) -> np.recarray:

@@ -228,13 +228,16 @@ def _tables(scenario: Scenario) -> dict[str, Any]:
 
 
 def _key(scenario: dict[str, Any]) -> str:
-    """Of a run's content: of a trace, a log, a model and metrics from outside, what is in it counts, not where it
-    lies."""
+    """Of a run's content: of a trace, a log, a map, a model and metrics from outside, what is in it counts, not
+    where it lies."""
     motion, workload = dict(scenario["mobility"]), dict(scenario["workload"])
     if "trace" in motion:
         motion["trace"] = _digest(motion["trace"], beside=True)
     if "log" in workload:
         workload["log"] = _digest(workload["log"])
+    if obstacles := scenario["radio"].get("obstacles"):
+        obstacles = obstacles | {"file": _digest(obstacles["file"])}
+        scenario = scenario | {"radio": scenario["radio"] | {"obstacles": obstacles}}
     events = [row.get("event", {}) for row in (workload, *workload.get("publish", ()))]
     drawn = [[name for name, value in event.items() if isinstance(value, dict)] for event in events]
     if any(names != sorted(names) for names in drawn):  # attributes are drawn in their order, which a key would lose

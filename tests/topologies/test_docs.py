@@ -12,7 +12,7 @@ from annotated_types import Ge, Gt, Le, Lt, MaxLen, MinLen
 from pydantic_core import PydanticUndefined
 
 from mobility.models import MODELS
-from topologies import faults, motion, netns, radio, run, workload
+from topologies import faults, motion, netns, obstacles, radio, run, workload
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "scenario.md"
 
@@ -29,6 +29,8 @@ SECTIONS = {
     "[radio] with unit_disk": (radio.UnitDiskRadio, {}),
     "[radio] with log_distance": (radio.LogDistanceRadio, {"data_sensitivity": "`sensitivity`"}),
     "[[radio.links]]": (radio.RadioLink, {}),
+    "[radio.obstacles]": (obstacles.Obstacles, {}),
+    "[[radio.obstacles.kinds]]": (obstacles.ObstacleKind, {}),
     "[workload]": (workload.Workload, {"kinds": "20", "subscriptions": "2"}),
     "[[workload.subscribe]]": (workload.Subscribe, {}),
     "[[workload.publish]]": (workload.Publish, {}),

@@ -20,7 +20,9 @@ __all__ = ["few", "notes"]
 def notes(scenario: Scenario) -> list[str]:
     """Sentences "key: what was found; what to do"; none of them stops the scenario from running."""
     kinds = [kind(scenario) for about in (radio, run, places, workload, unlikely, node) for kind in about.KINDS]
+    obstacles = scenario.obstacles.notes(scenario.movement()) if scenario.obstacles else ()
     return [
         *map(one_line, trace.remarks(scenario)),
+        *(one_line(f"radio.obstacles: {note}") for note in obstacles),
         *(note for kind in (*kinds, idle.notes(scenario)) for note in few(kind)),
     ]

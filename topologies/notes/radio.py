@@ -69,7 +69,7 @@ def _wide(scenario: Scenario) -> Iterator[str]:
         size = math.hypot(*(motion.area if isinstance(motion, Model) else trace.extent(scenario.movement())))
     except TraceError:  # it was there when the scenario was checked; who starts the run will be told
         return
-    if len(scenario.names) > 1 and size >= trace.SMALL and reach > WIDE * size:
+    if len(scenario.names) > 1 and size >= trace.SMALL and reach > WIDE * size and scenario.obstacles is None:
         yield (
             f"{'radio' if isinstance(radio, LogDistanceRadio) else 'radio.range'}: {reach:.5g} m, and no two hosts "
             f"are ever more than {size:.4g} m apart: all "

@@ -1,0 +1,85 @@
+"""The loss along straight lines through footprints: so many dB per wall, and so many per meter inside.
+
+Sommer, Eckhoff, German, Dressler: "A computationally inexpensive empirical model of IEEE 802.11p radio shadowing in
+urban environments", WONS 2011. Shapely's index finds the footprints near a line. The crossings are computed here, for
+many lines at once, because a geometric intersection does not tell a line that crosses a wall from one that grazes it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+import shapely
+from shapely.geometry.polygon import orient
+
+MOST_AT_ONCE = 1 << 20  # pairs of a line and a wall
+
+
+class Footprint(NamedTuple):
+    """shape: a valid polygon, or a line, in m. wall_loss in dB, depth_loss in dB/m. terrain: not a building or wall."""
+
+    shape: shapely.Geometry
+    wall_loss: float
+    depth_loss: float
+    terrain: bool = False
+
+    @property
+    def solid(self) -> bool:
+        """Whether it has an inside."""
+        return isinstance(self.shape, shapely.Polygon)
+
+    def outlines(self) -> list[np.ndarray]:
+        """The corners (k, 2) of each ring, with the inside on the left, or those of the line."""
+        lines = shapely.get_rings(orient(self.shape)) if self.solid else [self.shape]
+        return [shapely.get_coordinates(line) for line in lines]
+
+
+class Shadows:
+    """The walls of one or more footprints, indexed. Where footprints touch or overlap, their losses add up."""
+
+    def __init__(self, footprints: Sequence[Footprint]) -> None:
+        walls = [np.vstack([np.hstack((at[:-1], at[1:])) for at in one.outlines()]) for one in footprints]
+        self._tree = shapely.STRtree([one.shape for one in footprints])
+        self._count = np.array([len(own) for own in walls])
+        self._first = np.cumsum(self._count) - self._count
+        self._tail, self._head = np.vstack(walls).view(complex).T.copy()  # points as x + iy
+        self._wall_loss = np.repeat([one.wall_loss for one in footprints], self._count)
+        self._depth_loss = np.repeat([one.depth_loss * one.solid for one in footprints], self._count)
+
+    def losses(self, start: np.ndarray, ends: np.ndarray) -> np.ndarray:
+        """(k,) in dB, for the lines from `start` (2,) to each of `ends` (k, 2), in m; k >= 1.
+
+        Grazing a corner or a wall from outside costs nothing, and neither does a wall on which a line ends.
+        """
+        step = max(1, MOST_AT_ONCE // len(self._tail))
+        return np.concatenate([self._losses(start, ends[k : k + step]) for k in range(0, len(ends), step)])
+
+    def _losses(self, start: np.ndarray, ends: np.ndarray) -> np.ndarray:
+        line, wall = self._candidates(start, ends)
+        source = complex(*start)
+        way = (ends[:, 0] + 1j * ends[:, 1] - source)[line]
+        tail, head = self._tail[wall] - source, self._head[wall] - source
+        tail_side, head_side = _cross(way, tail), _cross(way, head)
+        totals = []
+        for left in (np.greater, np.greater_equal):  # a corner exactly on the line is passed on its cheaper side
+            hit = np.flatnonzero(left(tail_side, 0) != left(head_side, 0))
+            turn = head_side[hit] - tail_side[hit]  # positive where the line leaves a polygon
+            share = _cross(tail[hit], head[hit]) / turn  # of the way; walls beyond its ends are included
+            depth = np.sign(turn) * share.clip(0, 1) * np.abs(way[hit])  # exits minus entries: the length inside
+            loss = self._wall_loss[wall[hit]] * ((share > 0) & (share < 1)) + self._depth_loss[wall[hit]] * depth
+            totals.append(np.bincount(line[hit], loss, len(ends)))
+        return np.asarray(np.minimum(*totals).round(9))  # terms that cancel leave exactly 0
+
+    def _candidates(self, start: np.ndarray, ends: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Indices of lines and walls: all walls of each footprint whose bounding box meets that of a line."""
+        line, footprint = self._tree.query(shapely.linestrings(np.stack(np.broadcast_arrays(start, ends), axis=1)))
+        count = self._count[footprint]
+        offset = np.repeat(self._first[footprint] - (np.cumsum(count) - count), count)
+        return np.repeat(line, count), offset + np.arange(len(offset))
+
+
+def _cross(a: np.ndarray, b: np.ndarray) -> np.ndarray:
+    """Positive where b points to the left of a."""
+    return np.asarray(a.real * b.imag - a.imag * b.real)

@@ -1,0 +1,220 @@
+"""Footprints: losses by hand and by brute force, what the readers accept, and what they refuse."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import re
+from contextlib import suppress
+from pathlib import Path
+from xml.etree import ElementTree
+
+import numpy as np
+import pytest
+import shapely
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from pyproj import Geod
+
+from mobility import TraceError
+from mobility.footprints import site
+from mobility.footprints.shadows import Footprint, Shadows
+from mobility.geo import Origin
+
+VILLAGE = Path(__file__).parents[1] / "data" / "maps" / "village.osm.gz"
+UNIT = 11.131949  # m in 0.0001 degrees along the equator
+COURT = shapely.box(0, 0, 30, 30).difference(shapely.box(10, 10, 20, 20))
+FENCE = shapely.LineString([(0, -10), (0, 0), (5, 10)])
+
+
+def loss(shadows, a, b):
+    return shadows.losses(np.array(a, float), np.array([b], float))[0]
+
+
+@pytest.mark.parametrize(
+    ("shape", "a", "b", "walls", "meters"),
+    [
+        (COURT, (-5, 5), (35, 5), 2, 30),
+        (COURT, (-5, 15), (35, 15), 4, 20),
+        (COURT, (-5, 15), (15, 15), 2, 10),
+        (COURT, (12, 15), (18, 15), 0, 0),  # in the courtyard
+        (COURT, (-5, 5), (7, 5), 1, 7),
+        (COURT, (2, 2), (5, 6), 0, 5),  # indoors
+        (COURT, (2, 2), (2, 2), 0, 0),
+        (COURT, (-5, -5), (35, 35), 4, 20 * 2**0.5),  # through four corners
+        (COURT, (-5, 5), (5, -5), 0, 0),  # grazes a corner
+        (COURT, (-5, 0), (35, 0), 0, 0),  # along a wall
+        (COURT, (-5, 5), (0, 5), 0, 0),  # ends on a wall
+        (FENCE, (-5, 0), (5, 0), 1, 0),  # through a joint
+        (FENCE, (-5, 11), (9, 11), 0, 0),
+        (COURT.exterior, (-5, 5), (35, 5), 2, 0),
+    ],
+)
+def test_losses_by_hand(shape, a, b, walls, meters):
+    for drawn in (shape, shape.reverse()):
+        shadows = Shadows([Footprint(drawn, 9.0, 0.4)])
+        assert [loss(shadows, a, b), loss(shadows, b, a)] == pytest.approx([9 * walls + 0.4 * meters] * 2)
+
+
+def test_no_signal_slips_between_two_houses_that_share_a_wall():
+    shadows = Shadows([Footprint(shapely.box(x, 0, x + 10, 10), 9.0, 0.4) for x in (0, 10)])
+    assert loss(shadows, (10, -5), (10, 15)) == pytest.approx(22)
+    assert loss(shadows, (-5, 5), (25, 5)) == pytest.approx(44)
+
+
+def test_losses_equal_those_of_intersecting_every_line_with_every_footprint():
+    rng = np.random.default_rng(1)
+    lines = [shapely.LineString(rng.uniform(0, 200, 2) + rng.uniform(-40, 40, (6, 2))) for _ in range(40)]
+    shapes = lines[:10] + [line.buffer(3, quad_segs=64) for line in lines[10:]]  # concave, overlapping, with holes
+    footprints = [Footprint(shape, *rng.uniform(0.1, 9, 2)) for shape in shapes]
+    shadows = Shadows(footprints)
+    for start, ends in zip(rng.uniform(0, 200, (3, 2)), rng.uniform(0, 200, (3, 100, 2)), strict=True):
+        paths = [shapely.LineString([start, end]) for end in ends]
+        expected = sum(
+            wall * shapely.get_num_coordinates(shapely.intersection(paths, shape.boundary if shape.area else shape))
+            + depth * shapely.length(shapely.intersection(paths, shape))
+            for shape, wall, depth, _ in footprints
+        )
+        assert shadows.losses(start, ends) == pytest.approx(expected)
+
+
+def square(half):
+    return [[x * half / 1e4, y * half / 1e4] for x, y in ((-1, -1), (1, -1), (1, 1), (-1, 1), (-1, -1))]
+
+
+def feature(kind="Polygon", coordinates=None, **tags):
+    return {
+        "type": "Feature",
+        "properties": tags,
+        "geometry": {"type": kind, "coordinates": coordinates or [square(1)]},
+    }
+
+
+def collection(*features, **more):
+    return json.dumps({"type": "FeatureCollection", "features": features, **more})
+
+
+def read(folder, content, kinds=()):
+    (folder / "map").write_bytes(content.encode() if isinstance(content, str) else content)
+    return site.read(folder / "map", Origin(0, 0), (9.0, 0.4), kinds)
+
+
+def across(found):
+    return loss(found.shadows, (-100, 1), (100, 1))
+
+
+@pytest.mark.parametrize(
+    ("item", "expected"),
+    [
+        (feature(), 18 + 0.8 * UNIT),
+        (feature(wall_loss=2, depth_loss=None), 4 + 0.8 * UNIT),
+        (feature("MultiPolygon", [[square(3), square(2)], [square(1)]]), 54 + 1.6 * UNIT),
+        (feature("MultiLineString"), 18),
+        (feature(barrier="wall"), 18),
+        (feature(natural="wood"), 0.4 * UNIT),
+        (feature(natural="wood", wall_loss="1.5"), 3 + 0.4 * UNIT),
+        (feature(natural="scrub", depth_loss=1), 2 * UNIT),
+    ],
+)
+def test_own_losses_come_before_those_of_a_kind_and_the_default(tmp_path, item, expected):
+    found = read(tmp_path, "\ufeff\r\n" + collection(item), [("natural=wood", (0.0, 0.2))])
+    assert across(found) == pytest.approx(expected)
+
+
+def test_what_is_skipped_is_noted(tmp_path):
+    bow = [[square(1)[k] for k in (0, 2, 1, 3, 0)]]
+    houses = [feature(*geometry, building="yes") for geometry in ((), ("Point", [0, 0]), ("Polygon", bow))]
+    found = read(tmp_path, collection(*houses, feature(landuse="grass"), feature(building="roof")), [("wod", (1, 1))])
+    assert len(found.footprints) == 1
+    assert found.notes == [
+        "skipped features without a line or polygon: feature 2",
+        "skipped features with an outline that crosses itself or has no extent: feature 3",
+        "skipped features other than buildings and walls, with no stated loss: feature 4, feature 5",
+        "no feature has the tag wod; check the spelling",
+    ]
+
+
+HOUSE = '<tag k="building" v="yes"/>'
+
+
+def osm(*elements):
+    """With nodes 10 to 13 on a small square, and 30 to 33 on a large one."""
+    corners = [(10 * half + k, *at) for half in (1, 3) for k, at in enumerate(square(half)[:4])]
+    return "\n".join(["<osm>", *(f'<node id="{n}" lon="{x}" lat="{y}"/>' for n, x, y in corners), *elements, "</osm>"])
+
+
+def way(name, nodes, tags="", more=""):
+    return f'<way id="{name}" {more}>' + "".join(f'<nd ref="{node}"/>' for node in nodes) + tags + "</way>"
+
+
+def relation(name, *ways):
+    members = "".join(f'<member type="way" ref="{way}" role=""/>' for way in ways)
+    return f'<relation id="{name}">{members}<tag k="type" v="multipolygon"/>{HOUSE}</relation>'
+
+
+BLOCK = way(1, [30, 31, 32]), way(2, [30, 33, 32]), way(3, [10, 11, 12, 13, 10]), relation(1, 1, 3, 2)
+
+
+def test_a_relation_is_joined_from_its_ways_and_incomplete_features_are_noted(tmp_path):
+    deleted = way(5, [10, 11, 12, 10], HOUSE, 'action="delete"')
+    cut = way(4, [10, 11, 99, 10], HOUSE), way(6, [10, 11, 12], HOUSE), relation(2, 1, 98), relation(3, 1, 3)
+    found = read(tmp_path, osm(*BLOCK, deleted, *cut))
+    assert across(found) == pytest.approx(36 + 1.6 * UNIT)
+    assert found.notes == [
+        "skipped features with nodes or ways missing from the file: relation 2, way 4",
+        "skipped features with an outline that is not closed: relation 3, way 6",
+    ]
+
+
+def test_a_building_that_is_tagged_on_both_relation_and_way_counts_once(tmp_path):
+    found = read(tmp_path, osm(way(1, [30, 31, 32, 33, 30], HOUSE), BLOCK[2], relation(1, 1, 3)))
+    assert across(found) == pytest.approx(36 + 1.6 * UNIT)
+
+
+def test_the_houses_of_a_real_village_have_their_geodesic_areas():
+    root = ElementTree.fromstring(gzip.decompress(VILLAGE.read_bytes()))
+    nodes = {node.get("id"): (float(node.get("lon")), float(node.get("lat"))) for node in root.iter("node")}
+    rings = [[nodes[nd.get("ref")] for nd in way.iter("nd")] for way in root.findall("way/tag[@k='building']/..")]
+    closed = [ring for ring in rings if len(ring) > 3 and ring[0] == ring[-1] and shapely.LineString(ring).is_simple]
+    areas = [abs(Geod(ellps="WGS84").polygon_area_perimeter(*np.transpose(ring))[0]) for ring in closed]
+    found = site.read(VILLAGE, Origin(48.136, 10.0695), (9.0, 0.4))
+    assert found.from_osm and [one.shape.area for one in found.footprints] == pytest.approx(areas, rel=1e-4)
+    assert len(areas) == 31 and found.notes[-1].endswith("crosses itself or has no extent: way 275490781")
+
+
+BAD = {
+    "neither GeoJSON nor OSM": "",
+    "map:1: found invalid or truncated JSON": collection(feature())[:-9],
+    "deep nesting": '{"a":' + "[" * 200_000,
+    "unpacks to more": gzip.compress(b"{" + b" " * 10_000_000, 1),
+    "feature 1: found the position .nan": collection(feature("LineString", [[0, 0], [np.nan, 0]])),
+    "found the position .365000": collection(feature("LineString", [[365000, 5621000], [0, 0]])),
+    "not swapped": collection(feature("LineString", [[50, 7], [50, 7.1]])),
+    "not closed": collection(feature("Polygon", [square(1)[:4]])),
+    "wall_loss = -1": collection(feature(wall_loss=-1)),
+    "depth_loss = 'nan'": collection(feature(depth_loss="nan")),
+    "other than WGS 84": collection(feature(), crs={"properties": {"name": "EPSG:25832"}}),
+    "no obstacles": collection(feature(highway="path")),
+    "map:10: .*nan": osm('<node id="1" lat="nan" lon="0"/>'),
+    "map:10: found node 10 twice": osm('<node id="10" lat="0" lon="0"/>'),
+    "map:13: ": osm(*BLOCK)[:-20],
+    "(?i)map:1: .*(entit|doctype)": '<!DOCTYPE osm [<!ENTITY a "aa"><!ENTITY b "&a;&a;">]><osm>&b;</osm>',
+    "expected <osm>": "<gpx/>",
+    "Overpass": osm(*BLOCK, "<remark>runtime error: Query timed out</remark>"),
+    "500,000 corners": osm(way(1, [10, 11] * 500), relation(1, *[1] * 600)),
+}
+
+
+@pytest.mark.parametrize("message", BAD)
+def test_bad_files_are_refused(tmp_path, message):
+    with pytest.raises(TraceError, match=message):
+        read(tmp_path, BAD[message])
+
+
+@settings(max_examples=200, deadline=None)
+@given(st.sampled_from([collection(feature(wall_loss=1), feature("MultiLineString")), osm(*BLOCK)]), st.data())
+def test_damaged_files_are_read_or_refused(tmp_path_factory, text, data):
+    start, end = data.draw(st.sampled_from([at.span() for at in re.finditer(r'"[^"]*"|\[[^][]*]|-?[0-9.]+', text)]))
+    other = data.draw(st.sampled_from(["", '""', '"1"', '"30"', '"inf"', "null", "[]", "{}", "0", "1e999", "9" * 400]))
+    with suppress(TraceError):
+        assert across(read(tmp_path_factory.getbasetemp(), text[:start] + other + text[end:])) >= 0

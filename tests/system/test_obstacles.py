@@ -1,0 +1,160 @@
+"""Obstacles from the scenario to the medium, the records and the map, on the example in docs/scenario.md."""
+
+from __future__ import annotations
+
+import re
+import shutil
+
+import numpy as np
+import pytest
+
+import analysis.run
+import topologies
+from analysis import sides
+from analysis.errors import AnalysisError
+from analysis.place import place
+from emulation.realtime import probe
+from emulation.studies import study
+from emulation.studies.measure import Measure
+from mobility import Movement, Trajectory
+from mobility.geo import Origin
+from tests.emulation.air import Air, standing
+from tests.system import runs, test_netns, test_netns_conditions
+from topologies.obstacles import Obstacles
+
+SECTION = (runs.ROOT / "docs" / "scenario.md").read_text(encoding="utf-8").partition("\n## Buildings and terrain")[2]
+HOUSE, SCENARIO = re.findall(r"```\w+\n(.*?)```", SECTION, re.DOTALL)[:2]
+AROUND = {(0, 2), (2, 0), (1, 2), (2, 1)}
+
+
+@pytest.fixture
+def example(tmp_path):
+    (tmp_path / "house.geojson").write_text(HOUSE)
+    return runs.scenario_file(tmp_path, SCENARIO)
+
+
+def air(example, movement, **table):
+    obstacles = Obstacles(file=str(example.with_name("house.geojson")), **{"origin": (0, 0)} | table)
+    return Air(movement, model="log_distance", shadowing=0, fading=0, obstacles=obstacles)
+
+
+def links(run):
+    return {(record["from"], record["to"]) for record in runs.of_kind(run, "radio_up")}
+
+
+def test_the_power_is_that_of_the_worked_example(example):
+    medium = air(example, topologies.load(example).movement()).medium
+    assert [round(medium.power(*pair), 1) for pair in ((0, 1), (1, 0), (0, 2))] == [-103.7, -103.7, -73.8]
+
+
+def test_frames_arrive_exactly_while_a_link_is_recorded(example):
+    """At x = 70 the shadow reaches to y = ±11.06 * 70 / 22.26 = ±34.8, so it covers the walker from 2.52 to 9.48 s."""
+    ways = [Trajectory([0], [(0, 0)]), Trajectory([0, 12], [(70, -60), (70, 60)])]
+    found = air(example, Movement("ab", ways, 12, origin=Origin(0, 0)), origin=None)
+    for k in range(120):
+        found.at(k / 10 + 0.01, k % 2, None)
+    found.run(12)
+    changes = [(time, kind) for time, kind, fields in found.records if fields.get("from") == 0]
+    assert changes == [(0, "radio_up"), (3, "radio_down"), (9.5, "radio_up")]
+    assert [int(time * 10) for time, *_ in found.got] == [*range(30), *range(95, 120)]
+
+
+@pytest.mark.parametrize(("wall_loss", "received"), [(0, 0), (9, 2)])
+def test_frames_do_not_collide_through_a_building_that_blocks_them(example, wall_loss, received):
+    found = air(example, standing((0, 0), (5, 0), (70, 0), (75, 0)), wall_loss=wall_loss, depth_loss=0)
+    found.at(1, 0, None)
+    found.at(1, 2, None)
+    assert len(found.run(2).got) == received
+
+
+def test_the_bound_follows_the_walls(example):
+    def bound(height):
+        values = {"mobility.positions": [[0, height], [70, height]], "workload.kinds": 2}
+        return Measure().measured(topologies.load(example, values))["numbers"]["bound"]
+
+    assert (bound(20), bound(0)) == (1, 0)
+
+
+def test_a_run_directory_runs_again_and_draws_its_map_without_the_original_file(example, tmp_path):
+    first = runs.run(example, tmp_path / "first")
+    assert links(first) == AROUND
+    (tmp_path / "house.geojson").unlink()
+    second = runs.run(first / "scenario.toml", tmp_path / "second")
+    assert runs.contents(first) == runs.contents(second)
+    data, notes = place(analysis.run.read(first), [0, 0, 700, 400])
+    corners = {tuple(at) for at in data["footprints"][0]["outlines"][0]}
+    assert corners == {(x, y) for x in (223, 445) for y in (-111, 111)} and not notes and not data["osm"]
+    lines = {line["label"]: np.array(line["line"]) for line in data["graticule"]}
+    assert set(lines["0.0004° E"][:, 0]) == {445} and set(lines["0.0002° S"][:, 1]) == {-221}
+    (second / "footprints").write_text("{")
+    assert "the map shows no footprints" in place(analysis.run.read(second), [0, 0, 700, 400])[1][0]
+    with pytest.raises(AnalysisError, match="the obstacles differ"):
+        sides.sides([first], [second], [])
+
+
+def test_a_trace_in_degrees_gives_the_origin_and_the_run_directory_keeps_it(example, tmp_path):
+    rows = [f"{t},{host},0,{east}\n" for t in (0, 30) for host, east in enumerate((0, 0.0006, 0.0007))]
+    (tmp_path / "walk.csv").write_text("time,node,lat,lon\n" + "".join(rows))
+    example.write_text(re.sub("origin = .*", "", re.sub('model = "static"\n.*', 'trace = "walk.csv"', SCENARIO)))
+    first = runs.run(example, tmp_path / "first")
+    assert links(first) == links(runs.run(first / "scenario.toml", tmp_path / "second")) == {(1, 2), (2, 1)}
+    assert air(example, probe.standing(topologies.load(example).movement()), origin=None).links() == links(first)
+    with pytest.raises(topologies.ScenarioError, match="but the movement has"):
+        topologies.load(example, {"radio.obstacles.origin": [0, 0.002]})
+    plain = runs.run(example, tmp_path / "plain", radio={"model": "unit_disk"})
+    assert place(analysis.run.read(plain), [0, 0, 700, 400])[0]["origin"] == "0.00000° N, 0.00060° E"
+
+
+def test_a_sweep_knows_a_map_by_its_content(example, tmp_path):
+    shutil.copy(tmp_path / "house.geojson", tmp_path / "same")
+    (tmp_path / "other").write_text(HOUSE.replace("0.0004", "0.0005"))
+    first, same, other = (
+        study._key(study._tables(topologies.load(example, {"radio.obstacles.file": name})))
+        for name in ("house.geojson", "same", "other")
+    )
+    assert first == same != other
+
+
+def test_the_map_of_a_base_is_relative_to_the_base(example, tmp_path):
+    (tmp_path / "below").mkdir()
+    derived = runs.scenario_file(tmp_path / "below", f'base = "../{example.name}"')
+    assert topologies.load(derived).obstacles == topologies.load(example).obstacles
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        ('"log_distance"', '"unit_disk"', 'radio.obstacles: .* for model = "log_distance"'),
+        ("[run]", '[run]\nworld = "mininet"', 'obstacles in world "mininet"'),
+        ("origin = [0, 0]", "", "add origin = "),
+        ("origin = [0, 0]", "origin = [0.1, 0]", "nearest footprint 11.0 km from the hosts"),
+        ("origin = [0, 0]", "origin = [91, 0]", "expected 90 or less"),
+        ("origin =", "orign =", 'did you mean "origin"'),
+        ("house.geojson", "mouse.geojson", "no such file"),
+    ],
+)
+def test_what_cannot_work_is_refused(example, old, new, message):
+    example.write_text(SCENARIO.replace(old, new))
+    with pytest.raises(topologies.ScenarioError, match=message):
+        topologies.load(example)
+
+
+def test_a_contact_trace_is_refused(example):
+    contacts = Movement.of_contacts("ab", standing((0, 0), (1, 0)).contacts(5), 30)
+    assert "contact trace" in topologies.load(example).obstacles.problem(contacts)
+
+
+def test_ignored_heights_and_footprints_beside_the_hosts_are_noted(example):
+    notes = "\n".join(topologies.notes(topologies.load(example, {"mobility.positions": [[0, 0, 50], [10, 0, 50]]})))
+    assert "however high the hosts are" in notes and "12.3 m outside the hosts' area" in notes
+
+
+class TestInNamespaces:
+    pytestmark = test_netns.pytestmark
+
+    def test_real_frames_go_around_the_house(self, example, tmp_path):
+        text = SCENARIO.replace("duration = 30", 'duration = 4\ndeadline = 1\nworld = "netns"')
+        done = test_netns_conditions.run(tmp_path, text)
+        assert runs.manifest(tmp_path / "run")["outcome"] == "complete", done.stderr
+        heard = {(record["node"], record["neighbor"]) for record in runs.of_kind(tmp_path / "run", "neighbor_up")}
+        assert heard == links(tmp_path / "run") == AROUND
