@@ -7,6 +7,7 @@ of time, so that the cost grows with the encounters and not with hosts squared t
 
 from __future__ import annotations
 
+import functools
 import itertools
 from typing import NamedTuple
 
@@ -71,16 +72,21 @@ def find_contacts(pieces: Pieces, radius: float, start: float, end: float, of: n
     """
     if not radius > 0:
         raise ValueError(f"radius: found {radius}; expected above 0 m")
-    found = []
+    ended, parts, waiting = [], [np.empty(0, dtype=CONTACT)], 0
     if end > start and len(pieces.first) > 2:
         borders = _slab_borders(pieces, radius, start, end)
         low = np.zeros(len(pieces.first) - 1, dtype=np.intp) + pieces.first[:-1]
         for a, b in itertools.pairwise(borders):
             slab = _slab(pieces, low, a, b)
-            found.extend(_contacts_in(pieces, slab, radius, of))
-            low = slab.high
-    parts = np.concatenate(found) if found else np.empty(0, dtype=CONTACT)
-    merged = _merge(parts)
+            found = _contacts_in(pieces, slab, radius, of)
+            parts += found
+            low, waiting = slab.high, waiting + sum(map(len, found))
+            if waiting > CHUNK:  # a contact has a part in every slab, too many to keep until the end
+                merged = _merge(np.concatenate(parts))
+                over = merged["down"] + BORDER < b
+                ended.append(merged[over])
+                parts, waiting = [merged[~over]], 0
+    merged = np.concatenate([*ended, _merge(np.concatenate(parts))])
     return merged[np.lexsort((merged["j"], merged["i"], merged["up"]))].view(np.recarray)
 
 
@@ -138,9 +144,14 @@ def _ranges(first: np.ndarray, count: np.ndarray) -> np.ndarray:
     return np.repeat(first - np.concatenate(([0], np.cumsum(count)[:-1])), count) + np.arange(total)
 
 
+def _row_sums(rows: np.ndarray) -> np.ndarray:
+    """Like rows.sum(axis=1), which is slow for short rows. So is rows[index], hence `take` and `compress` below."""
+    return np.asarray(functools.reduce(np.add, rows.T))
+
+
 def _contacts_in(pieces: Pieces, slab: _Slab, radius: float, of: np.ndarray | None) -> list[np.ndarray]:
     pairs = _candidates(slab, radius) if of is None else _candidates_of(slab, radius, of)
-    work = (slab.high - slab.low + 1)[pairs].sum(axis=1)
+    work = _row_sums((slab.high - slab.low + 1)[pairs])
     found, at = [], 0
     borders = np.searchsorted(np.cumsum(work), np.arange(CHUNK, work.sum() + CHUNK, CHUNK)) + 1
     for border in borders:
@@ -164,8 +175,8 @@ def _candidates(slab: _Slab, radius: float) -> np.ndarray:
             "other, too many to track; use fewer hosts, a larger area or a shorter range"
         )
     pairs = tree.query_pairs(near, output_type="ndarray")
-    apart = np.linalg.norm(centre[pairs[:, 0]] - centre[pairs[:, 1]], axis=1)
-    pairs = pairs[apart <= (radius + reach[pairs].sum(axis=1)) * slack]
+    offset = centre.take(pairs[:, 0], axis=0) - centre.take(pairs[:, 1], axis=0)
+    pairs = pairs.compress(np.sqrt(_row_sums(offset * offset)) <= (radius + _row_sums(reach[pairs])) * slack, axis=0)
     return np.asarray(present[pairs])
 
 
@@ -193,14 +204,16 @@ def _candidates_of(slab: _Slab, radius: float, of: np.ndarray) -> np.ndarray:
 
 
 def _solve(pieces: Pieces, slab: _Slab, pairs: np.ndarray, radius: float) -> np.ndarray:
-    """The parts of contacts in every span of time in which neither host of a pair turns."""
+    """The parts of contacts in every span of time in which neither host of a pair turns, in order of the spans."""
     pair, p, q = _common_spans(pieces, slab, pairs)
     begin = np.maximum(np.maximum(pieces.begin[p], pieces.begin[q]), slab.start)
     end = np.minimum(np.minimum(pieces.end[p], pieces.end[q]), slab.end)
-    at = [pieces.origin[k] + pieces.velocity[k] * (begin - pieces.reference[k])[:, None] for k in (p, q)]
-    enter, leave = _within(at[0] - at[1], pieces.velocity[p] - pieces.velocity[q], radius, end - begin)
-    hit = enter <= leave  # false for the NaN of absent hosts
-    found = np.empty(int(hit.sum()), dtype=CONTACT)
+    velocity = [pieces.velocity.take(k, axis=0) for k in (p, q)]
+    at = [pieces.origin.take(k, axis=0) + v * (begin - pieces.reference[k])[:, None] for k, v in zip((p, q), velocity)]
+    enter, leave = _within(at[0] - at[1], velocity[0] - velocity[1], radius, end - begin)
+    hit = np.flatnonzero(enter <= leave)  # false for the NaN of absent hosts
+    hit = hit[np.argsort(begin[hit], kind="stable")]
+    found = np.empty(len(hit), dtype=CONTACT)
     found["i"], found["j"] = pairs[pair[hit], 0], pairs[pair[hit], 1]
     # a part that fills its span takes the span's own borders, so that parts join without a gap
     found["up"] = begin[hit] + enter[hit]
@@ -211,15 +224,15 @@ def _solve(pieces: Pieces, slab: _Slab, pairs: np.ndarray, radius: float) -> np.
 def _common_spans(pieces: Pieces, slab: _Slab, pairs: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Row of `pairs`, piece of its one host, piece of its other: once for each piece that begins.
 
-    Every common span begins where one of the two hosts turns; the piece of the other one at that
+    A common span begins with the slab or where one of the two hosts turns; the piece of the other one at that
     instant is found by bisection. (Both turning at once gives the same span twice: harmless.)
     """
-    found = []
+    low, high = slab.low[pairs], slab.high[pairs]
+    found = [(np.arange(len(pairs)), low[:, 0], low[:, 1])]
     for one, other in ((0, 1), (1, 0)):
-        low, high = slab.low[pairs], slab.high[pairs]
-        counts = high[:, one] - low[:, one] + 1
+        counts = high[:, one] - low[:, one]
         pair = np.repeat(np.arange(len(pairs)), counts)
-        turning = _ranges(low[:, one], counts)
+        turning = _ranges(low[:, one] + 1, counts)
         meanwhile = _bisect(pieces.begin, low[pair, other], high[pair, other], pieces.begin[turning])
         found.append((pair, turning, meanwhile) if one == 0 else (pair, meanwhile, turning))
     pair, p, q = (np.concatenate(column) for column in zip(*found))
@@ -239,9 +252,9 @@ def _within(
     offset: np.ndarray, velocity: np.ndarray, radius: float, lasts: np.ndarray
 ) -> tuple[np.ndarray, np.ndarray]:
     """When |offset + velocity * t| <= radius for 0 <= t <= lasts: (enter, leave), enter > leave if never."""
-    a = (velocity * velocity).sum(axis=1)
-    b = (offset * velocity).sum(axis=1)
-    c = (offset * offset).sum(axis=1) - radius * radius
+    a = _row_sums(velocity * velocity)
+    b = _row_sums(offset * velocity)
+    c = _row_sums(offset * offset) - radius * radius
     with np.errstate(divide="ignore", invalid="ignore", over="ignore"):
         root = np.sqrt(b * b - a * c)  # NaN where they never meet
         far = -(b + np.copysign(root, b))  # the root without cancellation; the other from the product
@@ -257,10 +270,11 @@ def _within(
 
 
 def _merge(parts: np.ndarray) -> np.ndarray:
-    """Join the parts of a contact that meet at the borders of spans and slabs."""
+    """Join the parts of a contact that meet at the borders of spans and slabs. Each pair's must be in order of time."""
     if not len(parts):
         return parts
-    parts = parts[np.lexsort((parts["down"], parts["up"], parts["j"], parts["i"]))]
+    narrow = np.min_scalar_type(parts["j"].max())  # up to 16 bits sort in linear time
+    parts = parts.take(np.lexsort([parts[k].astype(narrow) for k in ("j", "i")]))
     new = np.ones(len(parts), dtype=bool)
     new[1:] = (
         (parts["i"][1:] != parts["i"][:-1])

@@ -248,3 +248,10 @@ def test_who_ever_meets_somebody_is_who_has_a_contact(seed, radius):
     of = find_contacts(movement.pieces, radius, 0.0, 120.0, some)
     assert of.tolist() == contacts[np.isin(contacts.i, some) | np.isin(contacts.j, some)].tolist()
     assert movement.met(radius, 39) is None
+
+
+def test_contacts_do_not_depend_on_how_often_their_parts_are_joined(monkeypatch):
+    movement = mobility.random_waypoint(30, (400, 400), (1, 20), (0, 5), duration=60, seed=1)
+    at_the_end = movement.contacts(100.0)
+    monkeypatch.setattr("mobility.contacts.CHUNK", 50)
+    assert len(at_the_end) > 100 and movement.contacts(100.0).tolist() == at_the_end.tolist()
