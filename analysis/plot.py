@@ -31,7 +31,7 @@ from mobility.wholefile import check_place, write_whole  # noqa: E402
 COLUMN = 3.5  # inches: a column of a paper with two
 MOST_LINES, MOST_SETTINGS, MOST_TICKS = 8, 30, 8  # that can be told apart in a figure
 LABEL = 24  # characters of a setting's label in one line
-_LOOKS = [
+LOOKS = [
     (color, dashes, marker)
     for color, dashes, marker in zip(
         ("#000000", "#0072B2", "#D55E00", "#009E73", "#7F3C8D", "#56B4E9", "#8C6D00", "#CC79A7"),
@@ -40,7 +40,7 @@ _LOOKS = [
         strict=True,
     )
 ]
-_STYLE: Any = {
+STYLE: Any = {
     "font.size": 8,
     "axes.labelsize": 8,
     "xtick.labelsize": 7,
@@ -221,26 +221,32 @@ def _differences(
 def draw(found: Chart, stem: Path) -> list[Path]:
     """Write STEM.svg, .pdf, .png (300 dpi) and .csv, the points in the metric's own unit; their paths. Raises
     AnalysisError."""
-    with matplotlib.rc_context(_STYLE):
-        figure = figure_of(found)
-        files: list[tuple[Path, bytes | str]] = []
-        for name, more in (
-            ("svg", {"metadata": {"Date": None}}),
-            ("pdf", {"metadata": {"CreationDate": None}}),
-            ("png", {"dpi": 300}),
-        ):
+    figure = figure_of(found)
+    try:
+        files = rendered(figure, stem)
+    except ValueError:
+        if not (formulas := [label for label in (*found.lines, *found.places) if "$" in label]):
+            raise
+        raise AnalysisError(
+            f"label: found {'; '.join(formulas)}, with a formula that cannot be drawn; correct it in the "
+            "study, or write \\$ for a dollar sign"
+        ) from None
+    return write([*files, (stem.with_name(f"{stem.name}.csv"), _csv(found))])
+
+
+def rendered(figure: Figure, stem: Path) -> list[tuple[Path, bytes]]:
+    """The paths and contents of STEM.svg, .pdf and .png (300 dpi). The same figure always gives the same bytes."""
+    files = []
+    with matplotlib.rc_context(STYLE):
+        for name, metadata in (("svg", {"Date": None}), ("pdf", {"CreationDate": None}), ("png", None)):
             drawn = io.BytesIO()
-            try:
-                figure.savefig(drawn, format=name, **more)
-            except ValueError:
-                if not (formulas := [label for label in (*found.lines, *found.places) if "$" in label]):
-                    raise
-                raise AnalysisError(
-                    f"label: found {'; '.join(formulas)}, with a formula that cannot be drawn; correct it in the "
-                    "study, or write \\$ for a dollar sign"
-                ) from None
+            figure.savefig(drawn, format=name, metadata=metadata, dpi=300)
             files.append((stem.with_name(f"{stem.name}.{name}"), drawn.getvalue()))
-    files.append((stem.with_name(f"{stem.name}.csv"), _csv(found)))
+    return files
+
+
+def write(files: Sequence[tuple[Path, bytes | str]]) -> list[Path]:
+    """Write the files, unless something is in the way of any of them, and return their paths. Raises AnalysisError."""
     try:
         for path, _ in files:
             check_place(path)
@@ -252,7 +258,7 @@ def draw(found: Chart, stem: Path) -> list[Path]:
 
 
 def figure_of(found: Chart) -> Figure:
-    with matplotlib.rc_context(_STYLE):
+    with matplotlib.rc_context(STYLE):
         deepest = max((len(textwrap.wrap(place, LABEL)) for place in found.places), default=1)
         height = 2.5 if found.x else 0.7 + (0.1 + 0.12 * deepest) * len(next(iter(found.lines.values())))
         figure = Figure(
@@ -309,7 +315,7 @@ def _draw_lines(axes: Axes, found: Chart, factor: float) -> None:
         return x * (xs[-1] / xs[0]) ** step if log else x + step * (xs[-1] - xs[0])
 
     for at, (name, of) in enumerate(found.lines.items()):
-        color, dashes, marker = _LOOKS[at]
+        color, dashes, marker = LOOKS[at]
         axes.errorbar(
             [beside(point.x, at) for point in of],
             [factor * point.mean for point in of],
