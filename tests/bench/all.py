@@ -1,4 +1,4 @@
-"""Every speed that docs/performance.md states, measured again; prints its tables in Markdown.
+"""The speeds at the top of docs/performance.md, measured again; prints its tables in Markdown.
 
 Run by name, on a machine that does nothing else: python tests/bench/all.py [--write [bench_X.py]]
 With --write they take the place of the tables in the page; with a benchmark's name only the rows that it
@@ -9,17 +9,15 @@ from __future__ import annotations
 
 import os
 import sys
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-import mobility  # noqa: E402
 from emulation.studies import overlay  # noqa: E402
 from node import wire  # noqa: E402
-from tests.bench import bench_bonnmotion, bench_filters, bench_medium, bench_sim, bench_wire, measured  # noqa: E402
+from tests.bench import bench_filters, bench_medium, bench_sim, bench_wire, measured  # noqa: E402
 
 PAGE = ROOT / "docs" / "performance.md"
 COMMAND = "tests/bench/all.py --write"
@@ -62,18 +60,6 @@ def matching() -> Iterator[Row]:
     )
 
 
-def traces() -> Iterator[Row]:
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder) / "x.movements"
-        mobility.write(bench_bonnmotion.million(100), path)
-        yield (
-            "a BonnMotion file of a million waypoints read",
-            "3 s",
-            f"{bench_bonnmotion.read(path):.2f} s",
-            "bench_bonnmotion.py",
-        )
-
-
 def evaluation() -> Iterator[Row]:
     rates = []
     for protocol in ("strawman", "informed"):
@@ -105,7 +91,7 @@ def medium() -> Iterator[str]:
 def tables() -> Iterator[str]:
     yield f"{measured.stamp()}\n"
     yield "| what | target | measured | more from |\n|---|---|---|---|\n"
-    for rows in (simulator, codec, matching, traces, evaluation):
+    for rows in (simulator, codec, matching, evaluation):
         for what, target, value, name in rows():
             yield f"| {what} | {target} | {value} | `tests/bench/{name}` |\n"
     yield "\nThe medium alone, `tests/bench/bench_medium.py`:\n\n"
@@ -118,7 +104,6 @@ def _write_rows(name: str) -> None:
         "bench_sim.py": simulator,
         "bench_wire.py": codec,
         "bench_filters.py": matching,
-        "bench_bonnmotion.py": traces,
         "bench_overlay.py": evaluation,
     }
     if name not in rows:
