@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import argparse
+from contextlib import suppress
 
 HELP = "print the completion script for a shell"
 SHELLS = ("bash", "zsh", "tcsh")
 # arguments by what their help calls them
-FILES = {"FILE", "SCENARIO", "STUDY", "RECORDS", "CAPTURE|RUN", "PATH", "capture", "journal", "source"}
+FILES = {"FILE", "OUTPUT", "SCENARIO", "STUDY", "RECORDS", "CAPTURE|RUN", "PATH", "capture", "journal", "source"}
 FOLDERS = {"DIR", "RUN"}
 
 
@@ -34,8 +35,6 @@ def whole() -> argparse.ArgumentParser:
     """One parser with all commands, which otherwise have one each; what is a file or a folder completes as such."""
     import importlib
 
-    import shtab
-
     from cli.main import commands
 
     parser = argparse.ArgumentParser(prog="roamcast")
@@ -44,11 +43,21 @@ def whole() -> argparse.ArgumentParser:
     for name in commands():
         module = importlib.import_module(f"{__package__}.{name}")
         command = names.add_parser(name, help=module.HELP, description=module.HELP)
-        module.add_arguments(command)
-        for action in command._actions:
-            words = {action.metavar, action.dest} if isinstance(action.metavar, str) else {action.dest}
-            if words & FILES:
-                vars(action)["complete"] = shtab.FILE  # where shtab looks
-            elif words & FOLDERS:
-                vars(action)["complete"] = shtab.DIRECTORY
+        with suppress(ModuleNotFoundError):  # with only the node installed, such a command cannot run either
+            module.add_arguments(command)
+    _mark_paths(parser)
     return parser
+
+
+def _mark_paths(parser: argparse.ArgumentParser) -> None:
+    import shtab
+
+    for action in parser._actions:
+        words = {action.metavar, action.dest} if isinstance(action.metavar, str) else {action.dest}
+        if isinstance(action.choices, dict):  # subcommands
+            for command in action.choices.values():
+                _mark_paths(command)
+        elif words & FILES:
+            vars(action)["complete"] = shtab.FILE  # where shtab looks
+        elif words & FOLDERS:
+            vars(action)["complete"] = shtab.DIRECTORY

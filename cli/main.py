@@ -22,6 +22,7 @@ from cli.terminal import guard
 
 GROUPS = {  # of commands, as the help lists them
     "Run and compare": ("run", "check", "sweep", "ingest", "analyse", "compare", "plot", "serve", "runs"),
+    "Prepare movement": ("trace",),
     "Look closer": ("replay", "dissect", "frames", "capture", "exec"),
     "On real hosts": ("node", "radio", "pub", "sub", "collect"),
     "Repeat the papers' evaluation": ("reproduce",),
@@ -64,6 +65,9 @@ MEANT = {  # words that people try -> the command that does it
     "broker": "node",
     "daemon": "node",
     "gather": "collect",
+    "inspect": "trace inspect",
+    "convert": "trace convert",
+    "contacts": "trace contacts",
 }
 # a module missing there is a fault
 OURS = ("node", "mobility", "topologies", "emulation", "analysis", "cli", "roamcast")

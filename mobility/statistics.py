@@ -15,6 +15,24 @@ import numpy as np
 
 from mobility.movement import Movement
 
+IDLE = 0.99  # share of a trace; if nothing happens for that long, its clock did not start at 0
+
+
+def period(movement: Movement) -> tuple[float, float]:
+    """The start and end (s) of the time worth describing: from the first record, but not before 0, to the duration.
+
+    Contact traces and ns-2 files begin at 0 even in Unix time; they then count from their first contact or move.
+    A snapshot, which has no duration, counts as one second.
+    """
+    start = max(0.0, min(float(way.times[0]) for way in movement.trajectories))
+    if movement.duration < start:  # it can only count from the first record
+        return start, start + (movement.duration or 1.0)
+    links = movement.links
+    events = movement.pieces.begin[movement.pieces.velocity.any(axis=1)] if links is None else links.up
+    if start == 0 and len(events) and IDLE * movement.duration < events.min() < movement.duration:
+        start = float(events.min())
+    return start, movement.duration if movement.duration > start else start + 1.0
+
 
 class Spread(NamedTuple):
     """A distribution in six numbers. Quantiles are values that occur; they are not interpolated."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from pydantic import ValidationError
@@ -54,10 +54,12 @@ def write(
     *,
     step: float | None = None,
     radius: float | None = None,
+    keep: Path | None = None,
 ) -> list[losses.Loss]:
     """Write a trace and return what it loses. Without `format`, the name decides; .gz or .xz packs the file.
 
     step: s between positions, for a format of samples. radius: the radio range in m, for a format of contacts.
+    keep: a trace that must not change, such as the one that the movement was read from.
     Raises TraceError, and writes nothing, if the format cannot hold the movement.
     """
     path = Path(path)
@@ -74,8 +76,19 @@ def write(
         raise TraceError(path, None, f"found a step, but {chosen.name} is not sampled; leave it out")
     target = Target(path, _options(path, {"step": step}).step or STEP)
     fitted, lost = losses.fit(movement, chosen, target, radius)
-    write_files(path, chosen.write(fitted, target))
+    files = chosen.write(fitted, target)
+    if keep is not None:
+        _protect(keep, path, files)
+    write_files(path, files)
     return lost
+
+
+def _protect(trace: Path, path: Path, files: Iterable[Path]) -> None:
+    """Refuse to replace a trace or one of its side files, or to add a file to its folder of hosts."""
+    kept = {os.path.realpath(file) for file in (trace, *detect.files_of(trace)) if os.path.exists(file)}
+    for file in (path, *files, path.parent):
+        if os.path.realpath(file) in kept:
+            raise TraceError(path, None, f"writing it would change the input {file}; choose another name or folder")
 
 
 def misplaced(format: str, options: Options) -> Iterator[tuple[str, str]]:

@@ -71,6 +71,8 @@ def test_choices_files_and_folders_are_offered(offered):
     assert "--json" in offered("reproduce", "overlay", "-") and "--figure" in offered("reproduce", "mobile", "-")
     assert offered("run", "p") == {"park.toml"} and offered("analyse", "") == {"runs"}
     assert offered("analyse", "--out", "p") == {"park.toml"}
+    assert offered("trace", "inspect", "p") == {"park.toml"} and offered("trace", "plot", "--out", "") == {"runs"}
+    assert offered("trace", "convert", "--time-zero", "") == {"first", "file"}
 
 
 def test_other_shells_get_theirs():

@@ -28,6 +28,10 @@ WORDS = {
     "serve": [],
     "sub": ["*"],
     "runs": [],
+    "trace inspect": ["x.movements"],
+    "trace convert": ["x.movements", "x.csv"],
+    "trace contacts": ["x.movements"],
+    "trace plot": ["x.movements"],
 }
 # What a command itself refuses later on, because it has more to say of it: seeds and ids are checked with all else of
 # their file.
@@ -42,6 +46,11 @@ BELOW = {
     ("reproduce dynamic-topology", "--seeds"),
     ("reproduce epidemic", "--seeds"),
     ("reproduce mobile", "--seeds"),
+    *(
+        (f"trace {action}", option)
+        for action in ("inspect", "convert", "contacts", "plot")
+        for option in ("--dimensions", "--step", "--max-gap", "--max-speed")
+    ),
 }
 
 
@@ -75,6 +84,7 @@ NUMERIC = [
     (command, action.option_strings[0])
     for command, action in options()
     if callable(action.type) and action.type.__name__ in ("int", "float", "convert")
+    if action.nargs != 2  # --origin, which may be negative: test_trace.py
 ]
 
 
@@ -108,7 +118,7 @@ def test_what_the_command_itself_refuses(command, option, tmp_path, capsys, monk
     """A number below 0 never gets further than a sentence."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "x.toml").write_text("[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\narea = [100, 100]\n")
-    for name in ("x.journal", "x.jsonl"):
+    for name in ("x.journal", "x.jsonl", "x.movements"):
         (tmp_path / name).write_text("{}\n")
     more = ["--interface", "lo", "--id", "1"][: 2 if option == "--id" else 4] if command == "node" else []
     assert main.main([*command.split(), *WORDS[command], *more, f"{option}=-5"]) == 2
@@ -129,6 +139,7 @@ def test_an_option_stands_there_once_unless_it_gathers():
         for group in made._mutually_exclusive_groups:
             group.required = False
         twice = [option] * 2 if action.nargs == 0 else [f"{option}=1", f"{option}=2"]
+        twice = [option, "1", "2"] * 2 if action.nargs == 2 else twice
         if isinstance(action, argparse._AppendAction):
             assert getattr(made.parse_args(twice), action.dest)[-2:] == ["1", "2"]
         elif action.nargs not in ("+", "*"):

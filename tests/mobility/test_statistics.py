@@ -106,6 +106,21 @@ def test_partitions_of_a_contact_trace_equal_those_of_a_graph_search(seed):
         assert (partitions, total) == (connected_components(graph, directed=False)[0], graph.sum())
 
 
+@pytest.mark.parametrize(
+    ("times", "duration", "period"),
+    [
+        ([0, 60, 90], 100, (0, 100)),
+        ([-20, -10, 90], 100, (0, 100)),
+        ([0, 0, 0], 0, (0, 1)),
+        ([1e9, 1e9 + 5, 1e9 + 9], 1e9 + 9, (1e9, 1e9 + 9)),
+        ([1e9, 1e9 + 5, 1e9 + 9], 9, (1e9, 1e9 + 9)),
+        ([0, 1e9, 1e9 + 9], 1e9 + 9, (1e9, 1e9 + 9)),
+    ],
+)
+def test_the_period_leaves_out_the_decades_before_a_trace_in_unix_time(times, duration, period):
+    assert statistics.period(Movement("a", [Trajectory(times, [[0, 0], [0, 0], [5, 0]])], duration)) == period
+
+
 @pytest.mark.parametrize("zero", [0.0, 1.7e9])
 def test_absent_hosts_do_not_count(zero):
     stands = Trajectory([zero], [[0, 0]], np.add([0, 80], zero))

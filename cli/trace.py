@@ -1,0 +1,194 @@
+"""`roamcast trace`: inspect, convert and plot trace files, and list their contacts."""
+
+from __future__ import annotations
+
+import argparse
+import csv
+import math
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from cli import tracetext
+from cli.arguments import number
+from cli.errors import UserError
+from cli.output import complain
+
+if TYPE_CHECKING:
+    from mobility import Movement
+    from mobility.statistics import Legs, Network
+
+HELP = "inspect, convert or plot a mobility trace, or list its contacts"
+
+
+class Arguments(argparse.Namespace):
+    action: Callable[[Arguments], None]
+    source: Path
+    format: str | None
+    range: float | None
+    target: Path
+    to: str | None
+    sample: float | None
+    out: Path
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    from mobility import FORMATS
+
+    actions = parser.add_subparsers(required=True, metavar="ACTION", parser_class=type(parser))
+
+    def add(name: str, action: Callable[[Arguments], None], about: str) -> argparse.ArgumentParser:
+        one = actions.add_parser(name, help=about, description=about)
+        one.set_defaults(action=action)
+        _add_source(one)
+        return one
+
+    add("inspect", _inspect, "print a trace's statistics, and what it leaves open")
+    convert = add("convert", _convert, "write a trace in another format, and print what is lost")
+    convert.add_argument("target", type=Path, metavar="OUTPUT", help="file to write; .gz or .xz compresses it")
+    convert.add_argument(
+        "--to",
+        choices=[name for name, format in FORMATS.items() if format.write],
+        metavar="FORMAT",
+        help="format to write (default: by the output's name): %(choices)s",
+    )
+    convert.add_argument(
+        "--sample",
+        type=number(0.001, 1e9, "seconds"),
+        metavar="SECONDS",
+        help="time between written positions, for formats with a fixed step (default: 1)",
+    )
+    add("contacts", _contacts, "print when each pair of hosts meets and parts, as CSV")
+    plot = add("plot", _plot, "draw paths, degree, partitions and link durations as SVG, PDF and PNG")
+    plot.add_argument("--out", type=Path, default=Path(), metavar="DIR", help="folder for the figures (default: .)")
+
+
+def _add_source(parser: argparse.ArgumentParser) -> None:
+    from mobility import FORMATS
+    from mobility.options import flags
+
+    parser.add_argument("source", type=Path, metavar="FILE", help="trace file, or a folder with a file per host")
+    parser.add_argument(
+        "--range", type=number(0.001, 1e9, "meters"), metavar="METERS", help="radio range, to find contacts"
+    )
+    group = parser.add_argument_group("how to read the trace (as in a scenario's [mobility] table)")
+    group.add_argument(
+        "--format", choices=list(FORMATS), metavar="FORMAT", help="its format (default: by content): %(choices)s"
+    )
+    for flag in flags():
+        group.add_argument(
+            tracetext.flag(flag.name), type=flag.type, choices=flag.choices, nargs=flag.nargs, help=flag.help
+        )
+
+
+def run(args: Arguments) -> int:
+    """0: done, even if `inspect` or `plot` found trouble; 2: the trace cannot be read or written."""
+    from analysis import AnalysisError
+    from mobility import TooDense, TraceError
+
+    try:
+        args.action(args)
+    except TraceError as error:
+        raise UserError(str(TraceError(error.path, error.line, tracetext.with_flags(error.problem)))) from None
+    except (TooDense, AnalysisError) as error:
+        raise UserError(str(error)) from None
+    return 0
+
+
+def _inspect(args: Arguments) -> None:
+    from mobility import format_of
+
+    movement = _read(args)
+    format = args.format or format_of(args.source)
+    legs, network = _statistics(args, movement)
+    paragraphs = (
+        tracetext.facts(movement, format, legs, network, args.range),
+        tracetext.distributions(len(movement), legs, network),
+        tracetext.remarks(movement),
+        tracetext.scenario(movement, {"trace": str(args.source.absolute()), **_options(args)}),
+    )
+    print("\n\n".join("\n".join(lines) for lines in paragraphs if lines))
+
+
+def _convert(args: Arguments) -> None:
+    import mobility
+
+    movement = _resolved(args)
+    try:
+        losses = mobility.write(movement, args.target, args.to, step=args.sample, radius=args.range, keep=args.source)
+    except mobility.TraceError as error:
+        raise UserError(f"{error.path}: {tracetext.with_output_flags(error.problem)}") from None
+    for line in (*tracetext.remarks(movement), *(f"loss: {tracetext.with_flags(str(loss))}" for loss in losses)):
+        print(line)
+    print(f"wrote {args.target}")
+
+
+def _contacts(args: Arguments) -> None:
+    from mobility.statistics import period
+
+    movement = _resolved(args)
+    if movement.links is None and args.range is None:
+        raise UserError(f"{args.source}: found positions, whose contacts depend on the radio range; give --range")
+    contacts = movement.contacts(args.range or math.inf, *period(movement))
+    for line in tracetext.remarks(movement):
+        complain(line)
+    table, names = csv.writer(sys.stdout, lineterminator="\n"), movement.names
+    table.writerow(("host1", "host2", "start", "end"))
+    table.writerows((names[i], names[j], up, down) for i, j, up, down in contacts.tolist())
+
+
+def _plot(args: Arguments) -> None:
+    from analysis import traceplot
+    from mobility.textfile import base_name
+
+    if not args.out.is_dir():
+        raise UserError(f"--out: found {args.out}, which is not a folder; create it, or give another")
+    movement = _read(args)
+    legs, network = _statistics(args, movement)
+    if not legs and not (network and network.hosts.any()):
+        raise UserError(f"{args.source}: no host is present for any length of time; give another trace")
+    paths = traceplot.draw(legs, network, args.out / (Path(base_name(args.source.absolute())).stem or "trace"))
+    for line in tracetext.remarks(movement):
+        print(line)
+    if network is None:
+        print("note: give --range to draw degree, partitions and link durations too")
+    for path in paths:
+        print(f"wrote {path}")
+
+
+def _options(args: Arguments) -> dict[str, object]:
+    """The format and the reader options that were given."""
+    from mobility import Options
+
+    return {name: value for name in ("format", *Options.model_fields) if (value := getattr(args, name)) is not None}
+
+
+def _read(args: Arguments) -> Movement:
+    import mobility
+
+    options = _options(args)
+    options.pop("format", None)
+    movement = mobility.read(args.source, args.format, **options)
+    if movement.links is not None and args.range is not None:
+        raise UserError(f"--range: {args.source} is a contact trace, which has no positions; leave the range out")
+    return movement
+
+
+def _resolved(args: Arguments) -> Movement:
+    """Refuse trouble, because data derived from the trace would hide it."""
+    movement = _read(args)
+    if movement.trouble:
+        raise UserError("\n".join(f"{args.source}: {tracetext.with_flags(str(one))}" for one in movement.trouble))
+    return movement
+
+
+def _statistics(args: Arguments, movement: Movement) -> tuple[Legs | None, Network | None]:
+    """Legs need positions, and the network needs a range or a contact trace."""
+    from mobility import statistics
+
+    period = statistics.period(movement)
+    if movement.links is not None:
+        return None, statistics.network(movement, math.inf, *period)
+    legs = statistics.legs(movement, *period)
+    return legs if len(legs.host) else None, statistics.network(movement, args.range, *period) if args.range else None

@@ -1,0 +1,140 @@
+"""`roamcast trace`, on real traces and on small ones that leave questions open."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import tomllib
+
+import numpy as np
+import pytest
+
+import mobility
+from analysis import traceplot
+from cli import tracetext
+from mobility import statistics
+from tests.cli.command import ROOT, here
+
+TRACES = ROOT / "tests" / "data" / "traces"
+DRONES = TRACES / "bonnmotion" / "rwp3d_15.movements.gz"
+LATE = """time,node,x,y
+1700000000,ann,0,0
+1700000040,ann,0,0
+1700000010,bob,-20,0
+1700000030,bob,20,0
+"""
+ANSWERS = ("--time-zero", "first", "--absent", "down")
+
+
+@pytest.fixture
+def trace(tmp_path):
+    """Runs the command in a folder that holds late.csv."""
+    (tmp_path / "late.csv").write_text(LATE)
+    return lambda *words: here("trace", *words, cwd=tmp_path)
+
+
+def row(text: str, label: str) -> list[str]:
+    return re.search(rf"(?m)^{re.escape(label)}  +(.*)", text)[1].split()
+
+
+def test_inspect_prints_what_the_page_shows():
+    page = (ROOT / "docs" / "mobility.md").read_text().partition("## The trace command")[2]
+    done = here(*re.search(r"roamcast (trace inspect .*)", page)[1].split(), cwd=ROOT)
+    assert done.returncode == 0 and done.stdout.startswith(re.search(r"(?s)```text\n(.*?)```", page)[1])
+    means = [row(done.stdout, label)[0] for label in ("contacts", "mean node degree", "link duration (s)")]
+    assert means == ["458", "2.2", "108"]  # BonnMotion's
+
+
+def test_inspect_names_the_flag_for_each_trouble(trace):
+    done = trace("inspect", "late.csv", "--range", 10)
+    assert done.returncode == 0 and "cover 40 s from 1700000000 s" in done.stdout
+    assert re.findall(r"(?m)^trouble: .*; use (\S+)", done.stdout) == ["--absent", "--time-zero"]
+    answered = trace("inspect", "late.csv", "--range", 10, *ANSWERS).stdout
+    assert "trouble" not in answered and row(answered, "partitions") == ["1.25", "1", "1", "1", "2", "2"]
+    assert row(answered, "inter-contact time (s)") == ["-"] * 6
+
+
+def test_the_printed_table_works_in_a_scenario_once_its_choices_are_made(trace, tmp_path):
+    printed = trace("inspect", "late.csv", "--origin", -33.9, 18.4).stdout
+    table = printed[printed.index("[mobility]\n") :]
+    assert "latitude -33.9, longitude 18.4" in printed and tomllib.loads(table)["mobility"]["origin"] == [-33.9, 18.4]
+    for text, code in ((table, 2), (table.replace("\n# ", "\n"), 0)):
+        (tmp_path / "x.toml").write_text(f"[run]\nduration = 40\n{text}")
+        done = here("check", "x.toml", cwd=tmp_path)
+        assert done.returncode == code, done.stderr
+
+
+def test_a_contact_trace_in_unix_time_has_statistics():
+    links = np.array([(0, 1, 1e9, 1e9 + 10), (0, 1, 1e9 + 30, 1e9 + 40)], mobility.CONTACT)
+    movement = mobility.Movement.of_contacts("abc", links, 1e9 + 40)
+    network = statistics.network(movement, np.inf, *statistics.period(movement))
+    text = "\n".join(tracetext.facts(movement, "x", None, network, None) + tracetext.distributions(3, None, network))
+    assert row(text, "partitions")[0] == "2.5" and row(text, "inter-contact time (s)")[0] == "20"
+    assert "1 of 3 meet" in text and "area" not in text and "speed" not in text
+
+
+def test_contacts_are_csv_and_notes_stay_out_of_it(trace):
+    done = trace("contacts", "late.csv", "--range", 10, *ANSWERS)
+    assert done.stdout == "host1,host2,start,end\nann,bob,15.0,25.0\n" and "note: " in done.stderr
+
+
+def test_convert_prints_every_loss(trace, tmp_path):
+    done = trace("convert", DRONES, "x.txt.gz", "--to", "scen")
+    assert re.findall(r"(?m)^loss: (\w+)", done.stdout) == ["names", "heights"]
+    back = mobility.read(tmp_path / "x.txt.gz")
+    assert back.positions(99.0) == pytest.approx(mobility.read(DRONES).positions(99.0)[:, :2])
+
+
+@pytest.mark.parametrize("target", ["x.movements.gz", "link/x.movements.gz", "x.movements"])
+def test_convert_never_changes_its_input_or_its_side_file(trace, tmp_path, target):
+    originals = {"x.movements.gz": DRONES, "x.params": DRONES.with_name("rwp3d_15.params")}
+    for name, original in originals.items():
+        shutil.copy(original, tmp_path / name)
+    (tmp_path / "link").symlink_to(tmp_path)
+    done = trace("convert", "x.movements.gz", target)
+    assert done.returncode == 2 and "would change the input" in done.stderr
+    assert all((tmp_path / name).read_bytes() == original.read_bytes() for name, original in originals.items())
+
+
+@pytest.mark.parametrize(
+    ("words", "sentence"),
+    [
+        ((), "found no ACTION"),
+        (("inspect", "missing.csv"), "missing.csv: no such file"),
+        (("inspect", DRONES, "--zero-speed", "jump"), "found --zero-speed for a trace in bonnmotion"),
+        (("inspect", DRONES, "--origin", "nan", 0), '--origin: found "nan"'),
+        (("inspect", DRONES, "--origin", 91, 0), "found --origin 91.0 0.0"),
+        (("contacts", DRONES), "give --range"),
+        (("contacts", "late.csv", "--range", 5, *ANSWERS[:2]), "use --absent"),
+        (("convert", "late.csv", "x.tcl", *ANSWERS[2:]), "use --time-zero"),
+        (("convert", DRONES, "x.tcl", "--max-speed", 1), "or raise --max-speed"),
+        (("convert", DRONES, "x.unknown"), "give --to "),
+        (("convert", DRONES, "x.tcl", "--range", 5), "found --range"),
+        (("convert", DRONES, "x.tcl", "--sample", 5), "found --sample"),
+        (("plot", DRONES, "--out", "missing"), "not a folder"),
+    ],
+)
+def test_a_refusal_is_one_sentence_and_writes_nothing(trace, tmp_path, words, sentence):
+    done = trace(*words)
+    assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1) and sentence in done.stderr
+    assert [path.name for path in tmp_path.iterdir()] == ["late.csv"]
+
+
+def test_plot_writes_three_figures_in_three_formats(trace, tmp_path):
+    assert "trouble: " in trace("plot", "late.csv", "--range", 10).stdout
+    for figure in ("paths", "network", "links"):
+        for ending, magic in (("svg", b"<?xml"), ("pdf", b"%PDF"), ("png", b"\x89PNG")):
+            assert (tmp_path / f"late-{figure}.{ending}").read_bytes().startswith(magic)
+
+
+def test_the_figures_show_the_statistics(trace, tmp_path):
+    movement = mobility.read(tmp_path / "late.csv", time_zero="first", absent="down")
+    network = statistics.network(movement, 10.0, 0.0, 40.0)
+    assert {axes.get_ylabel(): list(axes.lines[0].get_ydata()) for axes in traceplot.over_time(network).axes} == {
+        "mean node degree": [0, 0, 1, 0, 0, 0],
+        "partitions": [1, 2, 1, 2, 1, 1],
+        "hosts present": [1, 2, 2, 2, 1, 1],
+    }
+    assert traceplot.durations(network).axes[0].lines[0].get_xydata().tolist() == [[0, 0], [10, 100]]
+    bob = traceplot.paths(statistics.legs(movement, 0.0, 40.0)).axes[0].lines[2]
+    assert bob.get_xydata()[:2].tolist() == [[-20, 0], [20, 0]]
