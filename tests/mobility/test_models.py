@@ -27,7 +27,7 @@ from mobility.models import (
     StaticRandom,
 )
 
-TRACES = Path(__file__).resolve().parents[1] / "data" / "traces" / "bonnmotion"
+TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 AREA, SPEED = (600.0, 400.0), (1.0, 5.0)
 UNIFORM, ONE_OVER_V = stats.uniform(1, 4).cdf, stats.loguniform(1, 5).cdf
 LEVEL = 0.002  # of one test, out of about fifty
@@ -140,9 +140,13 @@ def habits(movement, area):
 @pytest.mark.parametrize(
     ("name", "model", "mistakes"),
     [
-        ("gm25", GaussMarkov(area=AREA, speed=(0.5, 3), ignore=100), [{"uniformSpeed": True}, {"angleStdDev": 0.7}]),
         (
-            "manh30",
+            "bonnmotion/gm25",
+            GaussMarkov(area=AREA, speed=(0.5, 3), ignore=100),
+            [{"uniformSpeed": True}, {"angleStdDev": 0.7}],
+        ),
+        (
+            "bonnmotion/manh30",
             ManhattanGrid(
                 area=(1000, 800),
                 xblocks=5,
@@ -169,7 +173,7 @@ def test_hosts_move_like_bonnmotions(name, model, mistakes):
 
 def test_random_direction_has_bonnmotions_steady_state():
     ours, cold = (RandomDirection(area=AREA, speed=SPEED, ignore=t).movement(1000, 1, seed=1) for t in (3600, 0))
-    theirs = bonnmotion("direction800")
+    theirs = bonnmotion("reference/direction800")
     for measure in (speeds, lambda movement: to_border(movement.positions(0))):
         assert_follows(measure(theirs), measure(ours), wrong=measure(cold))
     assert_follows([speed for speed in speeds(ours) if speed], ONE_OVER_V, wrong=UNIFORM)
@@ -182,7 +186,7 @@ def pairs(**changes):
 
 def test_groups_have_bonnmotions_steady_state():
     ours, other = (model.movement(800, 1, seed=1) for model in (pairs(), pairs(maxdist=10, pause=(0, 0), ignore=0)))
-    theirs = bonnmotion("rpgm800")
+    theirs = bonnmotion("reference/rpgm800")
     for measure in (to_partner, lambda m: speeds(m)[::2], lambda m: to_border(m.positions(0))[::2]):
         assert_follows(measure(theirs), measure(ours), wrong=measure(other))
     assert to_partner(ours).max() <= 100
