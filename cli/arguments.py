@@ -10,7 +10,7 @@ import argparse
 import json
 import math
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from typing import Any, NoReturn, TypeVar, overload
 
@@ -129,6 +129,32 @@ class _TrueOnce(argparse._StoreTrueAction):
 def add_master(parser: argparse.ArgumentParser, of: str = "") -> None:
     """`--master`, where a command has Spark do something; `of`: what, where it does other things."""
     parser.add_argument("--master", metavar="URL", help=f"Spark master{of} (default: embedded)")
+
+
+def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] = {}) -> dict[str, object]:
+    """The values of `--set KEY=VALUE` by key, added to those `given` by other options. Raises UserError."""
+    from topologies import ScenarioError
+    from topologies.file import names_of, value_of
+
+    found = dict(given)
+    for text in texts:
+        key, is_one, value = text.partition("=")
+        key = key.strip()
+        if not is_one or not key or not all(key.split(".")):
+            raise UserError(f"--set: found {json.dumps(text)}; give KEY=VALUE, such as {example}")
+        if key in found:
+            raise UserError(f"--set {key}: found its value twice; give it once")
+        try:
+            names_of(key)
+            found[key] = value_of(value.strip())
+        except ScenarioError as error:
+            raise UserError(f"--set: {error}") from None
+        except ValueError:
+            raise UserError(
+                f"--set {key}: found {json.dumps(value)}; give a value as written in a scenario: 3, true, [1, 2], a "
+                "word, or a text in quotes ('\"a text\"')"
+            ) from None
+    return found
 
 
 def number(least: float, most: float, what: str = "a number") -> Callable[[str], float]:

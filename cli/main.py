@@ -67,6 +67,7 @@ MEANT = {  # words that people try -> the command that does it
     "gather": "collect",
     "inspect": "trace inspect",
     "convert": "trace convert",
+    "generate": "trace generate",
     "contacts": "trace contacts",
 }
 # a module missing there is a fault

@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from cli.arguments import add_master, whole
+from cli.arguments import add_master, assignments, whole
 from cli.batch import batch_help, note, run_batch
 from cli.errors import INTERRUPTED, UserError
 from cli.progress import add_talk, say
@@ -189,8 +189,7 @@ def _measure(args: Arguments, path: Path) -> int:
 
 
 def _overrides(args: Arguments) -> dict[str, object]:
-    from topologies import ScenarioError
-    from topologies.file import names_of, twice, value_of
+    from topologies.file import twice
 
     given = {
         "run.world": args.world,
@@ -200,23 +199,7 @@ def _overrides(args: Arguments) -> dict[str, object]:
         "run.capture_most": args.capture_most,
     }
     found: dict[str, object] = {key: value for key, value in given.items() if value is not None}
-    for text in args.values:
-        key, is_one, value = text.partition("=")
-        key = key.strip()
-        if not is_one or not key or not all(key.split(".")):
-            raise UserError(f"--set: found {json.dumps(text)}; give KEY=VALUE, such as node.reconcile=path")
-        if key in found:
-            raise UserError(f"--set {key}: found its value twice; give it once")
-        try:
-            names_of(key)
-            found[key] = value_of(value.strip())
-        except ScenarioError as error:
-            raise UserError(f"--set: {error}") from None
-        except ValueError:
-            raise UserError(
-                f"--set {key}: found {json.dumps(value)}; give a value as written in a scenario: 3, true, [1, 2], a "
-                "word, or a text in quotes ('\"a text\"')"
-            ) from None
+    found = assignments(args.values, "node.reconcile=path", found)
     if again := twice([*found.items(), *([] if args.seeds is None else [("run.seed", args.seeds)])]):
         raise UserError(f"--set {again}: found its value twice; give it once")
     return found

@@ -1,4 +1,4 @@
-"""`roamcast trace`: inspect, convert and plot trace files, and list their contacts."""
+"""`roamcast trace`: generate, inspect, convert and plot trace files, and list their contacts."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from cli import tracetext
+from cli import tracemodel, tracetext
 from cli.arguments import number
 from cli.errors import UserError
 from cli.output import complain
@@ -19,10 +19,10 @@ if TYPE_CHECKING:
     from mobility import Movement
     from mobility.statistics import Legs, Network
 
-HELP = "inspect, convert or plot a mobility trace, or list its contacts"
+HELP = "generate, inspect, convert or plot a mobility trace, or list its contacts"
 
 
-class Arguments(argparse.Namespace):
+class Arguments(tracemodel.Arguments):
     action: Callable[[Arguments], None]
     source: Path
     format: str | None
@@ -34,8 +34,6 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    from mobility import FORMATS
-
     actions = parser.add_subparsers(required=True, metavar="ACTION", parser_class=type(parser))
 
     def add(name: str, action: Callable[[Arguments], None], about: str) -> argparse.ArgumentParser:
@@ -46,22 +44,40 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
     add("inspect", _inspect, "print a trace's statistics, and what it leaves open")
     convert = add("convert", _convert, "write a trace in another format, and print what is lost")
-    convert.add_argument("target", type=Path, metavar="OUTPUT", help="file to write; .gz or .xz compresses it")
-    convert.add_argument(
+    _add_target(convert)
+    add("contacts", _contacts, "print when each pair of hosts meets and parts, as CSV")
+    plot = add("plot", _plot, "draw paths, degree, partitions and link durations as SVG, PDF and PNG")
+    plot.add_argument("--out", type=Path, default=Path(), metavar="DIR", help="folder for the figures (default: .)")
+    about = "write the movement of a mobility model as a trace"
+    generate = actions.add_parser("generate", help=about, description=about)
+    generate.set_defaults(action=_generate)
+    tracemodel.add_model(generate)
+    _add_target(generate)
+    _add_range(generate)
+
+
+def _add_target(parser: argparse.ArgumentParser) -> None:
+    from mobility import FORMATS
+
+    parser.add_argument("target", type=Path, metavar="OUTPUT", help="file to write; .gz or .xz compresses it")
+    parser.add_argument(
         "--to",
         choices=[name for name, format in FORMATS.items() if format.write],
         metavar="FORMAT",
         help="format to write (default: by the output's name): %(choices)s",
     )
-    convert.add_argument(
+    parser.add_argument(
         "--sample",
         type=number(0.001, 1e9, "seconds"),
         metavar="SECONDS",
         help="time between written positions, for formats with a fixed step (default: 1)",
     )
-    add("contacts", _contacts, "print when each pair of hosts meets and parts, as CSV")
-    plot = add("plot", _plot, "draw paths, degree, partitions and link durations as SVG, PDF and PNG")
-    plot.add_argument("--out", type=Path, default=Path(), metavar="DIR", help="folder for the figures (default: .)")
+
+
+def _add_range(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--range", type=number(0.001, 1e9, "meters"), metavar="METERS", help="radio range, to find contacts"
+    )
 
 
 def _add_source(parser: argparse.ArgumentParser) -> None:
@@ -69,9 +85,7 @@ def _add_source(parser: argparse.ArgumentParser) -> None:
     from mobility.options import flags
 
     parser.add_argument("source", type=Path, metavar="FILE", help="trace file, or a folder with a file per host")
-    parser.add_argument(
-        "--range", type=number(0.001, 1e9, "meters"), metavar="METERS", help="radio range, to find contacts"
-    )
+    _add_range(parser)
     group = parser.add_argument_group("how to read the trace (as in a scenario's [mobility] table)")
     group.add_argument(
         "--format", choices=list(FORMATS), metavar="FORMAT", help="its format (default: by content): %(choices)s"
@@ -112,11 +126,18 @@ def _inspect(args: Arguments) -> None:
 
 
 def _convert(args: Arguments) -> None:
+    _write(args, _resolved(args), keep=args.source)
+
+
+def _generate(args: Arguments) -> None:
+    _write(args, tracemodel.generate(args))
+
+
+def _write(args: Arguments, movement: Movement, keep: Path | None = None) -> None:
     import mobility
 
-    movement = _resolved(args)
     try:
-        losses = mobility.write(movement, args.target, args.to, step=args.sample, radius=args.range, keep=args.source)
+        losses = mobility.write(movement, args.target, args.to, step=args.sample, radius=args.range, keep=keep)
     except mobility.TraceError as error:
         raise UserError(f"{error.path}: {tracetext.with_output_flags(error.problem)}") from None
     for line in (*tracetext.remarks(movement), *(f"loss: {tracetext.with_flags(str(loss))}" for loss in losses)):

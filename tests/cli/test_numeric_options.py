@@ -31,6 +31,7 @@ WORDS = {
     "trace inspect": ["x.movements"],
     "trace convert": ["x.movements", "x.csv"],
     "trace contacts": ["x.movements"],
+    "trace generate": ["rpgm", "x.movements"],
     "trace plot": ["x.movements"],
 }
 # What a command itself refuses later on, because it has more to say of it: seeds and ids are checked with all else of

@@ -62,7 +62,7 @@ def _places(scenario: Scenario) -> Iterator[str]:
         )
 
 
-def _model(scenario: Scenario) -> Iterator[str]:
+def model_notes(scenario: Scenario) -> Iterator[str]:
     """Parameters of a model that look like other units, or with which hardly anybody moves."""
     motion, duration = scenario.mobility, scenario.run.duration
     if not isinstance(motion, Model):
@@ -173,4 +173,4 @@ def _apart(scenario: Scenario) -> Iterator[str]:
             )
 
 
-KINDS = (_places, _model, _trace, _meetings)
+KINDS = (_places, model_notes, _trace, _meetings)

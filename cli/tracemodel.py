@@ -1,0 +1,77 @@
+"""The model options of `roamcast trace generate`. They become a scenario, so checks and movement match a run's."""
+
+from __future__ import annotations
+
+import argparse
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from cli.arguments import assignments, number, whole
+from cli.errors import UserError
+
+if TYPE_CHECKING:
+    from mobility import Movement
+
+
+class Arguments(argparse.Namespace):
+    model: str
+    parameters: list[str]
+    hosts: int
+    duration: float
+    seed: int
+    origin: list[float] | None
+
+
+def add_model(parser: argparse.ArgumentParser) -> None:
+    from mobility.models import MODELS
+    from topologies.run import MOST_HOSTS
+    from topologies.seeds import LARGEST
+
+    parser.add_argument("model", choices=list(MODELS), metavar="MODEL", help="%(choices)s")
+    parser.add_argument(
+        "--set",
+        dest="parameters",
+        action="append",
+        default=[],
+        metavar="KEY=VALUE",
+        help="a parameter as in a scenario's [mobility] table, such as x=600 (repeatable; see docs/scenario.md)",
+    )
+    parser.add_argument("--hosts", type=whole(1, MOST_HOSTS), required=True, metavar="N", help="number of hosts")
+    parser.add_argument(
+        "--duration", type=number(0.001, 1e7, "seconds"), required=True, metavar="SECONDS", help="length of the trace"
+    )
+    parser.add_argument("--seed", type=whole(0, LARGEST), default=1, metavar="N", help="as run.seed (default: 1)")
+    parser.add_argument(
+        "--origin",
+        type=number(-180, 180, "degrees"),
+        nargs=2,
+        metavar=("LATITUDE", "LONGITUDE"),
+        help="where x = y = 0 is, for formats in degrees",
+    )
+
+
+def generate(args: Arguments) -> Movement:
+    """The model's movement, with notes on doubtful parameters. Raises UserError."""
+    from mobility.geo import Origin
+    from topologies import ScenarioError, build
+    from topologies.notes.places import model_notes
+
+    parameters = assignments(args.parameters, "x=600")
+    for key, cure in {"model": "give it as MODEL only", "trace": "use `roamcast trace convert` for a file"}.items():
+        if key in parameters:
+            raise UserError(f"--set: found {key}, which is not a parameter of a model; {cure}")
+    if args.origin and abs(args.origin[0]) > 90:
+        raise UserError(f"--origin: found latitude {args.origin[0]:g}; give the latitude first, from -90 to 90")
+    tables = {
+        "run": {"duration": args.duration, "deadline": args.duration / 2, "seed": args.seed},
+        "hosts": {"count": args.hosts},
+        "mobility": {"model": args.model, **parameters},
+        "workload": {"kinds": 0},
+    }
+    try:
+        scenario = build(tables, Path(args.model))
+    except ScenarioError as error:
+        text = str(error).replace(": mobility.", ": --set ")
+        raise UserError(text.replace("use hosts.count", "use --hosts").replace("use run.", "use --")) from None
+    notes = [note.removeprefix("mobility.") for note in model_notes(scenario)]
+    return scenario.movement().replace(notes=notes, origin=Origin(*args.origin) if args.origin else None)

@@ -1,0 +1,52 @@
+"""`roamcast trace generate`: the movement of a run, in any format."""
+
+from __future__ import annotations
+
+import pytest
+
+import mobility
+import topologies
+from mobility.models import MODELS
+from tests.cli.command import here
+
+
+def generate(folder, words):
+    return here(*f"trace generate {words} --hosts 5 --duration 40 --set x=300 --set y=200".split(), cwd=folder)
+
+
+@pytest.mark.parametrize("model", MODELS)
+def test_the_trace_is_the_movement_of_a_scenario_with_that_seed(tmp_path, model):
+    assert generate(tmp_path, f"{model} t.movements.gz --seed 9").returncode == 0
+    tables = {
+        "run": {"duration": 40, "seed": 9},
+        "hosts": {"count": 5},
+        "mobility": {"model": model, "area": [300, 200]},
+    }
+    written, expected = mobility.read(tmp_path / "t.movements.gz"), topologies.build(tables).movement()
+    assert written.duration == 40 and not written.trouble
+    for one, other in zip(written.trajectories, expected.trajectories, strict=True):
+        assert one.times.tolist() == other.times.tolist() and one.points.tolist() == other.points.tolist()
+
+
+def test_other_formats_are_written_with_notes_and_losses(tmp_path):
+    done = generate(tmp_path, "random_direction t.txt --to ns2 --set ignore=0 --origin -33 151")
+    assert "note: ignore: 0 s" in done.stdout and "loss: the origin is not stored" in done.stdout
+    assert mobility.format_of(tmp_path / "t.txt") == "ns2"
+
+
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        ("--set minspeed=0", "rpgm: --set minspeed: found a minimum speed of 0; expected above 0"),
+        ("--set maxdst=3", 'did you mean "maxdist"?'),
+        ("--set randomSeed=3", "use --seed"),
+        ("--set x=1", "--set x: found its value twice"),
+        ("--set maxdist", "give KEY=VALUE"),
+        ("--set model=static_grid", "not a parameter"),
+        ("--origin 151 -33", "give the latitude first"),
+    ],
+)
+def test_bad_input_is_one_sentence_and_writes_nothing(tmp_path, words, expected):
+    done = generate(tmp_path, f"rpgm t.movements {words}")
+    assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1
+    assert not list(tmp_path.iterdir())
