@@ -22,7 +22,9 @@ JUMP = 1e-3  # s that a jump takes in a format without jumps
 class Loss:
     """Something that a written trace lacks. `meters` is the largest position error that it causes, if measured."""
 
-    kind: Literal["names", "heights", "absences", "jumps", "sampling", "rounding", "positions", "origin", "duration"]
+    kind: Literal[
+        "hosts", "names", "heights", "absences", "jumps", "sampling", "rounding", "positions", "origin", "duration"
+    ]
     sentence: str
     meters: float = 0.0
 
@@ -41,7 +43,7 @@ def fit(movement: Movement, format: Format, target: Target, radius: float | None
     if not holds.duration:
         losses.append(Loss("duration", f"the duration, {movement.duration:.15g} s, is not stored"))
     if holds.motion == "contacts":
-        return movement, losses
+        return movement, losses + _contacts(movement, format, target)
     movement = _heights(movement, holds, losses)
     if holds.motion == "static":
         movement = _static(movement, losses)
@@ -100,6 +102,23 @@ def _absences(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
         when = "throughout" if holds.absences == "none" else "from their first appearance to their last"
         losses.append(Loss("absences", f"absences of {changed} of {len(ways)} hosts are lost: hosts exist {when}"))
     return movement.replace(trajectories=ways)
+
+
+def _contacts(movement: Movement, format: Format, target: Target) -> list[Loss]:
+    links, slot, losses = movement.links, format.holds.slot, []
+    assert links is not None
+    if not format.holds.host_list:
+        if not len(links):
+            raise TraceError(
+                target.path, None, f'found no contact, and {format.name} holds nothing else; use "contacts"'
+            )
+        if alone := len(movement) - len(np.union1d(links.i, links.j)):
+            losses.append(Loss("hosts", f"hosts without any contact are lost ({alone} of {len(movement)})"))
+        if not all(map(str.isdecimal, movement.names)):
+            losses.append(Loss("hosts", "the order of the hosts is not stored: they are read back sorted by name"))
+    if slot:
+        losses.append(Loss("sampling", f"contacts are extended to whole slots of {slot:g} s"))
+    return losses
 
 
 def _heights(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:

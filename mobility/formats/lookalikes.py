@@ -16,7 +16,6 @@ ENOUGH = 40  # lines that say something, from the begin of a file
 _WIDEST = 4096  # characters of a line that are looked at
 _CONVERT = "convert it to CSV with the columns time, node, x and y, in s and m"
 _TABLE = 'give format = "csv" and name its columns, such as columns = "node,time,x,y"'
-_CONTACTS = "contacts are not supported yet; give movement, as BonnMotion or ns-2"
 _DEGREES = "convert it to CSV with the columns time, node, lat and lon"
 _N = r"[-+]?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 
@@ -66,8 +65,6 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
     (rf"^{_N}\s+nem:\d+\s", "EMANE's event log (EEL)", _DEGREES),
     (rf"^now=\+?{_N}ns node=\d+ pos=", "ns-3's ascii mobility trace", _CONVERT),
     (rf"^\d+\s+{_N}S?\s+\({_N},", "GloMoSim's or QualNet's mobility", _CONVERT),
-    (rf"^{_N}\s+CONN\s+\S+\s+\S+\s+(up|down)\b", "The ONE's connectivity trace (contacts)", _CONTACTS),
-    (rf"^@{_N}\s+\S+\s+<->\s+\S+\s+(up|down)\b", "DTNSim2's connectivity trace (contacts)", _CONTACTS),
     (rf"^\S+\t\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d\t{_N}\t", "SUMO's gpsdat", _CONVERT),
     (r"^#X\s[^\n]*\n#Y\s", "BonnMotion's interval format", "use the .movements file that it was made from"),
     (
@@ -103,13 +100,6 @@ def _table(rows: Sequence[str], own: str) -> tuple[str, str] | None:
     if all(re.fullmatch(rf"\s*\S+?\s*([,;|]\s*{_N}\s*){{2,}}", row) for row in rows):
         return "CSV, a table with separators", _TABLE
     words = [row.split() for row in rows]
-    widths = {len(row) for row in words}
-    if (
-        widths == {5}
-        and all(all(map(_whole, row[:3])) for row in words)
-        and not all(_number(word) for row in words for word in row)
-    ):
-        return "SocioPatterns' contacts, `t i j Ci Cj`", _CONTACTS
     if len(words) > 1 and len(words[0]) in (6, 8) and {len(row) for row in words[1:]} <= {4, len(words[0]) // 2 + 1}:
         return "The ONE's external movement (a header of bounds, then `t id x y`)", _CONVERT
     if own == "ns2" and re.match(rf"\s*({_N}\s+){{2,}}{_N}\s*$", rows[0]) and len(words[0]) % 3 == 0:
@@ -134,13 +124,13 @@ def columns(words: Sequence[Sequence[str]], begins: Collection[float] = ()) -> t
     if width == 4 and all(abs(row[0]) <= 90 and abs(row[1]) <= 180 and row[3] > 1e8 for row in table):
         return "Cabspotting's GPS track, `latitude longitude occupied time`", _DEGREES
     if width in (6, 7) and all(whole[:6]) and _intervals(table) and (_counted(table) if steady else True):
-        return "contact intervals, `i j start end count gap` (Haggle)", _CONTACTS
+        return "contact intervals, `i j start end count gap` (Haggle)", 'give format = "haggle"'
     if begins and steady:
         return None
     if width in (4, 5) and all(whole[:4]) and _intervals(table) and several:
-        return "contact intervals, `i j start end`", _CONTACTS
+        return "contact intervals, `i j start end`", 'give format = "contacts"'
     if width == 5 and all(whole) and several:
-        return "contacts, such as SocioPatterns' `t i j Ci Cj`", _CONTACTS
+        return "contacts, such as SocioPatterns' `t i j Ci Cj`", 'give format = "sociopatterns"'
     if width in (4, 5) and several and (whole[0] or whole[1]):
         return "a table with one place per line, such as `node time x y` or `time node x y`", _TABLE
     if width == 2:
@@ -148,7 +138,7 @@ def columns(words: Sequence[Sequence[str]], begins: Collection[float] = ()) -> t
     if width == 3 and several and not steady:
         if all(whole) and all(row[1] >= 0 and row[2] >= 0 and row[1] != row[2] for row in table):
             return "contacts `t i j` (SocioPatterns), or one node's track, `t x y` per line", (
-                f"{_CONTACTS}; a track is one line of a BonnMotion file, with all its waypoints"
+                'give format = "sociopatterns" for contacts; a track is one line of a BonnMotion file'
             )
         return "one node's track, `t x y` per line", "join its lines into one, which is one node of a BonnMotion file"
     if len(table) > 2 and not steady and 1 < width <= 12:

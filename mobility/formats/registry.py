@@ -2,6 +2,7 @@
 
 from mobility.formats import (
     bonnmotion,
+    contacts,
     ns2,
     tables,
 )
@@ -15,5 +16,6 @@ FORMATS: dict[str, Format] = {
         ns2.SCEN,
         tables.CSV,
         tables.PARQUET,
+        *contacts.FORMATS,
     )
 }

@@ -58,7 +58,11 @@ def _write(name: str, movement: Movement, folder: Path, packing: str = "") -> tu
         movement = movement.replace(origin=BONN)
     path = folder / f"x{''.join(format.endings[:1])}{packing}"
     losses = mobility.write(movement, path, name, radius=RADIUS if format.holds.motion == "contacts" else None)
-    options = {key: value for key, value in {"origin": movement.origin, "step": 1.0}.items() if format.takes(key)}
+    options = {
+        key: value
+        for key, value in {"origin": movement.origin, "step": format.holds.slot or 1.0}.items()
+        if format.takes(key)
+    }
     return path, options | {"format": name}, {loss.kind: loss.meters for loss in losses}
 
 
@@ -118,6 +122,8 @@ def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
             sorted((*sorted((called[i], called[j])), round(up, 6), round(down, 6)) for i, j, up, down in links.tolist())
             for called, links in ((names, movement.contacts(RADIUS)), (back.names, back.links))
         )
+        if "sampling" in lost:  # these movements fit into one slot
+            wanted = sorted({(a, b, 0, FORMATS[name].holds.slot) for a, b, *_ in wanted})
         assert found == wanted
         return
     assert back.dimensions == (2 if "heights" in lost else movement.dimensions)
@@ -149,7 +155,7 @@ def test_packing_line_ends_and_a_byte_order_mark_change_nothing(example):
 
 def test_damaged_files_do_not_pass_in_silence(example):
     data = example.data
-    cut = data[: len(data) * 2 // 3].rstrip()[:-1]
+    cut = data[: len(data) * 2 // 3].rstrip()[:-1].rstrip()  # without a line end
     for damaged in (b"", cut, gzip.compress(data)[:-12], data + b"7" * 1_000_000 + b"\n"):
         assert example.noticed(example.read(damaged)), damaged[-80:]
 
@@ -223,6 +229,9 @@ def test_real_files_agree_with_their_facts(path):
         else:
             assert found == pytest.approx([place[axis] for axis in "xyz" if axis in place], abs=1e-6)
     for fact in facts.get("links", ()):
+        if movement.links is not None:
+            assert len(movement.contacts(RADIUS, fact["t"], fact["t"])) == fact["links"]
+            continue
         places = movement.positions(fact["t"])[movement.present(fact["t"]), : 2 if movement.origin else 3]
         near = np.linalg.norm(places[:, None] - places[None], axis=2) <= fact["radius"]
         assert (len(places), (near.sum() - len(places)) // 2) == (fact["present"], fact["links"])

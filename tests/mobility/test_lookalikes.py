@@ -10,11 +10,8 @@ from mobility import TraceError
 
 # name -> (a word of what must be told, the text)
 KNOWN = {
-    "haggle": ("Haggle", "1\t11\t1310\t1371\t1\t0\r\n1\t11\t1626\t1647\t2\t255\r\n2\t12\t840\t876\t1\t0\r\n"),
     "haggle, one line": ("Haggle", "1 2 100 130 1 0\n"),
-    "haggle, one device": ("Haggle", "1 11 1310 1371 1 0\n1 11 1626 1647 2 255\n1 12 840 876 1 0\n"),
     "intervals": ("contact intervals", "1 2 100 130\n1 3 110 120\n2 3 400 430\n"),
-    "sociopatterns": ("SocioPatterns", "20 1157 1232 5A 5A\n40 1157 1191 5A 5B\n"),
     "sociopatterns, numbers": ("SocioPatterns", "1353301460 1157 1232 5 5\n1353301480 1157 1191 5 6\n"),
     "sightings": ("SocioPatterns", "1353301460 1157 1232\n1353301480 1157 1191\n1353301500 1157 1191\n"),
     "track": ("one node's track", "0 -10 20\n1 -9 20.5\n2 -8 21\n3 -8 22\n"),
@@ -30,8 +27,6 @@ KNOWN = {
     "plt": ("Geolife", "Geolife trajectory\nWGS 84\nAltitude is in Feet\n"),
     "wkt": ("WKT", "LINESTRING (0 0, 1 1, 5 5)\n"),
     "imn": ("CORE", "node n1 {\n    type router\n    iconcoords {100.0 200.0}\n}\n"),
-    "one's contacts": ("The ONE's connectivity", "1.00 CONN 11 13 up\n29.00 CONN 8 9 down\n"),
-    "dtnsim2": ("DTNSim2", "@1.00 c11 <-> c13 up\n@1.00 p1 <-> c11 up\n"),
     "csv": ("CSV", "node,time,east,north\n0,0.0,43.0,781.4\n"),
     "csv, bare": ("CSV", "0;0.0;677.6;297.5\n0;74.0;235.9;56.2\n"),
     "csv, quoted": ("CSV", '"node","time","east","north"\r\n"0","0.0","43.0","781.4"\r\n'),

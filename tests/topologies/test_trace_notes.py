@@ -131,7 +131,7 @@ def test_names_that_hosts_cannot_have_are_said(tmp_path):
         ("x.tcl", FIRST, "dimensions = 3", "mobility.dimensions"),
         ("x.movements", "0 1 1 60 9 9\n", "dimensions = 4", "mobility.dimensions"),
         ("x.movements", "0 1 2 3 10 4 5 6 20 21 8 9\n", "", "dimensions = 2 or 3"),
-        ("x.dat", "1.00 CONN 11 13 up\n", "", "x.dat: looks like The ONE"),
+        ("x.dat", "LINESTRING (0 0, 1 1)\n", "", "x.dat: looks like WKT"),
     ],
 )
 def test_options_and_formats_that_do_not_fit_are_refused(tmp_path, name, text, rest, found):

@@ -1,0 +1,156 @@
+"""Contacts as intervals: `a b start end`, Haggle's sightings (CRAWDAD cambridge/haggle), BonnMotion's LinkDump."""
+
+from __future__ import annotations
+
+import re
+
+from mobility.formats.contacts.sightings import DECLARES, ID, NAME, Sightings, declarations, is_header, named, words_of
+from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
+from mobility.formats.values import is_number
+from mobility.movement import Movement
+
+_TIME = r"-?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
+_SPAN = re.compile(f"({_TIME})-({_TIME})")  # Java writes small times as 1.5E-4
+
+
+def _read(source: Source, haggle: bool) -> Movement:
+    found = Sightings(source, "HOST HOST START END" + " COUNT GAP" * haggle)
+    seeing, width, step = set(), 0, source.options.step
+    for words in found.rows(header=True):
+        width = width or len(words)
+        if len(words) != width or width < 4 or not is_number(words[2]):
+            raise found.misfit()
+        if width > (6 if haggle else 4):
+            found.note("further columns are ignored")
+        up, down = found.time(words[2]), found.time(words[3])
+        if step and up == down:
+            found.note(f"single sightings last {step:g} s")
+            down += step
+        found.add(found.host(words[0]), found.host(words[1]), up, down)
+        seeing.add(words[0])
+    movement = found.movement()
+    if not haggle:
+        return movement
+    notes = [*movement.notes, "a sighting in one direction counts as a link in both"]
+    if external := [name for name in movement.names if name not in seeing]:
+        cure = f"; use hosts.count = {len(seeing)} to leave them out" * (external == movement.names[len(seeing) :])
+        notes.append(
+            f"devices that are only seen by others are hosts too ({len(external)}, the first: {external[0]}){cure}"
+        )
+    return movement.replace(notes=notes)
+
+
+def _read_linkdump(source: Source) -> Movement:
+    found = Sightings(source, "HOST HOST UP-DOWN UP-DOWN ...")
+    begun = False
+    for words in found.rows():
+        if words[0][:1].isalpha() and (not begun or words[0] in ("LinkDump", "Runtime:")):
+            found.note("BonnMotion's messages are skipped")
+            continue
+        begun = True
+        for word in words[2:] or [""]:
+            if not (span := _SPAN.fullmatch(word)):
+                raise found.misfit()
+            found.add(found.host(words[0]), found.host(words[1]), found.time(span[1]), found.time(span[2]))
+    return found.movement()
+
+
+def _intervals(head: Head, widths: tuple[int, ...]) -> list[list[str]]:
+    """The first records, if they all could be `a b start end` with one of these numbers of fields."""
+    rows = [words_of(line) for line in head.lines]
+    rows = rows[1:] if rows and is_header(rows[0]) else rows
+    fits = all(
+        len(row) in widths
+        and all(re.fullmatch(NAME, name) for name in row[:2])
+        and all(map(is_number, row[2:]))
+        and float(row[2]) <= float(row[3])
+        for row in rows
+    )
+    return rows if fits else []
+
+
+def _recognize_plain(head: Head) -> Match:
+    if not _intervals(head, (4, 5)):
+        return Match.NO
+    titled = re.fullmatch(r"(?i)(start|begin|up) (end|stop|down)", " ".join(words_of(head.lines[0])[2:4]))
+    return Match.SURE if titled or head.text.startswith(DECLARES) else Match.MAYBE
+
+
+def _recognize_haggle(head: Head) -> Match:
+    """Sure only if some pair meets again, and every count and gap follows from the pair's previous contact."""
+    rows = _intervals(head, (6, 7))
+    before: dict[tuple[str, str], tuple[float, float]] = {}
+    for a, b, *numbers in rows:
+        start, end, count, gap = map(float, numbers[:4])
+        counted, ended = before.get((a, b), (0, start))
+        if (count, gap) != (counted + 1, start - ended):
+            return Match.MAYBE
+        before[a, b] = count, end
+    return Match.SURE if len(before) < len(rows) else Match.MAYBE if rows else Match.NO
+
+
+def _recognize_linkdump(head: Head) -> Match:
+    first = next((line for line in head.lines if not line[0].isalpha()), "")
+    return Match.SURE if re.match(rf"\d+\s+\d+\s+{_SPAN.pattern}(\s|$)", first) else Match.NO
+
+
+def _by_pair(movement: Movement, both_ways: bool) -> list[tuple[tuple[int, int], list[tuple[float, float]]]]:
+    spans: dict[tuple[int, int], list[tuple[float, float]]] = {}
+    for a, b, up, down in named(movement):
+        low, high = sorted((int(a), int(b)))
+        for pair in [(low, high), (high, low)][: 1 + both_ways]:
+            spans.setdefault(pair, []).append((up, down))
+    return sorted(spans.items())
+
+
+def _write_plain(movement: Movement, target: Target) -> Files:
+    lines = [f"{a} {b} {up} {down}\n" for a, b, up, down in named(movement)]
+    return {target.path: declarations(movement) + "".join(lines)}
+
+
+def _write_haggle(movement: Movement, target: Target) -> Files:
+    rows = [
+        (*pair, up, down, k + 1, up - spans[k - 1][1] if k else 0)
+        for pair, spans in _by_pair(movement, both_ways=True)
+        for k, (up, down) in enumerate(spans)
+    ]
+    return {target.path: "".join("\t".join(str(cell).removesuffix(".0") for cell in row) + "\n" for row in rows)}
+
+
+def _write_linkdump(movement: Movement, target: Target) -> Files:
+    lines = [
+        f"{a} {b} {' '.join(f'{up}-{down}' for up, down in spans)}\n"
+        for (a, b), spans in _by_pair(movement, both_ways=False)
+    ]
+    return {target.path: "".join(lines)}
+
+
+PLAIN = Format(
+    name="contacts",
+    title="contact intervals, `i j start end`",
+    endings=(".contacts",),
+    recognize=_recognize_plain,
+    read=lambda source: _read(source, haggle=False),
+    write=_write_plain,
+    holds=Holds(motion="contacts", names=NAME, absences="any"),
+    options=("step", "time_unit"),
+)
+HAGGLE = Format(
+    name="haggle",
+    title="contact intervals, `i j start end count gap` (Haggle)",
+    endings=(".haggle",),
+    recognize=_recognize_haggle,
+    read=lambda source: _read(source, haggle=True),
+    write=_write_haggle,
+    holds=Holds(motion="contacts", names=ID, first_id=1, duration=False, host_list=False),
+    options=PLAIN.options,
+)
+LINKDUMP = Format(
+    name="linkdump",
+    title="BonnMotion's LinkDump",
+    endings=(".linkdump",),
+    recognize=_recognize_linkdump,
+    read=_read_linkdump,
+    write=_write_linkdump,
+    holds=Holds(motion="contacts", names=ID, duration=False, host_list=False),
+)

@@ -1,0 +1,174 @@
+"""What all contact formats share: collecting contacts, and the comments that declare hosts and duration.
+
+docs/formats/contacts.md describes both.
+"""
+
+from __future__ import annotations
+
+import re
+from array import array
+from collections import Counter
+from collections.abc import Iterator
+
+import numpy as np
+
+from mobility.contacts import CONTACT
+from mobility.formats.format import Source
+from mobility.formats.samples import in_order
+from mobility.formats.values import number, quoted
+from mobility.movement import Movement
+from mobility.options import SECONDS
+from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
+from mobility.trajectory import ALWAYS, Trajectory
+
+MOST_RECORDS = 3_000_000
+NAME = r"(?!-?\d*\.\d+$)[\w.:-]{1,64}"  # a fraction is more likely a time in the wrong column
+ID = r"0|[1-9][0-9]{0,8}"
+DECLARES = "# roamcast "
+
+
+def words_of(text: str) -> list[str]:
+    """The fields of a line, separated by blanks, commas or semicolons."""
+    words = text.split()
+    if len(words) < 3 or words[0][-1] in ",;":  # elsewhere, a comma may be a decimal comma
+        separator = ";" if ";" in text else ","
+        if separator in text:
+            return [word.strip() for word in text.split(separator)]
+    return words
+
+
+def declarations(movement: Movement) -> str:
+    """Comments with what contacts do not tell: the duration, all hosts, and when they are present."""
+    lines = [f"duration {movement.duration!r}"]
+    for name, way in zip(movement.names, movement.trajectories):
+        lives = [] if way.always_present else ["present", *map(repr, way.lives.ravel().tolist())]
+        lines.append(" ".join(["host", name, *lives]))
+    return "".join(f"{DECLARES}{line}\n" for line in lines)
+
+
+def named(movement: Movement) -> list[tuple[str, str, float, float]]:
+    """(host, host, up, down) of each contact of a contact trace, sorted by up."""
+    assert movement.links is not None
+    return [(movement.names[i], movement.names[j], up, down) for i, j, up, down in movement.links.tolist()]
+
+
+class Sightings:
+    """Collects the contacts of one file. All methods raise TraceError, for the line that `rows` yielded last."""
+
+    def __init__(self, source: Source, layout: str) -> None:
+        """`layout`: what a line looks like, for messages."""
+        self.notes: list[str] = []
+        self.line = 0
+        self.duration: float | None = None  # s, if the file declares it
+        self._path, self._layout = source.path, layout
+        self._unit = SECONDS[source.options.time_unit or "s"]
+        self._ids: dict[str, int] = {}
+        self._declared: dict[str, Trajectory] = {}
+        self._contacts = array("d")  # i, j, up, down, i, ...
+        self._last = -np.inf
+        self._counts = Counter[str]()
+        self._firsts: dict[str, int] = {}
+
+    def rows(self, header: bool = False) -> Iterator[list[str]]:
+        """The fields of each record. With `header`, the first line may name the columns."""
+        for self.line, text in enumerate(read_lines(self._path, self.notes), 1):
+            self._limit(self.line)
+            if text.startswith(DECLARES):
+                self._declare(text.split()[2:])
+            elif (text := text.strip()) and text[0] != "#":
+                words = words_of(text)
+                if header and is_header(words):
+                    self.notes.append(f"line {self.line} is skipped as a header; columns are read as `{self._layout}`")
+                else:
+                    yield words
+                header = False
+
+    def error(self, problem: str) -> TraceError:
+        return TraceError(self._path, self.line, problem)
+
+    def misfit(self) -> NotUnderstood:
+        """The error for a line with another layout. It quotes nothing, because the file may not be a trace."""
+        return NotUnderstood(self._path, self.line, f"found another kind of line; expected `{self._layout}`")
+
+    def note(self, sentence: str) -> None:
+        """Count an oddity of this line; each kind becomes one note."""
+        self._counts[sentence] += 1
+        self._firsts.setdefault(sentence, self.line)
+
+    def time(self, word: str) -> float:
+        """A time in s."""
+        time = number(self._path, self.line, word, self._unit)
+        self._last = max(self._last, time)
+        return time
+
+    def host(self, name: str) -> int:
+        """The number that stands for a host in `add`."""
+        if name not in self._ids:
+            if not re.fullmatch(NAME, name):
+                raise self.error(f"found host {quoted(name)}; expected a whole number or a name, in `{self._layout}`")
+            if len(self._ids) == MOST_NODES:
+                raise self.error(f"found more than {MOST_NODES} hosts; split the trace")
+            self._ids[name] = len(self._ids)
+        return self._ids[name]
+
+    def add(self, a: int, b: int, up: float, down: float) -> None:
+        """A contact from `up` to `down` (s)."""
+        if down < up:
+            raise self.error(f"found a contact from {up:.15g} s to {down:.15g} s; expected its start, then its end")
+        if a == b:
+            self.note("contacts of a host with itself are skipped")
+        else:
+            self._contacts.extend((a, b, up, down))
+            self._limit(len(self._contacts) // 4)
+
+    def movement(self, merges: bool = False) -> Movement:
+        """The trace. `merges`: records that touch are normal in this format, and need no note."""
+        if not self._contacts and not (self._declared and self.duration is not None):
+            raise NotUnderstood(self._path, None, f"found no contact; expected lines of `{self._layout}`")
+        others = sorted(self._ids.keys() - self._declared.keys(), key=_natural)
+        names = in_order([*self._declared, *others])
+        rank = np.argsort([self._ids[name] for name in names])
+        i, j, up, down = np.frombuffer(self._contacts).reshape(-1, 4).T
+        links = np.rec.fromarrays((rank[i.astype(int)], rank[j.astype(int)], up, down), dtype=CONTACT)
+        last = float(down.max(initial=self._last))
+        lasts = f"from its last record, unless a line `{DECLARES}duration SECONDS` sets it"
+        found = Movement.of_contacts(names, links, last if self.duration is None else self.duration, lasts=lasts)
+        assert found.links is not None
+        notes = self.notes + [f"{what} ({n}, the first: line {self._firsts[what]})" for what, n in self._counts.items()]
+        if len(found.links) < len(links) and not merges:
+            notes.append(f"contacts of a pair that overlap or touch are merged: {len(links)} become {len(found.links)}")
+        if instants := int((found.links.up == found.links.down).sum()):
+            notes.append(f"contacts of zero length carry no frame ({instants} of {len(found.links)})")
+        if last > found.duration:
+            notes.append(f"records go on until {last:.15g} s, past the declared duration of {found.duration:.15g} s")
+        if others:
+            notes.append(f"hosts known only from their contacts ({len(others)}) are up throughout")
+        ways = [self._declared.get(name, way) for name, way in zip(names, found.trajectories)]
+        return found.replace(trajectories=ways, notes=notes)
+
+    def _limit(self, records: int) -> None:
+        if records > MOST_RECORDS:
+            raise self.error(f"found more than {MOST_RECORDS:,} lines or contacts; split the trace")
+
+    def _declare(self, words: list[str]) -> None:
+        match words:
+            case ["duration", word] if self.duration is None:
+                self.duration = number(self._path, self.line, word)
+            case ["host", name, *rest] if name not in self._declared and rest[:1] in ([], ["present"]):
+                self.host(name)
+                times = [float(t) if t in ("inf", "-inf") else number(self._path, self.line, t) for t in rest[1:]]
+                if len(times) % 2 or times != sorted(times):
+                    raise self.error("found unpaired or decreasing times; expected `present FROM UNTIL FROM UNTIL ...`")
+                self._declared[name] = Trajectory(np.zeros(1), np.zeros((1, 2)), np.array(times if rest else ALWAYS))
+            case _:
+                raise self.error("found a repeated or unknown declaration; give `duration SECONDS` or `host NAME` once")
+
+
+def is_header(words: list[str]) -> bool:
+    """Whether fields are the names of columns."""
+    return len(words) >= 3 and all(re.match(r'"?[A-Za-z]', word) for word in words)
+
+
+def _natural(name: str) -> tuple[str, str]:
+    """Sorts c9 before c10."""
+    return re.sub(r"\d+", lambda digits: digits[0].zfill(64), name), name
