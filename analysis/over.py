@@ -179,6 +179,8 @@ def _time(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
 
 def _speed(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
     """Of the subscriber's host at publication."""
+    if run.contacts_only:
+        raise AnalysisError(f"{run.path}: a contact trace has no speeds; choose another --over")
     try:
         ways = mobility.read(run.path / "trace.movements.gz", "bonnmotion").trajectories
     except (OSError, mobility.TraceError) as error:

@@ -70,6 +70,8 @@ def playback(whole: Findings) -> tuple[dict[str, object], list[str], str]:
 def _ways(whole: Findings) -> tuple[list[list[int]], list[list[int] | None], str]:
     """Per host a flat list t, x, y, t, x, y, ...; its spans of presence, or null for always; and why there is
     nothing."""
+    if whole.run.contacts_only:
+        return [], [], "Hosts followed a contact trace, which has no positions, so there is no map."
     path = whole.run.path / "trace.movements.gz"
     if not path.exists():
         return (

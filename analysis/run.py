@@ -82,6 +82,12 @@ class Run:
         return self.path / "tables"
 
     @property
+    def contacts_only(self) -> bool:
+        """Whether hosts followed a contact trace, which has no positions."""
+        motion = self.scenario.get("mobility")
+        return isinstance(motion, dict) and motion.get("format") == "contacts"
+
+    @property
     def digest(self) -> str:
         """Of scenario.toml: what an analysis says of a run is of the times, and the settings, that stand there."""
         return hashlib.sha256((self.path / "scenario.toml").read_bytes()).hexdigest()

@@ -7,6 +7,7 @@ from typing import Any
 
 from analysis.run import LONGEST, Run
 from analysis.sides import flat, moves_by_seed
+from topologies.motion import CONTACTS, MOVEMENTS
 
 WORLDS = {
     "sim": "simulated (sim)",
@@ -37,7 +38,9 @@ def headline(run: Run) -> str:
         moves += f" in {run.area[0]:,g} × {run.area[1]:,g} m"
     reach = f"radio {radio.get('model', 'unit_disk')}" if radio else ""
     span = radio.get("range")
-    if isinstance(span, int | float) and 0 < span <= LONGEST:
+    if run.contacts_only:
+        reach = "contacts without positions"
+    elif isinstance(span, int | float) and 0 < span <= LONGEST:
         reach += f", range {span:g} m"
     return " · ".join(filter(None, [hosts(run), lasted(run), f"seed {run.seed}", moves, reach]))
 
@@ -52,11 +55,12 @@ def facts(run: Run) -> list[tuple[str, str]]:
         if mobility.get("trace")
         else f"the model {mobility.get('model', '')}{' by the seed' if moves_by_seed(run) else ''}"
     )
+    copy = CONTACTS if run.contacts_only else MOVEMENTS
     lines = [
         ("version", version),
         ("world", WORLDS.get(run.world, run.world)),
         ("seed", str(run.seed)),
-        ("movement", f"{made}; as it was replayed: trace.movements.gz" if mobility else "not recorded"),
+        ("movement", f"{made}; as it was replayed: {copy}" if mobility else "not recorded"),
         ("started", str(manifest.get("started") or "")),
         ("stopped", str(manifest.get("stopped") or "")),
         ("machine", _pairs(manifest.get("machine"))),

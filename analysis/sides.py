@@ -24,6 +24,7 @@ from analysis.metrics import FAMILIES
 from analysis.run import Run, read, table_bytes
 from analysis.summary import SAFETY
 from mobility.models import MODELS
+from topologies.motion import CONTACTS
 from topologies.obstacles import FOOTPRINTS
 
 SETTINGS = ("run.world", "node.", "netns.")  # keys that a comparison may be about
@@ -34,6 +35,7 @@ COMPARED = (*SETTINGS, *FREE, "run.name")  # keys by which the sides may differ
 TRACE, LOG = "trace.movements.gz", "publications.csv"
 REPLAYED = {
     TRACE: "the hosts move differently from those in",  # file of a run -> what to say of two that differ
+    CONTACTS: "the contacts differ from those in",
     LOG: "the publication log differs from the one in",
     FOOTPRINTS: "the obstacles differ from those in",
 }
@@ -206,7 +208,7 @@ def must_replay_alike(runs: Sequence[Run], cure: str) -> None:
         for name, what in REPLAYED.items():
             if (print_ := _fingerprint(run, name)) is None:
                 continue
-            which = run.seed if own and name == TRACE else None
+            which = run.seed if own and name in (TRACE, CONTACTS) else None
             wanted_print, other = known.setdefault((name, which), (print_, run))
             if print_ != wanted_print:
                 raise AnalysisError(f"{run.path}: {name}: {what} {other.path}; {cure}")
@@ -252,7 +254,7 @@ def _shown(keys: dict[str, object], key: str) -> str:
 def _fingerprint(run: Run, name: str) -> str | None:
     """Of a file that a run followed or replayed; None where that is not there (any more)."""
     try:
-        with gzip.open(run.path / name) if name == TRACE else open(run.path / name, "rb") as file:
+        with gzip.open(run.path / name) if name in (TRACE, CONTACTS) else open(run.path / name, "rb") as file:
             return hashlib.file_digest(file, "sha256").hexdigest()
     except FileNotFoundError:
         return None

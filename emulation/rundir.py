@@ -3,6 +3,7 @@
 scenario.toml   resolved, with the seed        world.jsonl      what the world did, the radio's truth
 manifest.json   versions, machine, outcome     nodes/N.jsonl    the records of node N
 trace.movements.gz  the movement of all hosts  captures/N.pcap  what node N's radio saw
+trace.contacts.gz   in its place, for a contact trace
 publications.csv    the log as replayed, if the scenario names one
 footprints      the map file of radio.obstacles, if the scenario names one
 parts/*.py      the text of parts from outside the checkout

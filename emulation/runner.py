@@ -30,7 +30,7 @@ from node.config import NodeConfig
 from node.schema import config
 from topologies import Scenario
 from topologies.churn import churn
-from topologies.motion import Outside
+from topologies.motion import CONTACTS, MOVEMENTS, Outside
 from topologies.obstacles import FOOTPRINTS
 
 LOG = "publications.csv"  # in a run directory: the log that is replayed
@@ -67,9 +67,10 @@ def run(
         movement = scenario.movement()
     run = world.prepare(scenario, movement, progress, say)
     path = out or rundir.default_path(scenario.run.name, scenario.run.seed)
+    trace = MOVEMENTS if movement.links is None else CONTACTS
     directory = RunDirectory(
         path,
-        scenario.to_toml("trace.movements.gz", LOG, FOOTPRINTS),
+        scenario.to_toml(trace, LOG, FOOTPRINTS),
         world=scenario.run.world,
         now=run.now,
         notes=notes(scenario),
@@ -78,7 +79,7 @@ def run(
     outcome, reason = rundir.FAILED, None
     try:
         _keep_parts(scenario, directory)
-        _write_trace(movement, path)
+        _write_trace(movement, path / trace)
         if scenario.workload.log is not None:
             directory.copy(Path(scenario.workload.log), LOG)
         if scenario.obstacles is not None:
@@ -136,7 +137,7 @@ def _keep_parts(scenario: Scenario, directory: RunDirectory) -> None:
 def _write_trace(movement: mobility.Movement, path: Path) -> None:
     """The movement that hosts follow, into the run directory. Raises DiskFull."""
     try:
-        mobility.write(movement, path / "trace.movements.gz", "bonnmotion")
+        mobility.write(movement.replace(names=list(map(str, range(len(movement))))), path)  # the scenario has the names
     except mobility.TraceError as error:
         cause = error.__cause__
         if isinstance(cause, OSError) and is_full(cause):

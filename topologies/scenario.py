@@ -116,7 +116,7 @@ class Scenario(Section):
         """The scenario with all its defaults, as TOML; loading it gives an equal scenario.
 
         It has the SHA-256 of parts from outside the checkout, so that only the same text runs again. `trace`: path of a
-        BonnMotion copy of `movement()`, relative to where the text will be; a scenario that follows a trace, or has a
+        copy of `movement()`, relative to where the text will be; a scenario that follows a trace, or has a
         model from outside, then names this copy instead. `log`: of a copy of workload.log, likewise.
         `footprints`: of a copy of radio.obstacles.file, likewise.
         """
@@ -126,9 +126,7 @@ class Scenario(Section):
         if not tables["parts"]:
             del tables["parts"]
         if trace is not None and isinstance(self.mobility, Trace | Outside):
-            tables["mobility"] = {"trace": trace, "format": "bonnmotion", "start": 0.0}
-            if mobility.FORMATS[tables["mobility"]["format"]].takes("teleports"):
-                tables["mobility"]["teleports"] = "line"  # the copy is what hosts did, however fast
+            tables["mobility"] = {"trace": trace, "start": 0.0, **_options_of_copy(self.movement())}
         if log is not None and self.workload.log is not None:
             tables["workload"]["log"] = log
         if footprints is not None and self.obstacles is not None:  # the copy of the movement is in meters
@@ -137,6 +135,14 @@ class Scenario(Section):
                 "origin": self.obstacles.origin or self.movement().origin,
             }
         return tomli_w.dumps(tables)
+
+
+def _options_of_copy(movement: Movement) -> dict[str, object]:
+    """How to read a run directory's copy of a movement: it is what hosts did, however fast or late."""
+    if movement.links is not None:
+        return {"format": "contacts", "time_zero": "file"}
+    origin = {} if movement.origin is None else {"origin": list(movement.origin)}
+    return {"format": "bonnmotion", "teleports": "line", **origin}
 
 
 def load(path: str | Path, overrides: Mapping[str, Any] = {}) -> Scenario:

@@ -102,7 +102,7 @@ def test_the_order_of_columns_of_random_walks_is_not_doubted(tmp_path):
 )
 def test_contacts_of_host_0_from_0_s_on_are_contacts(tmp_path, text):
     with pytest.raises(TraceError, match="looks like contact intervals, `i j start end count gap`"):
-        _notes(tmp_path, text)
+        _notes(tmp_path, text, format="bonnmotion")
 
 
 def test_contacts_of_host_0_that_could_be_hosts_are_said(tmp_path):

@@ -1,0 +1,101 @@
+"""Runs over contact traces: the links of the movement that they came from, and no made-up positions."""
+
+from __future__ import annotations
+
+import tomllib
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+import mobility
+import topologies
+from analysis import AnalysisError, over, report, sides
+from analysis import run as analysed
+from analysis.findings import findings
+from analysis.local import Local
+from analysis.summary import Summary
+from emulation import runner
+from emulation.studies import analysed as swept
+from mobility import Trajectory
+from tests.system import runs, test_netns
+
+RUN = {"duration": 30, "deadline": 2, "capture": False}
+
+
+def over_text(folder: Path, text: str, **tables) -> topologies.Scenario:
+    (folder / "t.contacts").write_text(text)
+    return topologies.build({"run": dict(RUN), "mobility": {"trace": "t.contacts"}} | tables, folder / "s.toml")
+
+
+def records(path: Path) -> dict[str, bytes]:
+    return {name: content for name, content in runs.contents(path).items() if name.endswith(".jsonl")}
+
+
+def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_path):
+    walk = mobility.random_waypoint(7, (350, 350), (10, 20), (0, 1), 30, 1)
+    first, *others = walk.trajectories
+    walk = walk.replace(trajectories=[Trajectory(first.times, first.points, [4, 15, 20, 99]), *others])
+    mobility.write(walk, tmp_path / "t.movements")
+
+    def scenario(**motion) -> topologies.Scenario:
+        tables = {"run": dict(RUN), "mobility": motion, "radio": {"loss": 0.05}, "workload": {"kinds": 3, "roam": [6]}}
+        return topologies.build(tables, tmp_path / "s.toml")
+
+    moving = scenario(trace="t.movements", origin=[50.7, 7.1])
+    mobility.write(moving.movement(), tmp_path / "t.conn", radius=150)
+    meeting = scenario(trace="t.conn")
+    moved, met = runner.run(moving, tmp_path / "moved"), runner.run(meeting, tmp_path / "met")
+    assert records(met) == records(moved) and len(runs.of_kind(met, "radio_down")) > 20
+    assert runs.contents(runs.run(met / "scenario.toml", tmp_path / "again")) == runs.contents(met)
+    assert runs.manifest(moved)["origin"] == {"latitude": 50.7, "longitude": 7.1}
+    assert topologies.load(moved / "scenario.toml").movement().origin == (50.7, 7.1)
+
+    found = findings(Local(), analysed.read(met))
+    assert len(found.moves) and found.moves["speed"].isna().all()
+    numbers = swept.analysed({"scenario": tomllib.loads(meeting.to_toml())})["numbers"]
+    assert numbers["delivered"] == found.numbers["delivered"] > 0
+    page = report.write(found, Summary("contacts", [found.numbers], found.notes)).read_text()
+    assert "no positions, so there is no map" in page and '<canvas id="map"' not in page and "range 150 m" not in page
+    with pytest.raises(AnalysisError, match="a contact trace has no speeds"):
+        over._speed(found.run, pd.DataFrame())
+
+
+def test_any_part_of_a_trace_can_be_run_again_and_is_told_from_other_parts(tmp_path):
+    text, paths = "a b 0 100\na b 125 200\nb c 0 200\na c 0 900\n", []
+    for start, changes in ((101, [24, 24]), (190, [0, 0, 10, 10]), (300, [])):
+        scenario = over_text(tmp_path, text, hosts={"count": 2}, mobility={"trace": "t.contacts", "start": start})
+        paths.append(path := runner.run(scenario, tmp_path / str(start)))
+        assert [row["t"] for row in runs.of_kind(path, "radio_up", "radio_down")] == changes
+        assert runs.contents(runs.run(path / "scenario.toml", tmp_path / f"again-{start}")) == runs.contents(path)
+    with pytest.raises(AnalysisError, match="the contacts differ"):
+        sides.must_replay_alike(list(map(analysed.read, paths)), "")
+
+
+@pytest.mark.parametrize(
+    "tables", [{"radio": {"range": 80}}, {"radio": {"model": "log_distance"}}, {"run": RUN | {"world": "mininet"}}]
+)
+def test_settings_that_need_positions_are_refused(tmp_path, tables):
+    with pytest.raises(topologies.ScenarioError, match="with a contact trace, which has no positions"):
+        over_text(tmp_path, "0 1 0 30\n", **tables)
+
+
+def test_notes_are_about_contacts_and_not_about_movement(tmp_path):
+    faults = [{"at": 1, "link": [0, other], "action": "cut"} for other in (1, 2)]
+    notes = "\n".join(runner.notes(over_text(tmp_path, "0 1 20 30\n1 2 50 60\n", faults=faults)))
+    for wanted in ("mobility.start = 20", "host 2 is out of range of everybody", "faults[1]", "range is not used"):
+        assert wanted in notes
+    assert "move" not in notes and "faults[0]" not in notes and "150" not in notes
+
+
+class TestInNamespaces:
+    pytestmark = test_netns.pytestmark
+
+    def test_frames_pass_only_during_contacts(self, tmp_path):
+        tables = tomllib.loads(test_netns.CHAIN)
+        scenario = over_text(tmp_path, "0 1 0 1.5\n1 2 2 5\n", run=tables["run"] | {"duration": 4}, node=tables["node"])
+        path = runner.run(scenario, tmp_path / "run")
+        assert [row["t"] for row in runs.of_kind(path, "radio_up", "radio_down")] == [0, 0, 1.5, 1.5, 2, 2]
+        met = {(row["node"], row["neighbor"], row["t"] > 1.99) for row in runs.of_kind(path, "neighbor_up")}
+        assert met == {(0, 1, False), (1, 0, False), (1, 2, True), (2, 1, True)}
+        assert runs.manifest(path)["fidelity"]["positions"]["samples"] == 4
