@@ -45,7 +45,7 @@ def clipped(contacts: np.recarray, start: float, end: float) -> np.recarray:
     """A copy of the contacts that overlap [start, end] (s), clipped to it and sorted by up, then i, j."""
     kept = contacts[(contacts.down >= start) & (contacts.up <= end)].view(np.recarray)
     kept.up, kept.down = np.maximum(kept.up, start), np.minimum(kept.down, end)
-    return kept[np.lexsort((kept.j, kept.i, kept.up))].view(np.recarray)
+    return np.asarray(kept)[np.lexsort((kept.j, kept.i, kept.up))].view(np.recarray)
 
 
 def united(contacts: np.ndarray) -> np.recarray:

@@ -75,7 +75,7 @@ def standing(movement: mobility.Movement) -> mobility.Movement:
 
 def _first_links(links: np.recarray) -> np.recarray:
     """A copy of the contacts that are up at time 0."""
-    return links[(links.up <= 0.0) & (links.down > 0.0)].view(np.recarray)
+    return np.asarray(links[(links.up <= 0.0) & (links.down > 0.0)]).view(np.recarray)
 
 
 def places(movement: mobility.Movement, t: float = 0.0) -> np.ndarray:

@@ -168,7 +168,7 @@ def _twins(moved: Movement) -> Iterator[str]:
     twins = []
     for name, way in zip(moved.names, moved.trajectories):
         same = first.setdefault(way.times.tobytes() + way.points.tobytes() + way.lives.tobytes(), name)
-        if same != name:
+        if same != name and len(way.lives):
             twins.append((name, same))
     if twins:
         yield (
