@@ -6,7 +6,6 @@ The name only decides between formats that the content allows. A table that coul
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterable
 from contextlib import suppress
 from itertools import islice
@@ -15,7 +14,7 @@ from pathlib import Path
 from mobility.formats import lookalikes
 from mobility.formats.format import Format, Head, Match
 from mobility.formats.registry import FORMATS
-from mobility.textfile import MOST_NODES, TraceError, base_name
+from mobility.textfile import MOST_NODES, TraceError, base_name, natural
 
 _VAGUE = (".txt", ".dat", ".log", ".xml", ".json")  # endings that say nothing unless the content fits
 _PROBED = 20  # files of a folder that decide its format
@@ -116,4 +115,4 @@ def _listing(folder: Path) -> list[Path]:
         raise TraceError(folder, None, f"cannot be read: {error.strerror}; give a trace file") from None
     if len(entries) > MOST_NODES:
         raise TraceError(folder, None, f"found more than {MOST_NODES} files; give at most that many")
-    return [folder / name for name in sorted(names, key=lambda name: re.sub(r"\d+", lambda n: n[0].zfill(20), name))]
+    return [folder / name for name in sorted(names, key=natural)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Literal
 
 import numpy as np
@@ -12,7 +13,7 @@ from mobility.formats.format import Format, Holds, Target
 from mobility.formats.samples import in_order
 from mobility.formats.sampling import extent, instants, points_at, present_at
 from mobility.movement import Movement
-from mobility.textfile import TraceError
+from mobility.textfile import TraceError, base_name, natural
 from mobility.trajectory import Trajectory
 
 JUMP = 1e-3  # s that a jump takes in a format without jumps
@@ -40,6 +41,10 @@ def fit(movement: Movement, format: Format, target: Target, radius: float | None
         losses.append(Loss("positions", f"positions are lost: only the contacts within {radius:g} m are written"))
         movement = movement.replace(links=movement.contacts(radius, *extent(movement)))
     movement = _absences(_names(movement, holds, losses), holds, losses)
+    if holds.file_per_host:
+        losses += _file_names(movement.names, target.path)
+    if not holds.idle:
+        losses += _idle(movement)
     if not holds.duration:
         losses.append(Loss("duration", f"the duration, {movement.duration:.15g} s, is not stored"))
     if holds.motion == "contacts":
@@ -88,6 +93,23 @@ def _names(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
     if numbers != names:
         losses.append(Loss("names", f"names are lost: hosts are numbered from {holds.first_id}, in their order"))
     return movement.replace(names=numbers)
+
+
+def _file_names(names: list[str], path: Path) -> list[Loss]:
+    if len(names) == 1 and names != [Path(base_name(path)).stem]:
+        return [Loss("names", "the host's name is lost: it is read back with the name of the file")]
+    if sorted(names, key=lambda name: natural(f"{name}.")) != names == in_order(names):
+        return [Loss("names", "the order of the hosts is lost: they are read back in the order of their files")]
+    return []
+
+
+def _idle(movement: Movement) -> list[Loss]:
+    first, last = extent(movement)
+    lives = np.concatenate([way.lives for way in movement.trajectories])
+    begin, end = max(first, lives.min()), min(last, lives.max())
+    if (begin, end) == (first, last):
+        return []
+    return [Loss("duration", f"only the time in which hosts exist is stored, from {begin:.15g} s to {end:.15g} s")]
 
 
 def _absences(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:

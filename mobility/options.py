@@ -48,6 +48,7 @@ class Options(BaseModel):
     duplicates: Literal["first", "last"] | None = Field(
         None, description="which position counts if a host has several at one time"
     )
+    no_fix: Literal["use"] | None = Field(None, description="use positions that a GPS receiver marked as having no fix")
     time_zero: Literal["first", "file"] | None = Field(
         None, description="count time from the first record, or keep the file's times"
     )

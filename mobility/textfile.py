@@ -10,6 +10,7 @@ import gzip
 import io
 import lzma
 import os
+import re
 import tempfile
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
@@ -111,18 +112,19 @@ class _Bounded(io.RawIOBase):
         return count
 
 
-def read_lines(path: Path, doubts: list[str] | None = None) -> Iterator[str]:
+def read_lines(path: Path, doubts: list[str] | None = None, errors: str = "strict") -> Iterator[str]:
     """The lines of a file without their ends (LF, CRLF or CR); unpacks gzip and xz whatever the file's name.
 
     doubts: gets a sentence if the last line has no end, as in a truncated file, and one if the text has a character
     that ends a line for some programs only. Without `doubts`, such a character is refused.
+    errors: "replace" lets bytes through that are not UTF-8, such as the noise of a serial line.
 
     Raises TraceError for a file that cannot be read, is not text, or exceeds the bounds above; some lines
     may have been yielded by then.
     """
     with open_bytes(path) as stream:
         try:
-            yield from _lines(path, stream, doubts)
+            yield from _lines(path, stream, doubts, errors)
         except UnicodeDecodeError:
             raise NotUnderstood(path, None, "not a UTF-8 text file; give a trace, saved as UTF-8") from None
 
@@ -159,8 +161,8 @@ def _unpacked(path: Path, file: io.BufferedReader) -> _Bounded:
     return _Bounded(path, file, None)
 
 
-def _lines(path: Path, stream: io.BufferedReader, doubts: list[str] | None) -> Iterator[str]:
-    text = io.TextIOWrapper(stream, encoding="utf-8-sig", newline=None)
+def _lines(path: Path, stream: io.BufferedReader, doubts: list[str] | None, errors: str) -> Iterator[str]:
+    text = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None)
     number, told = 0, False
     while line := text.readline(MOST_LINE + 1):
         number += 1
@@ -235,6 +237,11 @@ def base_name(path: Path, *endings: str) -> str:
         if (rest := _without(name, ending)) != name:
             return rest
     return name
+
+
+def natural(name: str) -> str:
+    """A sort key that puts node2 before node10."""
+    return re.sub(r"\d+", lambda digits: digits[0].zfill(20), name)
 
 
 def _without(name: str, ending: str) -> str:

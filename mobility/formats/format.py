@@ -80,6 +80,8 @@ class Holds:
     motion: Literal["waypoints", "samples", "steps", "static", "contacts"] = "waypoints"
     names: str | None = None  # a pattern; unless all names match, hosts are numbered from `first_id`
     first_id: int = 0
+    file_per_host: bool = False  # names and their order come from the names of the files
+    idle: bool = True  # the time before the first host comes and after the last one leaves
     heights: bool = False
     absences: Literal["none", "ends", "any"] = "none"  # ends: a host may come late and leave early, but not return
     jumps: bool = False  # two positions at one time

@@ -31,8 +31,6 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
         "a SUMO file that is not the output of a simulation",
         "run sumo with --fcd-output, then convert that to ns-2 with traceExporter.py --ns2mobility-output",
     ),
-    (r"<gpx\b", "GPX, a GPS track", _DEGREES),
-    (r"<kml\b|<gx:Track", "KML, a GPS track", _DEGREES),
     (r"<wiseml|<timestamp>|<snapshot\b", "WiseML or Shawn's snapshots", _CONVERT),
     (
         r"<simulation|<position_change>|<mobility>",
@@ -44,7 +42,6 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
         "SUMO's trace for OMNeT++",
         "convert it to ns-2 with SUMO's traceExporter.py --ns2mobility-output",
     ),
-    (r'^\s*\{?\s*"type"\s*:\s*"Feature', "GeoJSON", _DEGREES),
     (r"\A(Geolife trajectory|WGS 84)\b", "Geolife's track (PLT)", _DEGREES),
     (
         r"\A\s*(MULTI)?(LINESTRING|POINT|POLYGON)\b",
@@ -56,7 +53,6 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
         "CORE's scenario (.imn)",
         "give the mobility script that it names (.scen), which is an ns-2 file",
     ),
-    (r"^\$G[A-Z]{4},", "NMEA, a GPS track", _DEGREES),
     (
         r"^timestep_time;",
         "SUMO's floating car data (FCD, CSV)",
@@ -65,7 +61,6 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
     (rf"^{_N}\s+nem:\d+\s", "EMANE's event log (EEL)", _DEGREES),
     (rf"^now=\+?{_N}ns node=\d+ pos=", "ns-3's ascii mobility trace", _CONVERT),
     (rf"^\d+\s+{_N}S?\s+\({_N},", "GloMoSim's or QualNet's mobility", _CONVERT),
-    (rf"^\S+\t\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d\t{_N}\t", "SUMO's gpsdat", _CONVERT),
     (r"^#X\s[^\n]*\n#Y\s", "BonnMotion's interval format", "use the .movements file that it was made from"),
     (
         r"(?i)^\W{0,2}(no|id|name|lat|lon|latitude|longitude|time|timestamp|date|node|node_?id|user|device|x|y)\W{0,2}"
@@ -122,7 +117,7 @@ def columns(words: Sequence[Sequence[str]], begins: Collection[float] = ()) -> t
     whole = [all(_whole(row[k]) for row in words) for k in range(width)]
     steady, several = len(begins or {row[0] for row in table}) == 1, len(table) > 1
     if width == 4 and all(abs(row[0]) <= 90 and abs(row[1]) <= 180 and row[3] > 1e8 for row in table):
-        return "Cabspotting's GPS track, `latitude longitude occupied time`", _DEGREES
+        return "Cabspotting's GPS track, `latitude longitude occupied time`", 'give format = "cabspotting"'
     if width in (6, 7) and all(whole[:6]) and _intervals(table) and (_counted(table) if steady else True):
         return "contact intervals, `i j start end count gap` (Haggle)", 'give format = "haggle"'
     if begins and steady:
@@ -138,9 +133,9 @@ def columns(words: Sequence[Sequence[str]], begins: Collection[float] = ()) -> t
     if width == 3 and several and not steady:
         if all(whole) and all(row[1] >= 0 and row[2] >= 0 and row[1] != row[2] for row in table):
             return "contacts `t i j` (SocioPatterns), or one node's track, `t x y` per line", (
-                'give format = "sociopatterns" for contacts; a track is one line of a BonnMotion file'
+                'give format = "sociopatterns" for contacts, or "kaist" for a track'
             )
-        return "one node's track, `t x y` per line", "join its lines into one, which is one node of a BonnMotion file"
+        return "one node's track, `t x y` per line", 'give format = "kaist"'
     if len(table) > 2 and not steady and 1 < width <= 12:
         return "a table whose lines have equal length and begin with different numbers", _TABLE
     return None

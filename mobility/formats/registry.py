@@ -7,6 +7,7 @@ from mobility.formats import (
     tables,
 )
 from mobility.formats.format import Format
+from mobility.formats.gps import crawdad, geojson, gpsd, gpsdat, gpx, kml, nmea
 
 FORMATS: dict[str, Format] = {
     format.name: format
@@ -14,6 +15,14 @@ FORMATS: dict[str, Format] = {
         bonnmotion.FORMAT,
         ns2.FORMAT,
         ns2.SCEN,
+        gpx.FORMAT,
+        kml.FORMAT,
+        geojson.FORMAT,
+        nmea.FORMAT,
+        gpsd.FORMAT,
+        gpsdat.FORMAT,
+        crawdad.KAIST,
+        crawdad.CABSPOTTING,
         tables.CSV,
         tables.PARQUET,
         *contacts.FORMATS,

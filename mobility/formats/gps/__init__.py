@@ -1,0 +1,1 @@
+"""Formats of GPS receivers and of the data sets recorded with them."""

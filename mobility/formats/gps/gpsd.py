@@ -1,0 +1,91 @@
+"""gpsd's JSON reports (gpsd_json(5)), as `gpspipe -w` logs them: docs/formats/gpsd.md."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from mobility.formats.format import Format, Head, Match
+from mobility.formats.gps import nmea
+from mobility.formats.gps.reading import TORN, Fix, Reading, read_logs
+from mobility.formats.gps.writing import LOGS, Rows, write_logs
+from mobility.formats.samples import RECORDED
+from mobility.formats.values import iso
+from mobility.textfile import TraceError, read_lines
+
+_OTHER = re.compile(r'"class": ?"(VERSION|DEVICES?|WATCH|SKY|PPS|TOFF|GST|ATT)"')
+_FLAT = re.compile(r"\{[^{}\[\]]{1,4096}\}")  # a TPV report has nothing nested in it
+
+
+def _recognize(head: Head) -> Match:
+    own = nmea.TPV.search(head.text) or _OTHER.search(head.text) and not nmea.SIGN.search(head.text)
+    return Match.SURE if own and not head.tags else Match.NO
+
+
+def _reports(reading: Reading) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Each intact TPV report, wherever in its line it begins."""
+    for line, text in enumerate(read_lines(reading.path, reading.notes, errors="replace"), 1):
+        if not nmea.TPV.search(text) and _OTHER.search(text):
+            reading.count(line, "reports other than TPV are skipped")
+            continue
+        rest = len(text.strip())
+        for match in _FLAT.finditer(text):
+            try:
+                report = json.loads(match[0])
+            except ValueError:
+                continue
+            if report.get("class") == "TPV":
+                rest -= len(match[0])
+                yield line, {key: value for key, value in report.items() if value is not None}
+        if rest:
+            reading.count(line, TORN)
+
+
+def _parse(reading: Reading) -> Iterator[Fix]:
+    last: Fix | None = None
+    device = None
+    for line, report in _reports(reading):
+        if "lat" not in report or "lon" not in report:
+            reading.count(line, "reports without a position are skipped")
+            continue
+        if report.get("mode") not in (2, 3) and not reading.accepts_void(line):
+            continue
+        device = device or report.get("device")
+        if report.get("device", device) != device:
+            raise TraceError(reading.path, line, "found a second device; give a folder with a file for each receiver")
+        heights = [key for key in ("altMSL", "alt", "altHAE") if key in report and report.get("mode") != 2]
+        if heights == ["altHAE"]:
+            reading.count(line, "heights above the ellipsoid stand in for missing heights above sea level")
+        place = reading.place(line, [str(report[key]) for key in ("lon", "lat", *heights[:1])])
+        time = reading.time(line, str(report.get("time", "")))
+        if last and last[1] == time:  # gpsd reports an instant again as it learns more
+            reading.count(line, "reports that repeat a time replace the report before")
+        elif last:
+            yield last
+        last = (line, time, *place)
+    if last:
+        yield last
+
+
+def _lines(path: Path, rows: Rows) -> Iterator[str]:
+    for time, lat, lon, *z in rows:
+        place = f'"lat":{lat:.9f},"lon":{lon:.9f}' + (f',"altMSL":{z[0]:.4f}' if z else "")
+        yield f'{{"class":"TPV","mode":{2 + len(z)},"time":"{iso(path, time)}",{place}}}\n'
+
+
+FORMAT = Format(
+    name="gpsd",
+    title="a gpsd log",
+    endings=(".gpsd",),
+    recognize=_recognize,
+    read=partial(read_logs, _parse),
+    write=partial(write_logs, _lines, ".gpsd"),
+    holds=LOGS,
+    options=(*RECORDED, "no_fix"),
+    asks_absent=True,
+    folder=True,
+)

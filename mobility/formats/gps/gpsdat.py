@@ -1,0 +1,39 @@
+"""The output of SUMO's `traceExporter.py --gpsdat-output`: docs/formats/gpsdat.md."""
+
+from __future__ import annotations
+
+import re
+
+from mobility.formats.format import Format, Match, Source
+from mobility.formats.samples import RECORDED, Samples
+from mobility.formats.values import number, timestamp
+from mobility.movement import Movement
+from mobility.textfile import NotUnderstood, TraceError, read_lines
+
+_ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+)\t(\S+)\t(\S+)\t\d+\t\S+")
+
+
+def _read(source: Source) -> Movement:
+    path, samples, coordinates = source.path, Samples(source), source.options.coordinates
+    small = True  # every position could be in degrees
+    for line, text in enumerate(read_lines(path, samples.notes), 1):
+        if row := _ROW.fullmatch(text.strip()):
+            x, y = number(path, line, row[3]), number(path, line, row[4])
+            small = small and abs(x) <= 180 and abs(y) <= 90
+            samples.add(line, row[1], timestamp(path, line, row[2], samples.notes), x, y)
+        elif text.strip():
+            cure = "expected id, time, x, y, status and speed, separated by tabs"
+            raise NotUnderstood(path, line, f"found another kind of line; {cure}")
+    if small and len(samples) and not coordinates:
+        raise TraceError(path, None, 'found x and y that could be degrees; give coordinates = "meters" or "degrees"')
+    return samples.movement(degrees=coordinates == "degrees")
+
+
+FORMAT = Format(
+    name="gpsdat",
+    title="SUMO's gpsdat",
+    endings=(".gpsdat",),
+    recognize=lambda head: Match.SURE if head.lines and _ROW.fullmatch(head.lines[0]) else Match.NO,
+    read=_read,
+    options=(*RECORDED, "coordinates"),
+)

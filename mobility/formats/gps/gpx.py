@@ -1,0 +1,78 @@
+"""GPX 1.0 and 1.1 (topografix.com/gpx.asp): docs/formats/gpx.md."""
+
+from __future__ import annotations
+
+import math
+from functools import partial
+from html import escape
+
+from mobility.formats.format import Files, Format, Match, Target
+from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
+from mobility.formats.gps.writing import TRACKS, waypoints
+from mobility.formats.samples import RECORDED
+from mobility.formats.values import iso
+from mobility.formats.xmlfile import Element, elements
+from mobility.movement import Movement
+from mobility.textfile import TraceError
+
+
+def _parse(reading: Reading) -> None:
+    track = None
+    details: dict[str, Element] = {}
+    for opens, element in elements(reading.path):
+        match opens, element.parent and element.parent.tag, element.tag:
+            case True, "gpx", "trk":
+                track = reading.track(element.line, "empty tracks", 0)
+            case True, "gpx", "rte":
+                track = reading.track(element.line, "routes", 1)
+            case False, "gpx", "trk" | "rte":
+                track = None
+            case True, "gpx", "wpt":
+                reading.count(element.line, "landmarks (<wpt>) are skipped")
+            case True, "trk", "trkseg" if track and track.fixes:
+                reading.count(element.line, JOINED)
+            case False, "trk" | "rte", "name" if track:
+                track.name = tidy(element.text)
+            case False, "trkpt" | "rtept", "time" | "ele" | "fix" if element.text:
+                details[element.tag] = element
+            case False, _, "trkpt" | "rtept":
+                _point(reading, track, element, details)
+                details = {}
+
+
+def _point(reading: Reading, track: Track | None, point: Element, details: dict[str, Element]) -> None:
+    if track is None:
+        raise TraceError(reading.path, point.line, "found a point outside a track; put it in <gpx><trk><trkseg>")
+    if "fix" in details and details["fix"].text == "none" and not reading.accepts_void(point.line):
+        return
+    time = reading.time(details["time"].line, details["time"].text) if "time" in details else math.nan
+    height = details["ele"].number() if "ele" in details else math.nan
+    reading.hold(track.fixes, (point.line, time, point.number("lon"), point.number("lat"), height))
+
+
+def _write(movement: Movement, target: Target) -> Files:
+    lines = [
+        '<?xml version="1.0" encoding="UTF-8"?>',
+        '<gpx version="1.1" creator="Roamcast" xmlns="http://www.topografix.com/GPX/1/1">',
+    ]
+    for name, rows in waypoints(movement, target):
+        lines.append(f"<trk><name>{escape(name)}</name><trkseg>")
+        for time, lat, lon, *z in rows:
+            ele = f"<ele>{z[0]:.4f}</ele>" if z else ""
+            lines.append(f'<trkpt lat="{lat:.9f}" lon="{lon:.9f}">{ele}<time>{iso(target.path, time)}</time></trkpt>')
+        lines.append("</trkseg></trk>")
+    return {target.path: "\n".join([*lines, "</gpx>\n"])}
+
+
+FORMAT = Format(
+    name="gpx",
+    title="a GPX file",
+    endings=(".gpx",),
+    recognize=lambda head: Match.SURE if head.tags[:1] == ["gpx"] else Match.NO,
+    read=partial(read_tracks, _parse),
+    write=_write,
+    holds=TRACKS,
+    options=(*RECORDED, "step", "no_fix"),
+    asks_absent=True,
+    folder=True,
+)

@@ -1,0 +1,135 @@
+"""KML 2.2 (OGC 07-147r2) with Google's gx:Track: docs/formats/kml.md."""
+
+from __future__ import annotations
+
+import math
+import re
+from array import array
+from collections.abc import Iterator
+from functools import partial
+from html import escape
+
+from mobility.formats.format import Files, Format, Match, Target
+from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
+from mobility.formats.gps.writing import TRACKS, waypoints
+from mobility.formats.samples import MOST_SAMPLES, RECORDED
+from mobility.formats.values import iso
+from mobility.formats.xmlfile import Element, elements
+from mobility.movement import Movement
+from mobility.textfile import TraceError
+
+Events = Iterator[tuple[bool, Element]]
+
+
+def _inside(events: Events, outer: Element) -> Iterator[tuple[bool, str, Element]]:
+    """The events until `outer` closes, each with the tag of its parent."""
+    for opens, element in events:
+        if element is outer or element.parent is None:
+            return
+        yield opens, element.parent.tag, element
+
+
+def _parse(reading: Reading) -> None:
+    events = elements(reading.path)
+    for _, root in events:
+        _folder(reading, events, root, "")
+
+
+def _folder(reading: Reading, events: Events, folder: Element, name: str) -> None:
+    """The placemarks of a folder. Its points with timestamps form one track."""
+    points = None
+    for opens, parent, element in _inside(events, folder):
+        match opens, parent, element.tag:
+            case False, "Folder", "name":
+                name = tidy(f"{name} {element.text}")
+            case True, _, "Folder" | "Document":
+                _folder(reading, events, element, name)
+            case True, _, "NetworkLink":
+                reading.count(element.line, "links to other files are not followed")
+            case True, _, "Placemark" if fix := _placemark(reading, events, element):
+                points = points or reading.track(element.line, "folders of points", 1, name)
+                reading.count(element.line, "points with timestamps form one track per <Folder>")
+                reading.hold(points.fixes, fix)
+
+
+def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[float, ...] | None:
+    """Reads its tracks and lines. Returns its fix if it is a point with a timestamp."""
+    name, track, drawn, when, point = "", None, None, None, None
+    for opens, parent, element in _inside(events, placemark):
+        match opens, parent, element.tag:
+            case False, "Placemark", "name":
+                name = tidy(element.text)
+            case True, _, "Track":
+                track = track or reading.track(placemark.line, "empty tracks", 0)
+                _track(reading, events, element, track)
+            case False, "LineString", "coordinates":
+                drawn = drawn or reading.track(placemark.line, "lines without times", 2)
+                for word in re.finditer(r"\S+", element.text.replace(", ", ",")):
+                    place = reading.place(element.line, word[0].split(",", 3))
+                    reading.hold(drawn.fixes, (element.line, math.nan, *place))
+            case False, "TimeStamp", "when" if element.parent and element.parent.parent is placemark:
+                when = element
+            case False, "Point", "coordinates":
+                point = element
+    for one in filter(None, (track, drawn)):
+        one.name = name
+    if when and point:
+        return point.line, reading.time(when.line, when.text), *reading.place(point.line, point.text.split(",", 3))
+    if not track and not drawn:
+        reading.count(placemark.line, "placemarks without a track, a line or a point with a timestamp are skipped")
+    return None
+
+
+def _track(reading: Reading, events: Events, outer: Element, track: Track) -> None:
+    """The k-th <when> belongs to the k-th <gx:coord>, however the two are interleaved."""
+    times, places = array("d"), array("d")
+    if track.fixes:
+        reading.count(outer.line, JOINED)
+    for opens, parent, element in _inside(events, outer):
+        match opens, parent, element.tag:
+            case False, "Track", "when":
+                if len(times) == MOST_SAMPLES:
+                    raise TraceError(
+                        reading.path, element.line, f"found more than {MOST_SAMPLES} times; split the file"
+                    )
+                times.append(reading.time(element.line, element.text))
+            case False, "Track", "coord":
+                place = reading.place(element.line, element.text.split(None, 3)) if element.text else (math.nan,) * 3
+                reading.hold(places, (element.line, *place))
+    if 4 * len(times) != len(places):
+        found = f"found a track with {len(times)} <when> and {len(places) // 4} <gx:coord>"
+        raise TraceError(reading.path, outer.line, f"{found}; give one time for each position")
+    for k, time in enumerate(times):
+        line, x, y, z = places[4 * k : 4 * k + 4]
+        if math.isnan(x):
+            reading.count(int(line), "times without a position are skipped")
+        else:
+            track.fixes.extend((line, time, x, y, z))
+
+
+def _write(movement: Movement, target: Target) -> Files:
+    lines = [
+        '<?xml version="1.0" encoding="UTF-8"?>',
+        '<kml xmlns="http://www.opengis.net/kml/2.2" xmlns:gx="http://www.google.com/kml/ext/2.2"><Document>',
+    ]
+    mode = "<altitudeMode>absolute</altitudeMode>" if movement.dimensions == 3 else ""
+    for name, rows in waypoints(movement, target):
+        lines.append(f"<Placemark><name>{escape(name)}</name><gx:Track>{mode}")
+        lines += [f"<when>{iso(target.path, row[0])}</when>" for row in rows]
+        lines += [f"<gx:coord>{lon:.9f} {lat:.9f} {z[0] if z else 0:.4f}</gx:coord>" for _, lat, lon, *z in rows]
+        lines.append("</gx:Track></Placemark>")
+    return {target.path: "\n".join([*lines, "</Document></kml>\n"])}
+
+
+FORMAT = Format(
+    name="kml",
+    title="a KML file",
+    endings=(".kml",),
+    recognize=lambda head: Match.SURE if head.tags[:1] == ["kml"] else Match.NO,
+    read=partial(read_tracks, _parse),
+    write=_write,
+    holds=TRACKS,
+    options=(*RECORDED, "step"),
+    asks_absent=True,
+    folder=True,
+)

@@ -1,0 +1,159 @@
+"""NMEA 0183 logs, as described in gpsd's "NMEA Revealed": docs/formats/nmea.md."""
+
+from __future__ import annotations
+
+import math
+import re
+from array import array
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial, reduce
+from operator import xor
+from pathlib import Path
+
+import numpy as np
+
+from mobility.formats.format import Format, Head, Match
+from mobility.formats.gps.reading import TORN, Fix, Reading, read_logs
+from mobility.formats.gps.writing import LOGS, Rows, write_logs
+from mobility.formats.samples import RECORDED
+from mobility.textfile import TraceError, read_lines
+
+SIGN = re.compile(r"(?m)^[^,\n]{0,80}\$[A-Z]{2}(RMC|GGA|GLL),")
+TPV = re.compile(r'"class": ?"TPV"')  # gpsd's own positions, which gpspipe may mix with the sentences
+_SENTENCE = re.compile(r"\$([^$*]{5,400})\*([0-9A-Fa-f]{2})")
+_CLOCK = re.compile(r"([01]\d|2[0-3])([0-5]\d)((?:[0-5]\d|60)(?:\.\d*)?)")
+_ANGLE = re.compile(r"(\d{1,3})([0-5]\d(?:\.\d*)?|60\.0*)")
+_FIELDS = {"RMC": (1, 3, 2), "GGA": (1, 2, 6), "GLL": (5, 1, 6)}  # of the time, the latitude and the status
+_DAY, _YEAR_2070 = 86400.0, 3155760000.0  # s
+_Record = tuple[float, float, float, float, float]  # time of day, its midnight, longitude, latitude, height
+
+
+def _recognize(head: Head) -> Match:
+    if head.tags or not SIGN.search(head.text):
+        return Match.NO
+    return Match.MAYBE if TPV.search(head.text) else Match.SURE
+
+
+def _checksum(body: str) -> int:
+    return reduce(xor, body.encode())
+
+
+def _sentences(reading: Reading) -> Iterator[tuple[int, list[str]]]:
+    """The line and fields of each intact sentence with a position, wherever in the line it begins."""
+    for line, text in enumerate(read_lines(reading.path, reading.notes, errors="replace"), 1):
+        rest = len(text.strip())
+        for match in _SENTENCE.finditer(text):
+            rest -= len(match[0])
+            fields = match[1].split(",")
+            if _checksum(match[1]) != int(match[2], 16):
+                reading.count(line, "sentences with a wrong checksum are skipped")
+            elif fields[0][2:] in _FIELDS and fields[0][0] != "P":  # Garmin's $PGRMC is not an RMC
+                yield line, fields
+            else:
+                reading.count(line, "sentences other than RMC, GGA and GLL are skipped")
+        if rest:
+            reading.count(line, f"sentences without a checksum, {TORN}")
+
+
+def _parts(pattern: re.Pattern[str], word: str) -> list[float]:
+    if not (match := pattern.fullmatch(word)):
+        raise ValueError(word)
+    return list(map(float, match.groups()))
+
+
+def _degrees(word: str, sign: int) -> float:
+    degrees, minutes = _parts(_ANGLE, word)
+    return sign * (degrees + minutes / 60)
+
+
+def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
+    """None without a fix. Raises ValueError or LookupError for a malformed sentence."""
+    kind = fields[0][2:]
+    clock, at, status = _FIELDS[kind]
+    lat, north, lon, east = fields[at : at + 4]
+    if not lat and not lon:
+        reading.count(line, "sentences without a position are skipped")
+        return None
+    if fields[status] in ("V", "0", "") and not reading.accepts_void(line):
+        return None
+    hours, minutes, seconds = _parts(_CLOCK, fields[clock])
+    midnight = height = math.nan
+    if kind == "RMC" and (date := fields[9]):
+        year = 1970 + (int(date[4:]) - 70) % 100
+        midnight = datetime(year, int(date[2:4]), int(date[:2]), tzinfo=UTC).timestamp()
+    if kind == "GGA" and fields[9] and not math.isfinite(height := float(fields[9])):
+        raise ValueError(height)
+    x, y = _degrees(lon, {"E": 1, "W": -1}[east]), _degrees(lat, {"N": 1, "S": -1}[north])
+    return 3600 * hours + 60 * minutes + seconds, midnight, x, y, height
+
+
+def _epochs(reading: Reading) -> np.ndarray:
+    """(k, 6): the line and record of each instant. A receiver spreads one instant over several sentences."""
+    rows, seen = array("d"), set[str]()
+    for line, fields in _sentences(reading):
+        try:
+            record = _record(reading, line, fields)
+        except (ValueError, LookupError):  # one in 256 damaged sentences passes the checksum
+            reading.count(line, "sentences with malformed fields are skipped")
+            continue
+        if record is None:
+            continue
+        if rows and rows[-5] == record[0] and fields[0] not in seen:
+            rows[-5:] = array("d", (new if math.isnan(old) else old for old, new in zip(rows[-5:], record)))
+        else:
+            reading.hold(rows, (line, *record))
+            seen.clear()
+        seen.add(fields[0])
+    return np.frombuffer(rows).reshape(-1, 6)
+
+
+def _parse(reading: Reading) -> Iterator[Fix]:
+    """An instant without a date gets it from the dated one before or after it, whichever is closer by the clock."""
+    table = _epochs(reading)
+    if not len(table):
+        return
+    clock, midnight = table[:, 1], table[:, 2]
+    days = _DAY * np.cumsum(np.diff(clock, prepend=clock[0]) < -_DAY / 2)
+    dated = np.flatnonzero(~np.isnan(midnight))
+    if len(dated):
+        following = np.searchsorted(dated, np.arange(len(table)))
+        before, after = dated[np.maximum(following - 1, 0)], dated[np.minimum(following, len(dated) - 1)]
+        run = clock + days
+        nearest = np.where(abs(run - run[before]) < abs(run - run[after]), before, after)
+        days += (midnight - days)[nearest]
+    else:
+        reading.count(0, "logs without a date (RMC) count time from the midnight before their first fix")
+    for (line, _, _, x, y, z), time in zip(table, clock + days):
+        yield int(line), time, x, y, z
+
+
+def _angle(degrees: float, width: int, signs: str) -> str:
+    whole, millionths = divmod(round(abs(degrees) * 60e6), 60_000_000)
+    return f"{whole:0{width}}{millionths / 1e6:09.6f},{signs[degrees < 0]}"
+
+
+def _lines(path: Path, rows: Rows) -> Iterator[str]:
+    for time, lat, lon, *z in rows:
+        if not 0 <= time < _YEAR_2070:
+            raise TraceError(path, None, f'found time {time:g} s, outside 1970 to 2069; use time_zero = "first"')
+        moment = datetime.fromtimestamp(time, UTC)
+        clock, place = f"{moment:%H%M%S.%f}".removesuffix("000"), f"{_angle(lat, 2, 'NS')},{_angle(lon, 3, 'EW')}"
+        height = f"{z[0]:.3f}" if z else ""
+        for body in (f"GPRMC,{clock},A,{place},,,{moment:%d%m%y},,", f"GPGGA,{clock},{place},1,,,{height},M,,M,,"):
+            yield f"${body}*{_checksum(body):02X}\r\n"
+
+
+FORMAT = Format(
+    name="nmea",
+    title="an NMEA log",
+    endings=(".nmea",),
+    recognize=_recognize,
+    read=partial(read_logs, _parse),
+    write=partial(write_logs, _lines, ".nmea"),
+    holds=replace(LOGS, rounding=0.002),
+    options=(*RECORDED, "no_fix"),
+    asks_absent=True,
+    folder=True,
+)
