@@ -31,6 +31,7 @@ XZ_MEMORY = 80 << 20  # bytes for unpacking; `xz -9` needs 65 MiB
 ALWAYS_UNPACKED = 1 << 23  # bytes that may be unpacked whatever the ratio
 FARTHEST = 1e12  # of times (s) and coordinates (m): sums and squares of them are still numbers
 MOST_NODES = 100_000  # of a trace
+_BLOCK = 1 << 13  # characters that are read at a time
 # what str.splitlines ends a line at, besides the ends that every program knows
 _BREAKS = {
     "\x0b": "a vertical tab",
@@ -122,9 +123,15 @@ def read_lines(path: Path, doubts: list[str] | None = None, errors: str = "stric
     Raises TraceError for a file that cannot be read, is not text, or exceeds the bounds above; some lines
     may have been yielded by then.
     """
+    for lines in read_blocks(path, doubts, _BLOCK, errors):
+        yield from lines
+
+
+def read_blocks(path: Path, doubts: list[str] | None, size: int, errors: str = "strict") -> Iterator[list[str]]:
+    """Like `read_lines`, but yields lists of lines with about `size` characters in all."""
     with open_bytes(path) as stream:
         try:
-            yield from _lines(path, stream, doubts, errors)
+            yield from _blocks(path, stream, doubts, size, errors)
         except UnicodeDecodeError:
             raise NotUnderstood(path, None, "not a UTF-8 text file; give a trace, saved as UTF-8") from None
 
@@ -161,26 +168,33 @@ def _unpacked(path: Path, file: io.BufferedReader) -> _Bounded:
     return _Bounded(path, file, None)
 
 
-def _lines(path: Path, stream: io.BufferedReader, doubts: list[str] | None, errors: str) -> Iterator[str]:
+def _blocks(
+    path: Path, stream: io.BufferedReader, doubts: list[str] | None, size: int, errors: str
+) -> Iterator[list[str]]:
     text = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None)
     number, told = 0, False
-    while line := text.readline(MOST_LINE + 1):
-        number += 1
-        if len(line) > MOST_LINE:
-            raise TraceError(
-                path, number, f"found a line of more than {MOST_LINE >> 20} MiB; give a trace, whose lines are shorter"
-            )
-        if doubts is not None and not line.endswith("\n"):
-            doubts.append(
-                f"the last line ({number}) has no line end, so the file may be truncated and its last number "
-                "may lack digits; add a line end if the file is complete"
-            )
-        line = line.removesuffix("\n")
-        parts = line.splitlines()  # faster than a search for each of them
-        if line and not told and (len(parts) > 1 or len(parts[0]) < len(line)):
-            _tell_break(path, number, line, doubts)
-            told = True
-        yield line
+    while block := text.read(size):
+        block += text.readline(MOST_LINE + 1)
+        lines = block.removesuffix("\n").split("\n")
+        if block.endswith("\n") and len(block) <= MOST_LINE and not any(sign in block for sign in _BREAKS):
+            number += len(lines)  # the usual case, in which no line needs a closer look
+            yield lines
+            continue
+        unended = 0 if block.endswith("\n") else number + len(lines)
+        for line in lines:
+            number += 1
+            if len(line) + (number != unended) > MOST_LINE:
+                found = f"found a line of more than {MOST_LINE >> 20} MiB"
+                raise TraceError(path, number, f"{found}; give a trace, whose lines are shorter")
+            if doubts is not None and number == unended:
+                doubts.append(
+                    f"the last line ({number}) has no line end, so the file may be truncated and its last number "
+                    "may lack digits; add a line end if the file is complete"
+                )
+            if line and not told and line.splitlines() != [line]:
+                _tell_break(path, number, line, doubts)
+                told = True
+        yield lines
 
 
 def _tell_break(path: Path, number: int, line: str, doubts: list[str] | None) -> None:

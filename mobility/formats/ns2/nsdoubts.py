@@ -5,27 +5,31 @@ marks for places.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import pairwise
 
 import numpy as np
 
 from mobility.formats import marks
+from mobility.formats.ns2.legs import LINE, TIME, X, Y
 from mobility.trajectory import Trajectory
 
 _FEW = 3  # legs, from which on something is said of all of them
 _BEHIND = 10.0  # m that nodes are away from where they were sent, on average, when they are sent elsewhere
 
-Written = tuple[float, tuple[float, ...], int]  # of a leg: s, its numbers, its line
+
+def simultaneous(legs: np.ndarray) -> bool:
+    """Whether two of a node's legs (rows as in legs.py) begin at one instant and differ."""
+    ordered = np.nan_to_num(legs[np.argsort(legs[:, TIME], kind="stable"), :LINE], nan=np.inf)
+    same = np.flatnonzero(ordered[1:, TIME] == ordered[:-1, TIME])
+    return bool((ordered[same] != ordered[same + 1]).any())
 
 
-def order(legs: Mapping[str, Sequence[Written]]) -> Iterator[str]:
+def order(legs: Mapping[str, np.ndarray]) -> Iterator[str]:
     """Nodes whose legs do not stand in the order of time, as where a recording passes midnight or two files are
     joined."""
     back = [
-        (later[2], name, before[0], later[0])
+        (int(of[at + 1, LINE]), name, of[at, TIME], of[at + 1, TIME])
         for name, of in legs.items()
-        for before, later in pairwise(of)
-        if later[0] < before[0]
+        for at in np.flatnonzero(of[1:, TIME] < of[:-1, TIME])[:1]
     ]
     hosts = {name for _, name, _, _ in back}
     if back:
@@ -48,18 +52,13 @@ def unfinished(left: Sequence[float], legs: int) -> Iterator[str]:
         )
 
 
-def places(origins: Mapping[str, tuple[float, ...]], legs: Mapping[str, Sequence[Written]]) -> Iterator[str]:
+def places(origins: Mapping[str, tuple[float, ...]], legs: Mapping[str, np.ndarray]) -> Iterator[str]:
     """Places and times that stand for something else, as in a BonnMotion file: of the legs as they are written, since a
     node may never come to where one leads."""
     ways = []
     for name, of in legs.items():
-        ordered = sorted(of, key=lambda leg: leg[0])
-        first = min(0.0, ordered[0][0]) if ordered else 0.0
-        ways.append(
-            Trajectory(
-                np.array([first, *(time for time, _, _ in ordered)]),
-                np.array([origins[name][:2], *(numbers[:2] for _, numbers, _ in ordered)]),
-            )
-        )
+        ordered = of[np.argsort(of[:, TIME], kind="stable")]
+        times = np.append(ordered[:, TIME].min(initial=0.0), ordered[:, TIME])
+        ways.append(Trajectory(times, np.vstack((origins[name][:2], ordered[:, [X, Y]]))))
     if ways:
         yield from (*marks.nowhere(ways), *marks.places(ways), *marks.clock(ways))

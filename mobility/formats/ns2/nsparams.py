@@ -69,7 +69,7 @@ def read(trace: Path) -> Parameters:
         other = companion(trace, ".params", ".ns_movements")
         found.other = other.name if other.is_file() else ""
         return found
-    for number, line in tcl.joined(beside, read_lines(beside)):
+    for number, line in tcl.joined(beside, enumerate(read_lines(beside), 1)):
         for command in line.split(";"):
             if not (command := command.strip()):
                 continue

@@ -15,9 +15,11 @@ from __future__ import annotations
 import math
 import os
 import re
+from array import array
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import chain
 from pathlib import Path
 
 import numpy as np
@@ -25,6 +27,7 @@ import numpy as np
 from mobility.formats.area import outside
 from mobility.formats.format import Source
 from mobility.formats.ns2 import nsdoubts, nsparams, tcl
+from mobility.formats.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, Bulk, X
 from mobility.movement import Movement
 from mobility.textfile import (
     FARTHEST,
@@ -33,6 +36,7 @@ from mobility.textfile import (
     TraceError,
     base_name,
     find_beside,
+    read_blocks,
     read_lines,
 )
 from mobility.trajectory import Trajectory
@@ -54,7 +58,8 @@ class _Node:
     word: str  # as first written
     line: int  # where
     place: list[float | None] = field(default_factory=lambda: [None, None, None])
-    legs: list[tuple[float, tuple[float, ...], int]] = field(default_factory=list)  # time, numbers, line
+    parsed: array[float] = field(default_factory=lambda: array("d"))  # the legs that tcl.py read, row after row
+    legs: np.ndarray = field(init=False)  # (k, 6) as in legs.py: all its legs, once the file is read
     # scheduled `set X_`: how many legs are written before it, time, (axis, value), line
     sets: list[tuple[int, float, tuple[float, ...], int]] = field(default_factory=list)
 
@@ -79,8 +84,9 @@ class _Script:
     made: dict[str, int] = field(default_factory=dict)  # nodes that ns-2 would have, as written -> line
     counts: dict[str, int] = field(default_factory=dict)  # commands that tell how many there should be -> how many
     still: int = 0  # legs of speed 0 that lead elsewhere
-    shares: list[float] = field(default_factory=list)  # of the time until the next leg, that a leg takes
-    left: list[float] = field(default_factory=list)  # m to go of each leg that is replaced before its end
+    moves: int = 0  # legs that lead elsewhere and are followed by a later one
+    longest: float = 0.0  # the largest share of the time until that one that such a leg takes
+    left: array[float] = field(default_factory=lambda: array("d"))  # m to go of each leg that is replaced early
 
 
 def read(source: Source) -> Movement:
@@ -95,7 +101,7 @@ def read(source: Source) -> Movement:
     nodes = script.nodes
     flat = not any(
         node.origin[2]
-        or (script.high and any(len(leg[1]) == 4 for leg in node.legs))
+        or (script.high and np.isfinite(node.legs[:, FOURTH]).any())
         or any(axis == 2 and value for _, _, (axis, value), _ in node.sets)
         for node in nodes.values()
     )
@@ -128,9 +134,9 @@ def read(source: Source) -> Movement:
 
 
 def _read(path: Path) -> _Script:
-    script = _Script()
+    script, bulk = _Script(), Bulk()
     comment = 0  # the line before, if it is one
-    for number, line in tcl.joined(path, read_lines(path, script.doubts)):
+    for number, line in tcl.joined(path, bulk.sift(read_blocks(path, script.doubts, BLOCK))):
         if comment and number > comment + 1:
             script.asides[_GOES_ON] += 1
             script.first_aside.setdefault(_GOES_ON, comment)
@@ -144,6 +150,8 @@ def _read(path: Path) -> _Script:
             script.area = tcl.as_number(path, number, match[1]), tcl.as_number(path, number, match[2])
         for said in tcl.understand(path, number, line):
             _take(path, number, said, script)
+    for node in script.nodes.values():
+        _gather(node, bulk.pop(node.word))
     _refuse_heights(path, script)
     for node in script.nodes.values():  # a position that is set by time 0 is a starting position
         for _, time, (axis, value), _ in sorted(node.sets, key=lambda one: one[1]):
@@ -152,17 +160,26 @@ def _read(path: Path) -> _Script:
     return script
 
 
+def _gather(node: _Node, bulk: np.ndarray) -> None:
+    """Put the legs that were read in bulk among the node's other commands."""
+    legs = np.append(node.parsed, bulk).reshape(-1, len(COLUMNS))
+    node.legs = legs[np.argsort(legs[:, LINE], kind="stable")]
+    del node.parsed[:]
+    earlier = np.searchsorted(bulk[:, LINE], [line for *_, line in node.sets]).tolist()
+    node.sets = [(one[0] + more, *one[1:]) for one, more in zip(node.sets, earlier)]
+
+
 def _refuse_heights(path: Path, script: _Script) -> None:
     """Four numbers where no Z_ says that they are x y z speed, and the last cannot be a status."""
     if script.high:
         return
     for node in script.nodes.values():
-        for _, numbers, line in node.legs:
-            if len(numbers) == 4 and numbers[3] not in _STATUS:
+        for fourth, line in node.legs[np.isfinite(node.legs[:, FOURTH]), FOURTH:].tolist():
+            if fourth not in _STATUS:
                 raise TraceError(
                     path,
-                    line,
-                    f"found setdest with four numbers, the last of them {numbers[3]:g}, in a "
+                    int(line),
+                    f"found setdest with four numbers, the last of them {fourth:g}, in a "
                     "file without Z_; for x y z speed, `set Z_` of the nodes; for a status "
                     "(DisasterArea), use 0, 1 or 2",
                 )
@@ -170,7 +187,7 @@ def _refuse_heights(path: Path, script: _Script) -> None:
 
 def _take(path: Path, number: int, said: tcl.Said, script: _Script) -> None:
     if isinstance(said, tcl.Leg):
-        _node(path, number, said.node, script).legs.append((said.time, said.numbers, number))
+        _node(path, number, said.node, script).parsed.extend((said.time, *(*said.numbers, math.nan)[:4], number))
     elif isinstance(said, tcl.Place):
         node = _node(path, number, said.node, script)
         if said.time is None:
@@ -178,7 +195,7 @@ def _take(path: Path, number: int, said: tcl.Said, script: _Script) -> None:
                 script.twice.append(said.node)
             node.place[said.axis] = said.value
         else:
-            node.sets.append((len(node.legs), said.time, (said.axis, said.value), number))
+            node.sets.append((len(node.parsed) // len(COLUMNS), said.time, (said.axis, said.value), number))
         script.high |= said.axis == 2
     elif isinstance(said, tcl.Switch):
         script.switches.append((_name(said.node), said.time, said.on, number))
@@ -224,7 +241,7 @@ def _activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[float, 
     switches, file = script.switches, path if script.switches else None
     if not switches and (beside := activity_file(path)) and os.path.isfile(beside):
         file, switches = beside, []
-        for number, line in tcl.joined(beside, read_lines(beside)):
+        for number, line in tcl.joined(beside, enumerate(read_lines(beside), 1)):
             for said in tcl.understand(beside, number, line):
                 if not isinstance(said, tcl.Switch):
                     raise TraceError(
@@ -320,9 +337,9 @@ def _remarks(script: _Script, zero_speed: str, last: float) -> list[str]:
             f"{script.still} of {legs} setdest {'have' if script.still > 1 else 'has'} speed 0 and a new "
             'place: the node stops, as in ns-2; use zero_speed = "jump" to have it jump there, as in CORE'
         )
-    if len(script.shares) >= _FEW and max(script.shares) < _HASTY:
+    if script.moves >= _FEW and script.longest < _HASTY:
         notes.append(
-            f"every leg takes at most {max(script.shares):.2g} of the time until the node's next one; "
+            f"every leg takes at most {script.longest:.2g} of the time until the node's next one; "
             "expected speeds in m/s and places in m, not km or degrees"
         )
     if script.high and (low := [name for name, node in nodes.items() if node.place[2] is None]):
@@ -333,25 +350,22 @@ def _remarks(script: _Script, zero_speed: str, last: float) -> list[str]:
 def _setdest_remarks(script: _Script) -> list[str]:
     """What of setdest lines was read one way and may be meant another, and lines that are no movement."""
     notes, nodes = list[str](), script.nodes
-    again = [
-        name for name, node in nodes.items() if len({leg[0] for leg in node.legs}) < len({leg[:2] for leg in node.legs})
-    ]
-    if again:
+    if again := [name for name, node in nodes.items() if nsdoubts.simultaneous(node.legs)]:
         notes.append(f"{_some(again)} with two setdest at one instant: the later line applies, as in ns-2")
-    widths = {len(leg[1]) for node in nodes.values() for leg in node.legs}
-    if len(widths) > 1:
+    fourths = np.concatenate([node.legs[:, FOURTH] for node in nodes.values()])
+    lasts = fourths[np.isfinite(fourths)]
+    if 0 < len(lasts) < len(fourths):
         notes.append(
             "some setdest have three numbers and some four: three are read as x y speed, four as x y "
             + ("z speed, because the file has Z_" if script.high else "speed status")
         )
-    lasts = [leg[1][3] for node in nodes.values() for leg in node.legs if len(leg[1]) == 4]
-    if script.high and 0 in lasts and all(last in _STATUS for last in lasts):
+    if script.high and 0 in lasts and np.isin(lasts, _STATUS).all():
         notes.append(
             "setdest with four numbers are read as x y z speed, because the file has Z_; all these speeds are "
             "0, 1 or 2, like a status (DisasterArea, `x y speed status`); remove the Z_ lines if they "
             "are statuses"
         )
-    if lasts and not script.high or tcl.STATUS in script.asides:
+    if len(lasts) and not script.high or tcl.STATUS in script.asides:
         notes.append(
             "the status of nodes (DisasterArea: who has left) is ignored, so all hosts stay; use the "
             ".movements file of the same run, which has it"
@@ -385,7 +399,7 @@ def _outside(script: _Script, low: list[float], high: list[float]) -> Iterator[s
 
 def _beyond(script: _Script, beside: nsparams.Parameters) -> Iterator[str]:
     """Legs that begin after the end that the file of parameters declares."""
-    last = max((leg[0] for node in script.nodes.values() for leg in node.legs), default=0.0)
+    last = max(node.legs[:, TIME].max(initial=0.0) for node in script.nodes.values())
     if beside.duration is not None and last > beside.duration:
         yield (
             f"its last setdest is at {last:.15g} s, and {beside.path.name} next to it says that it lasts "
@@ -401,10 +415,9 @@ def _comings(
         where = "lines in the file" if activity == path else f"{activity.name} next to it"
         notes = [f"hosts are present from their `start` to their `stop`, according to {where}"]
         away = [
-            (leg[0], name)
+            (time, name)
             for name, node in script.nodes.items()
-            for leg in node.legs
-            if not any(since <= leg[0] < until for since, until in lives[name])
+            for time in node.legs[np.searchsorted(np.ravel(lives[name]), node.legs[:, TIME], "right") % 2 == 0, TIME]
         ]
         if away:
             notes.append(
@@ -415,7 +428,7 @@ def _comings(
         if activity == path and (other := activity_file(path)) and os.path.isfile(other):
             notes.append(f"{other.name} next to it is ignored, because the file itself has such lines")
         return notes
-    first_leg = min((leg[2] for node in script.nodes.values() for leg in node.legs), default=0)
+    first_leg = min((node.legs[0, LINE] for node in script.nodes.values() if len(node.legs)), default=0)
     late = [name for name, node in script.nodes.items() if node.line > first_leg and _comes(node)]
     beside = activity_file(path)
     if not late and not (beside and "ns2mobility" in path.name.lower()):
@@ -438,9 +451,9 @@ def _comings(
 
 def _comes(node: _Node) -> bool:
     """Whether its first setdest leads to where it is placed, after the start."""
-    if not node.legs:
+    if not len(node.legs):
         return False
-    time, numbers, _ = min(node.legs, key=lambda leg: leg[0])
+    time, *numbers = map(float, node.legs[node.legs[:, TIME].argmin()])
     # with speed 0 as well: so cars depart, unless told otherwise
     return time > 0 and math.dist(numbers[:2], node.origin[:2]) <= _APART
 
@@ -453,69 +466,73 @@ def _some(names: list[str]) -> str:
 def _drive(
     path: Path, node: _Node, script: _Script, dimensions: int, jump: bool, lives: list[tuple[float, float]] | None
 ) -> Trajectory:
-    """Carry out a node's legs in order of time; sorting is stable, so the later line comes last."""
-    place = node.origin
-    legs = sorted(_commands(node), key=lambda leg: leg[0])
-    times, points = [legs[0][0] if legs and legs[0][0] < 0 else 0.0], [place]
+    """Carry out a node's commands. The loop runs once per leg, so it avoids calls."""
+    commands, place = _commands(node, script.high), node.origin
+    times, points = [min([0.0, *commands[0][:1]])], [place]
     origin, left, target, arrival = place, times[0], place, times[0]
-    for time, numbers, line in legs:
+    for time, x, y, z, speed, line in zip(*commands):
         if left < time and target != origin:
-            script.shares.append((arrival - left) / (time - left))
+            script.moves += 1
+            if (share := (arrival - left) / (time - left)) > script.longest:
+                script.longest = share
         if time >= arrival:
             place = target
         else:
-            share = (time - left) / (arrival - left)
-            place = tuple(o + share * (d - o) for o, d in zip(origin, target))
+            share, (a, b, c) = (time - left) / (arrival - left), origin
+            place = (a + share * (target[0] - a), b + share * (target[1] - b), c + share * (target[2] - c))
+            arrival = time
             script.left.append(math.dist(place, target))
-        _reach(times, points, min(arrival, time), place)
-        _reach(times, points, time, place)
-        if len(numbers) == 2:
-            place = tuple(numbers[1] if axis == numbers[0] else value for axis, value in enumerate(place))
-            if len(times) > 1 and times[-2] == time:  # X_ and Y_ at one time are one jump
-                del times[-1], points[-1]
+        if arrival > times[-1] or place != points[-1]:
+            times.append(arrival)
+            points.append(place)
+        if time > arrival:
             _reach(times, points, time, place)
-            origin, left, target, arrival = place, time, place, time
+        origin, left, target = place, time, (x, y, place[2] if math.isnan(z) else z)
+        if speed > 0:
+            arrival = time + math.dist(place, target) / speed
+            if arrival > FARTHEST:
+                cure = "use 0 m/s (stop) or a higher speed"
+                raise TraceError(path, int(line), f"found speed {speed:g}, too slow to ever arrive; {cure}")
             continue
-        target, speed = _leg(numbers, place, script.high)
         if speed < 0:
-            raise TraceError(path, line, f"found speed {speed:g}; expected 0 m/s (stop) or more")
+            raise TraceError(path, int(line), f"found speed {speed:g}; expected 0 m/s (stop) or more")
         if speed == 0:
             script.still += math.dist(target, place) > _APART
-            target = place = target if jump else place
-            _reach(times, points, time, place)
-        origin, left, arrival = place, time, time + (math.dist(place, target) / speed if speed else 0.0)
-        if arrival > FARTHEST:
-            raise TraceError(
-                path, line, f"found speed {speed:g}, too slow to ever arrive; use 0 m/s (stop) or a higher speed"
-            )
+            target = target if jump else place
+        else:  # a scheduled position
+            target = tuple(old if math.isnan(new) else new for old, new in zip(place, target))
+            if len(times) > 1 and times[-2] == time:  # X_ and Y_ at one time are one jump
+                del times[-1], points[-1]
+        origin, arrival = target, time
+        _reach(times, points, time, target)
     if target != points[-1]:
         _reach(times, points, arrival, target)
     alive = () if lives is None else (np.array(lives).reshape(-1, 2),)
-    return Trajectory(np.array(times), np.array(points)[:, :dimensions], *alive)
+    coordinates = np.fromiter(chain.from_iterable(points), float).reshape(-1, 3)
+    return Trajectory(np.array(times), coordinates[:, :dimensions], *alive)
 
 
-def _commands(node: _Node) -> Iterator[tuple[float, tuple[float, ...], int]]:
-    """Legs and scheduled positions, in the order of the file."""
-    done = 0
-    for before, time, numbers, line in node.sets:
-        yield from node.legs[done:before]
-        yield time, numbers, line
-        done = before
-    yield from node.legs[done:]
+def _commands(node: _Node, high: bool) -> list[list[float]]:
+    """Legs and scheduled positions by time, then in file order, as columns: time, x, y, z, speed, line.
+
+    NaN stands for what a command does not give. Unless the file has heights, a fourth number is DisasterArea's status,
+    which ns-2 ignores.
+    """
+    rows = node.legs.copy()
+    flat = np.isnan(rows[:, FOURTH]) | (not high)
+    rows[flat, FOURTH], rows[flat, THIRD] = rows[flat, THIRD], np.nan
+    if node.sets:
+        sets = np.full((len(node.sets), rows.shape[1]), np.nan)
+        for row, (_, time, (axis, value), line) in zip(sets, node.sets):
+            row[TIME], row[X + int(axis)], row[LINE] = time, value, line
+        rows = np.insert(rows, [before for before, *_ in node.sets], sets, axis=0)
+    return list(rows[np.argsort(rows[:, TIME], kind="stable")].T.tolist())
 
 
 def _reach(times: list[float], points: list[tuple[float, ...]], time: float, place: tuple[float, ...]) -> None:
     if time > times[-1] or place != points[-1]:
         times.append(time)
         points.append(place)
-
-
-def _leg(numbers: tuple[float, ...], place: tuple[float, ...], high: bool) -> tuple[tuple[float, ...], float]:
-    """Target and speed. A fourth number is the speed of a 3D leg, or DisasterArea's status, which
-    says whether a node has left: ns-2 knows no such thing, so the node stays."""
-    if len(numbers) == 4 and high:
-        return numbers[:3], numbers[3]
-    return (*numbers[:2], place[2]), numbers[2]
 
 
 def _duration(path: Path, script: _Script, beside: nsparams.Parameters, last: float) -> tuple[float, str]:

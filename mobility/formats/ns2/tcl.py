@@ -134,10 +134,10 @@ class Aside:
 STATUS = "a node's status"
 
 
-def joined(path: Path, lines: Iterable[str]) -> Iterator[tuple[int, str]]:
+def joined(path: Path, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, str]]:
     """Lines and the numbers at which they begin; one that ends in a backslash continues in the next."""
     begin, parts, length = 0, [], 0
-    for number, line in enumerate(lines, 1):
+    for number, line in lines:
         if line.endswith("\\") and (len(line) - len(line.rstrip("\\"))) % 2:
             begin, length = begin or number, length + len(line)
             parts.append(line[:-1])
