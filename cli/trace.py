@@ -151,7 +151,10 @@ def _contacts(args: Arguments) -> None:
     movement = _resolved(args)
     if movement.links is None and args.range is None:
         raise UserError(f"{args.source}: found positions, whose contacts depend on the radio range; give --range")
-    contacts = movement.contacts(args.range or math.inf, *period(movement))
+    start, end = period(movement)
+    contacts = movement.contacts(args.range or math.inf, start, end)
+    if (start, end) != (0, movement.duration):
+        complain(f"note: contacts are listed from {start:.15g} to {end:.15g} s")
     for line in tracetext.remarks(movement):
         complain(line)
     table, names = csv.writer(sys.stdout, lineterminator="\n"), movement.names

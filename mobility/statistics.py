@@ -15,6 +15,7 @@ import numpy as np
 
 from mobility.movement import Movement
 
+INSTANT = 1e-6  # s; a shorter leg comes from rounding, or is the instant of a host's last record
 IDLE = 0.99  # share of a trace; if nothing happens for that long, its clock did not start at 0
 
 
@@ -72,7 +73,7 @@ class Legs:
 
     def speeds(self) -> Spread | None:
         """In m/s, weighted by time, including pauses."""
-        return spread(self.speed, self.seconds)
+        return spread(self.speed, self.seconds * (self.seconds > INSTANT))
 
     def paused(self) -> float:
         """The share of their time that hosts stand still."""

@@ -54,6 +54,11 @@ def test_inspect_names_the_flag_for_each_trouble(trace):
     assert row(answered, "inter-contact time (s)") == ["-"] * 6
 
 
+def test_a_host_that_vanishes_has_not_stopped(trace, tmp_path):
+    (tmp_path / "x.csv").write_text(LATE.replace("40,ann,0", "40,ann,40"))
+    assert row(trace("inspect", "x.csv", *ANSWERS).stdout, "speed (m/s)") == ["1.33", "1", "1", "1", "2", "2"]
+
+
 def test_the_printed_table_works_in_a_scenario_once_its_choices_are_made(trace, tmp_path):
     printed = trace("inspect", "late.csv", "--origin", -33.9, 18.4).stdout
     table = printed[printed.index("[mobility]\n") :]
