@@ -20,9 +20,9 @@ _SECONDS = 5  # different ones among them
 def nowhere(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     """Places that others write for a host that is not there: all coordinates -1, where nothing else is below 0."""
     count, total = 0, 0
-    for points in (t.points for t in trajectories):
+    for points in (np.asfortranarray(t.points) for t in trajectories):
         away = (points == -1).all(axis=1)
-        if (points[~away] < 0).any():
+        if ((points < 0).any(axis=1) & ~away).any():
             return
         count, total = count + int(away.sum()), total + len(points)
     if count:
@@ -34,7 +34,7 @@ def nowhere(trajectories: Sequence[Trajectory]) -> Iterator[str]:
 
 def places(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     """A place far from all others that hosts leave or come to several times: 0, 0 where a GPS had no fix, -9999."""
-    ways = [t.points[:, :2] for t in trajectories]
+    ways = [np.asfortranarray(t.points[:, :2]) for t in trajectories]  # by column, min and max are far faster
     low, high = (np.array([of(way, axis=0) for way in ways]) for of in (np.min, np.max))
     total = sum(map(len, ways))
     for place in sorted(_corners(ways, low, high) - {(-1.0, -1.0)}):  # of which another note speaks

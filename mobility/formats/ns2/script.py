@@ -113,8 +113,8 @@ def read(source: Source) -> Movement:
     last = max(0.0, *(float(t.times[-1]) for t in trajectories))
     beside = nsparams.read(path)
     duration, lasts = _duration(path, script, beside, last)
-    low = np.min([t.points.min(axis=0) for t in trajectories], axis=0).tolist()
-    high = np.max([t.points.max(axis=0) for t in trajectories], axis=0).tolist()
+    low = np.min([np.asfortranarray(t.points).min(axis=0) for t in trajectories], axis=0).tolist()
+    high = np.max([np.asfortranarray(t.points).max(axis=0) for t in trajectories], axis=0).tolist()
     legs = {name: nodes[name].legs for name in names}
     notes = [
         *script.doubts,
