@@ -83,6 +83,19 @@ def test_contacts_are_csv_and_notes_stay_out_of_it(trace):
     assert done.stdout == "host1,host2,start,end\nann,bob,15.0,25.0\n" and "note: " in done.stderr
 
 
+def test_positions_become_a_contact_trace_with_the_same_statistics(trace):
+    format = mobility.format_of(TRACES / "contacts" / "one_s_connectivity.txt")
+    convert = ("convert", DRONES, "x.txt", "--to", format)
+    assert "give --range" in trace(*convert).stderr
+    assert "loss: positions are lost" in trace(*convert, "--range", 100).stdout
+    before, after = trace("inspect", DRONES, "--range", 100).stdout, trace("inspect", "x.txt").stdout
+    for label in ("pairs", "mean node degree", "partitions", "link duration (s)", "inter-contact time (s)"):
+        assert row(before, label) == row(after, label)
+    assert trace("contacts", "x.txt").stdout == trace("contacts", DRONES, "--range", 100).stdout != ""
+    assert "leave the range out" in trace("inspect", "x.txt", "--range", 100).stderr
+    assert "needs positions" in trace("convert", "x.txt", "x.movements").stderr
+
+
 def test_convert_prints_every_loss(trace, tmp_path):
     done = trace("convert", DRONES, "x.txt.gz", "--to", "scen")
     assert re.findall(r"(?m)^loss: (\w+)", done.stdout) == ["names", "heights"]
