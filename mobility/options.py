@@ -49,6 +49,7 @@ class Options(BaseModel):
         None, description="which position counts if a host has several at one time"
     )
     no_fix: Literal["use"] | None = Field(None, description="use positions that a GPS receiver marked as having no fix")
+    truncated: Literal["keep"] | None = Field(None, description="use the complete timesteps of a truncated SUMO file")
     time_zero: Literal["first", "file"] | None = Field(
         None, description="count time from the first record, or keep the file's times"
     )

@@ -59,6 +59,10 @@ class NotUnderstood(TraceError):
     """A line that does not fit its format: the file may have another format."""
 
 
+class Truncated(TraceError):
+    """A file that breaks off: what was read before is sound."""
+
+
 class _Xz(io.RawIOBase):
     """Unpacks xz. Unlike lzma.LZMAFile, it limits the memory that a header can ask for."""
 

@@ -22,25 +22,14 @@ _N = r"[-+]?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 # A file whose text holds this ..: what it is, and what to do. The first that fits is told.
 _SIGNS: tuple[tuple[str, str, str], ...] = (
     (
-        r"<fcd-export|<timestep\b",
-        "SUMO's floating car data (FCD, XML)",
-        "convert it to ns-2 with SUMO's traceExporter.py --ns2mobility-output",
-    ),
-    (
         r"<(routes|vehicle|net|trips)\b",
         "a SUMO file that is not the output of a simulation",
-        "run sumo with --fcd-output, then convert that to ns-2 with traceExporter.py --ns2mobility-output",
-    ),
-    (r"<wiseml|<timestamp>|<snapshot\b", "WiseML or Shawn's snapshots", _CONVERT),
-    (
-        r"<simulation|<position_change>|<mobility>",
-        "ANSim's XML",
-        f"export it from BonnMotion again, without SPPXml, or {_CONVERT}",
+        "run sumo with --fcd-output, and give that file",
     ),
     (
-        r"<xmlns:xsi|<waypoint\b|<create\b",
-        "SUMO's trace for OMNeT++",
-        "convert it to ns-2 with SUMO's traceExporter.py --ns2mobility-output",
+        r"(?m)^set opt\(af\) ",
+        "SUMO's ns-2 configuration, which has no movement",
+        "give the mobility file that it names",
     ),
     (r"\A(Geolife trajectory|WGS 84)\b", "Geolife's track (PLT)", _DEGREES),
     (
@@ -48,20 +37,6 @@ _SIGNS: tuple[tuple[str, str, str], ...] = (
         "WKT, a map such as The ONE's",
         f"a map has no times; {_CONVERT}",
     ),
-    (
-        r"(?m)^node n\d+ \{",
-        "CORE's scenario (.imn)",
-        "give the mobility script that it names (.scen), which is an ns-2 file",
-    ),
-    (
-        r"^timestep_time;",
-        "SUMO's floating car data (FCD, CSV)",
-        "run sumo with --fcd-output FILE.xml, then convert that to ns-2 with traceExporter.py --ns2mobility-output",
-    ),
-    (rf"^{_N}\s+nem:\d+\s", "EMANE's event log (EEL)", _DEGREES),
-    (rf"^now=\+?{_N}ns node=\d+ pos=", "ns-3's ascii mobility trace", _CONVERT),
-    (rf"^\d+\s+{_N}S?\s+\({_N},", "GloMoSim's or QualNet's mobility", _CONVERT),
-    (r"^#X\s[^\n]*\n#Y\s", "BonnMotion's interval format", "use the .movements file that it was made from"),
     (
         r"(?i)^\W{0,2}(no|id|name|lat|lon|latitude|longitude|time|timestamp|date|node|node_?id|user|device|x|y)\W{0,2}"
         r"[,;\t|][^\n]*[,;\t|]?",
@@ -95,8 +70,6 @@ def _table(rows: Sequence[str], own: str) -> tuple[str, str] | None:
     if all(re.fullmatch(rf"\s*\S+?\s*([,;|]\s*{_N}\s*){{2,}}", row) for row in rows):
         return "CSV, a table with separators", _TABLE
     words = [row.split() for row in rows]
-    if len(words) > 1 and len(words[0]) in (6, 8) and {len(row) for row in words[1:]} <= {4, len(words[0]) // 2 + 1}:
-        return "The ONE's external movement (a header of bounds, then `t id x y`)", _CONVERT
     if own == "ns2" and re.match(rf"\s*({_N}\s+){{2,}}{_N}\s*$", rows[0]) and len(words[0]) % 3 == 0:
         found = columns(words)
         return found or ("a table of numbers, perhaps BonnMotion", 'give format = "bonnmotion" if it is')
@@ -122,6 +95,8 @@ def columns(words: Sequence[Sequence[str]], begins: Collection[float] = ()) -> t
         return "contact intervals, `i j start end count gap` (Haggle)", 'give format = "haggle"'
     if begins and steady:
         return None
+    if width == 5 and several and whole[1] and all(row[0] == k and row[1] > 1e5 for k, row in enumerate(table[1:5], 1)):
+        return "Mininet-WiFi's replay of link conditions (time, bandwidth, ...), which has no movement", "give a trace"
     if width in (4, 5) and all(whole[:4]) and _intervals(table) and several:
         return "contact intervals, `i j start end`", 'give format = "contacts"'
     if width == 5 and all(whole) and several:
@@ -129,7 +104,7 @@ def columns(words: Sequence[Sequence[str]], begins: Collection[float] = ()) -> t
     if width in (4, 5) and several and (whole[0] or whole[1]):
         return "a table with one place per line, such as `node time x y` or `time node x y`", _TABLE
     if width == 2:
-        return "two numbers per line, such as places without times", _CONVERT
+        return "two numbers per line, such as places without times", 'give format = "mininet-wifi" and step'
     if width == 3 and several and not steady:
         if all(whole) and all(row[1] >= 0 and row[2] >= 0 and row[1] != row[2] for row in table):
             return "contacts `t i j` (SocioPatterns), or one node's track, `t x y` per line", (

@@ -8,6 +8,7 @@ from mobility.formats import (
 )
 from mobility.formats.format import Format
 from mobility.formats.gps import crawdad, geojson, gpsd, gpsdat, gpx, kml, nmea
+from mobility.formats.simulators import core, emane, exports, mininet, ns3, one, sumo
 
 FORMATS: dict[str, Format] = {
     format.name: format
@@ -23,6 +24,21 @@ FORMATS: dict[str, Format] = {
         gpsdat.FORMAT,
         crawdad.KAIST,
         crawdad.CABSPOTTING,
+        core.XML,
+        core.IMN,
+        sumo.FCD,
+        sumo.FCD_CSV,
+        sumo.OMNET,
+        sumo.SHAWN,
+        one.FORMAT,
+        one.SNAPSHOTS,
+        mininet.FORMAT,
+        emane.FORMAT,
+        ns3.FORMAT,
+        exports.GLOMOSIM,
+        exports.WISEML,
+        exports.ANSIM,
+        exports.INTERVAL,
         tables.CSV,
         tables.PARQUET,
         *contacts.FORMATS,

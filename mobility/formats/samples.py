@@ -72,6 +72,10 @@ class Samples:
         self.add(line, host, time, 0.0, 0.0)
         self._rows[_KIND - 7] = _GONE
 
+    def could_be_degrees(self) -> bool:
+        """Whether there are positions, and all are valid as longitude and latitude."""
+        return bool(len(self) and (np.abs(np.frombuffer(self._rows).reshape(-1, 7)[:, _X:_Z]) <= (180, 90)).all())
+
     def movement(
         self,
         *,
@@ -80,6 +84,7 @@ class Samples:
         stay: bool = False,
         hold: bool = False,
         sort: bool = False,
+        jumps: bool = False,
     ) -> Movement:
         """The movement in the file's own times; call it once. Hosts are in order of appearance, or of their numbers.
 
@@ -87,12 +92,15 @@ class Samples:
         stay: hosts also exist before their first record and after their last.
         hold: a host keeps each position until its next one, and then jumps.
         sort: the format allows records in any order.
+        jumps: two positions at one time are a jump.
         """
         table = np.frombuffer(self._rows).reshape(-1, 7)
         if not table[:, _KIND].any():
             raise NotUnderstood(self._source.path, None, "found no position with a time; give a trace that has some")
         self._check(table, degrees)
-        order = self._distinct(table, self._ordered(table, sort))
+        order = self._ordered(table, sort)
+        if not jumps:
+            order = self._distinct(table, order)
         origin = self._project(table) if degrees else None
         high = bool(table[:, _Z].any())
         if high and (missing := int((table[:, _KIND] == _FLAT).sum())):

@@ -6,13 +6,14 @@ unchecked, because some exporters do not declare theirs.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from xml.parsers import expat
 
 from mobility.formats import values
-from mobility.textfile import MOST_LINE, NotUnderstood, TraceError, open_bytes
+from mobility.textfile import MOST_LINE, NotUnderstood, TraceError, Truncated, open_bytes
 
 MOST_DEPTH, MOST_NAMES, MOST_TAG = 32, 10_000, 1 << 19  # elements; distinct tags and attributes; bytes
 _CHUNK = 1 << 16
@@ -41,20 +42,27 @@ class Element:
         return values.number(self.path, self.line, self.need(attribute) if attribute else self.text)
 
 
-def elements(path: Path, fragment: bool = False) -> Iterator[tuple[bool, Element]]:
+def elements(
+    path: Path, fragment: bool = False, drop: bytes = b"", doubts: list[str] | None = None
+) -> Iterator[tuple[bool, Element]]:
     """(True, element) when an element opens and (False, element) when it closes. Raises TraceError.
 
     fragment: a file without an XML declaration may lack a root, and is read as if inside <fragment>.
+    drop: a pattern for a known defect near the start of the file, which is removed.
+    doubts: gets a sentence if a fragment stops within a line, since it has no closing tag to show that it is complete.
     """
     parser = _Parser(path)
     with open_bytes(path) as stream:
         chunk = stream.read(_CHUNK).removeprefix(b"\xef\xbb\xbf")
+        chunk = re.sub(drop, b"", chunk, count=1)
         wrapped = fragment and not chunk.startswith(b"<?xml")
         if wrapped:
             chunk = b"<fragment>" + chunk
         while chunk:
             yield from parser.feed(chunk, False)
-            chunk = stream.read(_CHUNK)
+            ended, chunk = chunk.endswith((b"\n", b"\r")), stream.read(_CHUNK)
+    if wrapped and not ended and doubts is not None:
+        doubts.append("the last line has no line end, so the file may be truncated; add one if the file is complete")
     yield from parser.feed(b"</fragment>" if wrapped else b"", True)
 
 
@@ -79,7 +87,8 @@ class _Parser:
             self._expat.Parse(chunk, last)
         except expat.ExpatError as error:
             if last and self._open:
-                raise self._error("the XML ends before its closing tags; give the complete file") from None
+                problem = "the XML ends before its closing tags; give the complete file"
+                raise Truncated(self._path, error.lineno, problem) from None
             found = f"found malformed XML ({expat.ErrorString(error.code)})"
             raise NotUnderstood(self._path, error.lineno, f"{found}; correct it, or export it again") from None
         except (LookupError, ValueError):
@@ -115,6 +124,8 @@ class _Parser:
         self._events.append((False, element))
 
     def _text(self, text: str) -> None:
+        if len(self._open) == 1 and self._open[0].tag == "fragment" and text.strip():
+            raise NotUnderstood(self._path, self._expat.CurrentLineNumber, "found text outside any element; remove it")
         if self._parts is not None:
             self._parts.append(text)
             self._length += len(text)

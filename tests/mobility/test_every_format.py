@@ -217,10 +217,10 @@ def test_real_files_agree_with_their_facts(path):
     facts = FACTS[path]
     movement = mobility.read(TRACES / path, **facts["read_as"])
     assert FORMATS[facts["read_as"]["format"]].recognize(Head(TRACES / path)) is not Match.NO
-    assert len(movement) == facts.get("nodes", len(movement))
-    assert set(facts.get("node_ids", ())) - {"..."} <= set(movement.names)
+    assert len(movement) == facts.get("nodes", facts.get("nodes_with_location", len(movement)))
+    assert {name.removeprefix("nem:") for name in facts.get("node_ids", ())} - {"..."} <= set(movement.names)
     for place in facts.get("positions", ()):
-        host = place["track"] if "track" in place else movement.names.index(place["node"])
+        host = place["track"] if "track" in place else movement.names.index(place["node"].removeprefix("nem:"))
         found = movement.trajectories[host].position(place.get("t", place.get("t_unix")))
         if not place.get("present", True):
             assert np.isnan(found).all()
@@ -234,7 +234,7 @@ def test_real_files_agree_with_their_facts(path):
             continue
         places = movement.positions(fact["t"])[movement.present(fact["t"]), : 2 if movement.origin else 3]
         near = np.linalg.norm(places[:, None] - places[None], axis=2) <= fact["radius"]
-        assert (len(places), (near.sum() - len(places)) // 2) == (fact["present"], fact["links"])
+        assert (len(places), (near.sum() - len(places)) // 2) == (fact.get("present", len(movement)), fact["links"])
 
 
 def test_no_real_file_is_claimed_by_two_formats():

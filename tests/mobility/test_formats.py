@@ -84,7 +84,7 @@ def test_gzip_is_the_same_every_time(tmp_path):
 
 def test_absences_that_a_format_cannot_hold(tmp_path):
     here = mobility.Trajectory(np.zeros(1), np.zeros((1, 2)), [(0.0, 5.0)])
-    [loss] = mobility.write(mobility.Movement(["0"], [here], 9.0), tmp_path / "x.ns_movements")
+    [loss] = mobility.write(mobility.Movement(["1"], [here], 9.0), tmp_path / "x.scen")
     assert "absences of 1 of 1 hosts are lost" in str(loss)
     high = mobility.Trajectory(np.zeros(1), np.zeros((1, 3)), [(0.0, 5.0)])
     with pytest.raises(TraceError, match="absent hosts in 3D"):

@@ -50,7 +50,7 @@ def test_all_are_there():
         str(path.relative_to(TRACES))
         for folder in FOLDERS
         for path in (TRACES / folder).iterdir()
-        if not path.name.endswith(("params", "config.tcl", "activity.tcl", ".csv", ".one", ".xml"))
+        if not path.name.endswith(("params", "config.tcl", "activity.tcl", ".csv", ".one", ".xml.xz"))
     }
     assert len(FILES) >= 40
     assert on_disk == set(FILES)

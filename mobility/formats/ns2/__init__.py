@@ -27,7 +27,7 @@ FORMAT = Format(
     recognize=partial(_recognize, core=False),
     read=script.read,
     write=writer.write,
-    holds=Holds(names=r"0|[1-9][0-9]{0,63}", heights=True, jumps=True),
+    holds=Holds(names=r"0|[1-9][0-9]{0,63}", heights=True, absences="any", jumps=True),
     options=("zero_speed", "unplaced"),
     side_files=lambda path: [companion(path, ".ns_params", ".ns_movements"), script.activity_file(path)],
 )

@@ -96,6 +96,8 @@ def read(source: Source) -> Movement:
     """
     path, zero_speed = source.path, source.options.zero_speed
     script = _read(path)
+    if script.switches and not script.nodes:
+        raise TraceError(path, None, "this is SUMO's activity file, which has no movement; give its mobility file")
     if not script.nodes:
         raise NotUnderstood(path, None, "found no node; expected lines like `$node_(0) set X_ 83.4`")
     nodes = script.nodes
@@ -239,7 +241,7 @@ def _node(path: Path, number: int, word: str, script: _Script) -> _Node:
 def _activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[float, float]]], Path | None]:
     """When each host is there, by the file that SUMO writes beside the movement; and which file said so."""
     switches, file = script.switches, path if script.switches else None
-    if not switches and (beside := activity_file(path)) and os.path.isfile(beside):
+    if not switches and os.path.isfile(beside := activity_file(path)):
         file, switches = beside, []
         for number, line in tcl.joined(beside, enumerate(read_lines(beside), 1)):
             for said in tcl.understand(beside, number, line):
@@ -266,7 +268,7 @@ def _activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[float, 
                 f"host {name} {'starts' if on else 'stops'} twice in a row; expected start and stop in turn",
             )
         if on:
-            spans.append([time if time > 0 else -math.inf, math.inf])
+            spans.append([time if time > 0 or spans else -math.inf, math.inf])
         else:
             spans[-1][1] = time
     for name, spans in lives.items():
@@ -275,13 +277,15 @@ def _activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[float, 
     return {name: [(since, until) for since, until in spans] for name, spans in lives.items()}, file
 
 
-def activity_file(path: Path) -> Path | None:
+def activity_file(path: Path) -> Path:
     """Where SUMO's activity is, or would be, for a file of movement: x.ns2activity.tcl for x.ns2mobility.tcl.
 
-    Raises TraceError for several.
+    A name without `mobility` gets .ns2activity.tcl appended. Raises TraceError for several.
     """
     name = _MOBILITY.sub(_activity_for, base_name(path))
-    return None if name == base_name(path) else find_beside(path, [name]) or path.with_name(name)
+    if name == base_name(path):
+        name += ".ns2activity.tcl"
+    return find_beside(path, [name]) or path.with_name(name)
 
 
 def _activity_for(found: re.Match[str]) -> str:
@@ -425,19 +429,14 @@ def _comings(
                 f"first: host {min(away)[1]} at {min(away)[0]:.15g} s); "
                 "check that movement and activity are from one SUMO run"
             )
-        if activity == path and (other := activity_file(path)) and os.path.isfile(other):
+        if activity == path and os.path.isfile(other := activity_file(path)):
             notes.append(f"{other.name} next to it is ignored, because the file itself has such lines")
         return notes
     first_leg = min((node.legs[0, LINE] for node in script.nodes.values() if len(node.legs)), default=0)
     late = [name for name, node in script.nodes.items() if node.line > first_leg and _comes(node)]
     beside = activity_file(path)
-    if not late and not (beside and "ns2mobility" in path.name.lower()):
+    if not late and "ns2mobility" not in path.name.lower():
         return []
-    cure = (
-        f"{beside.name} next to it"
-        if beside
-        else ("SUMO's activity file next to it, with `activity` in place of `mobility` in its name,")
-    )
     who = (
         f"{_some(late)} with a first setdest to where they are, as SUMO writes for a car that appears then"
         if late
@@ -445,7 +444,7 @@ def _comings(
     )
     return [
         f"{who}: they stay at their first place until their first leg, and at their last place after their "
-        f"last one; add {cure} to say when they are present"
+        f"last one; add {beside.name} next to it to say when they are present"
     ]
 
 

@@ -3,25 +3,32 @@
 from __future__ import annotations
 
 import math
+import os
 from collections.abc import Iterator
 
 import numpy as np
 
 from mobility.formats.format import Files, Target
+from mobility.formats.ns2.script import activity_file
+from mobility.formats.sampling import segments
 from mobility.movement import Movement
-from mobility.textfile import base_name
+from mobility.textfile import FARTHEST, base_name
 from mobility.trajectory import Trajectory
 
 
 def write(movement: Movement, target: Target) -> Files:
-    """The script and its .ns_params."""
-    hosts = zip(movement.names, movement.trajectories)
+    """The script, its .ns_params, and SUMO's activity file if hosts come and go."""
+    hosts = list(zip(movement.names, map(_while_present, movement.trajectories)))
     lines = [line for name, way in hosts for line in (*_place(name, way.points[0].tolist()), *_moves(name, way))]
     beside = target.path.with_name(base_name(target.path, ".ns_movements") + ".ns_params")
-    return {
+    files = {
         target.path: "\n".join(lines) + "\n",
         beside: f"set val(nn) {len(movement)}\nset val(duration) {movement.duration!r}\n",
     }
+    activity = activity_file(target.path)
+    if os.path.isfile(activity) or not all(way.always_present for _, way in hosts):  # an old one would still apply
+        files[activity] = "".join(line for name, way in hosts for line in _switches(name, way))
+    return files
 
 
 def write_scen(movement: Movement, target: Target) -> Files:
@@ -32,6 +39,24 @@ def write_scen(movement: Movement, target: Target) -> Files:
     lines += [line for name, way in hosts for line in _place(name, [*way.held(0.0).tolist(), 0.0])]
     lines += [line for name, way in hosts for line in _moves(name, way.window(0.0, max(movement.duration, 0.0)))]
     return {target.path: "\n".join(lines) + "\n"}
+
+
+def _while_present(way: Trajectory) -> Trajectory:
+    """The same path, except that an absent host stands still and then jumps to where it returns."""
+    if way.always_present:
+        return way
+    times, points = list[float](), list[np.ndarray]()
+    for own_times, own_points in segments(way, -FARTHEST, FARTHEST):
+        times += [own_times[0], *own_times]
+        points += [points[-1] if points else own_points[0], *own_points]
+    return Trajectory(np.array(times), np.array(points), way.lives) if times else way
+
+
+def _switches(name: str, way: Trajectory) -> Iterator[str]:
+    for since, until in way.lives.tolist() or [(0.0, 0.0)]:
+        yield f'$ns_ at {since if since > -math.inf else min(0.0, until)!r} "$g({name}) start"\n'
+        if until < math.inf:
+            yield f'$ns_ at {until!r} "$g({name}) stop"\n'
 
 
 def _place(name: str, point: list[float]) -> list[str]:

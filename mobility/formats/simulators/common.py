@@ -1,0 +1,142 @@
+"""What these formats share: lines of words, XML records, and snapshots of all hosts at one time."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import numpy as np
+
+from mobility.formats.format import Match, Target
+from mobility.formats.samples import Samples, after
+from mobility.formats.sampling import instants, points_at, present_at
+from mobility.formats.values import number, quoted
+from mobility.formats.xmlfile import Element
+from mobility.movement import Movement
+from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
+
+FROM_0, FROM_1 = r"0|[1-9][0-9]{0,8}", r"[1-9][0-9]{0,8}"  # host names that are node numbers
+SHOWN = 8  # names in a note
+_MOST_LINE = 1 << 19
+
+
+def sure(found: object) -> Match:
+    """For formats that cannot be mistaken for another."""
+    return Match.SURE if found else Match.NO
+
+
+def lines(path: Path, notes: list[str]) -> Iterator[tuple[int, str]]:
+    """The numbered lines that are neither blank nor `#` comments, stripped. Raises TraceError."""
+    for line, text in enumerate(map(str.strip, read_lines(path, notes)), 1):
+        if text and text[0] != "#":
+            if len(text) > _MOST_LINE:
+                raise NotUnderstood(path, line, f"found a line of more than {_MOST_LINE} characters; split it")
+            yield line, text
+
+
+def unexpected(path: Path, line: int | None, shape: str) -> NotUnderstood:
+    """The error for a line of the wrong shape. It quotes nothing, because the file may not be a trace."""
+    return NotUnderstood(path, line, f"found a line that does not fit the format; expected `{shape}`")
+
+
+def numbers(path: Path, line: int, words: Iterable[str]) -> list[float]:
+    """Words as finite numbers. Raises TraceError."""
+    return [number(path, line, word) for word in words]
+
+
+def ignored(what: str, names: Collection[str]) -> list[str]:
+    """A note on the kinds of things that a reader skipped, if there are any."""
+    shown = ", ".join(map(quoted, sorted(names)[:SHOWN])) + (", ..." if len(names) > SHOWN else "")
+    return [f"{what} are ignored: {shown}"] if names else []
+
+
+def until(movement: Movement, end: float) -> Movement:
+    """Apply the end (s) that a header declares. Samples may stop a step short of it; other differences get a note."""
+    last, notes = movement.duration, list(movement.notes)
+    step = max(float(np.diff(way.times).max(initial=0)) for way in movement.trajectories)
+    if last > end + 1e-6:
+        notes.append(f"the header ends at {end:.15g} s, but the trace lasts until its last sample at {last:.15g} s")
+    elif last + step < end - 1e-6:
+        notes.append(f"the header ends at {end:.15g} s, but hosts stop at {last:.15g} s; the file may be truncated")
+    lasts = "from its header" if end >= last else movement.lasts
+    return movement.replace(duration=max(last, end), notes=notes, lasts=lasts)
+
+
+class Record(dict[str, Element]):
+    """The fields of an XML element by tag, at any depth. Asking for a missing one raises TraceError."""
+
+    def __init__(self, element: Element) -> None:
+        self.element, self.tag, self.line = element, element.tag, element.line
+
+    def __missing__(self, tag: str) -> Element:
+        raise TraceError(self.element.path, self.line, f"found <{self.tag}> without <{tag}>; add it")
+
+    def point(self, x: str, y: str, z: str) -> list[float]:
+        """The numbers in these fields; z is optional."""
+        return [self[tag].number() for tag in (x, y, z)[: 2 + (z in self)]]
+
+
+def records(events: Iterable[tuple[bool, Element]], tags: Collection[str], fields: Collection[str]) -> Iterator[Record]:
+    """The outermost elements with one of `tags`, each once it has closed. Raises TraceError for a repeated field."""
+    record = None
+    for opens, element in events:
+        if record is None:
+            if opens and element.tag in tags:
+                record = Record(element)
+        elif element is record.element:
+            yield record
+            record = None
+        elif opens and element.tag in fields and record.setdefault(element.tag, element) is not element:
+            raise TraceError(element.path, element.line, f"found a second <{element.tag}> in <{record.tag}>; keep one")
+
+
+@dataclass
+class Snapshot:
+    """All hosts that exist at one time (s), each with its line and its two or three coordinates."""
+
+    path: Path
+    line: int
+    time: float
+    places: list[tuple[int, str, list[float]]] = field(default_factory=list)
+
+    def add(self, line: int, host: str, point: list[float]) -> None:
+        """Raises TraceError for too many hosts."""
+        if len(self.places) == MOST_NODES:
+            raise TraceError(self.path, line, f"found more than {MOST_NODES} hosts; give at most that many")
+        self.places.append((line, host, point))
+
+
+def collect(snapshots: Iterable[Snapshot], samples: Samples) -> tuple[float, float] | None:
+    """Add snapshots, and return their first and last time. A host that misses one is absent. Raises TraceError."""
+    span, seen, returns = None, dict[str, float](), 0
+    for snapshot in snapshots:
+        time = snapshot.time
+        first, previous = span or (time, time)
+        if time < previous:
+            found = f"found time {time:.15g} after {previous:.15g}"
+            raise TraceError(snapshot.path, snapshot.line, f"{found}; give the output of one simulation, in order")
+        for line, host, point in snapshot.places:
+            if seen.get(host, previous) < previous < time:
+                samples.leave(line, host, after(seen[host]))
+                returns += 1
+            samples.add(line, host, time, *point)
+            seen[host] = time
+        span = first, time
+    if returns:
+        samples.notes.append(f"hosts vanish and return ({returns} times): they are down meanwhile")
+    return span
+
+
+def sampled(
+    movement: Movement, target: Target, degrees: bool = False
+) -> Iterator[tuple[float, list[tuple[str, list[float]]]]]:
+    """For each step, its time and the hosts present with their positions. In degrees, x is the longitude."""
+    times, ways = instants(movement, target), movement.trajectories
+    points = np.stack([points_at(way, times) for way in ways], axis=1)
+    present = np.column_stack([present_at(way, times) for way in ways])
+    if degrees and movement.origin:
+        flat = points.reshape(-1, movement.dimensions)
+        points[..., :2] = movement.origin.to_degrees(flat)[:, ::-1].reshape(len(times), -1, 2)
+    for time, places, there in zip(times.tolist(), points, present):
+        yield time, [(movement.names[host], places[host].tolist()) for host in np.flatnonzero(there)]

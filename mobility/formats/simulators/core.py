@@ -1,0 +1,129 @@
+"""Node positions in CORE's scenarios, as XML and as the older .imn: docs/formats/core.md."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from mobility.formats.format import Files, Format, Holds, Source, Target
+from mobility.formats.samples import Samples
+from mobility.formats.simulators.common import FROM_1, SHOWN, ignored, lines, numbers, sure, unexpected
+from mobility.formats.values import number, quoted
+from mobility.formats.xmlfile import elements
+from mobility.movement import Movement
+from mobility.textfile import TraceError
+
+_NETWORKS = ("wlan", "lanswitch", "hub", "rj45", "tunnel", "ktunnel", "pseudo")  # .imn types that are not hosts
+_SETTINGS = ("type", "iconcoords", "scale")
+
+
+def _movement(samples: Samples, networks: set[str], script: str, scale: float | None) -> Movement:
+    samples.notes += ignored("network nodes", networks)
+    stated = f"; the canvas scale of {scale / 100:g} m per pixel is not applied" if scale and scale != 100 else ""
+    samples.notes.append(f"only positions are read, with one pixel as 1 m, as for CORE's mobility scripts{stated}")
+    if script:
+        samples.notes.append(f"hosts stand still; to move them, read the mobility script {quoted(script)} instead")
+    return samples.movement(stay=True)
+
+
+def _read_xml(source: Source) -> Movement:
+    samples, networks, script, scale = Samples(source), set[str](), "", None
+    for opens, element in elements(source.path):
+        if not opens or (parent := element.parent) is None:
+            continue
+        match parent.tag, element.tag:
+            case "devices", "device":
+                samples.declare(element.line, element.need("id"), once=True)
+            case "device", "position":
+                axes = "xyz" if "z" in element.attributes else "xy"
+                samples.add(element.line, parent.need("id"), 0.0, *map(element.number, axes))
+            case "networks", "network" if len(networks) <= SHOWN:
+                networks.add(element.attributes.get("type", "network"))
+            case "mobility_configuration", "configuration" if element.attributes.get("name") == "file":
+                script = Path(element.need("value")).name or script
+            case "scenario", "session_origin" if "scale" in element.attributes:
+                scale = element.number("scale")
+    return _movement(samples, networks, script, scale)
+
+
+def _blocks(path: Path, notes: list[str]) -> Iterator[tuple[int, list[str], dict[str, tuple[int, str]]]]:
+    """Each top-level block: its line, the words before its brace, and the settings we need, with their lines."""
+    depth, start, title, settings = 0, 0, list[str](), dict[str, tuple[int, str]]()
+    for line, text in lines(path, notes):
+        key = text.split(None, 1)[0]
+        if depth == 0:
+            start, title, settings = line, text.partition("{")[0].split(), {}
+        elif depth == 1 and key in _SETTINGS:
+            settings[key] = line, text.removeprefix(key).strip("{} \t")
+        elif text.startswith("file="):
+            settings["file"] = line, text.removeprefix("file=")
+        unescaped = re.sub(r"\\.", "", text)
+        depth += unescaped.count("{") - unescaped.count("}")
+        if depth < 0 or line == start and "{" not in text:
+            raise unexpected(path, line, "node n1 {")
+        if depth == 0:
+            yield start, title, settings
+    if depth:
+        raise TraceError(path, start, "found a block without its closing brace; give the complete file")
+
+
+def _read_imn(source: Source) -> Movement:
+    path, samples, networks, script, scale = source.path, Samples(source), set[str](), "", None
+    for start, title, settings in _blocks(path, samples.notes):
+        match title:
+            case ["canvas", _] if "scale" in settings:
+                scale = number(path, *settings["scale"])
+            case ["node", _] if "type" in settings and settings["type"][1] in _NETWORKS:
+                networks.add(settings["type"][1])
+                script = Path(settings["file"][1]).name if "file" in settings else script
+            case ["node", name]:
+                samples.declare(start, host := name.removeprefix("n"), once=True)
+                if "iconcoords" in settings:
+                    line, text = settings["iconcoords"]
+                    if len(text.split()) != 2:
+                        raise unexpected(path, line, "iconcoords {x y}")
+                    samples.add(line, host, 0.0, *numbers(path, line, text.split()))
+    return _movement(samples, networks, script, scale)
+
+
+def _write_xml(movement: Movement, target: Target) -> Files:
+    rows = ['<?xml version="1.0" encoding="UTF-8"?>', '<scenario name="roamcast">', "  <devices>"]
+    for name, (x, y) in zip(movement.names, movement.positions(0.0).tolist()):
+        rows += [
+            f'    <device id="{name}" name="n{name}" type="PC">',
+            f'      <position x="{x}" y="{y}"/>',
+            "    </device>",
+        ]
+    return {target.path: "\n".join(rows) + '\n  </devices>\n  <session_origin scale="100.0"/>\n</scenario>\n'}
+
+
+def _write_imn(movement: Movement, target: Target) -> Files:
+    blocks = [
+        f"node n{name} {{\n    type router\n    model PC\n    network-config {{\n\thostname n{name}\n\t!\n    }}\n"
+        f"    canvas c1\n    iconcoords {{{x} {y}}}\n    labelcoords {{{x} {y + 28}}}\n}}\n"
+        for name, (x, y) in zip(movement.names, movement.positions(0.0).tolist())
+    ]
+    return {target.path: "\n".join([*blocks, "canvas c1 {\n    name {Canvas1}\n    scale 100.0\n}\n"])}
+
+
+XML = Format(
+    name="core-xml",
+    title="CORE's scenario (XML)",
+    endings=(".core.xml",),
+    recognize=lambda head: sure(head.tags[:1] == ["scenario"] and {"networks", "devices"} & set(head.tags)),
+    read=_read_xml,
+    write=_write_xml,
+    holds=Holds(motion="static", names=FROM_1, first_id=1, duration=False),
+    options=("unplaced", "duplicates"),
+)
+IMN = replace(
+    XML,
+    name="imn",
+    title="CORE's scenario (.imn)",
+    endings=(".imn",),
+    recognize=lambda head: sure(re.search(r"(?m)^node n\d+ \{", head.text)),
+    read=_read_imn,
+    write=_write_imn,
+)

@@ -1,0 +1,162 @@
+"""Read-only formats that BonnMotion exports: GloMoSim, WiseML, ANSim and its interval format."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from mobility.formats.format import Format, Head, Match, Source
+from mobility.formats.samples import OPTIONS, RECORDED, Samples
+from mobility.formats.simulators.common import ignored, lines, numbers, records, sure, unexpected, until
+from mobility.formats.values import number, quoted
+from mobility.formats.xmlfile import elements
+from mobility.movement import Movement
+from mobility.textfile import TraceError, base_name, find_beside
+
+_UNITS = {"NS": 1e-9, "US": 1e-6, "MS": 1e-3, "S": 1.0, "M": 60.0, "H": 3600.0, "D": 86400.0, "": 1.0}
+_WAYPOINT = re.compile(rf"([0-9]+)\s+(\S+?)({'|'.join(_UNITS)})\s+\(([^,]+),([^,]+),([^,)]+)\)[-\d.\s]*")
+_WISEML_UNITS = {"unit": "seconds", "coordinateType": "cartesian"}
+_WISEML_SWITCHES = ("enableLink", "disableLink", "enableNode", "disableNode")
+_ANSIM_AXES = ("xpos", "ypos", "zpos")
+
+
+def _placement(path: Path) -> list[Path]:
+    """The file of starting positions next to a file of waypoints, if there is one."""
+    stem = base_name(path, ".glomo_mobility")
+    found = stem != base_name(path) and find_beside(path, [f"{stem}.glomo_nodes"])
+    return [found] if found else []
+
+
+def _read_glomosim(source: Source) -> Movement:
+    samples = Samples(source)
+    for path in (*_placement(source.path), source.path):
+        samples.begin(path)
+        before = len(samples)
+        for line, text in lines(path, samples.notes):
+            if not (match := _WAYPOINT.fullmatch(text)):
+                raise unexpected(path, line, "id 10S (x, y, z)")
+            time = number(path, line, match[2], _UNITS[match[3]])
+            samples.add(line, match[1], time, *numbers(path, line, match.group(4, 5, 6)))
+        if len(samples) == before:
+            samples.notes.append(f"{quoted(path.name)} has no positions")
+    if base_name(source.path).endswith(".glomo_nodes"):
+        samples.notes.append("this file has only starting positions; for the movement, read the .glomo_mobility file")
+    elif not _placement(source.path):
+        samples.notes.append("found no .glomo_nodes file with starting positions next to it")
+    return samples.movement(stay=True)
+
+
+def _read_wiseml(source: Source) -> Movement:
+    path, samples, others = source.path, Samples(source), set[str]()
+    previous = time = 0.0
+    latest: dict[str, tuple[float, list[float]]] = {}
+    tags = ("timestamp", "node", "defaults", "capability", *_WISEML_UNITS, *_WISEML_SWITCHES)
+    for record in records(elements(path, fragment=True, doubts=samples.notes), tags, ("x", "y", "z")):
+        element, line = record.element, record.line
+        if record.tag == "timestamp":
+            if (now := element.number()) < time and latest:
+                raise TraceError(path, line, f"found time {now:.15g} after {time:.15g}; put the timestamps in order")
+            if now != time:
+                previous, time = time, now
+        elif record.tag == "node":
+            samples.declare(line, host := element.need("id"))
+            if record:
+                if host in latest and latest[host][0] < previous:  # it was left out while it stood still
+                    samples.add(line, host, previous, *latest[host][1])
+                latest[host] = time, record.point("x", "y", "z")
+                samples.add(line, host, time, *latest[host][1])
+        elif record.tag not in _WISEML_UNITS:
+            others.add(record.tag)
+        elif element.text.lower() != _WISEML_UNITS[record.tag]:
+            raise TraceError(path, line, f"found {quoted(element.text)}; expected {_WISEML_UNITS[record.tag]}")
+    samples.notes += ignored("these elements", others)
+    return samples.movement(stay=True).replace(duration=time)
+
+
+def _read_ansim(source: Source) -> Movement:
+    samples, unplaced = Samples(source), 0
+    latest: dict[str, tuple[float, list[float]]] = {}
+    fields = ("node_id", "start_time", "end_time", *_ANSIM_AXES)
+    for record in records(elements(source.path), ("node", "position_change"), fields):
+        line, host, point, end = record.line, record["node_id"].text, record.point(*_ANSIM_AXES), 0.0
+        if record.tag == "node":
+            samples.declare(line, host, once=True)
+        else:
+            start, end = record["start_time"].number(), record["end_time"].number()
+            arrived, origin = latest.get(host, (start, point))
+            if not arrived <= start <= end:
+                found = f"found a move from {start:.15g} s to {end:.15g} s"
+                raise TraceError(source.path, line, f"{found}; expected times that increase from {arrived:.15g} s")
+            unplaced += host not in latest
+            if arrived < start or host not in latest:
+                samples.add(line, host, start, *origin)
+        samples.add(line, host, end, *point)
+        latest[host] = end, point
+    if unplaced:
+        samples.notes.append(
+            f"hosts missing from <node_settings> ({unplaced}) start at their first destination, as in INET"
+        )
+    return samples.movement(stay=True, jumps=True)
+
+
+def _recognize_interval(head: Head) -> Match:
+    if re.match(r"#X \S+\n#Y ", head.text):
+        return Match.SURE
+    rows = head.numbers[:3]  # node 0 at a fixed step
+    if len(rows) < 3 or any(len(row) not in (4, 5) or row[0] for row in rows):
+        return Match.NO
+    return Match.MAYBE if rows[0][1] == 0 < 2 * rows[1][1] == rows[2][1] else Match.NO
+
+
+def _read_interval(source: Source) -> Movement:
+    path, samples, header = source.path, Samples(source), dict[str, float]()
+    for line, text in enumerate(Head(path).text.split("\n"), 1):
+        if match := re.fullmatch(r"#(Nodes|Duration) (.*)", text):
+            header[match[1]] = number(path, line, match[2])
+    for line, text in lines(path, samples.notes):
+        if len(words := text.split()) not in (4, 5):
+            raise unexpected(path, line, "node time x y [z]")
+        samples.add(line, words[0], *numbers(path, line, words[1:]))
+    samples.notes.append("hosts move in straight lines between samples; the .movements file has their exact paths")
+    movement = samples.movement()
+    if header.get("Nodes", len(movement)) != len(movement):
+        found = f"found {len(movement)} nodes, but the header says {header['Nodes']:g}"
+        raise TraceError(path, None, f"{found}; give the complete file")
+    return until(movement, header["Duration"]) if "Duration" in header else movement
+
+
+GLOMOSIM = Format(
+    name="glomosim",
+    title="GloMoSim's or QualNet's mobility",
+    endings=(".glomo_mobility", ".glomo_nodes"),
+    recognize=lambda head: sure(head.lines and _WAYPOINT.fullmatch(head.lines[0])),
+    read=_read_glomosim,
+    options=OPTIONS,
+    asks_absent=True,
+    side_files=_placement,
+)
+WISEML = Format(
+    name="wiseml",
+    title="WiseML",
+    endings=(".wml", ".wiseml"),
+    recognize=lambda head: sure(head.tags[:1] in (["wiseml"], ["timestamp"])),
+    read=_read_wiseml,
+    options=("duplicates", "absent", "unplaced"),
+    asks_absent=True,
+)
+ANSIM = Format(
+    name="ansim",
+    title="ANSim's XML",
+    endings=(".ansim.xml",),
+    recognize=lambda head: sure(head.tags[:1] == ["simulation"] and {"node_settings", "mobility"} & set(head.tags)),
+    read=_read_ansim,
+)
+INTERVAL = Format(
+    name="bonnmotion-interval",
+    title="BonnMotion's interval format",
+    endings=(".if",),
+    recognize=_recognize_interval,
+    read=_read_interval,
+    options=RECORDED,
+    asks_absent=True,
+)

@@ -1,0 +1,89 @@
+"""The course changes that ns-3's MobilityHelper::EnableAscii logs: docs/formats/ns3.md."""
+
+from __future__ import annotations
+
+import math
+import re
+from typing import NamedTuple
+
+import numpy as np
+
+from mobility.formats.format import Files, Format, Holds, Source, Target
+from mobility.formats.samples import Samples
+from mobility.formats.sampling import extent, segments
+from mobility.formats.simulators.common import FROM_0, lines, numbers, sure, unexpected
+from mobility.formats.values import number
+from mobility.movement import Movement
+from mobility.textfile import TraceError
+
+_VECTOR = r"([^:\s]+):([^:\s]+):([^:\s]+)"
+_LINE = re.compile(rf"now=(\S+)ns\s+node=([0-9]+)\s+pos={_VECTOR}\s+vel={_VECTOR}")
+_NS = 1e-9
+
+
+class _Course(NamedTuple):
+    line: int
+    time: float
+    point: list[float]
+    velocity: list[float]
+
+    def at(self, time: float) -> list[float]:
+        return [start + speed * (time - self.time) for start, speed in zip(self.point, self.velocity)]
+
+    def leads_to(self, other: _Course) -> bool:
+        """Within ns-3's rounding: three decimals for positions and velocities, and six digits for times."""
+        slack = 2e-3 * (2 + other.time - self.time) + 1e-5 * abs(other.time) * math.hypot(*self.velocity)
+        return math.dist(self.at(other.time), other.point) <= slack
+
+
+def _read(source: Source) -> Movement:
+    path, samples, courses, jumps, late = source.path, Samples(source), dict[str, _Course](), 0, 0
+    for line, text in lines(path, samples.notes):
+        if not (match := _LINE.fullmatch(text)):
+            raise unexpected(path, line, "now=+0ns node=0 pos=x:y:z vel=x:y:z")
+        time, host = round(number(path, line, match[1], _NS), 9), match[2]
+        values = numbers(path, line, match.groups()[2:])
+        course, before = _Course(line, time, values[:3], values[3:]), courses.get(host)
+        if before is None:
+            late += time > 0
+        elif time < before.time:
+            found = f"found time {time:.15g} s after {before.time:.15g} s"
+            raise TraceError(path, line, f"{found}; give the output of one simulation, in order")
+        elif not before.leads_to(course):
+            samples.add(line, host, time, *before.at(time))
+            jumps += 1
+        samples.add(line, host, time, *course.point)
+        courses[host] = course
+    end = max((course.time for course in courses.values()), default=0.0)
+    for host, course in courses.items():
+        if course.time < end:
+            samples.add(course.line, host, end, *course.at(end))
+    if late:
+        samples.notes.append(f"hosts whose first course change is after 0 s ({late}) wait at its position until then")
+    if jumps:
+        samples.notes.append(f"positions that the previous velocity does not lead to ({jumps}): the host jumps there")
+    return samples.movement(stay=True, jumps=True)
+
+
+def _write(movement: Movement, target: Target) -> Files:
+    rows, span = list[tuple[float, str]](), extent(movement)
+    for name, way in zip(movement.names, movement.trajectories):
+        [(times, points)] = segments(way, *span)
+        points = np.pad(points, ((0, 0), (0, 3 - movement.dimensions)))
+        took = np.diff(times, append=times[-1])
+        velocities = np.diff(points, axis=0, append=points[-1:]) / np.where(took < _NS, np.inf, took)[:, None]
+        for time, point, velocity in zip(times.tolist(), points.tolist(), velocities.tolist()):
+            pos, vel = ":".join(map(str, point)), ":".join(map(str, velocity))
+            rows.append((time, f"now={time / _NS:+.0f}ns node={name} pos={pos} vel={vel}\n"))
+    return {target.path: "".join(text for _, text in sorted(rows, key=lambda row: row[0]))}
+
+
+FORMAT = Format(
+    name="ns3",
+    title="ns-3's mobility trace",
+    endings=(".mob",),
+    recognize=lambda head: sure(head.lines and _LINE.match(head.lines[0])),
+    read=_read,
+    write=_write,
+    holds=Holds(names=FROM_0, heights=True, jumps=True),
+)

@@ -1,0 +1,215 @@
+"""SUMO's floating car data (FCD) as XML and CSV, and traceExporter's files for OMNeT++ and Shawn.
+
+See docs/formats/fcd.md and "FCDOutput" in SUMO's manual.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from functools import partial
+from html import escape
+from pathlib import Path
+
+from mobility.formats.format import Files, Format, Head, Holds, Source, Target
+from mobility.formats.samples import MOST_NAME, Samples
+from mobility.formats.simulators.common import (
+    Snapshot,
+    collect,
+    ignored,
+    lines,
+    numbers,
+    records,
+    sampled,
+    sure,
+    unexpected,
+)
+from mobility.formats.values import number
+from mobility.formats.xmlfile import Element, elements
+from mobility.movement import Movement
+from mobility.textfile import TraceError, Truncated
+
+_KINDS = ("vehicle", "person")
+_HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
+_SHARED_IDS = 'some vehicles and persons share an id: the one that appears later is named like "person:ID"'
+Reader = Callable[[Path, list[str]], Iterator[Snapshot]]
+
+
+class _Names:
+    """SUMO numbers vehicles and persons separately, so an id alone may not identify a host."""
+
+    def __init__(self, notes: list[str]) -> None:
+        self._kinds, self._notes = dict[str, str](), notes
+
+    def of(self, kind: str, name: str) -> str:
+        if self._kinds.setdefault(name, kind) == kind:
+            return name
+        if _SHARED_IDS not in self._notes:
+            self._notes.append(_SHARED_IDS)
+        return f"{kind}:{name}"
+
+
+def _point(element: Element) -> list[float]:
+    point = [element.number("x"), element.number("y")]
+    return [*point, element.number("z")] if "z" in element.attributes else point
+
+
+def _xml(path: Path, notes: list[str]) -> Iterator[Snapshot]:
+    names, step, others = _Names(notes), None, set[str]()
+    try:
+        for opens, element in elements(path):
+            if element.tag == "timestep":
+                if step:
+                    yield step
+                step = Snapshot(path, element.line, element.number("time")) if opens else None
+            elif opens and step and element.tag in _KINDS:
+                step.add(element.line, names.of(element.tag, element.need("id")), _point(element))
+            elif opens and element.parent:
+                others.add(element.tag)
+    finally:  # also if the file is truncated
+        notes += ignored("elements other than a timestep's vehicles and persons", others)
+
+
+def _csv(path: Path, notes: list[str]) -> Iterator[Snapshot]:
+    rows, names, step = lines(path, notes), _Names(notes), None
+    line, header = next(rows, (1, ""))
+    separator = ";" if ";" in header else ","
+    columns = header.split(separator)
+    kinds = [kind for kind in _KINDS if {"timestep_time", f"{kind}_id", f"{kind}_x", f"{kind}_y"} <= set(columns)]
+    if not kinds:
+        raise unexpected(path, line, _HEADER)
+    notes += ignored("the objects in these columns", {c for c in columns if c.endswith("_id") and c[:-3] not in kinds})
+    for line, text in rows:
+        cells = text.split(separator)
+        if len(cells) != len(columns):
+            error = Truncated if len(cells) < len(columns) and next(rows, None) is None else TraceError
+            raise error(path, line, f"found {len(cells)} columns instead of {len(columns)}; give complete rows")
+        row = dict(zip(columns, cells))
+        time = number(path, line, row["timestep_time"])
+        if step is None or time != step.time:
+            if step:
+                yield step
+            step = Snapshot(path, line, time)
+        for kind in kinds:
+            name, x, y, z = row[f"{kind}_id"], row[f"{kind}_x"], row[f"{kind}_y"], row.get(f"{kind}_z")
+            if name or x or y:
+                step.add(line, names.of(kind, name), numbers(path, line, (x, y, z) if z else (x, y)))
+    if step:
+        yield step
+
+
+def _shawn(path: Path, notes: list[str]) -> Iterator[Snapshot]:
+    step = None
+    for opens, element in elements(path):
+        if element.tag == "snapshot":
+            if step:
+                yield step
+            step = Snapshot(path, element.line, element.number("id")) if opens else None
+        elif opens and element.tag == "location":
+            if not (step and element.parent and element.parent.tag == "node"):
+                raise TraceError(path, element.line, "found a stray <location>; put it in a <node> of a <snapshot>")
+            step.add(element.line, element.parent.need("id"), _point(element))
+
+
+def _complete(reader: Reader, source: Source, notes: list[str]) -> Iterator[Snapshot]:
+    try:
+        yield from reader(source.path, notes)
+    except Truncated as error:
+        if not source.options.truncated:
+            cure = 'or use truncated = "keep" to read its complete timesteps'
+            raise TraceError(error.path, error.line, f"{error.problem}, {cure}") from None
+        notes.append(f'the file breaks off in line {error.line}: its complete timesteps are used (truncated = "keep")')
+
+
+def _degrees(source: Source, samples: Samples) -> bool:
+    """Only the configuration in SUMO's opening comment says whether x and y are degrees."""
+    if source.options.coordinates:
+        return source.options.coordinates == "degrees"
+    if not samples.could_be_degrees():
+        return False
+    text = Head(source.path).text
+    if stated := re.search(r'<fcd-output\.geo value="(true|false)"', text):
+        return stated[1] == "true"
+    if "<fcd-output value=" in text and "<fcd-output.geo" not in text:
+        return False
+    found = "all x and y could be longitudes and latitudes, and the file does not say whether they are"
+    raise TraceError(source.path, None, f'{found}; use coordinates = "degrees" or "meters"')
+
+
+def _read(reader: Reader, source: Source) -> Movement:
+    samples = Samples(source)
+    span = collect(_complete(reader, source, samples.notes), samples)
+    return samples.movement(degrees=_degrees(source, samples), span=span)
+
+
+def _read_omnet(source: Source) -> Movement:
+    samples = Samples(source)
+    events = elements(source.path, drop=rb"<xmlns:xsi=[^<>\n]*>")  # traceExporter writes this tag without a name
+    for record in records(events, ("create", "waypoint", "destroy"), ("nodeid", "time", "xpos", "ypos", "zpos")):
+        host, time = record["nodeid"].text, record["time"].number()
+        if record.tag == "destroy":
+            samples.leave(record.line, host, time)
+        else:
+            samples.add(record.line, host, time, *record.point("xpos", "ypos", "zpos"))
+    samples.notes.append("a host reaches each waypoint at the waypoint's time, as in SUMO; speeds are ignored")
+    return samples.movement(degrees=_degrees(source, samples))
+
+
+def _write_xml(movement: Movement, target: Target) -> Files:
+    geo = "true" if movement.origin else "false"
+    rows = ['<?xml version="1.0" encoding="UTF-8"?>', f'<!-- <fcd-output.geo value="{geo}"/> -->', "<fcd-export>"]
+    for time, places in sampled(movement, target, degrees=True):
+        rows.append(f'    <timestep time="{time!r}">')
+        for name, point in places:
+            axes = " ".join(f'{axis}="{value!r}"' for axis, value in zip("xyz", point))
+            rows.append(f'        <vehicle id="{escape(name)}" {axes}/>')
+        rows.append("    </timestep>")
+    return {target.path: "\n".join(rows) + "\n</fcd-export>\n"}
+
+
+def _write_csv(movement: Movement, target: Target) -> Files:
+    rows = [_HEADER + (";vehicle_z" if movement.dimensions == 3 else "")]
+    for time, places in sampled(movement, target):
+        rows += [";".join(map(str, (time, name, *point))) for name, point in places]
+        if not places:
+            rows.append(f"{time};" + ";" * movement.dimensions)
+    return {target.path: "\n".join(rows) + "\n"}
+
+
+FCD = Format(
+    name="fcd",
+    title="SUMO's floating car data (FCD, XML)",
+    endings=(".fcd.xml", ".fcd"),
+    recognize=lambda head: sure(head.tags[:1] == ["fcd-export"]),
+    read=partial(_read, _xml),
+    write=_write_xml,
+    holds=Holds(motion="samples", names=rf"[\w!-~]{{1,{MOST_NAME}}}", heights=True, absences="any", degrees="if known"),
+    options=("duplicates", "absent", "coordinates", "truncated"),
+)
+FCD_CSV = replace(
+    FCD,
+    name="fcd-csv",
+    title="SUMO's floating car data (FCD, CSV)",
+    endings=(".fcd.csv",),
+    recognize=lambda head: sure(head.lines and re.match("timestep_time[;,]", head.lines[0])),
+    read=partial(_read, _csv),
+    write=_write_csv,
+    holds=replace(FCD.holds, names=rf"[\w.:#/-]{{1,{MOST_NAME}}}", degrees="never"),
+)
+SHAWN = Format(
+    name="shawn",
+    title="SUMO's export for Shawn",
+    endings=(".shawn.xml",),
+    recognize=lambda head: sure(head.tags[:2] == ["scenario", "snapshot"]),
+    read=partial(_read, _shawn),
+    options=FCD.options,
+)
+OMNET = Format(
+    name="omnet",
+    title="SUMO's export for OMNeT++",
+    endings=(".anim",),
+    recognize=lambda head: sure("mobility_trace" in head.tags[:2]),
+    read=_read_omnet,
+    options=("unsorted", "duplicates", "unplaced", "coordinates"),
+)
