@@ -119,8 +119,8 @@ def _inspect(args: Arguments) -> None:
     paragraphs = (
         tracetext.facts(movement, format, legs, network, args.range),
         tracetext.distributions(len(movement), legs, network),
-        tracetext.remarks(movement),
-        tracetext.scenario(movement, {"trace": str(args.source.absolute()), **_options(args)}),
+        tracetext.outliers(legs, network) + tracetext.remarks(movement),
+        tracetext.scenario(movement, {"trace": str(args.source.absolute()), **_options(args)}, args.range),
     )
     print("\n\n".join("\n".join(lines) for lines in paragraphs if lines))
 

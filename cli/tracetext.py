@@ -12,6 +12,9 @@ if TYPE_CHECKING:
     from mobility.statistics import Legs, Network
 
 NAMES_SHOWN = 5
+BRIEF = 0.001  # s; hosts with a shorter contact only touched the edge of the range
+SPIKE = 20  # a top speed of this many times the 90th percentile is suspicious ...
+FAST = 50.0  # m/s; ... if it also exceeds this
 _OUTPUT_FLAGS = {  # in the errors of `mobility.write`
     "a radio range": "--range",
     "found a step": "found --sample",
@@ -30,7 +33,8 @@ def with_flags(sentence: str) -> str:
 
     names = "|".join(("format", *Options.model_fields))
     sentence = re.sub(r"\borigin = \[(\S+), (\S+)\]", r"origin = \1 \2", sentence)
-    pattern = rf"\b({names}) =(?= )|(?<=raise )({names})\b|(?<=found )({names})(?= for a trace)"
+    advice = "(?:(?<=raise )|(?<=give )|(?<=use ))"
+    pattern = rf"\b({names}) =(?= )|{advice}({names})\b(?! =)|(?<=found )({names})(?= for a trace)"
     return re.sub(pattern, lambda match: flag(match[1] or match[2] or match[3]), sentence)
 
 
@@ -56,6 +60,8 @@ def facts(
     start, end = period(movement)
     if (start, end) != (0, movement.duration):
         rows["period"] = f"the statistics cover {end - start:.12g} s from {start:.15g} s"
+    if 0 < start < end == movement.duration:
+        rows["duration"] = f"{end - start:.12g} s, ending at {rows['duration']}"
     if movement.origin:
         rows["origin"] = f"latitude {movement.origin.latitude}, longitude {movement.origin.longitude}"
     if legs:
@@ -67,7 +73,9 @@ def facts(
         cut = (~network.complete()).sum()
         rows["contacts"] = f"{len(network.contacts):,}{within} ({cut:,} cut off by the start or end)"
         rows["pairs"] = f"{len(network.contacts_per_pair()):,} of {len(movement) * (len(movement) - 1) // 2:,} meet"
-        if connected := network.over_time(network.partitions == 1):
+        if len(network.hosts) and network.hosts.max() == 1:
+            rows["connected"] = "never more than one host at a time"
+        elif connected := network.over_time(network.partitions == 1):
             rows["connected"] = f"{100 * connected.mean:.1f} % of the time"
     else:
         rows["contacts"] = "give --range to see contacts, degree and partitions"
@@ -106,9 +114,26 @@ def remarks(movement: Movement) -> list[str]:
     return [with_flags(line) for line in lines]
 
 
-def scenario(movement: Movement, keys: Mapping[str, object]) -> list[str]:
-    """A [mobility] table with `keys`, and a commented-out line for each choice that is still open."""
+def outliers(legs: Legs | None, network: Network | None) -> list[str]:
+    """Notes on values that distort the statistics."""
+    lines = []
+    if legs and (speeds := legs.speeds()) and speeds.maximum > max(FAST, SPIKE * speeds.p90):
+        lines.append(
+            f"note: the top speed is {_number(speeds.maximum)} m/s, but the 90th percentile is {_number(speeds.p90)} "
+            "m/s; if such moves are position errors, set --max-speed and --teleports"
+        )
+    if legs and network and (brief := (network.durations()[network.complete()] < BRIEF).sum()):
+        lines.append(
+            f"note: the statistics include contacts shorter than {1000 * BRIEF:g} ms ({brief:,} of "
+            f"{len(network.contacts):,}); if paths are exactly one range apart, as on a grid, change --range slightly"
+        )
+    return lines
+
+
+def scenario(movement: Movement, keys: Mapping[str, object], radius: float | None) -> list[str]:
+    """A scenario with `keys` in [mobility], and a commented-out line for each choice that is still open."""
     from mobility.options import flags
+    from mobility.statistics import period
 
     choices = {one.name: [f'"{choice}"' for choice in one.choices or ()] for one in flags()}
     lines = [f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in keys.items()]
@@ -116,4 +141,7 @@ def scenario(movement: Movement, keys: Mapping[str, object]) -> list[str]:
         first, *others = choices[option] or ["..."]
         lines.append(f"# {option} = {first}" + (f"  # or {', '.join(others)}" if others else ""))
     todo = ", choose a value for each commented line" if movement.trouble else ""
-    return [f"To use the trace in a scenario{todo}:", "", "[mobility]", *lines]
+    start, end = period(movement)
+    run = ["[run]", f"duration = {int(end - start) or end - start}", ""]
+    radio = ["[radio]", f"range = {radius:.12g}", ""] if radius else []
+    return [f"To use the trace in a scenario{todo}:", "", *run, *radio, "[mobility]", *lines]

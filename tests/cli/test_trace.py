@@ -48,6 +48,7 @@ def test_inspect_prints_what_the_page_shows():
 def test_inspect_names_the_flag_for_each_trouble(trace):
     done = trace("inspect", "late.csv", "--range", 10)
     assert done.returncode == 0 and "cover 40 s from 1700000000 s" in done.stdout
+    assert "duration   40 s, ending at 1700000040 s" in done.stdout
     assert re.findall(r"(?m)^trouble: .*; use (\S+)", done.stdout) == ["--absent", "--time-zero"]
     answered = trace("inspect", "late.csv", "--range", 10, *ANSWERS).stdout
     assert "trouble" not in answered and row(answered, "partitions") == ["1.25", "1", "1", "1", "2", "2"]
@@ -60,11 +61,12 @@ def test_a_host_that_vanishes_has_not_stopped(trace, tmp_path):
 
 
 def test_the_printed_table_works_in_a_scenario_once_its_choices_are_made(trace, tmp_path):
-    printed = trace("inspect", "late.csv", "--origin", -33.9, 18.4).stdout
-    table = printed[printed.index("[mobility]\n") :]
+    printed = trace("inspect", "late.csv", "--origin", -33.9, 18.4, "--range", 12.5).stdout
+    table = printed[printed.index("[run]\n") :]
+    assert "duration = 40\n" in table and tomllib.loads(table)["radio"] == {"range": 12.5}
     assert "latitude -33.9, longitude 18.4" in printed and tomllib.loads(table)["mobility"]["origin"] == [-33.9, 18.4]
     for text, code in ((table, 2), (table.replace("\n# ", "\n"), 0)):
-        (tmp_path / "x.toml").write_text(f"[run]\nduration = 40\n{text}")
+        (tmp_path / "x.toml").write_text(text)
         done = here("check", "x.toml", cwd=tmp_path)
         assert done.returncode == code, done.stderr
 
@@ -156,3 +158,26 @@ def test_the_figures_show_the_statistics(trace, tmp_path):
     assert traceplot.durations(network).axes[0].lines[0].get_xydata().tolist() == [[0, 0], [10, 100]]
     bob = traceplot.paths(statistics.legs(movement, 0.0, 40.0)).axes[0].lines[2]
     assert bob.get_xydata()[:2].tolist() == [[-20, 0], [20, 0]]
+
+
+def test_advice_names_the_flag(trace, tmp_path):
+    (tmp_path / "x.gpx").write_text(
+        '<gpx><trk><trkseg><trkpt lat="1" lon="2"/><trkpt lat="1" lon="3"/></trkseg></trk></gpx>'
+    )
+    assert "or give --step, the seconds" in trace("inspect", "x.gpx").stderr
+    assert tracetext.with_flags("use step for it, or use max_gap = 5") == "use --step for it, or use --max-gap 5"
+
+
+@pytest.mark.parametrize("error", [0, 200])
+def test_a_lone_walker_is_not_called_connected_and_a_speed_spike_is_noted(trace, tmp_path, error):
+    (tmp_path / "x.csv").write_text("time,node,x,y\n" + "".join(f"{t},a,{t},{error * (t == 9)}\n" for t in range(60)))
+    printed = trace("inspect", "x.csv", "--range", 10).stdout
+    assert "connected  never more than one host" in printed
+    assert ("note: the top speed" in printed) == bool(error)
+
+
+@pytest.mark.parametrize("radius", [100, 101])
+def test_contacts_that_only_touch_the_range_are_noted(trace, tmp_path, radius):
+    (tmp_path / "x.movements").write_text("0 0 0 40 40 0\n0 40 100 40 0 100\n")
+    printed = trace("inspect", "x.movements", "--range", radius).stdout
+    assert ("shorter than 1 ms (1 of 1)" in printed) == (radius == 100)
