@@ -158,3 +158,8 @@ class TestInNamespaces:
         assert runs.manifest(tmp_path / "run")["outcome"] == "complete", done.stderr
         heard = {(record["node"], record["neighbor"]) for record in runs.of_kind(tmp_path / "run", "neighbor_up")}
         assert heard == links(tmp_path / "run") == AROUND
+
+
+def test_the_worked_example_delivers_around_the_house(example):
+    numbers = Measure().measured(topologies.load(example))["numbers"]
+    assert numbers["ratio"] == 1 and numbers["hops_mean"] > 1
