@@ -284,7 +284,8 @@ def hops(counts: pd.DataFrame) -> Chart:
     def draw(axes: Axes) -> None:
         axes.bar(counts["hops"].to_numpy(float), counts["expected"].to_numpy(float), color=MAIN, width=0.8)
         axes.set(xlabel="hops", ylabel="deliveries")
-        axes.xaxis.set_major_locator(matplotlib.ticker.MaxNLocator(integer=True))
+        for axis in (axes.xaxis, axes.yaxis):
+            axis.set_major_locator(matplotlib.ticker.MaxNLocator("auto", integer=True, min_n_ticks=1))
         axes.grid(axis="x", visible=False)
 
     return _chart(
