@@ -55,8 +55,7 @@ class Sent(NamedTuple):
     deliveries: float  # at other hosts than the publisher's, of the whole run
     messages: float
     bytes: float
-    hosts: int  # that left records
-    seconds: float  # in which they sent it
+    host_seconds: float = math.nan  # how long the hosts that left records were up, added together
 
 
 class Families(NamedTuple):

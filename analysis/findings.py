@@ -445,6 +445,13 @@ def _class(parts: Breakdown, name: str) -> dict[str, Any]:
     return rows.iloc[0].to_dict() if len(rows) else empty
 
 
+def _host_seconds(whole: Findings) -> float:
+    """The uptime of the hosts that left records. Without a start record, a host's traffic is spread over the run."""
+    recorded = whole.lives[~whole.lives["node"].isin(whole.run.silent)]
+    unknown = set(whole.ingest.nodes) - set(recorded["node"])
+    return overhead.uptime(recorded, 0.0, whole.run.ended) + len(unknown) * whole.run.ended
+
+
 def _facts(whole: Findings) -> list[object]:
     """The groups that metrics are computed from; what this run cannot give is left out."""
     run, known, counted = whole.run, whole.run.radio_known, _class(whole.parts, "counted")
@@ -461,7 +468,7 @@ def _facts(whole: Findings) -> list[object]:
         ),
         Lost({str(reason): int(pairs) for reason, pairs in reasons.items()}),
         Breaches(**{violation.name: violation.deliveries for violation in whole.violations}),
-        Sent(whole.deliveries["remote"], messages, octets, len(run.hosts) - len(run.silent), run.ended),
+        Sent(whole.deliveries["remote"], messages, octets, _host_seconds(whole)),
         Cost(
             overhead.cost(whole.sent, run.treeless),
             sum(whole.links.lost.values()),

@@ -220,7 +220,7 @@ METRICS: list[Metric] = [
            of(Cost, lambda f: share(f.misrouted, f.event_messages)),
            "event messages over tree links that led to no delivery", shown="known"),
     Metric("bytes_per_host_second", "Overhead", "bytes sent per host", "rate", LOWER,
-           of(Sent, lambda f: share(f.bytes, f.hosts * f.seconds)), "bytes sent per host per second",
+           of(Sent, lambda f: share(f.bytes, f.host_seconds)), "bytes sent per host per second of uptime",
            plain=True),
     Metric("duplicates", "Overhead", "duplicates on arrival", "count", LOWER,
            of(Cost, lambda f: f.duplicates), "events that arrived again and were discarded"),

@@ -19,6 +19,11 @@ def families() -> dict[str, str]:
     return {name: message.family for name, message in messages().items()}
 
 
+def uptime(lives: pd.DataFrame, start: float, end: float) -> float:
+    """The total length (s) of `lives` (`up`, `down`) between `start` and `end`."""
+    return float((lives["down"].clip(start, end) - lives["up"].clip(start, end)).sum())
+
+
 def by_type(sums: dict[str, pd.DataFrame]) -> pd.DataFrame:
     """`type`, `family`, `messages`, `bytes`, `filters` sent in the whole run, most bytes first. `sums`: Ingest.sums."""
     found = _added(sums["sent"], "type", {"messages": "int64", "bytes": "int64", "filters": float})

@@ -157,9 +157,7 @@ def _sent(whole: Findings) -> dict[str, list[dict[str, Any]]]:
     def rows(frame: pd.DataFrame, name: str) -> list[dict[str, Any]]:
         return [
             {
-                **numbers(
-                    Sent(whole.deliveries["remote"], int(r["messages"]), int(r["bytes"]), len(whole.run.hosts), span)
-                ),
+                **numbers(Sent(whole.deliveries["remote"], int(r["messages"]), int(r["bytes"]))),
                 "name": r[name],
                 "family": r.get("family", ""),
                 "bytes_per_second": share(r["bytes"], span),

@@ -30,10 +30,15 @@ def hosts(run: Run) -> str:
     return f"{len(run.hosts)} host{'' if len(run.hosts) == 1 else 's'}"
 
 
+def _trace(run: Run) -> str:
+    """The name of the user's trace file. The run's scenario names only the copy."""
+    return str(run.manifest.get("trace") or _table(run, "mobility")["trace"])
+
+
 def headline(run: Run) -> str:
     """Hosts, world, seed, movement and radio on one line."""
     mobility, radio = _table(run, "mobility"), _table(run, "radio")
-    moves = f"trace {mobility['trace']}" if mobility.get("trace") else str(mobility.get("model", ""))
+    moves = f"trace {_trace(run)}" if mobility.get("trace") else str(mobility.get("model", ""))
     if moves and run.area:
         moves += f" in {run.area[0]:,g} × {run.area[1]:,g} m"
     reach = f"radio {radio.get('model', 'unit_disk')}" if radio else ""
@@ -51,7 +56,7 @@ def facts(run: Run) -> list[tuple[str, str]]:
     commit = str(manifest.get("commit") or "")
     version = str(manifest.get("roamcast") or "not known") + (f", commit {commit}" if commit else "")
     made = (
-        f"the trace {mobility['trace']}"
+        f"the trace {_trace(run)}"
         if mobility.get("trace")
         else f"the model {mobility.get('model', '')}{' by the seed' if moves_by_seed(run) else ''}"
     )

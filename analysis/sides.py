@@ -423,10 +423,7 @@ def families_sent(run: Run, deliveries: float) -> Families:
         for row in by_type.to_pylist():
             messages, size = sent[family := known.get(row["type"], "other")]
             sent[family] = (messages + row["messages_sum"], size + row["bytes_sum"])
-    hosts = len(run.hosts) - len(run.silent)
-    return Families(
-        {family: Sent(deliveries, messages, size, hosts, run.ended) for family, (messages, size) in sent.items()}
-    )
+    return Families({family: Sent(deliveries, messages, size) for family, (messages, size) in sent.items()})
 
 
 def _labels(left: dict[str, object], right: dict[str, object]) -> tuple[str, str]:

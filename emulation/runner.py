@@ -30,7 +30,7 @@ from node.config import NodeConfig
 from node.schema import config
 from topologies import Scenario
 from topologies.churn import churn
-from topologies.motion import CONTACTS, MOVEMENTS, Outside
+from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
 from topologies.obstacles import FOOTPRINTS
 
 LOG = "publications.csv"  # in a run directory: the log that is replayed
@@ -109,6 +109,8 @@ def run(
 def _about(scenario: Scenario, movement: mobility.Movement) -> dict[str, object]:
     """The manifest's entries about the movement, if they apply."""
     found: dict[str, object] = {}
+    if isinstance(scenario.mobility, Trace):
+        found["trace"] = Path(scenario.mobility.trace).name
     if movement.origin is not None:
         found["origin"] = movement.origin._asdict()
     if never_up := churn(scenario.faults, movement).never_up():

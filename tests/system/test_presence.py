@@ -13,6 +13,7 @@ import topologies
 from analysis import run as analysed
 from analysis.findings import findings
 from analysis.local import Local
+from analysis.setting import headline
 from analysis.tally import Tally
 from emulation import runner
 from emulation.worlds.sim.observe import observe
@@ -46,6 +47,8 @@ def test_events_are_expected_only_at_hosts_that_are_present(tmp_path, roam):
     observe(scenario, tally.record)
     for numbers in (found.numbers, tally.numbers()):  # published at 15-28 and 45-58 s for host 1, at 5-23 s for host 2
         assert numbers["expected"] == numbers["delivered"] == 13 + 13 + 18 and numbers["bound"] == 1
+        assert numbers["bytes"] / numbers["bytes_per_host_second"] == pytest.approx(60 + 40 + 25)
+    assert "· trace t.movements ·" in headline(found.run)
     assert not [note for note in found.notes if "record" in note]
 
 

@@ -229,3 +229,9 @@ def test_times_that_could_be_those_of_the_trace_are_said(tmp_path, start, at, to
         if told
         else []
     )
+
+
+def test_a_host_that_never_appears_is_not_also_called_out_of_range(tmp_path):
+    text = "time,node,x,y\n0,0,0,0\n50,0,50,0\n0,1,900,0\n50,1,950,0\n40,2,0,0\n50,2,9,0\n"
+    notes = "\n".join(_told(tmp_path, "x.csv", text, 'absent = "down"'))
+    assert "host 2 is absent during the whole run" in notes and "hosts 0, 1 are out of range" in notes

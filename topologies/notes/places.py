@@ -142,7 +142,10 @@ def _alone(scenario: Scenario, movement: Movement) -> Iterator[str]:
             f"of whom ({said}); not "
             "checked"
         )
-    elif len(alone := np.flatnonzero(~met)):
+        return
+    if isinstance(scenario.mobility, Trace):  # hosts that never appear have their own note
+        met = met | [_never_there(way, 0.0, movement.duration) for way in movement.trajectories]
+    if len(alone := np.flatnonzero(~met)):
         yield (
             f"{key}: {named(scenario, alone.tolist())} {'is' if len(alone) == 1 else 'are'} out of range "
             f"of everybody throughout the run ({said})"

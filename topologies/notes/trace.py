@@ -182,8 +182,8 @@ def _ways(moved: Movement) -> Iterator[str]:
     absent = [name for name, t in zip(moved.names, moved.trajectories) if not t.always_present]
     if absent:
         yield (
-            f"{len(absent)} of {len(moved)} hosts {'is' if len(absent) == 1 else 'are'} absent at times: an absent "
-            "host is down, so it publishes nothing and no event is expected there, but rates per host count it"
+            f"{len(absent)} of {len(moved)} hosts {'is' if len(absent) == 1 else 'are'} absent at times in this run: "
+            "an absent host is down, so it publishes nothing and no event is expected there"
         )
     if moved.links is not None:
         yield "it has contacts instead of positions, so radio.range is not used and the report has no map"
