@@ -113,6 +113,8 @@ def _idle(movement: Movement) -> list[Loss]:
 
 
 def _absences(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+    if holds.commented_3d and movement.dimensions == 3 and not all(way.always_present for way in movement.trajectories):
+        losses.append(Loss("absences", "absences in 3D are written as comments, which only Roamcast understands"))
     if holds.absences == "any":
         return movement
     ways, changed = list(movement.trajectories), 0

@@ -23,7 +23,10 @@ class Options(BaseModel):
     model_config = ConfigDict(strict=True, frozen=True, extra="forbid", allow_inf_nan=False, defer_build=True)
 
     dimensions: int | None = Field(
-        None, ge=2, le=3, description="dimensions of a BonnMotion file that could be `t x y` or `t x y z`"
+        None,
+        ge=2,
+        le=3,
+        description="2 drops heights and 3 keeps them; also how to read a BonnMotion file that could be either",
     )
     zero_speed: Literal["stop", "jump"] = Field(
         "stop", description="an ns-2 `setdest` of speed 0 stops the node (ns-2) or moves it there at once (CORE)"

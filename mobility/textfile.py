@@ -111,8 +111,7 @@ class _Bounded(io.RawIOBase):
             raise TraceError(
                 self._path,
                 None,
-                f"unpacks to more than {self._ratio} times its size, unlike any trace; "
-                "if it is a trace, unpack it first",
+                f"unpacks to more than {self._ratio} times its size; if you trust it, unpack it first",
             )
         return count
 
@@ -137,7 +136,7 @@ def read_blocks(path: Path, doubts: list[str] | None, size: int, errors: str = "
         try:
             yield from _blocks(path, stream, doubts, size, errors)
         except UnicodeDecodeError:
-            raise NotUnderstood(path, None, "not a UTF-8 text file; give a trace, saved as UTF-8") from None
+            raise NotUnderstood(path, None, "not a UTF-8 text file; save it as UTF-8, or give another file") from None
 
 
 @contextmanager
@@ -145,7 +144,7 @@ def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
     """The unpacked bytes of a file, within the bounds above. Opening and reading raise TraceError."""
     try:
         if path.exists() and not path.is_file() and not path.is_dir():  # a pipe would wait, a device never end
-            raise TraceError(path, None, "not a file; give a trace file")
+            raise TraceError(path, None, "not a file; give a regular file")
         try:
             file = path.open("rb")
         except ValueError:  # a zero byte in the name
@@ -155,7 +154,7 @@ def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
     except FileNotFoundError:
         raise TraceError(path, None, "no such file; check the name") from None
     except OSError as error:
-        raise TraceError(path, None, f"cannot be read: {error.strerror}; give a trace file") from None
+        raise TraceError(path, None, f"cannot be read: {error.strerror}; give a readable file") from None
 
 
 def _unpacked(path: Path, file: io.BufferedReader) -> _Bounded:
@@ -189,7 +188,7 @@ def _blocks(
             number += 1
             if len(line) + (number != unended) > MOST_LINE:
                 found = f"found a line of more than {MOST_LINE >> 20} MiB"
-                raise TraceError(path, number, f"{found}; give a trace, whose lines are shorter")
+                raise TraceError(path, number, f"{found}; give a file with shorter lines")
             if doubts is not None and number == unended:
                 doubts.append(
                     f"the last line ({number}) has no line end, so the file may be truncated and its last number "

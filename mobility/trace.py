@@ -16,6 +16,7 @@ from mobility.geo import Origin
 from mobility.movement import Movement
 from mobility.options import Options
 from mobility.textfile import NotUnderstood, TraceError, write_files
+from mobility.trajectory import Trajectory
 
 STEP = 1.0  # s between written samples, by default
 
@@ -42,9 +43,28 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     if skipped:
         note = f"files that are not {chosen.name} are skipped ({len(skipped)}, the first: {quoted(skipped[0].name)})"
         movement = movement.replace(notes=(*movement.notes, note))
+    movement = _heights(movement, path, checked.dimensions)
     if checked.origin:
         movement = movement.replace(origin=Origin(*checked.origin))
     return trouble.resolve(movement, chosen, source)
+
+
+def _heights(movement: Movement, path: Path, dimensions: int | None) -> Movement:
+    """Apply `dimensions`. Without it, a trace in degrees keeps its heights with a note, because they may be noise."""
+    ways = movement.trajectories
+    if movement.dimensions == 2:
+        if dimensions == 3:
+            raise TraceError(path, None, "found dimensions = 3 for a trace without heights; leave it out")
+        return movement
+    if dimensions == 3 or dimensions is None and movement.origin is None:
+        return movement
+    low, high = min(way.points[:, 2].min() for way in ways), max(way.points[:, 2].max() for way in ways)
+    found = f"heights from {low:g} to {high:g} m"
+    if dimensions == 2:
+        flat = [Trajectory(way.times, way.points[:, :2], way.lives) for way in ways]
+        return movement.replace(trajectories=flat, notes=(*movement.notes, f"{found} are dropped (dimensions = 2)"))
+    note = f"{found} count toward distances; if they are GPS noise, drop them with dimensions = 2"
+    return movement.replace(notes=(*movement.notes, note)) if low < high else movement
 
 
 def write(

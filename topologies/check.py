@@ -167,20 +167,14 @@ def _outside(scenario: Scenario, motion: Outside) -> Iterator[Finding]:
                 nearest(motion.name, known) if known else "install its package, or name its file in ROAMCAST_MOBILITY",
             )
         else:
-            moved = scenario.movement()
-            if moved.dimensions == 3 and not all(way.always_present for way in moved.trajectories):
-                yield (
-                    "mobility.name",
-                    "absent hosts in 3D, which a run directory cannot store",
-                    "use places in 2D, or hosts that stay",
-                )
+            scenario.movement()
     except (outside.OutsideError, mobility.TraceError) as error:
         found, _, cure = str(error).rpartition("; ")
         yield "mobility.name", found or str(error), cure
 
 
 def _trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
-    motion, names, needed = scenario.mobility, scenario.names, scenario.run.duration
+    motion, names = scenario.mobility, scenario.names
     assert isinstance(motion, Trace)
     if len(names) > len(trace):
         key = "hosts.names" if scenario.hosts.names else "hosts.count"
@@ -200,15 +194,6 @@ def _trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
                 found = f'"{name}" for the trace\'s host "{own}", but the trace has another host "{name}"'
                 yield "hosts.names", found, "leave hosts.names out to use the trace's names, or give others"
                 break
-    if trace.dimensions == 3 and not all(
-        way.always_present or way.window(motion.start, needed).always_present
-        for way in trace.trajectories[: len(names)]
-    ):
-        yield (
-            "mobility.trace",
-            "absent hosts in 3D, which a run directory cannot store",
-            "use places in 2D, or hosts that stay",
-        )
     yield from _span(scenario, trace, motion.start)
 
 

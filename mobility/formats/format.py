@@ -84,6 +84,7 @@ class Holds:
     idle: bool = True  # the time before the first host comes and after the last one leaves
     heights: bool = False
     absences: Literal["none", "ends", "any"] = "none"  # ends: a host may come late and leave early, but not return
+    commented_3d: bool = False  # absences in 3D are written as comments
     jumps: bool = False  # two positions at one time
     duration: bool = True
     host_list: bool = True  # otherwise hosts appear only in their contacts
@@ -113,5 +114,5 @@ class Format:
 
     def takes(self, option: str) -> bool:
         """Whether a reader option applies to this format."""
-        of_positions = () if self.holds.motion == "contacts" else ("origin", "teleports", "max_speed")
+        of_positions = () if self.holds.motion == "contacts" else ("dimensions", "origin", "teleports", "max_speed")
         return option in ("time_zero", *of_positions, *self.options)

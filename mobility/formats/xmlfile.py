@@ -98,7 +98,9 @@ class _Parser:
         if self._fed - self._done > MOST_TAG:
             raise self._error(f"found a tag or comment of more than {MOST_TAG >> 10} KiB; shorten it")
         if len(self._names) > MOST_NAMES:
-            raise self._error(f"found more than {MOST_NAMES} different tags and attributes; give a trace")
+            raise self._error(
+                f"found more than {MOST_NAMES} different tags and attributes; check that it is the right file"
+            )
         return self._events
 
     def _error(self, problem: str) -> TraceError:
@@ -109,7 +111,7 @@ class _Parser:
 
     def _start(self, tag: str, attributes: dict[str, str]) -> None:
         if len(self._open) == MOST_DEPTH:
-            raise self._error(f"found elements nested more than {MOST_DEPTH} deep; give a trace")
+            raise self._error(f"found elements nested more than {MOST_DEPTH} deep; check that it is the right file")
         parent = self._open[-1] if self._open else None
         element = Element(self._path, self._expat.CurrentLineNumber, tag.rpartition(":")[2], attributes, parent)
         self._open.append(element)

@@ -134,6 +134,16 @@ def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
         assert np.nanmax(np.linalg.norm(wanted - found, axis=1)) <= sum(lost.values()) + 1e-6
 
 
+@pytest.mark.parametrize("name", [name for name in WRITTEN if FORMATS[name].holds.heights])
+def test_heights_can_be_dropped_and_get_a_note_in_a_trace_in_degrees(tmp_path, name):
+    path, options, _ = _write(name, MOVEMENTS["heights"], tmp_path)
+    default, flat, high = (mobility.read(path, **options, dimensions=count) for count in (None, 2, 3))
+    assert _content(default) == _content(high) and high.dimensions == 3
+    assert (flat.positions(3.3) == high.positions(3.3)[:, :2]).all() and "are dropped" in str(flat.notes)
+    assert ("count toward distances" in str(default.notes)) == (FORMATS[name].holds.degrees == "always")
+    assert "count toward distances" not in str(flat.notes + high.notes)
+
+
 def test_a_neutral_name_is_recognized_or_asked_about(example, tmp_path):
     name, path = example.options["format"], tmp_path / "trace"
     path.write_bytes(example.data)
@@ -207,7 +217,7 @@ def test_fuzzed_files_give_a_movement_or_a_sentence(example, edits):
 def test_options_of_other_formats_are_refused(example):
     name = example.options["format"]
     assert set(FORMATS[name].options) <= set(mobility.Options.model_fields)
-    option, value = ("zero_speed", "jump") if FORMATS[name].takes("dimensions") else ("dimensions", 3)
+    option, value = ("no_fix", "use") if FORMATS[name].takes("zero_speed") else ("zero_speed", "jump")
     with pytest.raises(TraceError, match=f"found {option} for a trace in {name}; leave it out"):
         mobility.read(example.path, name, **{option: value})
 

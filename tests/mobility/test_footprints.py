@@ -211,6 +211,12 @@ def test_bad_files_are_refused(tmp_path, message):
         read(tmp_path, BAD[message])
 
 
+def test_a_map_is_not_called_a_trace(tmp_path):
+    with pytest.raises(TraceError, match="nested more than") as caught:
+        read(tmp_path, "<osm>" + "<a>" * 1000)
+    assert "trace" not in caught.value.problem
+
+
 @settings(max_examples=200, deadline=None)
 @given(st.sampled_from([collection(feature(wall_loss=1), feature("MultiLineString")), osm(*BLOCK)]), st.data())
 def test_damaged_files_are_read_or_refused(tmp_path_factory, text, data):

@@ -53,7 +53,7 @@ def test_bonnmotion_reads_back_bit_by_bit(tmp_path_factory, movement, name):
 
 
 @settings(max_examples=80, deadline=None)
-@given(movements(dimensions=2))
+@given(movements())
 def test_bonnmotion_keeps_who_is_there(tmp_path_factory, movement):
     path = tmp_path_factory.mktemp("da") / "x.movements"
     mobility.write(movement, path)
@@ -87,8 +87,8 @@ def test_absences_that_a_format_cannot_hold(tmp_path):
     [loss] = mobility.write(mobility.Movement(["1"], [here], 9.0), tmp_path / "x.scen")
     assert "absences of 1 of 1 hosts are lost" in str(loss)
     high = mobility.Trajectory(np.zeros(1), np.zeros((1, 3)), [(0.0, 5.0)])
-    with pytest.raises(TraceError, match="absent hosts in 3D"):
-        mobility.write(mobility.Movement(["0"], [high], 9.0), tmp_path / "x.movements")
+    [loss] = mobility.write(mobility.Movement(["0"], [high], 9.0), tmp_path / "x.movements")
+    assert "only Roamcast understands" in str(loss) and not mobility.read(tmp_path / "x.movements").trouble
 
 
 # ---- dialects of ns-2 ------------------------------------------------------------------------------------

@@ -33,7 +33,12 @@ def test_the_params_tell(tmp_path, line):
     ("text", "params", "options", "problem"),
     [
         ("#3D\n" + EITHER, "J=2D", {}, "found #3D and J=2D in x.params"),
-        ("#3D\n" + EITHER, "", {"dimensions": 2}, "found #3D and dimensions = 2"),
+        ("#2D\n" + EITHER, "", {"dimensions": 3}, "found #2D and dimensions = 3"),
+        ("#roamcast-present 1\n0 1 2\n", "", {}, ":1: found unpaired or decreasing times"),
+        ("#roamcast-present 2 1\n0 1 2\n", "", {}, ":1: found unpaired or decreasing times"),
+        ("#roamcast-present 1 nan\n0 1 2\n", "", {}, ':1: found "nan"'),
+        ("#roamcast-present inf inf\n0 1 2\n", "", {}, ':1: found "inf"'),
+        ("0 1 2\n#roamcast-present 1 2\n", "", {}, ":2: found #roamcast-present without waypoints"),
         (EITHER, "J=3", {}, "x.params: found J=3; expected 2D or 3D"),
         ("0 1 2\n", "nn=5", {}, "1 nodes, but nn=5 in x.params"),
         ("0 1 2\n", "nn = 0x1", {}, "x.params: found nn=0x1; expected the number of nodes"),

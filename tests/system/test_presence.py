@@ -10,6 +10,7 @@ import pytest
 
 import mobility
 import topologies
+from analysis import playback
 from analysis import run as analysed
 from analysis.findings import findings
 from analysis.local import Local
@@ -66,6 +67,23 @@ def test_faults_combine_with_absence_and_the_run_can_be_repeated(tmp_path):
     assert times(path, 1, "host_up", "host_down") == [10, 20, 40]
     assert min(t for t in times(path, 0, "neighbor_down") if t >= 25) > 25.1  # host 2 left without a goodbye
     assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
+
+
+@pytest.mark.parametrize(("dimensions", "meet"), [(3, False), (2, True)])
+def test_gps_tracks_with_elevations_come_and_go_in_the_run_its_repetition_and_its_map(tmp_path, dimensions, meet):
+    point = '<trkpt lat="50.000{0:02}" lon="7"><ele>{1}</ele><time>2024-01-01T00:00:{0:02}Z</time></trkpt>'
+    tracks = "".join(
+        f"<trk><trkseg>{point.format(begin, height)}{point.format(end, height + 1)}</trkseg></trk>"
+        for begin, end, height in ((0, 50, 10), (5, 15, 900), (40, 50, 10))
+    )
+    (tmp_path / "walk.gpx").write_text(f"<gpx>{tracks}</gpx>\n")
+    trace = {"trace": "walk.gpx", "time_zero": "first", "absent": "down", "dimensions": dimensions}
+    scenario = topologies.build({"run": {"duration": 30, "capture": False}, "mobility": trace}, tmp_path / "s.toml")
+    path = runner.run(scenario, tmp_path / "run")
+    assert times(path, 1, "host_up", "host_down") == pytest.approx([5, 15])
+    assert bool(times(path, 0, "neighbor_up")) == meet
+    assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
+    assert playback._ways(findings(Local(), analysed.read(path)))[1:] == ([None, [[500, 1500]], []], "")
 
 
 class TestInNamespaces:

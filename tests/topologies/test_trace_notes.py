@@ -128,7 +128,7 @@ def test_names_that_hosts_cannot_have_are_said(tmp_path):
     ("name", "text", "rest", "found"),
     [
         ("x.movements", "0 1 1 60 9 9\n", 'zero_speed = "jump"', "mobility.zero_speed"),
-        ("x.tcl", FIRST, "dimensions = 3", "mobility.dimensions"),
+        ("x.tcl", FIRST, "dimensions = 3", "dimensions = 3 for a trace without heights"),
         ("x.movements", "0 1 1 60 9 9\n", "dimensions = 4", "mobility.dimensions"),
         ("x.movements", "0 1 2 3 10 4 5 6 20 21 8 9\n", "", "dimensions = 2 or 3"),
         ("x.dat", "LINESTRING (0 0, 1 1)\n", "", "x.dat: looks like WKT"),
@@ -189,12 +189,11 @@ def test_who_is_never_heard_is_found_among_many_or_said_not_to_be_looked_for(tmp
     )
 
 
-def test_what_a_run_could_not_keep_is_refused_before_it_begins(tmp_path):
-    """The copy of a movement in a run directory says heights or absence, not both."""
+def test_heights_and_absences_are_accepted_together(tmp_path):
     high = FIRST + "$node_(0) set Z_ 3\n" + '$ns_ at 1 "$node_(0) setdest 50 50 1"\n'
     switches = '$ns_ at {} "$g(0) start"\n'
-    with pytest.raises(topologies.ScenarioError, match="mobility.trace: found absent hosts in 3D"):
-        _scenario(tmp_path, "x.tcl", high + switches.format(9))
+    movement = _scenario(tmp_path, "x.tcl", high + switches.format(9)).movement()
+    assert not movement.present(8.9)[0] and movement.positions(9)[0, 2] == 3
     for text, rest in (
         (high + switches.format(0), ""),
         (high.replace("Z_ 3", "Z_ 0") + switches.format(9), ""),

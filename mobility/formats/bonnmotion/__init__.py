@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from mobility.formats.bonnmotion import movements
+from mobility.formats.bonnmotion import movements, writing
 from mobility.formats.format import Format, Head, Holds, Match
 from mobility.textfile import companion
 
@@ -32,9 +32,9 @@ FORMAT = Format(
     endings=(".movements",),
     recognize=_recognize,
     read=lambda source: movements.read(source.path, source.options),
-    write=movements.write,
-    holds=Holds(heights=True, absences="any", jumps=True),
-    options=("dimensions", "absent"),
+    write=writing.write,
+    holds=Holds(heights=True, absences="any", commented_3d=True, jumps=True),
+    options=("absent",),
     asks_absent=True,
     side_files=lambda path: [companion(path, ".params", ".movements")],
 )

@@ -2,7 +2,8 @@
 
 The .params file next to it has the trace's duration and number of nodes. A 3D file says so in a line "#3D" or
 by J=3D in its .params. The DisasterArea model writes another dialect, one number per line: `t x y status`, with
-a new node wherever t decreases; status 2 = leaves, 1 = is back, 0 = no change.
+a new node wherever t decreases; status 2 = leaves, 1 = is back, 0 = no change. That dialect has no
+heights, so our own comment PRESENT can state when the next node exists.
 
 Any table of numbers could be such a file. So an ambiguous file is refused until the scenario says which
 reading is right, and a file that looks like another format is refused unless .params give the right number of
@@ -23,7 +24,6 @@ import numpy as np
 from mobility.formats import lookalikes, marks
 from mobility.formats.area import outside
 from mobility.formats.bonnmotion import comments, doubts
-from mobility.formats.format import Files, Target
 from mobility.formats.values import is_number
 from mobility.movement import Movement
 from mobility.options import Options
@@ -32,13 +32,13 @@ from mobility.textfile import (
     MOST_NODES,
     NotUnderstood,
     TraceError,
-    base_name,
     companion,
     read_lines,
 )
 from mobility.trajectory import Trajectory
 
 LEAVES, RETURNS = 2.0, 1.0
+PRESENT = "#roamcast-present"
 _NOTHING = np.empty(0)
 _AT_ONCE = 1 << 20  # characters of a line that are split at once; more would take memory with their words
 _DIMENSIONS = re.compile(r"\s*#\s*([23])\s*D\b", re.IGNORECASE)
@@ -66,6 +66,7 @@ class _Lines:
     # how many numbers stood alone before a line that may part nodes -> its line
     breaks: dict[int, int] = field(default_factory=dict)
     blank: list[int] = field(default_factory=list)  # lines without a word between those of nodes
+    lives: dict[int, np.ndarray] = field(default_factory=dict)  # by the line of their PRESENT comment
 
 
 @dataclass(frozen=True, slots=True)
@@ -257,6 +258,11 @@ def _take(path: Path) -> _Lines:
             blank.append(number)
             lines.breaks[len(lines.singles)] = number
             continue
+        if line.lstrip().startswith(PRESENT):
+            if len(lines.lives) == MOST_NODES:
+                raise TraceError(path, number, f"found more than {MOST_NODES} nodes; give at most that many")
+            lines.lives[number] = _presence(path, number, line.lstrip().removeprefix(PRESENT))
+            continue
         if line.lstrip().startswith("#"):
             _take_comment(lines, number, line)
             continue
@@ -280,7 +286,20 @@ def _take(path: Path) -> _Lines:
         blank.clear()
         lines.rows.append(values)
         lines.numbers.append(number)
+    if stray := lines.lives.keys() - {number - 1 for number in lines.numbers}:
+        raise TraceError(path, min(stray), f"found {PRESENT} without waypoints in the next line; move or remove it")
     return lines
+
+
+def _presence(path: Path, number: int, text: str) -> np.ndarray:
+    """The times of a PRESENT comment. Only the first and the last may be infinite."""
+    before = [-math.inf] if text.startswith(" -inf ") else []
+    after = [math.inf] if (text := text.rstrip()).endswith(" inf") else []
+    finite = _floats(path, number, text.removesuffix(" inf").removeprefix(" -inf" if before else ""))
+    times = np.concatenate((before, finite, after))
+    if len(times) % 2 or (times[1:] < times[:-1]).any():
+        raise TraceError(path, number, f"found unpaired or decreasing times after {PRESENT}; expected `from until ...`")
+    return times
 
 
 def _take_comment(lines: _Lines, number: int, line: str) -> None:
@@ -311,7 +330,7 @@ def _told_dimensions(path: Path, lines: _Lines, parameters: _Parameters, option:
     said = [(f"#{found}D", found) for found in sorted(lines.dimensions)]
     if parameters.dimensions:
         said.append((f"J={parameters.dimensions}D in {parameters.path.name}", parameters.dimensions))
-    if option:
+    if option == 3 or option and not said:  # a file that says 3D is read so, and its heights are dropped later
         said.append((f"dimensions = {option} in the scenario", option))
     for what, found in said[1:]:
         if found != said[0][1]:
@@ -350,7 +369,8 @@ def _refuse_tables(path: Path, lines: _Lines, parameters: _Parameters) -> None:
 def _nodes(path: Path, lines: _Lines, width: int) -> list[Trajectory]:
     trajectories = []
     for k, number in enumerate(lines.numbers):
-        trajectories.append(_node(path, number, lines.rows[k], width))
+        way, lives = _node(path, number, lines.rows[k], width), lines.lives.get(number - 1)
+        trajectories.append(way if lives is None else Trajectory(way.times, way.points, lives))
         lines.rows[k] = _NOTHING  # a trajectory holds copies
     return trajectories
 
@@ -540,46 +560,3 @@ def _declared_dimensions(beside: Path, text: str | None) -> int | None:
     if not match:
         raise TraceError(beside, None, f"found J={text[:40]}; expected 2D or 3D")
     return int(match[1])
-
-
-def write(movement: Movement, target: Target) -> Files:
-    """The trace and its .params.
-
-    A movement with absent hosts is written in the DisasterArea dialect, the only one that can
-    express absence. Numbers read back exactly. Raises TraceError for absent hosts in 3D.
-    """
-    path = target.path
-    absent = not all(t.always_present for t in movement.trajectories)
-    if absent and movement.dimensions == 3:
-        raise TraceError(
-            path, None, "found absent hosts in 3D, which BonnMotion cannot express together; use 2D, or hosts that stay"
-        )
-    lines = ["#3D"] if movement.dimensions == 3 else []
-    for trajectory in movement.trajectories:
-        lines += _status_lines(trajectory, movement.duration) if absent else [_line(trajectory, movement.dimensions)]
-    parameters = [f"nn={len(movement)}", f"duration={movement.duration!r}", f"J={movement.dimensions}D"]
-    beside = path.with_name(base_name(path, ".movements") + ".params")
-    return {path: "\n".join(lines) + "\n", beside: "\n".join(parameters) + "\n"}
-
-
-def _line(trajectory: Trajectory, dimensions: int) -> str:
-    table = np.column_stack((trajectory.times, trajectory.points))
-    if table.shape[1] <= dimensions:
-        table = np.column_stack((table, np.zeros(len(table))))
-    return " ".join(map(repr, table.ravel().tolist()))
-
-
-def _status_lines(trajectory: Trajectory, duration: float) -> list[str]:
-    """`t x y status`, one a line; a waypoint more at 0, at the end and at each coming and going."""
-    marks = {0.0: 0.0 if trajectory.present(0.0) else LEAVES}
-    for since, until in trajectory.lives.tolist():
-        marks |= {t: status for t, status in ((since, RETURNS), (until, LEAVES)) if 0 < t < math.inf}
-    end = max(duration, trajectory.times[-1]) or 1.0  # above 0, or the next node would not show
-    extra = [t for t in (*marks, end) if t not in trajectory.times]
-    times = np.concatenate((trajectory.times, extra))
-    points = np.vstack([trajectory.points, *(trajectory.held(t)[None] for t in extra)])
-    order = np.argsort(times, kind="stable")
-    numbers = []
-    for t, point in zip(times[order].tolist(), points[order].tolist()):
-        numbers += [t, *point, marks.pop(t, 0.0)]
-    return list(map(repr, numbers))
