@@ -96,6 +96,12 @@ def test_gpsbabels_exports_agree_with_their_source(ending, meters):
     assert (found.times == (5 * np.arange(104) if ending == "geojson" else wanted.times)).all()
 
 
+def test_nmea_is_written_in_the_order_that_gpsbabel_needs(tmp_path):
+    """With RMC first, GPSBabel 1.8 reads every position one sample late."""
+    mobility.write(real(f"gpx/{DRIVE}.gpx"), tmp_path / "x.nmea")
+    assert [line[3:6] for line in (tmp_path / "x.nmea").read_text().splitlines()] == ["GGA", "RMC"] * 515
+
+
 def test_sumos_exports_agree():
     gpx, kml = real("gpx/sumo20_newyork.gpx.xz"), real("gpx/sumo20_newyork.kml.xz")
     table = real("other/sumo20_newyork.gpsdat.txt.xz", time_zero="first")

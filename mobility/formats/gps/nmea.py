@@ -141,7 +141,8 @@ def _lines(path: Path, rows: Rows) -> Iterator[str]:
         moment = datetime.fromtimestamp(time, UTC)
         clock, place = f"{moment:%H%M%S.%f}".removesuffix("000"), f"{_angle(lat, 2, 'NS')},{_angle(lon, 3, 'EW')}"
         height = f"{z[0]:.3f}" if z else ""
-        for body in (f"GPRMC,{clock},A,{place},,,{moment:%d%m%y},,", f"GPGGA,{clock},{place},1,,,{height},M,,M,,"):
+        # GGA comes first, because GPSBabel gives each GGA the time of the RMC that follows it
+        for body in (f"GPGGA,{clock},{place},1,,,{height},M,,M,,", f"GPRMC,{clock},A,{place},,,{moment:%d%m%y},,"):
             yield f"${body}*{_checksum(body):02X}\r\n"
 
 
