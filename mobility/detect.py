@@ -64,8 +64,8 @@ def mistaken(path: Path, format: Format) -> tuple[str, str] | None:
 
 
 def members(folder: Path, format: Format) -> tuple[list[Path], list[Path]]:
-    """The files of a folder that have the format, and the others. Raises TraceError if none has it."""
-    own, others = list[Path](), list[Path]()
+    """The files of a folder that have the format, and its other entries. Raises TraceError if none has it."""
+    own, others = list[Path](), _listing(folder, subfolders=True)
     for file in _listing(folder):
         (own if _claims(format, file) or format.recognize(Head(file)) is not Match.NO else others).append(file)
     if not own:
@@ -105,12 +105,14 @@ def _of_folder(folder: Path) -> str:
     raise TraceError(folder, None, f"found a folder whose format is not clear; {cure}")
 
 
-def _listing(folder: Path) -> list[Path]:
-    """The visible files of a folder, with node2 before node10."""
+def _listing(folder: Path, subfolders: bool = False) -> list[Path]:
+    """The visible files of a folder, or else its subfolders, with node2 before node10."""
     try:
         with os.scandir(folder) as scan:
             entries = list(islice(scan, MOST_NODES + 1))
-        names = sorted(entry.name for entry in entries if not entry.name.startswith(".") and not entry.is_dir())
+        names = sorted(
+            entry.name for entry in entries if not entry.name.startswith(".") and entry.is_dir() == subfolders
+        )
     except OSError as error:
         raise TraceError(folder, None, f"cannot be read: {error.strerror}; give a trace file") from None
     if len(entries) > MOST_NODES:

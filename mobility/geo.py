@@ -7,6 +7,7 @@ Projections: A Working Manual, 1987, chapter 25).
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
@@ -34,6 +35,13 @@ class Origin(NamedTuple):
         from pyproj import Proj  # most scenarios do not need it
 
         return Proj(proj="aeqd", ellps="WGS84", lat_0=self.latitude, lon_0=self.longitude)
+
+
+def crs_problem(crs: object) -> str | None:
+    """What is wrong with the "crs" member of a GeoJSON file, if anything."""
+    if crs and not re.search(r"\b(CRS84h?|4326|4979)\b", str(crs)):
+        return 'found a "crs" other than WGS 84; convert the file with `ogr2ogr -t_srs EPSG:4326`'
+    return None
 
 
 def origin_of(latitude: np.ndarray, longitude: np.ndarray) -> Origin:

@@ -17,6 +17,7 @@ from mobility.textfile import TraceError, base_name, natural
 from mobility.trajectory import Trajectory
 
 JUMP = 1e-3  # s that a jump takes in a format without jumps
+_ANTIPODE = 1.99e7  # m: a little less than half way around the Earth
 
 
 @dataclass(frozen=True)
@@ -53,7 +54,7 @@ def fit(movement: Movement, format: Format, target: Target, radius: float | None
     if holds.motion == "static":
         movement = _static(movement, losses)
     elif holds.motion != "waypoints":
-        losses += _sampling(movement, target, holds.motion == "steps")
+        losses += _sampling(movement, target, holds)
     elif not holds.jumps:
         movement = _jumps(movement, losses)
     if holds.rounding:
@@ -78,9 +79,15 @@ def _refuse(movement: Movement, format: Format, target: Target, radius: float | 
         problem = "found a radio range, which only serves to turn positions into contacts; leave it out"
     elif format.holds.degrees == "always" and movement.origin is None:
         problem = f"{format.name} needs degrees; give origin, the latitude and longitude of x = y = 0"
+    elif format.holds.degrees != "never" and movement.origin and _reach(movement) > _ANTIPODE:
+        problem = f"found a host {_reach(movement) / 1e3:.0f} km from the origin, too far for degrees; check the unit"
     else:
         return
     raise TraceError(target.path, None, problem)
+
+
+def _reach(movement: Movement) -> float:
+    return max(float(np.hypot(*way.points.T[:2]).max()) for way in movement.trajectories)
 
 
 def _names(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
@@ -183,27 +190,33 @@ def _jumps(movement: Movement, losses: list[Loss]) -> Movement:
     return movement.replace(trajectories=ways)
 
 
-def _sampling(movement: Movement, target: Target, hold: bool) -> list[Loss]:
+def _sampling(movement: Movement, target: Target, holds: Holds) -> list[Loss]:
     """The exact error: both paths are piecewise linear, so they are farthest apart at a waypoint or a sample."""
     grid, error, missed = instants(movement, target), 0.0, 0
+    arrivals = []
     for way in movement.trajectories:
         times = grid[present_at(way, grid)]
         if not len(times):
             missed += 1
             continue
+        arrivals.append(times[0])
         points = points_at(way, times)
-        if hold:
+        if holds.motion == "steps":
             times, points = np.repeat(times, 2)[1:], np.repeat(points, 2, axis=0)[:-1]
         at = np.concatenate((way.times, times))
         at = np.concatenate((at, np.nextafter(at, -np.inf)))  # both sides of a jump
         at = at[(at >= times[0]) & (at <= times[-1]) & present_at(way, at)]
         apart = points_at(Trajectory(times, points), at) - points_at(way, at)
         error = max(error, float(np.linalg.norm(apart, axis=1).max()))
+    if not arrivals:
+        raise TraceError(target.path, None, "no host is present at any sample; use a shorter step")
     sentence = f"positions are sampled every {target.step:g} s, and are off by up to {error:.3g} m in between"
     losses = [Loss("sampling", sentence, error)]
     if not all(way.always_present for way in movement.trajectories):
         lost = f", and hosts that are present at none ({missed}) are lost" if missed else ""
         losses.append(Loss("absences", f"hosts come and go only at the times of samples{lost}"))
+    if arrivals != sorted(arrivals) and not holds.file_per_host and not all(map(str.isdecimal, movement.names)):
+        losses.append(Loss("hosts", "the order of the hosts is lost: they are read back in order of appearance"))
     if grid[-1] < movement.duration - 1e-9:
         losses.append(Loss("duration", f"the last sample is at {grid[-1]:.15g} s of {movement.duration:.15g} s"))
     return losses

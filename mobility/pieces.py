@@ -65,7 +65,7 @@ def _with_absence(
     borders = lives[np.isfinite(lives)]
     cuts = np.union1d(begin, borders)
     source = np.searchsorted(begin, cuts, side="right") - 1
-    alive = ((lives[:, 0] <= cuts[:, None]) & (cuts[:, None] < lives[:, 1])).any(axis=1)
+    alive = np.searchsorted(lives.ravel(), cuts, side="right") % 2 == 1
     end = np.concatenate((cuts[1:], [np.inf]))
     blank = np.where(np.asarray(alive)[:, None], origin[source], np.nan)
     return cuts, end, reference[source], blank, velocity[source]

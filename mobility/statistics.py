@@ -22,7 +22,7 @@ IDLE = 0.99  # share of a trace; if nothing happens for that long, its clock did
 def period(movement: Movement) -> tuple[float, float]:
     """The start and end (s) of the time worth describing: from the first record, but not before 0, to the duration.
 
-    Contact traces and ns-2 files begin at 0 even in Unix time; they then count from their first contact or move.
+    Contact traces and ns-2 files may begin at 0 long before their first contact or move; they then count from that.
     A snapshot, which has no duration, counts as one second.
     """
     start = max(0.0, min(float(way.times[0]) for way in movement.trajectories))

@@ -233,6 +233,8 @@ def write_files(path: Path, files: Mapping[Path, str | bytes]) -> None:
             if path in files:
                 for at in files:
                     os.replace(staged / at.name, at)
+            elif os.path.lexists(path) and (not path.is_dir() or any(path.iterdir())):
+                raise TraceError(path, None, "already exists; give a new or empty folder for the file of each host")
             else:
                 os.rename(staged, at := path)
     except OSError as error:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from pydantic import ValidationError
 
 from mobility import detect, losses, trouble
-from mobility.formats.format import Format, Source, Target
+from mobility.formats.format import Files, Format, Source, Target
 from mobility.formats.registry import FORMATS
 from mobility.formats.values import quoted
 from mobility.geo import Origin
@@ -40,10 +41,13 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
         if error.path in files and (found := detect.mistaken(error.path, chosen)):
             raise TraceError(error.path, error.line, f"looks like {found[0]}; {found[1]}") from None
         raise
+    notes = [*movement.notes, *_name_notes(path, movement)]
     if skipped:
-        note = f"files that are not {chosen.name} are skipped ({len(skipped)}, the first: {quoted(skipped[0].name)})"
-        movement = movement.replace(notes=(*movement.notes, note))
-    movement = _heights(movement, path, checked.dimensions)
+        first = quoted(skipped[0].name)
+        notes.append(
+            f"subfolders and files that are not {chosen.name} are skipped ({len(skipped)}, the first: {first})"
+        )
+    movement = _heights(movement.replace(notes=notes), path, checked.dimensions)
     if checked.origin:
         movement = movement.replace(origin=Origin(*checked.origin))
     return trouble.resolve(movement, chosen, source)
@@ -67,6 +71,18 @@ def _heights(movement: Movement, path: Path, dimensions: int | None) -> Movement
     return movement.replace(notes=(*movement.notes, note)) if low < high else movement
 
 
+def _name_notes(path: Path, movement: Movement) -> list[str]:
+    """A note if two hosts may be one. Raises TraceError for a name that cannot be printed."""
+    spellings, notes = dict[str, str](), list[str]()
+    for name in (*movement.names, *movement.unplaced):
+        if not name.isprintable():
+            raise TraceError(path, None, f"found host {quoted(name)}; expected printable characters")
+        whole = re.fullmatch(r"(\d+)(?:\.0+)?", name)
+        if whole and (other := spellings.setdefault(whole[1].lstrip("0"), name)) != name and not notes:
+            notes.append(f"{quoted(other)} and {quoted(name)} are two hosts; if they are one, spell them alike")
+    return notes
+
+
 def write(
     movement: Movement,
     path: Path | str,
@@ -83,6 +99,8 @@ def write(
     Raises TraceError, and writes nothing, if the format cannot hold the movement.
     """
     path = Path(path)
+    if not path.name:
+        raise TraceError(path, None, "found no name to write to; name a file or a new folder")
     writable = [one for one in FORMATS.values() if one.write]
     fitting = [_named(path, format)] if format else detect.by_name(path, writable)
     if len(fitting) != 1:
@@ -99,6 +117,7 @@ def write(
     files = chosen.write(fitted, target)
     if keep is not None:
         _protect(keep, path, files)
+    _check_side_files(chosen, path, files)
     write_files(path, files)
     return lost
 
@@ -109,6 +128,15 @@ def _protect(trace: Path, path: Path, files: Iterable[Path]) -> None:
     for file in (path, *files, path.parent):
         if os.path.realpath(file) in kept:
             raise TraceError(path, None, f"writing it would change the input {file}; choose another name or folder")
+
+
+def _check_side_files(format: Format, path: Path, files: Files) -> None:
+    """A side file is replaced only along with its trace, and no old one may be left to apply to the new trace."""
+    for file in format.side_files(path) if format.side_files else ():
+        if file and os.path.isfile(file) and not (file in files and os.path.lexists(path)):
+            effect = "be overwritten" if file in files else "be read as part of the new trace"
+            found = f"found {file.name} next to it, which would {effect}"
+            raise TraceError(path, None, f"{found}; remove it, or choose another name")
 
 
 def misplaced(format: str, options: Options) -> Iterator[tuple[str, str]]:

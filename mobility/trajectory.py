@@ -41,7 +41,7 @@ class Trajectory:
             raise ValueError("times and points must be finite numbers")
         if (times[1:] < times[:-1]).any():  # np.diff takes three times as long for few
             raise ValueError("times must not decrease")
-        if lives is not _ALWAYS and (np.diff(lives.ravel()) < 0).any():
+        if lives is not _ALWAYS and (lives.ravel()[1:] < lives.ravel()[:-1]).any():
             raise ValueError("lives must be sorted and must not overlap")
         for name, value in (("times", times), ("points", points), ("lives", lives)):
             value.flags.writeable = False

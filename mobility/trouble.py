@@ -17,6 +17,7 @@ from mobility.textfile import TraceError
 from mobility.trajectory import ALWAYS, Trajectory
 
 _NEAR = 1.0  # m: a shorter move is rounding or noise, however fast
+_YEARS = 1e8  # s: if nothing happens for this long, the times are Unix times
 _BRIDGES = {
     "down": "the host is down",
     "line": "the host moves in a straight line",
@@ -40,7 +41,7 @@ def resolve(movement: Movement, format: Format, source: Source) -> Movement:
             movement = _absent(movement, options.absent, format.asks_absent)
         if format.takes("gaps"):
             movement = _gaps(movement, options)
-        movement = _teleports(movement, options)
+        movement = _without_idle_years(_teleports(movement, options))
     return _time_zero(movement, options.time_zero)
 
 
@@ -163,6 +164,25 @@ def _first(movement: Movement) -> float:
     if movement.links is not None:
         return float(movement.links.up.min()) if len(movement.links) else 0.0
     return min(float(way.times[0]) for way in movement.trajectories)
+
+
+def _first_change(way: Trajectory) -> float:
+    """When a host first moves, arrives or leaves; infinite if it never does."""
+    moves = way.times[:-1][(way.points[1:] != way.points[:-1]).any(axis=1)]
+    return float(np.concatenate((moves, way.lives[way.lives > 0])).min(initial=np.inf))
+
+
+def _without_idle_years(movement: Movement) -> Movement:
+    """Some formats, such as ns-2, place hosts at 0 s even in Unix time. The trace then begins at its first change."""
+    if _first(movement) != 0 or all(way.times[-1] < _YEARS for way in movement.trajectories):
+        return movement
+    first, ways = min(map(_first_change, movement.trajectories)), []
+    if not _YEARS <= first < np.inf:
+        return movement
+    for way in movement.trajectories:
+        kept = slice(np.searchsorted(way.times, first, side="right") - 1 if way.times[0] < first else 0, None)
+        ways.append(Trajectory(way.times[kept].clip(min=first), way.points[kept], way.lives))
+    return movement.replace(trajectories=ways)
 
 
 def _time_zero(movement: Movement, choice: str | None) -> Movement:

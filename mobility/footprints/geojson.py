@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import reprlib
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,10 +11,10 @@ from typing import Any
 import shapely
 
 from mobility.footprints.feature import SMALLER, Feature, on_earth
+from mobility.geo import crs_problem
 from mobility.textfile import TraceError, open_bytes
 
 MOST_TEXT = 1 << 24  # bytes; JSON is parsed as a whole
-_CONVERT = "convert the file with `ogr2ogr -t_srs EPSG:4326`"
 
 
 def read(path: Path) -> Iterator[Feature]:
@@ -50,8 +49,8 @@ def _document(path: Path) -> Any:
 def _features(path: Path, document: Any) -> list[Any]:
     if not isinstance(document, dict) or "type" not in document:
         raise TraceError(path, None, 'found JSON without a "type"; export the map as GeoJSON or OSM XML')
-    if (crs := document.get("crs")) and not re.search(r"\b(CRS84|4326)\b", str(crs)):
-        raise TraceError(path, None, f'found a "crs" other than WGS 84; {_CONVERT}')
+    if problem := crs_problem(document.get("crs")):
+        raise TraceError(path, None, problem)
     if document["type"] != "FeatureCollection":
         return [document if document["type"] == "Feature" else {"geometry": document}]
     if not isinstance(features := document.get("features"), list):

@@ -102,6 +102,8 @@ class Samples:
         if not jumps:
             order = self._distinct(table, order)
         origin = self._project(table) if degrees else None
+        if not degrees and not self._source.options.coordinates and _like_degrees(table):
+            self.notes.append("x and y are read as lengths, but vary by less than 1 m; check that they are not degrees")
         high = bool(table[:, _Z].any())
         if high and (missing := int((table[:, _KIND] == _FLAT).sum())):
             self.notes.append(
@@ -187,6 +189,13 @@ def after(time: float) -> float:
 def in_order(names: list[str]) -> list[str]:
     """Host names in numerical order if all are whole numbers, else unchanged."""
     return sorted(names, key=int) if all(name.isdecimal() for name in names) else names
+
+
+def _like_degrees(table: np.ndarray) -> bool:
+    """Whether x and y look like the degrees of one region, in either order."""
+    there = table[:, _KIND] != _GONE
+    bounds = np.array([(axis.min(), axis.max()) for axis in (table[there, column] for column in (_X, _Y))])
+    return bool(0 < np.diff(bounds).max() < 1 < np.abs(bounds).max() <= 180)
 
 
 def _path(rows: np.ndarray, high: bool, hold: bool) -> tuple[np.ndarray, np.ndarray]:

@@ -44,7 +44,7 @@ def segments(way: Trajectory, first: float, last: float) -> Iterator[tuple[np.nd
     for since, until in way.lives.tolist():
         begin, end = max(since, first), min(until, last)
         if begin < end:
-            inside = (way.times > begin) & (way.times < end)
+            inside = slice(np.searchsorted(way.times, begin, side="right"), np.searchsorted(way.times, end))
             points = np.vstack((way.held(begin), way.points[inside], way.held(end, side="left")))
             yield np.concatenate(([begin], way.times[inside], [end])), points
         elif begin == end < until:

@@ -8,15 +8,16 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import chain
+from itertools import accumulate, chain
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
+from mobility.formats import parquetpages
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, RECORDED, Samples
-from mobility.formats.sampling import extent, segments
+from mobility.formats.sampling import extent, present_at, segments
 from mobility.formats.values import is_number, number, quoted, timestamp
 from mobility.movement import Movement
 from mobility.options import METERS, SECONDS, Options
@@ -101,6 +102,7 @@ class _Layout:
 
 def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movement:
     samples, degrees = Samples(source), set[bool]()
+    seen, shared = set[str](), set[str]()
     for path in source.files:
         rows = rows_of(path, samples.notes)
         first = next(rows, None)
@@ -115,18 +117,25 @@ def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movemen
             samples.declare(first[0], host, once=True)
             layout.notes.append("without a column named node, each file is one host, named after the file")
         samples.notes += layout.notes
-        _take(path, rows if layout.header or first[0] == 0 else chain([first], rows), layout, host, samples)
+        hosts = _take(path, rows if layout.header or first[0] == 0 else chain([first], rows), layout, host, samples)
+        shared |= hosts & seen
+        seen |= hosts
+    if shared:
+        samples.notes.append(f"a name in several files is one host ({len(shared)}, such as {quoted(min(shared))})")
     samples.notes = list(dict.fromkeys(samples.notes))
     return samples.movement(degrees=degrees.pop())
 
 
-def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) -> None:
+def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) -> set[str]:
+    """Add the rows of one file, and return their hosts."""
+    hosts, empty = set(), False
     node, date, clock = layout.at.get("node"), layout.at.get("date"), layout.at["time"]
     for line, cells in rows:
         if len(cells) != layout.width:
             raise TraceError(path, line, f"found {len(cells)} columns; expected {layout.width}, as in the first row")
         if node is not None:
             host = cells[node].strip()
+        hosts.add(host)
         when = cells[clock] if date is None else f"{cells[date].replace('/', '-')}T{cells[clock]}"
         time = timestamp(path, line, when, samples.notes) if ":" in when else number(path, line, when, layout.time_unit)
         x, y, z = cells[layout.x], cells[layout.y], "" if layout.z is None else cells[layout.z]
@@ -135,6 +144,10 @@ def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) 
             samples.add(line, host, time, east, north, number(path, line, z, layout.z_unit) if z else None)
         else:
             samples.leave(line, host, time)
+            empty = True
+    if empty:
+        samples.notes.append("after a row with empty coordinates, its host is down until its next position")
+    return hosts
 
 
 def _separator(line: str) -> str:
@@ -142,9 +155,12 @@ def _separator(line: str) -> str:
 
 
 def _csv_rows(path: Path, notes: list[str]) -> Rows:
-    separator = ""
+    separator, told = "", False
     for line, text in enumerate(read_lines(path, notes), 1):
         if not text.strip() or text.lstrip().startswith("#"):
+            if separator and not told and sum(map(is_number, text[:_MOST_ROW].split(separator))) >= 2:
+                notes.append(f"rows that begin with # are skipped as comments, such as line {line}")
+                told = True
             continue
         if len(text) > _MOST_ROW:
             raise TraceError(path, line, f"found a row of more than {_MOST_ROW} characters; give one position per row")
@@ -178,10 +194,7 @@ def _parquet_rows(path: Path, notes: list[str]) -> Rows:
         data = stream.read()
     try:
         meta = pq.read_metadata(pa.BufferReader(data))
-        size = sum(meta.row_group(k).total_byte_size for k in range(meta.num_row_groups))
-        most = min(MOST_BYTES, max(ALWAYS_UNPACKED, MOST_RATIO * len(data)))
-        if meta.num_rows > min(MOST_SAMPLES, most // 8) or meta.num_columns > _MOST_COLUMNS or size > most:
-            raise TraceError(path, None, "the table is too large when unpacked; split it, or save it as CSV")
+        _check_parquet(path, data, meta)
         schema = meta.schema.to_arrow_schema()
         if any(
             pa.types.is_nested(t) or pa.types.is_duration(t) or pa.types.is_fixed_size_binary(t) for t in schema.types
@@ -192,15 +205,35 @@ def _parquet_rows(path: Path, notes: list[str]) -> Rows:
             2048, use_threads=False
         )
         yield from enumerate(chain.from_iterable(zip(*map(_cells, batch.columns)) for batch in batches), 1)
-    except (pa.ArrowException, OSError, ValueError, LookupError):
+    except (pa.ArrowException, OSError, ValueError, LookupError, TypeError):
         raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
+
+
+def _check_parquet(path: Path, data: bytes, meta: Any) -> None:
+    """Refuse a table that cannot be unpacked within the bounds."""
+    groups = list(map(meta.row_group, range(meta.num_row_groups)))
+    most = min(MOST_BYTES, max(ALWAYS_UNPACKED, MOST_RATIO * len(data)))
+    if (
+        sum(group.num_rows for group in groups) > min(MOST_SAMPLES, most // 8)
+        or meta.num_columns > _MOST_COLUMNS
+        or any(size > most for size in accumulate(parquetpages.sizes(data, meta)))
+    ):
+        raise TraceError(path, None, "the table is too large when unpacked; split it, or save it as CSV")
+    encodings = {name for group in groups for k in range(group.num_columns) for name in group.column(k).encodings}
+    if encodings & {"DELTA_BYTE_ARRAY", "DELTA_LENGTH_BYTE_ARRAY"}:  # pyarrow cannot read these as a dictionary
+        raise TraceError(path, None, "found delta-encoded text; save the table with dictionary encoding, or as CSV")
+
+
+def _text(value: object) -> str:
+    """Some writers, such as Impala, store text as bytes."""
+    return value.decode(errors="backslashreplace") if isinstance(value, bytes) else str(value)
 
 
 def _cells(column: Any) -> list[str]:
     if not hasattr(column, "dictionary"):
         return [cell or "" for cell in column.cast("string").to_pylist()]
     indices = column.indices.to_pylist()  # a long text that many rows repeat is unpacked only once
-    texts = {k: "" if k is None else str(column.dictionary[k].as_py()) for k in set(indices)}
+    texts = {k: "" if k is None else _text(column.dictionary[k].as_py()) for k in set(indices)}
     return [texts[k] for k in indices]
 
 
@@ -218,7 +251,7 @@ def _table(movement: Movement) -> tuple[list[str], list[tuple[object, ...]]]:
             if origin:
                 points = np.column_stack((origin.to_degrees(points), points[:, 2:]))
             rows += [(time, name, *point) for time, point in zip(times.tolist(), points.tolist())]
-            if not way.present(times[-1]):
+            if not present_at(way, times[-1:])[0]:
                 rows.append((float(times[-1]), *gone))
         if parts[-1][0][-1] < last:
             rows.append((last, *gone))

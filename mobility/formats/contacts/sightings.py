@@ -25,6 +25,8 @@ MOST_RECORDS = 3_000_000
 NAME = r"(?!-?\d*\.\d+$)[\w.:-]{1,64}"  # a fraction is more likely a time in the wrong column
 ID = r"0|[1-9][0-9]{0,8}"
 DECLARES = "# roamcast "
+_TIMES = {"t", "time", "timestamp", "start", "starttime", "begin", "up", "end", "endtime", "stop", "down"}
+_LENGTHS = {"duration", "dur", "length"}
 
 
 def words_of(text: str) -> list[str]:
@@ -78,6 +80,7 @@ class Sightings:
             elif (text := text.strip()) and text[0] != "#":
                 words = words_of(text)
                 if header and is_header(words):
+                    self._check_header(words)
                     self.notes.append(f"line {self.line} is skipped as a header; columns are read as `{self._layout}`")
                 else:
                     yield words
@@ -145,6 +148,17 @@ class Sightings:
             notes.append(f"hosts known only from their contacts ({len(others)}) are up throughout")
         ways = [self._declared.get(name, way) for name, way in zip(names, found.trajectories)]
         return found.replace(trajectories=ways, notes=notes)
+
+    def _check_header(self, headings: list[str]) -> None:
+        """Refuse a header that contradicts how the columns are read."""
+        for heading, role in zip(headings[:4], self._layout.split()):
+            words = re.findall("[a-z]+", heading.lower())
+            found = f"found the column {quoted(heading)}"
+            unit = words.pop() if len(words) > 1 and words[-1] in SECONDS else None
+            if _TIMES.issuperset(words) if role == "HOST" else _LENGTHS.intersection(words):
+                raise self.error(f"{found} in the place of {role}; give the columns `{self._layout}`")
+            if role != "HOST" and unit and SECONDS[unit] != self._unit:
+                raise self.error(f'{found}; use time_unit = "{unit}"')
 
     def _limit(self, records: int) -> None:
         if records > MOST_RECORDS:

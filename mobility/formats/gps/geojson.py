@@ -13,6 +13,7 @@ from mobility.formats.format import Format, Head, Match
 from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
 from mobility.formats.samples import RECORDED
 from mobility.formats.values import quoted
+from mobility.geo import crs_problem
 from mobility.textfile import NotUnderstood, TraceError, open_bytes
 
 MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
@@ -50,6 +51,8 @@ def _first(properties: object, *keys: str) -> Any:
 
 def _parse(reading: Reading) -> None:
     root = _load(reading.path)
+    if problem := crs_problem(_first(root, "crs")):
+        raise TraceError(reading.path, None, problem)
     features = _first(root, "features")
     points: dict[str, Track] = {}
     for k, feature in enumerate(features if isinstance(features, list) else [root], 1):
@@ -65,6 +68,8 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
     times = _first(properties, "coordTimes", "times") or _first(_first(properties, "coordinateProperties"), "times")
     match _first(feature, "geometry") or feature:
         case {"type": "Point", "coordinates": place} if (time := _first(properties, "time", "timestamp")) != "":
+            if not name:
+                reading.count(0, "points without the property node, host, name or id all belong to one host")
             if name not in points:
                 points[name] = reading.track(0, "series of points", 1, name)
             _line(reading, points[name], [place], [time])

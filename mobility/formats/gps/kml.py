@@ -19,6 +19,7 @@ from mobility.movement import Movement
 from mobility.textfile import TraceError
 
 Events = Iterator[tuple[bool, Element]]
+_GROUND = "heights are taken as written, although their altitudeMode is not absolute"
 
 
 def _inside(events: Events, outer: Element) -> Iterator[tuple[bool, str, Element]]:
@@ -69,6 +70,8 @@ def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[fl
                     reading.hold(drawn.fixes, (element.line, math.nan, *place))
             case False, "TimeStamp", "when" if element.parent and element.parent.parent is placemark:
                 when = element
+            case False, "Point" | "LineString" | "MultiTrack", "altitudeMode" if element.text != "absolute":
+                reading.count(element.line, _GROUND)
             case False, "Point", "coordinates":
                 point = element
     for one in filter(None, (track, drawn)):
@@ -93,6 +96,8 @@ def _track(reading: Reading, events: Events, outer: Element, track: Track) -> No
                         reading.path, element.line, f"found more than {MOST_SAMPLES} times; split the file"
                     )
                 times.append(reading.time(element.line, element.text))
+            case False, "Track", "altitudeMode" if element.text != "absolute":
+                reading.count(element.line, _GROUND)
             case False, "Track", "coord":
                 place = reading.place(element.line, element.text.split(None, 3)) if element.text else (math.nan,) * 3
                 reading.hold(places, (element.line, *place))

@@ -26,6 +26,7 @@ _SENTENCE = re.compile(r"\$([^$*]{5,400})\*([0-9A-Fa-f]{2})")
 _CLOCK = re.compile(r"([01]\d|2[0-3])([0-5]\d)((?:[0-5]\d|60)(?:\.\d*)?)")
 _ANGLE = re.compile(r"(\d{1,3})([0-5]\d(?:\.\d*)?|60\.0*)")
 _FIELDS = {"RMC": (1, 3, 2), "GGA": (1, 2, 6), "GLL": (5, 1, 6)}  # of the time, the latitude and the status
+_MODES = {"RMC": 12, "GGA": 6, "GLL": 7}  # the field that says how the position was found
 _DAY, _YEAR_2070 = 86400.0, 3155760000.0  # s
 _Record = tuple[float, float, float, float, float]  # time of day, its midnight, longitude, latitude, height
 
@@ -76,8 +77,11 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
     if not lat and not lon:
         reading.count(line, "sentences without a position are skipped")
         return None
-    if fields[status] in ("V", "0", "") and not reading.accepts_void(line):
+    mode = "".join(fields[_MODES[kind] :][:1])
+    if (fields[status] in ("V", "0", "") or mode == "N") and not reading.accepts_void(line):
         return None
+    if mode in ("E", "M", "S", "6", "7", "8"):
+        reading.count(line, "positions marked as estimated, manual or simulated are used")
     hours, minutes, seconds = _parts(_CLOCK, fields[clock])
     midnight = height = math.nan
     if kind == "RMC" and (date := fields[9]):
@@ -85,6 +89,9 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
         midnight = datetime(year, int(date[2:4]), int(date[:2]), tzinfo=UTC).timestamp()
     if kind == "GGA" and fields[9] and not math.isfinite(height := float(fields[9])):
         raise ValueError(height)
+    if not math.isnan(height) and "".join(fields[10:11]).upper() not in ("M", ""):
+        reading.count(line, "heights in a unit other than meters are read as unknown")
+        height = math.nan
     x, y = _degrees(lon, {"E": 1, "W": -1}[east]), _degrees(lat, {"N": 1, "S": -1}[north])
     return 3600 * hours + 60 * minutes + seconds, midnight, x, y, height
 

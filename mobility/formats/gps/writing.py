@@ -58,6 +58,4 @@ def write_logs(
             rows = _rows(times, points_at(way, times), movement.origin if degrees else None)
             path = target.path / f"{name}{ending}{packing}" if len(movement) > 1 else target.path
             files[path] = "".join(lines(target.path, rows))
-    if not files:
-        raise TraceError(target.path, None, "no host is present at any sample; use a shorter step")
     return files

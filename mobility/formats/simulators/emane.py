@@ -13,12 +13,13 @@ from mobility.movement import Movement
 from mobility.textfile import TraceError
 
 _EVENT = re.compile(r"(\S+)\s+nem:([0-9]{1,9})\s+(\w+)\s*([^#]*)")
-_LOCATION = re.compile(r"gps\s+([^,\s]+),([^,\s]+),([^,\s]+)(?:,(?:msl|agl))?\s*")
+_LOCATION = re.compile(r"gps\s+([^,\s]+),([^,\s]+),([^,\s]+)(?:,(msl|agl))?\s*")
 _MOST_NEMS = 65534  # ids have 16 bits
 
 
 def _read(source: Source) -> Movement:
     path, samples, others, last = source.path, Samples(source), set[str](), -math.inf
+    levels = set()
     for line, text in lines(path, samples.notes):
         if not (event := _EVENT.match(text)):
             raise unexpected(path, line, "time nem:ID event ...")
@@ -29,11 +30,14 @@ def _read(source: Source) -> Movement:
             if not (place := _LOCATION.fullmatch(event[4])):
                 raise unexpected(path, line, "time nem:ID location gps latitude,longitude,altitude")
             samples.add(line, host, time, *numbers(path, line, place.group(2, 1, 3)))
+            levels.add(place[4] or "msl")
         elif len(others) <= SHOWN:
             others.add(event[3])
     if others and not len(samples):
         found = f"this EMANE event log has only {', '.join(map(quoted, sorted(others)))} events, and so no movement"
         raise TraceError(path, None, f"{found}; give one with location events")
+    if len(levels) > 1:
+        samples.notes.append("heights above ground (agl) and above sea level (msl) are mixed, and taken as written")
     samples.notes += ignored("events other than locations", others)
     return samples.movement(degrees=True, stay=True, hold=True).replace(duration=last)
 
