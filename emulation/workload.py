@@ -25,6 +25,7 @@ from node.routing.flooding import MAX_EVENT
 from topologies import Scenario
 from topologies import publications as logged
 from topologies.draws import Choice, Draw, Scalar, Zipf, bounds
+from topologies.faults import HostFault
 from topologies.notes import few
 from topologies.problems import one_line
 from topologies.publications import Publication
@@ -406,10 +407,14 @@ def expected(scenario: Scenario) -> str:
     """How many publications the workload plans, in words: counted as the run will draw them, or where they are very
     many from the tables alone."""
     about = planned_events(scenario)
+    trace = scenario.trace()
+    absences = trace is not None and not all(way.always_present for way in trace.trajectories)
+    downtime = absences or any(isinstance(fault, HostFault) for fault in scenario.faults)
+    condition = " if no host were down" if downtime else ""
     if about > MOST_COUNTED:
-        return f"about {about:,.0f} publications"
+        return f"about {about:,.0f} publications{condition}"
     count = sum(1 for _ in publications(scenario))
-    return "1 publication" if count == 1 else f"{count:,} publications"
+    return ("1 publication" if count == 1 else f"{count:,} publications") + condition
 
 
 def _by_host(log: Sequence[Publication], driven: Collection[int]) -> dict[int, list[Publication]]:

@@ -10,6 +10,7 @@ from pathlib import Path
 import numpy as np
 
 from mobility.formats.format import Source
+from mobility.formats.marks import clock
 from mobility.formats.values import quoted
 from mobility.geo import Origin, origin_of
 from mobility.movement import Movement
@@ -116,6 +117,7 @@ class Samples:
             own = table[rows]
             if own[:, _KIND].any():
                 ways[known[int(own[0, _HOST])]] = Trajectory(*_path(own, high, hold), _lives(own, first, last, stay))
+        self.notes += clock(list(ways.values()))
         names = in_order(list(ways))
         unplaced = [name for name in known if name not in ways]
         lasts = "from the file" if span else "from its last record"

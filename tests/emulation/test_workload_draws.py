@@ -399,3 +399,9 @@ def _again(path: Path, scenario: topologies.Scenario) -> Path:
     again = path.with_name("again.toml")
     again.write_text(scenario.to_toml())
     return again
+
+
+def test_the_planned_count_says_that_it_ignores_downtime(tmp_path):
+    (tmp_path / "s.toml").write_text('[run]\nduration = 30\n[mobility]\ntrace = "a.contacts"\n')
+    (tmp_path / "a.contacts").write_text("# roamcast host 1 present 0 10\n0 1 0 10\n0 2 0 30\n")
+    assert expected(topologies.load(tmp_path / "s.toml")).endswith("publications if no host were down")

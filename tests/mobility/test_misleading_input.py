@@ -164,3 +164,25 @@ def test_a_parquet_footer_cannot_hide_a_bomb(tmp_path):
     assert pq.read_metadata(path).row_group(0).total_byte_size == 1
     with pytest.raises(TraceError, match="too large"):
         mobility.read(path)
+
+
+def clock_table(minute: int) -> str:
+    return "time,node,x,y\n" + "".join(f"{120000 + k // 60 * minute + k % 60},a,{k},0\n" for k in range(180))
+
+
+PRESENT = "# roamcast host 1 present 0 10 20 30\n"
+
+
+@pytest.mark.parametrize(
+    ("name", "doubtful", "sound", "note"),
+    [
+        ("a.csv", clock_table(100), clock_table(60), "could be clock times"),
+        ("a.contacts", "# a b start duration\n1 2 0 9\n", "# a b start end\n1 2 0 9\n", "names the columns"),
+        ("a.contacts", PRESENT + "1 2 5 25\n", PRESENT + "1 2 0 10\n2 1 20 25\n", "declared presence"),
+    ],
+    ids=["clock", "comment", "presence"],
+)
+def test_only_the_doubtful_file_of_a_pair_gets_a_note(tmp_path, name, doubtful, sound, note):
+    for text in (doubtful, sound):
+        (tmp_path / name).write_text(text)
+        assert (note in " ".join(mobility.read(tmp_path / name).notes)) == (text is doubtful)

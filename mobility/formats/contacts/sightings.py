@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from array import array
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterator
 
@@ -66,6 +67,7 @@ class Sightings:
         self._unit = SECONDS[source.options.time_unit or "s"]
         self._ids: dict[str, int] = {}
         self._declared: dict[str, Trajectory] = {}
+        self._borders: dict[int, list[float]] = {}  # of the declared lives of hosts that come and go
         self._contacts = array("d")  # i, j, up, down, i, ...
         self._last = -np.inf
         self._counts = Counter[str]()
@@ -85,6 +87,11 @@ class Sightings:
                 else:
                     yield words
                 header = False
+            elif header and is_header(words := words_of(text.lstrip("#"))):
+                try:
+                    self._check_header(words)
+                except TraceError as error:  # only a note, because the comment may be prose
+                    self.notes.append(f"if the comment in line {self.line} names the columns: {error.problem}")
 
     def error(self, problem: str) -> TraceError:
         return TraceError(self._path, self.line, problem)
@@ -118,6 +125,8 @@ class Sightings:
         """A contact from `up` to `down` (s)."""
         if down < up:
             raise self.error(f"found a contact from {up:.15g} s to {down:.15g} s; expected its start, then its end")
+        if not (self._present(a, up, down) and self._present(b, up, down)):
+            self.note("contacts outside a host's declared presence carry no frame while it is absent")
         if a == b:
             self.note("contacts of a host with itself are skipped")
         else:
@@ -149,6 +158,13 @@ class Sightings:
         ways = [self._declared.get(name, way) for name, way in zip(names, found.trajectories)]
         return found.replace(trajectories=ways, notes=notes)
 
+    def _present(self, host: int, up: float, down: float) -> bool:
+        borders = self._borders.get(host)
+        if borders is None or up == down:
+            return True
+        at = bisect_right(borders, up)
+        return at % 2 == 1 and down <= borders[at]
+
     def _check_header(self, headings: list[str]) -> None:
         """Refuse a header that contradicts how the columns are read."""
         for heading, role in zip(headings[:4], self._layout.split()):
@@ -169,10 +185,12 @@ class Sightings:
             case ["duration", word] if self.duration is None:
                 self.duration = number(self._path, self.line, word)
             case ["host", name, *rest] if name not in self._declared and rest[:1] in ([], ["present"]):
-                self.host(name)
+                host = self.host(name)
                 times = [float(t) if t in ("inf", "-inf") else number(self._path, self.line, t) for t in rest[1:]]
                 if len(times) % 2 or times != sorted(times):
                     raise self.error("found unpaired or decreasing times; expected `present FROM UNTIL FROM UNTIL ...`")
+                if rest:
+                    self._borders[host] = times
                 self._declared[name] = Trajectory(np.zeros(1), np.zeros((1, 2)), np.array(times if rest else ALWAYS))
             case _:
                 raise self.error("found a repeated or unknown declaration; give `duration SECONDS` or `host NAME` once")
