@@ -16,7 +16,7 @@ from typing import Any
 
 from emulation import addresses
 from emulation.linux import kernel, netlink, port
-from emulation.realtime.channel import Channel, close_all_but
+from emulation.realtime.channel import Channel, release_all_but
 from emulation.realtime.forecast import Forecast, forecast
 from emulation.realtime.plan import Fabric, Plan
 from emulation.realtime.processes import Failed
@@ -271,7 +271,7 @@ def _supervise(plan: Plan, channel: Channel) -> None:
         for descriptor, at in ((null, 0), (log, 1), (log, 2)):
             os.dup2(descriptor, at)
         sys.stdout = sys.stderr = _Log(open(2, "wb", buffering=0, closefd=False), line_buffering=True, errors="replace")
-        close_all_but({channel.fileno(), plan.poll.fileno()})
+        release_all_but({channel.fileno(), plan.poll.fileno()})
         Supervisor(plan, channel).run()
     except Failed as error:
         channel.send({"failed": str(error)})

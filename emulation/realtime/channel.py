@@ -68,6 +68,18 @@ def select_one(readable: int | HasFileno, timeout: float) -> bool:
     return bool(poll.poll(max(timeout, 0.0) * 1000.0))
 
 
+def release_all_but(kept: set[int]) -> None:
+    """Like `close_all_but`, for a process that will fork again: the descriptors stay valid but lead to /dev/null.
+
+    A library's fork handler may still use its own. Arrow's aborts the child if they were closed.
+    """
+    inherited = {int(name) for name in os.listdir("/proc/self/fd")}
+    null = os.open(os.devnull, os.O_RDWR)
+    for descriptor in inherited - kept - {0, 1, 2, null}:
+        os.dup2(null, descriptor, inheritable=False)
+    os.close(null)
+
+
 def close_all_but(kept: set[int]) -> None:
     """Close every descriptor from 3 on that is not kept: what a forked process does not need."""
     at = 3

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import io
 import tomllib
 from pathlib import Path
 
 import pandas as pd
 import pytest
+from pyarrow import csv
 
 import mobility
 import topologies
@@ -99,3 +101,9 @@ class TestInNamespaces:
         met = {(row["node"], row["neighbor"], row["t"] > 1.99) for row in runs.of_kind(path, "neighbor_up")}
         assert met == {(0, 1, False), (1, 0, False), (1, 2, True), (2, 1, True)}
         assert runs.manifest(path)["fidelity"]["positions"]["samples"] == 4
+
+    def test_hosts_start_after_a_library_has_registered_a_fork_handler(self, tmp_path):
+        csv.read_csv(io.BytesIO(b"a\n1\n"))  # as the ns-2 reader does; Arrow then renews a pipe at every fork
+        short = {"duration": 1, "deadline": 0.1, "world": "netns"}
+        path = runner.run(over_text(tmp_path, "0 1 0 5\n", run=short), tmp_path / "run")
+        assert len(runs.of_kind(path, "node_started")) == 2
