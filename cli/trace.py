@@ -6,7 +6,6 @@ import argparse
 import csv
 import math
 import sys
-from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -20,10 +19,17 @@ if TYPE_CHECKING:
     from mobility.statistics import Legs, Network
 
 HELP = "generate, inspect, convert or plot a mobility trace, or list its contacts"
+ACTIONS = {
+    "inspect": "print a trace's statistics, and what it leaves open",
+    "convert": "write a trace in another format, and print what is lost",
+    "contacts": "print when each pair of hosts meets and parts, as CSV",
+    "plot": "draw paths, degree, partitions and link durations as SVG, PDF and PNG",
+    "generate": "write the movement of a mobility model as a trace",
+}
 
 
 class Arguments(tracemodel.Arguments):
-    action: Callable[[Arguments], None]
+    action: str
     source: Path
     format: str | None
     range: float | None
@@ -34,26 +40,24 @@ class Arguments(tracemodel.Arguments):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    actions = parser.add_subparsers(required=True, metavar="ACTION", parser_class=type(parser))
-
-    def add(name: str, action: Callable[[Arguments], None], about: str) -> argparse.ArgumentParser:
-        one = actions.add_parser(name, help=about, description=about)
-        one.set_defaults(action=action)
-        _add_source(one)
-        return one
-
-    add("inspect", _inspect, "print a trace's statistics, and what it leaves open")
-    convert = add("convert", _convert, "write a trace in another format, and print what is lost")
-    _add_target(convert)
-    add("contacts", _contacts, "print when each pair of hosts meets and parts, as CSV")
-    plot = add("plot", _plot, "draw paths, degree, partitions and link durations as SVG, PDF and PNG")
-    plot.add_argument("--out", type=Path, default=Path(), metavar="DIR", help="folder for the figures (default: .)")
-    about = "write the movement of a mobility model as a trace"
-    generate = actions.add_parser("generate", help=about, description=about)
-    generate.set_defaults(action=_generate)
-    tracemodel.add_model(generate)
-    _add_target(generate)
-    _add_range(generate)
+    actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION", parser_class=type(parser))
+    parsers = {name: actions.add_parser(name, help=about, description=about) for name, about in ACTIONS.items()}
+    try:
+        tracemodel.add_model(parsers["generate"])
+    except ModuleNotFoundError:  # help must work before the set-up; `run` names the missing package
+        for one in parsers.values():
+            one.add_argument(
+                "arguments", nargs=argparse.REMAINDER, help="see docs/mobility.md; listed here after set-up"
+            )
+        return
+    _add_range(parsers["generate"])
+    for name in ("inspect", "convert", "contacts", "plot"):
+        _add_source(parsers[name])
+    for name in ("convert", "generate"):
+        _add_target(parsers[name])
+    parsers["plot"].add_argument(
+        "--out", type=Path, default=Path(), metavar="DIR", help="folder for the figures (default: .)"
+    )
 
 
 def _add_target(parser: argparse.ArgumentParser) -> None:
@@ -92,7 +96,12 @@ def _add_source(parser: argparse.ArgumentParser) -> None:
     )
     for flag in flags():
         group.add_argument(
-            tracetext.flag(flag.name), type=flag.type, choices=flag.choices, nargs=flag.nargs, help=flag.help
+            tracetext.flag(flag.name),
+            default=argparse.SUPPRESS,
+            type=flag.type,
+            choices=flag.choices,
+            nargs=flag.nargs,
+            help=flag.help,
         )
 
 
@@ -101,8 +110,9 @@ def run(args: Arguments) -> int:
     from analysis import AnalysisError
     from mobility import TooDense, TraceError
 
+    actions = {"inspect": _inspect, "convert": _convert, "contacts": _contacts, "plot": _plot, "generate": _generate}
     try:
-        args.action(args)
+        actions[args.action](args)
     except TraceError as error:
         raise UserError(str(TraceError(error.path, error.line, tracetext.with_flags(error.problem)))) from None
     except (TooDense, AnalysisError) as error:
@@ -185,7 +195,7 @@ def _options(args: Arguments) -> dict[str, object]:
     """The format and the reader options that were given."""
     from mobility import Options
 
-    return {name: value for name in ("format", *Options.model_fields) if (value := getattr(args, name)) is not None}
+    return {name: value for name in ("format", *Options.model_fields) if (value := vars(args).get(name)) is not None}
 
 
 def _read(args: Arguments) -> Movement:
