@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, BinaryIO
 from py4j.java_gateway import JavaGateway
 from py4j.protocol import Py4JError, Py4JJavaError
 from pyspark import SparkConf, SparkContext
+from pyspark.errors import PythonException
 from pyspark.java_gateway import launch_gateway
 
 from analysis import machine
@@ -219,7 +220,7 @@ def reaching(master: str | None) -> Iterator[None]:
     """Jobs on a master that was asked for, whose workers must reach the files: AnalysisError where one does not."""
     try:
         yield
-    except Py4JJavaError as error:
+    except (Py4JJavaError, PythonException) as error:  # the latter once a SparkSession exists
         if master is None or master.startswith("local"):
             raise
         if lacking := _NO_CODE.search(str(error)):

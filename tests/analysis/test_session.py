@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from py4j.protocol import Py4JJavaError
+from pyspark.errors import PythonException
 
 from analysis.errors import AnalysisError
 from analysis.session import check_master, reaching, session, watched
@@ -106,11 +107,12 @@ def test_a_worker_that_does_not_reach_the_files_is_a_sentence(spark):
     ):
         job.foreach(open)
     for master, of in (("spark://far:7077", int), (None, open), ("local[2]", open)):
-        with pytest.raises(Py4JJavaError), reaching(master):
+        with pytest.raises((Py4JJavaError, PythonException)), reaching(master):
             job.foreach(of)
 
 
 def test_a_worker_without_the_code_is_a_sentence(spark):
+    session()  # it changes the class of the errors that jobs raise
     with (
         pytest.raises(AnalysisError, match="cannot run Roamcast .No module named 'gone'"),
         reaching("spark://far:7077"),
