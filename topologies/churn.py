@@ -11,7 +11,7 @@ from typing import NamedTuple
 from mobility import Movement, Trajectory
 from topologies.faults import HostFault, LinkFault
 
-SHORTEST = 1e-5  # s: a shorter stay starts nothing, because records could not tell its start from its end
+SHORTEST = 1e-5  # s: a shorter life is left out, because records could not tell its start from its end
 _LEAVES, _FAULT, _ARRIVES = range(3)  # the order within one instant, so that no host starts only to stop at once
 
 
@@ -52,7 +52,27 @@ def churn(faults: Sequence[HostFault | LinkFault], movement: Movement) -> Churn:
         elif host not in held and host not in absent:  # this includes the thaw of a host that left while frozen
             changes.append(HostFault(at=at, host=host, action="start"))
             down.remove(host)
-    return found
+    return _without_instant_lives(found)
+
+
+def _without_instant_lives(schedule: Churn) -> Churn:
+    """The analysis would take a start and a stop at one instant for a restart, and count the host as up."""
+    late, dropped = set(schedule.late), set[int]()
+    lives: dict[int, list[HostFault]] = {}  # the changes in each host's current life
+    for change in schedule.of_hosts():
+        lives.setdefault(change.host, []).append(change)
+        if change.action in ("stop", "crash"):
+            life = lives.pop(change.host)
+            started = life[0].action == "start"
+            if change.at - (life[0].at if started else 0.0) < SHORTEST:
+                dropped.update(map(id, life))  # by identity, because an equal start may follow
+                if not started:
+                    late.add(change.host)
+    return Churn(
+        late,
+        [change for change in schedule.presence if id(change) not in dropped],
+        [change for change in schedule.faults if id(change) not in dropped],
+    )
 
 
 def joining_late(faults: Iterable[HostFault | LinkFault]) -> set[int]:

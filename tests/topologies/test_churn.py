@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import random
 
+import pytest
+
+import topologies
+from emulation.studies.measure import Measure
 from mobility import Movement, Trajectory
 from topologies.churn import churn
 from topologies.faults import HostFault
@@ -42,3 +46,29 @@ def test_any_faults_combine_with_any_stays():
 
 def test_a_stay_too_short_for_the_records_starts_nothing():
     assert churn([], Movement(["a"], [Trajectory([0], [[0, 0]], [3, 3 + 1e-9])], 10)).never_up() == [0]
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "faults"),
+    [
+        (0, 20, [(0, "crash")]),
+        (0, 20, [(2, "start"), (2, "stop")]),
+        (0, 2, [(2, "start")]),  # at the host's last record
+        (1.9999999, 20, [(2, "crash")]),  # on arrival, but for the rounding of a Unix time
+    ],
+)
+def test_nothing_is_expected_at_a_host_that_goes_down_as_it_starts(tmp_path, first, last, faults):
+    (tmp_path / "x.csv").write_text(f"node,time,x,y\n0,0,0,0\n0,20,0,0\n1,{first},50,0\n1,{last},50,0\n")
+    tables = {
+        "run": {"duration": 20, "warm_up": 0, "deadline": 2},
+        "mobility": {"trace": str(tmp_path / "x.csv"), "absent": "down"},
+        "workload": {"kinds": 2, "publish_interval": 1},
+        "faults": [{"at": at, "host": 1, "action": action} for at, action in faults],
+    }
+    found = Measure().measured(topologies.build(tables))
+    assert found["records"]["published"] > 10 and found["numbers"]["expected"] == 0
+
+
+def test_a_restart_at_the_instant_of_a_start_leaves_the_host_up():
+    faults = [HostFault(at=2, host=0, action=action) for action in ("start", "crash", "start")]
+    assert churn(faults, Movement(["a"], [Trajectory([0], [[0, 0]])], 10)) == ({0}, [], faults[2:])
