@@ -17,6 +17,7 @@ from mobility.textfile import TraceError
 from mobility.trajectory import ALWAYS, Trajectory
 
 _NEAR = 1.0  # m: a shorter move is rounding or noise, however fast
+_ABSURD = 1e50  # m/s: computing contacts at far higher speeds overflows
 _YEARS = 1e8  # s: if nothing happens for this long, the times are Unix times
 _BRIDGES = {
     "down": "the host is down",
@@ -36,6 +37,7 @@ def resolve(movement: Movement, format: Format, source: Source) -> Movement:
     """Apply the options to what a reader found, and list the trouble that remains. Raises TraceError."""
     options = source.options
     if movement.links is None:
+        _check_steps(movement, source)
         movement = _unplaced(movement, source)
         if format.takes("absent"):
             movement = _absent(movement, options.absent, format.asks_absent)
@@ -43,6 +45,14 @@ def resolve(movement: Movement, format: Format, source: Source) -> Movement:
             movement = _gaps(movement, options)
         movement = _without_idle_years(_teleports(movement, options))
     return _time_zero(movement, options.time_zero)
+
+
+def _check_steps(movement: Movement, source: Source) -> None:
+    for name, way in zip(movement.names, movement.trajectories):
+        took, length = _legs(way)
+        if len(short := took[(took > 0) & (length / _ABSURD > took)]):
+            found = f"found a move of host {name} that takes only {short[0]:.3g} s"
+            raise TraceError(source.path, None, f"{found}; correct its times")
 
 
 def _report(movement: Movement, option: str, choice: str | None, found: str, at: float, more: str = "") -> Movement:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 FOOTPRINTS = "footprints"  # the copy of the file in a run directory, whatever its format
 NEAR = 1000.0  # m: a map with no footprint this close to the hosts shows another place
+MARGIN = 200.0  # m, about a radio range: hosts farther outside the footprints may have left the map
 
 
 class ObstacleKind(Section):
@@ -82,10 +83,18 @@ class Obstacles(Section):
         yield from site.notes
         if (gap := self._gap(movement)) > 0:
             yield f"the nearest footprint is {gap:.3g} m outside the hosts' area, so none matters; check the origin"
+        elif (beyond := site.beyond(_points(movement))) > MARGIN:
+            yield (
+                f"hosts get {beyond:,.0f} m beyond the outermost footprints, where the ground counts as open; check "
+                "the origin, and that the map covers their area"
+            )
 
     def _gap(self, movement: Movement) -> float:
-        points = np.vstack([way.points[:, :2] for way in movement.trajectories])
-        return float(self.site(movement.origin).distances(points).min())
+        return float(self.site(movement.origin).distances(_points(movement)).min())
+
+
+def _points(movement: Movement) -> np.ndarray:
+    return np.vstack([way.points[:, :2] for way in movement.trajectories])
 
 
 @lru_cache(maxsize=2)

@@ -1,4 +1,4 @@
-"""One feature of a map file, in degrees, and the limits that both readers share."""
+"""One feature of a map file, in degrees, and the limits and tag rules that both readers share."""
 
 from __future__ import annotations
 
@@ -25,3 +25,17 @@ class Feature(NamedTuple):
 def on_earth(longitude: float, latitude: float) -> bool:
     """Whether these are degrees; NaN is not."""
     return abs(longitude) <= 180 and abs(latitude) <= 90
+
+
+def has(tags: Mapping[str, object], tag: str) -> bool:
+    """Whether "key" or "key=value" applies. A GIS has many ways to say no, and may write 1 as 1.0."""
+    key, _, value = tag.partition("=")
+    text = str(tags.get(key, ""))
+    if value:
+        return value in (text, text.removesuffix(".0"))
+    return text.strip().lower() not in ("", "no", "false", "0", "0.0", "nan")
+
+
+def is_area(tags: Mapping[str, object]) -> bool:
+    """Whether OSM tags describe something with an inside, however it is drawn."""
+    return any(has(tags, tag) for tag in ("building", "landuse", "natural=wood"))

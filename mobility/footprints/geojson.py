@@ -26,6 +26,8 @@ def read(path: Path) -> Iterator[Feature]:
             shapes = list(_shapes(item.get("geometry")))
         except (ValueError, RecursionError) as error:
             raise TraceError(path, None, f"{name}: {error}") from None
+        if isinstance(tags.get("tags"), dict):  # some converters nest the OSM tags
+            tags = tags["tags"] | tags
         tags = {key: value for key, value in tags.items() if value is not None}  # a GIS writes empty cells as null
         yield Feature(name, tags, shapes, "" if shapes else "without a line or polygon")
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import shapely
 
-from mobility.footprints.feature import MOST_CORNERS, SMALLER, TOO_MANY, Feature, on_earth
+from mobility.footprints.feature import MOST_CORNERS, SMALLER, TOO_MANY, Feature, is_area, on_earth
 from mobility.formats.xmlfile import Element, elements
 from mobility.textfile import TraceError
 
@@ -46,12 +46,20 @@ def read(path: Path) -> Iterator[Feature]:
         complete = item.members and all(way in lines for way in item.members)
         shapes = _polygons([lines[way] for way in item.members]) if complete else []
         yield Feature(f"relation {number}", item.tags, shapes, "" if shapes else _OPEN if complete else _MISSING)
-        if shapes and "building" in item.tags:  # older data tags the outer ways too
+        if shapes:  # older data tags the outer ways too
             outer = {at for shape in shapes for at in shape.exterior.coords}
-            repeated |= {way for way in item.members if "building" in ways[way].tags and outer.issuperset(lines[way])}
+            repeated |= {way for way in item.members if _alike(ways[way], item) and outer.issuperset(lines[way])}
+    for number, item in relations.items():
+        if number not in areas and is_area(item.tags):
+            yield Feature(f"relation {number}", item.tags, [], "that are relations but not multipolygons")
     for number, item in ways.items():
         if item.tags and number not in repeated:
             yield _way(f"way {number}", item.tags, lines.get(number))
+
+
+def _alike(way: _Item, relation: _Item) -> bool:
+    """Whether both are buildings, or the way has no tags but those of the relation."""
+    return ("building" in way.tags and "building" in relation.tags) or way.tags.items() <= relation.tags.items()
 
 
 def _way(name: str, tags: dict[str, str], line: list[Point] | None) -> Feature:
@@ -59,7 +67,7 @@ def _way(name: str, tags: dict[str, str], line: list[Point] | None) -> Feature:
         return Feature(name, tags, [], _MISSING)
     if len(line) > 3 and line[0] == line[-1] and tags.get("area") != "no":
         return Feature(name, tags, [shapely.Polygon(line)])
-    if "building" in tags or "landuse" in tags or tags.get("natural") == "wood":  # an area, cut off by the export
+    if is_area(tags):  # cut off by the export
         return Feature(name, tags, [], _OPEN)
     return Feature(name, tags, [shapely.LineString(line)])
 

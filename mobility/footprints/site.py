@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import math
+import re
 import reprlib
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -14,7 +15,7 @@ import numpy as np
 import shapely
 
 from mobility.footprints import geojson, osm
-from mobility.footprints.feature import MOST_CORNERS, TOO_MANY, Feature
+from mobility.footprints.feature import MOST_CORNERS, TOO_MANY, Feature, has, is_area
 from mobility.footprints.shadows import Footprint, Shadows
 from mobility.geo import Origin
 from mobility.textfile import TraceError, open_bytes
@@ -23,13 +24,15 @@ FARTHEST = 1e6  # m from the origin; the plane distorts shapes beyond
 MOST_LOSS = 1000.0  # dB, or dB/m
 LOSSES = ("wall_loss", "depth_loss")  # properties or tags with which a feature states its own
 OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
+_LIKE_A_LOSS = re.compile("(?i)(wall|depth)[-_: ]?loss")
+_NO_WALLS = ("building=roof", "building=carport", "location=underground")
 
 Loss = tuple[float, float]  # dB per wall, dB per meter inside
 
 
 @dataclass(frozen=True)
 class Site:
-    """footprints: at least one. notes: what was skipped. from_osm: the file has OpenStreetMap's format or tags."""
+    """footprints: at least one. notes: what was skipped or is doubtful. from_osm: it has OSM's format or tags."""
 
     footprints: Sequence[Footprint]
     notes: Sequence[str]
@@ -45,6 +48,11 @@ class Site:
         box = shapely.MultiPoint([(x, y) for x in (left, right) for y in (bottom, top)]).convex_hull  # may be flat
         return np.asarray(shapely.distance(box, [one.shape for one in self.footprints]))
 
+    def beyond(self, points: np.ndarray) -> float:
+        """How far (m) the farthest of `points` (k, 2) is outside the bounding box of all footprints."""
+        low, high = shapely.total_bounds([one.shape for one in self.footprints]).reshape(2, 2)
+        return float(np.hypot(*(points - points.clip(low, high)).T).max())
+
 
 def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, Loss]] = ()) -> Site:
     """The obstacles in a GeoJSON or OSM XML file, in m east and north of `origin`.
@@ -54,25 +62,49 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     Raises TraceError, also for a file without obstacles.
     """
     features, from_osm = _features(path)
-    found: list[Footprint] = []
-    skipped: dict[str, list[str]] = defaultdict(list)
+    found: dict[tuple[bytes, float, float], Footprint] = {}  # by outline and loss
+    noted: dict[str, list[str]] = defaultdict(list)
     for feature in features:
+        _check_spelling(path, feature)
         built = not from_osm or _built(feature.tags)
-        loss = next((loss for tag, loss in kinds if _has(feature.tags, tag)), default if built else None)
+        tag, loss = next((kind for kind in kinds if has(feature.tags, kind[0])), ("", default if built else None))
         if loss is None and feature.tags.keys().isdisjoint(LOSSES):
-            skipped["other than buildings and walls, with no stated loss"].append(feature.name)
-        elif feature.flaw or not shapely.is_valid(feature.shapes).all():
-            skipped[feature.flaw or "with an outline that crosses itself or has no extent"].append(feature.name)
+            remarks = ["skipped features other than buildings and walls, with no stated loss"]
+        elif feature.flaw or not shapely.is_valid(shapes := _shapes(feature, tag)).all():
+            remarks = [f"skipped features {feature.flaw or 'with an outline that crosses itself or has no extent'}"]
         else:
             wall, depth = _own_loss(path, feature, loss or (0.0, 0.0))
-            found += [Footprint(shape, wall, depth, not built) for shape in _shapes(feature, loss is default)]
-    notes = [f"skipped features {why}: {_some(names)}" for why, names in skipped.items()]
+            own = {(shape.normalize().wkb, wall, depth): Footprint(shape, wall, depth, not built) for shape in shapes}
+            remarks = list(_doubts(feature.tags, own.values()))
+            if any(key in found for key in own):
+                remarks.append("features that repeat an earlier outline count only once")
+            found |= own
+        for remark in remarks:
+            noted[remark].append(feature.name)
+    notes = [f"{remark}: {_some(names)}" for remark, names in noted.items()]
     if not found:
         details = "".join(f" ({note})" for note in notes)
         raise TraceError(path, None, f"found no obstacles{details}; give a map with buildings or walls")
-    unused = [tag for tag, _ in kinds if not any(_has(feature.tags, tag) for feature in features)]
-    notes += [f"no feature has the tag {_some(unused)}; check the spelling"] if unused else []
-    return Site(_projected(path, found, origin), notes, from_osm)
+    if not from_osm and len(features) > 1:
+        notes.append("the file has no OSM tags, so every polygon and line is an obstacle, even a road or a boundary")
+    notes += _unused([tag for tag, _ in kinds], features)
+    return Site(_projected(path, list(found.values()), origin), notes, from_osm)
+
+
+def _doubts(tags: Mapping[str, object], footprints: Iterable[Footprint]) -> Iterator[str]:
+    if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in (*_NO_WALLS, "parking=underground")):
+        yield "features that may be underground or have no walls count as obstacles"
+    if any(one.depth_loss and not one.wall_loss and not one.solid for one in footprints):
+        yield "lines have no inside, so these have no effect without a wall_loss"
+
+
+def _unused(tags: list[str], features: list[Feature]) -> Iterator[str]:
+    """Notes on the kinds that apply to no feature."""
+    if absent := [tag for tag in tags if not any(has(feature.tags, tag) for feature in features)]:
+        yield f"no feature has the tag {_some(absent)}; check the spelling"
+    used = {next((k for k, tag in enumerate(tags) if has(feature.tags, tag)), None) for feature in features}
+    if hidden := [tag for k, tag in enumerate(tags) if k not in used and tag not in absent]:
+        yield f"an earlier kind takes all features with the tag {_some(hidden)}; list the more specific kind first"
 
 
 def _features(path: Path) -> tuple[list[Feature], bool]:
@@ -90,23 +122,34 @@ def _features(path: Path) -> tuple[list[Feature], bool]:
     return features, first == "<" or any(not OSM_KEYS.isdisjoint(feature.tags) for feature in features)
 
 
-def _has(tags: Mapping[str, object], tag: str) -> bool:
-    key, _, value = tag.partition("=")
-    return key in tags and (str(tags[key]) == value if value else tags[key] != "no")
-
-
 def _built(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something with walls above the ground."""
-    walled = tags.get("building", "no") not in ("no", "roof", "carport") or tags.get("barrier") in ("wall", "city_wall")
-    return walled and tags.get("location") != "underground"
+    if tags.get("barrier") in ("wall", "city_wall"):
+        return not has(tags, "location=underground")
+    return has(tags, "building") and not any(has(tags, tag) for tag in _NO_WALLS)
 
 
-def _shapes(feature: Feature, by_default: bool) -> list[shapely.Geometry]:
-    """A wall around a yard is a line, unless a loss was stated for what it encloses."""
+def _shapes(feature: Feature, kind: str) -> list[shapely.Geometry]:
+    """A barrier around a yard is a line, unless a loss was stated for what it encloses. An area's outline is filled.
+
+    kind: the tag that gave the feature its loss, if any.
+    """
     tags = feature.tags
-    if by_default and _has(tags, "barrier") and not _has(tags, "building") and "depth_loss" not in tags:
+    as_barrier = not kind or (kind.partition("=")[0] == "barrier" and not has(tags, "area"))
+    if as_barrier and has(tags, "barrier") and not has(tags, "building") and "depth_loss" not in tags:
         return [line for shape in feature.shapes for line in list(shapely.get_rings(shape)) or [shape]]
+    if is_area(tags):
+        return [
+            shapely.Polygon(shape.coords) if shapely.is_ring(shape) and shape.length else shape
+            for shape in feature.shapes
+        ]
     return feature.shapes
+
+
+def _check_spelling(path: Path, feature: Feature) -> None:
+    for key in feature.tags:
+        if key not in LOSSES and (meant := _LIKE_A_LOSS.fullmatch(key)):
+            raise TraceError(path, None, f"{feature.name}: found {key}; rename it to {meant[1].lower()}_loss")
 
 
 def _own_loss(path: Path, feature: Feature, loss: Loss) -> Iterator[float]:

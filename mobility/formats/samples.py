@@ -190,7 +190,7 @@ def after(time: float) -> float:
 
 def in_order(names: list[str]) -> list[str]:
     """Host names in numerical order if all are whole numbers, else unchanged."""
-    return sorted(names, key=int) if all(name.isdecimal() for name in names) else names
+    return sorted(names, key=lambda name: (int(name), name)) if all(name.isdecimal() for name in names) else names
 
 
 def _like_degrees(table: np.ndarray) -> bool:

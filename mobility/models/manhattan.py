@@ -64,6 +64,10 @@ class ManhattanGrid(Model):
         if self.pauseProb:
             moving = self.updateDist / self.meanSpeed / self.pauseProb
             yield from long_pauses("maxPause", (0.0, self.maxPause), moving, duration)
+        elif self.maxPause not in (0, ManhattanGrid.model_fields["maxPause"].default):
+            yield f"maxPause: {self.maxPause:g} s has no effect, because pauseProb is 0; raise pauseProb for pauses"
+        if self.speedStdDev and not (self.speedChangeProb or self.pauseProb):
+            yield "speedChangeProb: 0, so all hosts move at exactly meanSpeed and speedStdDev has no effect"
         if not self.turnProb:
             yield "turnProb: 0, so all hosts circle the border and never use the inner streets"
 

@@ -171,6 +171,45 @@ def test_a_building_that_is_tagged_on_both_relation_and_way_counts_once(tmp_path
     assert across(found) == pytest.approx(36 + 1.6 * UNIT)
 
 
+ONE, HUT = 18 + 0.8 * UNIT, feature(building="hut")
+WOOD = '<tag k="natural" v="wood"/>'
+
+
+@pytest.mark.parametrize(
+    ("items", "kinds", "expected", "note"),
+    [
+        ([HUT, HUT], [], ONE, "only once: feature 2"),
+        ([feature("LineString", square(1), building="hut")], [], ONE, ""),
+        ([feature("LineString", square(1)[::-1], building="hut"), HUT], [], ONE, "only once"),
+        ([feature("LineString", square(1)[::-1], barrier="wall"), feature(barrier="wall")], [], 18, "only once"),
+        *(
+            ([HUT, feature("Polygon", [square(3)], building=no)], [], ONE, "skipped")
+            for no in ("", False, 0, "No", np.nan)
+        ),
+        ([feature(tags={"building": "yes"}), feature("MultiLineString", tags={"highway": "path"})], [], ONE, "skipped"),
+        ([feature(), feature("MultiLineString", name="road")], [], ONE + 18, "every polygon and line"),
+        ([feature(building="yes", layer=-1)], [], ONE, "may be underground"),
+        ([feature(building="roof")], [("building", (1, 0))], 2, "no walls"),
+        ([HUT], [("building", (5, 0)), ("building=hut", (1, 0))], 10, "all features with the tag building=hut"),
+        ([feature("MultiLineString", natural="tree_row")], [("natural", (0, 1))], 0, "no inside"),
+        ([feature(barrier="hedge")], [("barrier=hedge", (2, 1))], 4, ""),
+        ([feature(barrier="hedge", area="yes")], [("barrier=hedge", (2, 1))], 4 + 2 * UNIT, ""),
+        ([feature(code=1.0)], [("code=1", (1, 0))], 2, ""),
+    ],
+)
+def test_misleading_maps_are_read_as_meant_or_noted(tmp_path, items, kinds, expected, note):
+    found = read(tmp_path, collection(*items), kinds)
+    assert across(found) == pytest.approx(expected)
+    assert [note in told for told in found.notes] == ([True] if note else [])
+
+
+def test_a_wood_on_both_relation_and_way_counts_once_and_other_relations_are_noted(tmp_path):
+    wood = way(1, [30, 31, 32, 33, 30], WOOD), BLOCK[2], relation(1, 1, 3).replace(HOUSE, WOOD)
+    found = read(tmp_path, osm(*wood, relation(2, 3).replace("multipolygon", "building")), [("natural", (0, 1))])
+    assert across(found) == pytest.approx(4 * UNIT)
+    assert found.notes == ["skipped features that are relations but not multipolygons: relation 2"]
+
+
 def test_the_houses_of_a_real_village_have_their_geodesic_areas():
     root = ElementTree.fromstring(gzip.decompress(VILLAGE.read_bytes()))
     nodes = {node.get("id"): (float(node.get("lon")), float(node.get("lat"))) for node in root.iter("node")}
@@ -193,6 +232,7 @@ BAD = {
     "not closed": collection(feature("Polygon", [square(1)[:4]])),
     "wall_loss = -1": collection(feature(wall_loss=-1)),
     "depth_loss = 'nan'": collection(feature(depth_loss="nan")),
+    "found WALL_LOSS; rename it to wall_loss": collection(feature(WALL_LOSS=1)),
     "other than WGS 84": collection(feature(), crs={"properties": {"name": "EPSG:25832"}}),
     "no obstacles": collection(feature(highway="path")),
     "map:10: .*nan": osm('<node id="1" lat="nan" lon="0"/>'),

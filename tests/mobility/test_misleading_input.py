@@ -41,6 +41,7 @@ def _pair(lives=None, zero=0.0, x=500.0):
         ("x.csv", HEAD + "1,0,0,0\n1.0,1,1,1\n", '"1" and "1.0" are two hosts'),
         ("x.contacts", "01 2 0 5\n1 3 0 5\n", '"01" and "1" are two hosts'),
         ("x.geojson", json.dumps(POINT), "all belong to one host"),
+        ("x.geojson", json.dumps(POINT | {"properties": {"time": 0, "name": "bus", "id": 4}}), "by their name"),
         ("x.kml", f"<kml><Placemark>{TRACK}</Placemark></kml>", "altitudeMode"),
         ("x.eel", "0 nem:1 location gps 50,7,500\n0 nem:2 location gps 50,7,2,agl\n", "are mixed"),
         ("x.nmea", _nmea("GPGGA,120000,5000.0,N,00700.0,E,6,,,5,M,,M,,"), "estimated"),
@@ -186,3 +187,18 @@ def test_only_the_doubtful_file_of_a_pair_gets_a_note(tmp_path, name, doubtful, 
     for text in (doubtful, sound):
         (tmp_path / name).write_text(text)
         assert (note in " ".join(mobility.read(tmp_path / name).notes)) == (text is doubtful)
+
+
+@pytest.mark.parametrize("step", ["1e-320", "1e-200"])
+def test_a_step_that_would_overflow_is_refused(tmp_path, step):
+    (tmp_path / "x.csv").write_text(f"{HEAD}a,0,0,0\na,{step},0.5,0\na,9,50,0\n")
+    with pytest.raises(TraceError, match=f"host a that takes only {step} s"):
+        mobility.read(tmp_path / "x.csv")
+
+
+@pytest.mark.parametrize("names", [["1", "01"], ["01", "1"], ["n1", "n01"], ["n01", "n1"]])
+@pytest.mark.parametrize("format", ["fcd", "nmea", "dtnsim2"])
+def test_hosts_with_the_same_number_keep_their_order_or_the_loss_is_stated(tmp_path, names, format):
+    movement = _pair([3, 99]).replace(names=names, origin=Origin(50, 7))
+    lost = mobility.write(movement, tmp_path / "x", format, radius=5 if format == "dtnsim2" else None)
+    assert mobility.read(tmp_path / "x", format).names == names or any("order" in str(loss) for loss in lost)

@@ -252,3 +252,11 @@ def test_extreme_parameters_are_refused_or_give_a_bounded_movement(kind, monkeyp
             assert all(note.split(":")[0] in kind.model_fields for note in model.notes(60))
             generated += 1
     assert generated > 10
+
+
+@pytest.mark.parametrize(("key", "value"), [("maxPause", 30), ("speedChangeProb", 0)])
+def test_manhattan_parameters_without_effect_are_noted(key, value):
+    grid = MODELS["manhattan_grid"]
+    [note] = grid(area=AREA, **{key: value}).notes(600)
+    assert note.startswith(key) and "no effect" in note
+    assert not list(grid(area=AREA, pauseProb=0.1, **{key: value}).notes(600))

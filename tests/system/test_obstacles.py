@@ -149,6 +149,12 @@ def test_ignored_heights_and_footprints_beside_the_hosts_are_noted(example):
     assert "however high the hosts are" in notes and "12.3 m outside the hosts' area" in notes
 
 
+def test_hosts_beyond_the_map_and_the_range_in_the_open_are_noted(example):
+    notes = "\n".join(topologies.notes(topologies.load(example, {"mobility.positions": [[0, 0], [345, 0]]})))
+    assert "300 m beyond the outermost footprints" in notes and "at 196 m in the open" in notes
+    assert "outermost" not in "\n".join(topologies.notes(topologies.load(example)))
+
+
 class TestInNamespaces:
     pytestmark = test_netns.pytestmark
 

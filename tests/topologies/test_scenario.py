@@ -311,7 +311,7 @@ def test_notes_say_what_is_in_order_and_perhaps_not_meant(tmp_path):
     far = '[radio]\nmodel = "log_distance"\n'
     reach = "radio: half of the broadcasts (6 Mbit/s) are received at 196 m, half of the unicasts (24 Mbit/s) at {} m"
     assert notes("") == []
-    assert notes(far) == [reach.format(196)]
+    assert notes(far) == ["radio: half of the frames are received at 196 m"]
     told, warning = notes(far + "data_sensitivity = -80\n")
     assert told == reach.format(94)
     assert warning.startswith(

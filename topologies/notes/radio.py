@@ -49,10 +49,14 @@ def _reach(scenario: Scenario) -> Iterator[str]:
         )
         return
     base, data = half_range(radio, radio.sensitivity), half_range(radio, radio.data_sensitivity)
-    yield (
-        f"radio: half of the broadcasts ({radio.base_rate / 1e6:g} Mbit/s) are received at {base:.0f} m, half of "
-        f"the unicasts ({radio.data_rate / 1e6:g} Mbit/s) at {data:.0f} m"
-    )
+    where = " in the open; obstacles shorten the range" if radio.obstacles else ""
+    if round(base) == round(data):
+        yield f"radio: half of the frames are received at {base:.0f} m{where}"
+    else:
+        yield (
+            f"radio: half of the broadcasts ({radio.base_rate / 1e6:g} Mbit/s) are received at {base:.0f} m, half of "
+            f"the unicasts ({radio.data_rate / 1e6:g} Mbit/s) at {data:.0f} m{where}"
+        )
     if data < base * (1.0 - MOST_APART):
         yield (
             f"radio.data_sensitivity: {radio.data_sensitivity:g} dBm with sensitivity = {radio.sensitivity:g}: "

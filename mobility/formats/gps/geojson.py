@@ -70,6 +70,8 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
         case {"type": "Point", "coordinates": place} if (time := _first(properties, "time", "timestamp")) != "":
             if not name:
                 reading.count(0, "points without the property node, host, name or id all belong to one host")
+            elif _first(properties, "node", "host") == "" and tidy(str(_first(properties, "id"))) not in ("", name):
+                reading.count(0, "points with both a name and an id are grouped into hosts by their name")
             if name not in points:
                 points[name] = reading.track(0, "series of points", 1, name)
             _line(reading, points[name], [place], [time])
