@@ -56,6 +56,10 @@ class Device(Host):
         command = self.command("--journal", str(self.folder / "log" / "journal"), "--disk", "1", *more)
         self.process = subprocess.Popen(command, env=names, stderr=subprocess.PIPE, text=True)
 
+    def rotated(self) -> bool:
+        """Whether the records were rotated, and the newest piece's name has reached the card."""
+        return any(f'"{piece.name}"' in self.fsyncs.read_text() for piece in pieces(self.records)[-1:])
+
     def power_cut(self, card: Path) -> tuple[float, float]:
         """Leave on `card` what was synced. Returns when the power went (unix time), and how long a sync took at
         most."""
@@ -84,7 +88,7 @@ def talk(a: Device, b: Device, least: float, most: float = 120.0) -> None:
         received(one, two, {"kind": "walk"})
         received(two, one, {"kind": "walk"})
         began, count = time.monotonic(), 0
-        while time.monotonic() < began + least or not all(pieces(device.records) for device in (a, b)):
+        while time.monotonic() < began + least or not all(device.rotated() for device in (a, b)):
             assert time.monotonic() < began + most, "no records were rotated"
             for client in (one, two):
                 count += 1
