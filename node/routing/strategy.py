@@ -7,7 +7,7 @@ use (node/reconcile/); one that forwards no subscriptions has nothing to hold ba
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from node import wire
@@ -16,9 +16,10 @@ from node.filters import Filter
 from node.ids import LinkId, NodeId
 from node.reconcile import Everything
 from node.recovery import Recovery
+from node.routing.damage import Damage, Entries
 from node.routing.duplicates import SeenEvents
 from node.routing.recent import Recent
-from node.routing.table import FilterHash, SubscriptionTable
+from node.routing.table import FilterHash, Hop, SubscriptionTable
 from node.routing.told import Told
 from node.seams import AcknowledgedChannels, Delivery, Digest, HopMessages, LinkMessages, Rooted, Sender
 
@@ -103,6 +104,35 @@ class Strategy:
     def digests(self) -> list[Digest]:
         """For the next HELLO: (neighbor, nonce, channel position, digest of the filters sent to it)."""
         return []
+
+    # ---- injected faults: no message or client request leads here --------------------------------
+    def snapshot(self) -> Entries:
+        """The filters that decide right now which events each hop gets. May be a live view, and should be cheap:
+        a run with corruption polls it to record the tables."""
+        return self.table.by_hop()
+
+    def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
+        """Overwrite the entries of an open link or a client without telling anyone, as a memory error would.
+        Entries that stay are left untouched, and new ones count as fresh."""
+        for key in [key for key in self.table.filters_of(hop) if key not in filters]:
+            self.table.remove(hop, key)
+        for wanted in filters.values():
+            self.table.add(hop, wanted)
+
+    def corrupt(self, damage: Damage) -> int:
+        """Damage the routing state without telling anyone; returns how many entries, flags or clocks changed.
+
+        Entries are damaged through `snapshot` and `restore`. A strategy with flags or clocks extends this method.
+        """
+        if damage.what not in ("tables", "clients"):
+            return 0
+        before = self.snapshot()
+        hops: list[Hop] = [*self.links] if damage.what == "tables" else [hop for hop in before if type(hop) is str]
+        changed = 0
+        for hop, filters in damage.scrambled(before, hops).items():
+            changed += len(filters.keys() ^ before.get(hop, {}).keys())
+            self.restore(hop, filters)
+        return changed
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:

@@ -109,6 +109,10 @@ class SubscriptionTable:
         """A live view: copy before changing the table."""
         return self._of.get(hop, _NOTHING)
 
+    def by_hop(self) -> Mapping[Hop, Mapping[FilterHash, Filter]]:
+        """A live view of all entries."""
+        return self._of
+
     def filter(self, key: FilterHash) -> Filter:
         """KeyError when no hop wants it."""
         return self._filters[key]

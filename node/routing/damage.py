@@ -1,0 +1,57 @@
+"""Random damage to routing state, for experiments and tests (jaeger-self-managing-thesis, section 3.2.2)."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from node.filters import Constraint, Filter
+from node.routing.table import FilterHash, Hop
+
+Entries = Mapping[Hop, Mapping[FilterHash, Filter]]
+
+
+class Damage(NamedTuple):
+    """One corruption of one broker.
+
+    `what` is "tables" (the entries of links), "clients" (the entries of local clients), "flags" or "clocks".
+    """
+
+    what: str
+    chance: random.Random  # the only source of randomness, so that the node's own stream is left alone
+    share: float = 0.5  # the probability that any one entry or flag is hit
+
+    def hits(self) -> bool:
+        """Draw whether the next entry or flag is hit."""
+        return self.chance.random() < self.share
+
+    def invented(self) -> Filter:
+        """A filter that no client has subscribed to."""
+        return Filter([Constraint("corrupt", "=", [self.chance.randrange(1000)])])
+
+    def scrambled(self, entries: Entries, hops: Sequence[Hop]) -> Entries:
+        """New entries for `hops`. An entry that is hit is deleted, moved or copied to another hop, or gets another
+        filter. A hop that is hit gains an entry, so even an empty table can be damaged."""
+        known = [wanted for filters in entries.values() for wanted in filters.values()]
+        after = {hop: dict(entries.get(hop, {})) for hop in hops}
+
+        def add_any(hop: Hop) -> None:
+            wanted = self.chance.choice(known) if known and self.chance.random() < 0.5 else self.invented()
+            after[hop][wanted.hash] = wanted
+
+        for hop in hops:
+            others = [other for other in hops if other != hop]
+            for key, wanted in entries.get(hop, {}).items():
+                if not self.hits():
+                    continue
+                how = self.chance.choice(("delete", "garble", "move", "copy") if others else ("delete", "garble"))
+                if how != "copy":
+                    del after[hop][key]
+                if how == "garble":
+                    add_any(hop)
+                elif how != "delete":
+                    after[self.chance.choice(others)][key] = wanted
+            if self.hits():
+                add_any(hop)
+        return after
