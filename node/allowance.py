@@ -21,7 +21,7 @@ FILTERS_A_MESSAGE = 64  # a larger one counts as several
 PAUSE = 60.0  # s between two records about one neighbor
 
 _PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader})
-_FILTERS = frozenset({wire.Sub, wire.SubFlush, wire.Unsub, wire.Snapshot, wire.Rec})
+_FILTERS = frozenset({wire.Sub, wire.Lease, wire.SubFlush, wire.Unsub, wire.Snapshot, wire.Rec})
 SPREADING = _PASSED_ON | _FILTERS
 
 

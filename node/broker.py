@@ -25,6 +25,7 @@ from node.reconcile import Reconciler, Routing
 from node.reconcile.strawman import Strawman
 from node.recovery import Recovery
 from node.relay import Relay
+from node.rhythm import Periodic
 from node.roaming.sessions import Sessions
 from node.routes import Route
 from node.routing.duplicates import SeenEvents
@@ -112,6 +113,11 @@ class Broker:
         self.station.traffic.start()
         if self.recovery is not None:
             self.recovery.start()
+        if "renewals" in keys()["strategy"].choices[self.config.strategy].supplies:
+            Periodic(self.env, self.config.refresh, self._refresh).set(self.env.random.random())
+
+    def _refresh(self) -> None:
+        self.routing.refresh(self.clients.subscriptions() + self.sessions.subscriptions())
 
     def stop(self) -> None:
         """End this life in order: tree neighbors are told, so that they repair at once. The world then runs no

@@ -97,6 +97,10 @@ class Clients:
         self._env.record("unsubscribed", client=client, hash=wanted.hash.hex())
         self._routing.unsubscribe(client, wanted.hash)
 
+    def subscriptions(self) -> list[tuple[str, Filter]]:
+        """Every (client, filter)."""
+        return [(client, wanted) for client, own in self._filters.items() for wanted in own.values()]
+
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
         """Publish an event and return its id. Raises FilterError for attributes outside the language's bounds, and
         ClientError."""

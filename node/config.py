@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass
 from importlib import import_module
 from typing import Any
 
-from node.schema import config
+from node.schema import config, stabilization
 from node.schema.config import Finding
 from node.schema.keys import Keys
 
@@ -27,8 +27,10 @@ class NodeConfig(Keys):
         return config.faults(asdict(self))
 
     def mismatches(self) -> Iterator[Finding]:
-        """(key, found, expected) for each choice that conflicts with the others."""
-        return config.mismatches(asdict(self))
+        """(key, found, expected) for each choice that conflicts with the others, and for a lease that is too short."""
+        values = asdict(self)
+        yield from config.mismatches(values)
+        yield from stabilization.too_short(values)
 
     def doubts(self) -> Iterator[tuple[str, str]]:
         """(key, consequence) for each timer that is valid but probably unintended, as almost nothing would happen."""

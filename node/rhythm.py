@@ -7,7 +7,9 @@ rhythm. In virtual time nothing is late, and the delays are the intervals themse
 
 from __future__ import annotations
 
-from node.environment import Runtime
+from collections.abc import Callable
+
+from node.environment import Runtime, Timer
 
 
 class Rhythm:
@@ -32,3 +34,24 @@ class Rhythm:
         delay = interval - late if late < interval else interval
         self._due = now + delay
         return delay
+
+
+class Periodic:
+    """A modulo clock: once it is set, it runs `action` every `period` seconds."""
+
+    def __init__(self, env: Runtime, period: float, action: Callable[[], None]) -> None:
+        self._env = env
+        self._period = period
+        self._action = action
+        self._rhythm = Rhythm(env)
+        self._timer: Timer | None = None
+
+    def set(self, elapsed: float) -> None:
+        """Set the clock to this share of its period. Whatever the value, it overruns within one period."""
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = self._env.call_later(self._rhythm.begin((1 - elapsed % 1) * self._period), self._overrun)
+
+    def _overrun(self) -> None:
+        self._timer = self._env.call_later(self._rhythm.next(self._period), self._overrun)
+        self._action()

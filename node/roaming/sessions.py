@@ -12,6 +12,7 @@ import math
 from node import wire
 from node.clients import MAX_FILTERS_PER_CLIENT
 from node.event import Held, id_of
+from node.filters import Filter
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory
 from node.roaming.handoff import Handoffs
@@ -183,6 +184,10 @@ class Sessions:
             session.pump()
 
     # ---- filters and publications -------------------------------------------------------------------
+    def subscriptions(self) -> list[tuple[str, Filter]]:
+        """Every (hop, filter), including those of devices that are away, whose sessions still collect events."""
+        return [(hop, wanted) for hop, session in self.hops.items() for wanted in session.filters.values()]
+
     def _want(self, link: LinkId, message: wire.Want) -> None:
         session = self.links[link]
         fresh = [wanted for wanted in message.filters if wanted.hash not in session.filters]

@@ -89,6 +89,11 @@ class Strategy:
     def subscribe(self, client: str, wanted: Filter) -> None:
         self.table.add(client, wanted)
 
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        """Renew these (client, filter) pairs. Called once per refresh period if the strategy supplies "renewals"."""
+        for client, wanted in subscriptions:
+            self.subscribe(client, wanted)
+
     def unsubscribe(self, client: str, key: FilterHash) -> None:
         self.table.remove(client, key)
 

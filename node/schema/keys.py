@@ -51,6 +51,13 @@ class Keys:
     cache_lifetime: float = 120.0  # s: how long an event may stay in the cache
     cache_eviction: str = "fifo"  # which event a full cache evicts: the oldest or a random one
     digest: bool = True  # use digests in beacons to compare and repair subscription tables
+    lease: float = 30.0  # s: leasing period; an entry that is not renewed expires after one to two of these
+    refresh: float = 10.0  # s: interval at which every subscription is renewed
+    variant: int = 1  # of leased covering and merging; 2 sends fewer renewals, but a wrong entry can cut off intact subscriptions
+    hierarchical: bool = False  # leased subscriptions go only up to the root, and so do all events
+    diameter: int = 0  # hops on the longest path that the tree will ever have; 0: one less than the scenario's brokers
+    hop_delay_min: float = 0.0  # s: shortest time that a message takes over one tree link
+    hop_delay_max: float = 0.25  # s: longest time that a message takes over one tree link; a slower message counts as a fault
     client_buffer: int = 131072  # bytes: size of the event buffer for each roaming client; the oldest events are dropped first
     client_age: float = 60.0  # s: how long a broker keeps a roaming client's events, and its session while it is away
     handoff_wait: float = 2.0  # s: how long a new broker waits for former brokers to hand over a roaming client's events

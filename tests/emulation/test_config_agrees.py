@@ -120,7 +120,8 @@ def sound(tree: str, reconcile: str, strategy: str, forwarding: str, recovery: s
     return (
         (tree == "none") == (strategy == "flood")
         and (tables or reconcile not in ("notified", "informed", "path"))
-        and (forwarding == "identity" or strategy in ("subscription", "hierarchical"))
+        and (forwarding == "identity" or strategy in ("subscription", "hierarchical", "leased"))
+        and (forwarding != "flooding" or strategy == "leased")
         and (tables or recovery == "none")
         and not (forwarding == "covering" and recovery in ("subscriber_pull", "publisher_pull", "combined"))
     )

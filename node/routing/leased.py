@@ -1,0 +1,217 @@
+"""Self-stabilizing routing: every entry is leased, and expires unless its subscriber keeps renewing it.
+
+jaeger-self-managing-thesis, section 3.3. leases.py holds the entries and their flags, and renewals.py decides what goes
+over each link. A lease has no duration or timestamp that could be corrupted: it ends at the second overrun of this
+broker's clock. An entry that expires is withdrawn from the neighbors like any other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from hashlib import blake2s
+from itertools import islice
+
+from node import wire
+from node.event import AnyEvent
+from node.filters import Filter
+from node.ids import LinkId
+from node.reconcile import Everything
+from node.rhythm import Periodic
+from node.routing.damage import Damage
+from node.routing.forwarding import MAX_UNSUB
+from node.routing.hierarchical import EVERYTHING
+from node.routing.leases import LeaseId, Leases
+from node.routing.renewals import CoveringRenewals, Renewals
+from node.routing.replaying import Replaying
+from node.routing.strategy import Surroundings
+from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
+from node.routing.told import Told
+
+
+class Leased(Replaying):
+    """The core must call `start`, and renew its clients' subscriptions once per refresh period with `refresh`."""
+
+    def __init__(self, around: Surroundings) -> None:
+        super().__init__(around)
+        self._config = config = around.station.config
+        self._tree = around.tree
+        self._simple = config.forwarding == "simple"
+        self._flooding = config.forwarding == "flooding"
+        self.leases = Leases(self.table)
+        self.renewals: dict[LinkId, Renewals] = {}  # of the links that subscriptions are forwarded over
+        self.clock = Periodic(self._env, config.lease, self._overrun)
+        self.rounds = Periodic(self._env, config.refresh, self._next_round)
+        if not self._flooding:
+            self.link_messages[wire.Lease if self._simple else wire.Sub] = self._sub_received
+            self.link_messages[wire.Unsub] = self._unsub_received
+
+    def start(self) -> None:
+        super().start()
+        self.clock.set(self._env.random.random())
+        self.rounds.set(self._env.random.random())
+
+    # ---- links come and go ----------------------------------------------------------------------
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+        self.links.setdefault(link, Told(self._missed_since(link)))
+        self.tree_changed()
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        self.links.pop(link, None)
+        self.renewals.pop(link, None)
+        if self._replay is not None:
+            self._replay.forget(link)
+        self._remove(link, list(self.leases.of(link)))
+
+    def tree_changed(self) -> None:
+        for link, told in self.links.items():
+            if self._forwards_over(link):
+                if link not in self.renewals:
+                    self._open(link, told)
+            elif self.renewals.pop(link, None) is not None:
+                for key in list(told.filters):
+                    told.withdraw(key)
+        self._flush()
+
+    def _forwards_over(self, link: LinkId) -> bool:
+        if self._flooding:
+            return False
+        return not self._config.hierarchical or link.far_end(self._me) == self._tree.status().parent
+
+    def _open(self, link: LinkId, told: Told) -> None:
+        """Send all subscriptions now, so that a repaired tree does not wait for the next refresh."""
+        common = link, told, self.leases, self._env
+        covering = self._config.forwarding in ("covering", "merging")
+        renewals = self.renewals[link] = CoveringRenewals(*common, self._config) if covering else Renewals(*common)
+        keys = self.leases.ids()
+        renewals.changed(keys)
+        renewals.settle(keys)
+        if told.missed_since is not None:
+            for key in told.filters:
+                told.ask(key, told.missed_since)
+        if self._config.hierarchical:  # a parent gets all events without asking
+            self.replay(link, [EVERYTHING], told.missed_since)
+
+    # ---- local clients --------------------------------------------------------------------------
+    def subscribe(self, client: str, wanted: Filter) -> None:
+        self.refresh([(client, wanted)])
+
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        self._renew([(client, self._id(client, wanted.hash), wanted) for client, wanted in subscriptions])
+
+    def unsubscribe(self, client: str, key: FilterHash) -> None:
+        self._remove(client, [self._id(client, key)])
+
+    def _id(self, hop: Hop, key: FilterHash) -> LeaseId:
+        """Computed rather than stored, so that no fault can change it for good."""
+        return blake2s(f"{self._me} {hop} ".encode() + key, digest_size=8).digest() if self._simple else key
+
+    # ---- messages from tree neighbors -----------------------------------------------------------
+    def _sub_received(self, link: LinkId, message: wire.Sub | wire.Lease) -> None:
+        keys = message.ids if isinstance(message, wire.Lease) else [wanted.hash for wanted in message.filters]
+        if link not in self.links:
+            self._station.dropped("dead_link")
+        elif len(keys) != len(message.filters):
+            self._station.dropped("malformed")
+        else:
+            filters, since = self._admitted(link, dict(zip(keys, message.filters))), self._since(message.since)
+            self._renew([(link, key, wanted) for key, wanted in filters.items()], since)
+            self.replay(link, filters.values(), since)
+
+    def _admitted(self, link: LinkId, filters: dict[LeaseId, Filter]) -> dict[LeaseId, Filter]:
+        """All renewals, and as many new leases as the link has room for."""
+        held = self.leases.of(link)
+        excess = [key for key in filters if key not in held][max(MAX_FILTERS_PER_LINK - len(held), 0) :]
+        if not excess:
+            return filters
+        self._station.dropped("too_many_filters")
+        self._refuse(link)
+        return {key: wanted for key, wanted in filters.items() if key not in excess}
+
+    def _refuse(self, link: LinkId) -> None:
+        state = self.links[link]
+        if not state.refused:  # once a link, or its far end could fill the log
+            state.refused = True
+            self._env.record("refused", what=f"filters over link {link}", limit=MAX_FILTERS_PER_LINK)
+
+    def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
+        if link in self.links:
+            self._remove(link, message.filters)
+        else:
+            self._station.dropped("dead_link")
+
+    # ---- entries are renewed, removed, or expire --------------------------------------------------
+    def _renew(self, entries: Collection[tuple[Hop, LeaseId, Filter]], since: float | None = None) -> None:
+        new = [key for hop, key, wanted in entries if self.leases.renew(hop, key, wanted)]
+        for link, renewals in self.renewals.items():
+            if new:
+                renewals.changed(new)
+            for hop, key, wanted in entries:
+                if hop != link:
+                    renewals.renewed(key, wanted, since)
+            if new:
+                renewals.settle(new)
+        self._flush()
+
+    def _remove(self, hop: Hop, keys: Iterable[LeaseId]) -> None:
+        self._gone([key for key in keys if self.leases.remove(hop, key)])
+
+    def _overrun(self) -> None:
+        self._gone(self.leases.overrun())
+
+    def _gone(self, keys: Collection[LeaseId]) -> None:
+        if keys:
+            for renewals in self.renewals.values():
+                renewals.changed(keys)
+                renewals.settle(keys)
+            self._flush()
+
+    def _next_round(self) -> None:
+        for renewals in self.renewals.values():
+            renewals.next_round()
+        self._flush()
+
+    def _flush(self) -> None:
+        """Send what is due on each link, subscriptions before withdrawals."""
+        for link, told in self.links.items():
+            if told.again:
+                filters, since = told.take_subscriptions()
+                keys, ago = iter(filters), self._ago(since)
+                for part in parts(filters.values()):
+                    ids = tuple(islice(keys, len(part)))
+                    self._channels.send([link], wire.Lease(part, ago, ids) if self._simple else wire.Sub(part, ago))
+            if told.to_unsub:
+                gone, told.to_unsub = tuple(told.to_unsub), {}
+                for start in range(0, len(gone), MAX_UNSUB):
+                    self._channels.send([link], wire.Unsub(gone[start : start + MAX_UNSUB]))
+
+    # ---- events -----------------------------------------------------------------------------------
+    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
+        links, clients = self.table.match(event.attributes)
+        if self._flooding:
+            links = list(self.links)
+        elif self._config.hierarchical:
+            links += [up for up in self.renewals if up not in links]
+        return links, clients
+
+    # ---- injected faults --------------------------------------------------------------------------
+    def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
+        gone = [key for key, lease in self.leases.of(hop).items() if lease.filter.hash not in filters]
+        new = {self._id(hop, key): wanted for key, wanted in filters.items() if key not in self.table.filters_of(hop)}
+        for key in gone:
+            self.leases.remove(hop, key)
+        for key, wanted in new.items():
+            self.leases.renew(hop, key, wanted)
+        for renewals in self.renewals.values():
+            renewals.changed([*gone, *new])
+
+    def corrupt(self, damage: Damage) -> int:
+        if damage.what == "clocks":
+            self.clock.set(damage.chance.random())
+            self.rounds.set(damage.chance.random())
+            return 2
+        if damage.what == "flags":
+            hit = [lease for _, _, lease in self.leases if damage.hits()]
+            for lease in hit:
+                lease.fresh = not lease.fresh
+            return len(hit)
+        return super().corrupt(damage)

@@ -1,0 +1,117 @@
+"""Which renewals go over one link, and when: algorithm 1 and its variants (jaeger-self-managing-thesis, 3.3.2).
+
+The thesis drops a renewal if another hop's identical entry has its flag set. That can leave lease + refresh between
+two renewals on a link, so entries expire without any fault. Here a renewal is postponed instead of dropped. Time is
+cut into rounds of one refresh period; a filter crosses the link at most once per round, and further renewals of it
+wait for the next round. The gap between outgoing renewals is then at most one round or the gap between incoming ones,
+which is what equation 3.3 needs, at the one message per entry and period of equation 3.26.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from node.config import NodeConfig
+from node.environment import Runtime
+from node.filters import Filter
+from node.ids import LinkId
+from node.routing.leases import LeaseId, Leases
+from node.routing.summary import Summary
+from node.routing.told import Told
+
+
+class Renewals:
+    """Simple and identity-based routing. Whatever is due is queued in `told`, and the strategy sends it."""
+
+    def __init__(self, link: LinkId, told: Told, leases: Leases, env: Runtime) -> None:
+        self._link = link
+        self._told = told
+        self._leases = leases
+        self._env = env
+        self.sent: dict[LeaseId, bool] = {}  # in this round -> whether another renewal waits for the next
+
+    def changed(self, keys: Collection[LeaseId]) -> None:
+        """Take note that entries with these ids came or went. Queues nothing."""
+
+    def renewed(self, key: LeaseId, wanted: Filter, since: float | None) -> None:
+        """Another hop has subscribed or renewed, and may have missed events from `since` (s) on."""
+        self._offer(key, wanted, since)
+
+    def settle(self, keys: Collection[LeaseId]) -> None:
+        """Bring the far end up to date about ids whose entries came or went."""
+        for key in keys:
+            wanted = self._leases.wanted(self._link, key)
+            if wanted is None:
+                self._withdraw(key)
+            elif self._told.filters.get(key) != wanted:
+                self._offer(key, wanted)
+
+    def next_round(self) -> None:
+        """Queue the renewals that waited, and withdraw whatever a fault has left without an entry."""
+        waiting = [key for key, waits in self.sent.items() if waits]
+        self.sent = {}
+        if obsolete := self._obsolete():
+            self.settle(obsolete)
+        for key in waiting:
+            if key in self._told.filters:
+                self._offer(key, self._told.filters[key])
+
+    def _obsolete(self) -> list[LeaseId]:
+        return [key for key in self._told.filters if self._leases.wanted(self._link, key) is None]
+
+    def _offer(self, key: LeaseId, wanted: Filter, since: float | None = None) -> None:
+        """Send the filter now, or in the next round if it was sent in this one."""
+        told = self._told
+        known = told.filters.get(key)
+        if known is None or known.hash != wanted.hash:
+            told.tell(key, wanted, self._env.now(), since)
+        elif (since is None or not told.ask(key, since)) and key in self.sent and key not in told.again:
+            self.sent[key] = True
+            return
+        told.again[key] = wanted
+        self.sent[key] = False
+
+    def _withdraw(self, key: LeaseId) -> None:
+        if key in self._told.filters:
+            self._told.withdraw(key)
+            self.sent.pop(key, None)
+
+
+class CoveringRenewals(Renewals):
+    """Covering- and merging-based routing. Any constituent's renewal renews its merger.
+
+    Variant 2 drops the renewal of a covered filter, trusting that the cover will be renewed. Variant 1 lets only an
+    entry whose flag is set stand in for a renewal, and renews that entry onward in its place. A wrong entry can
+    therefore never silence a real subscription.
+    """
+
+    def __init__(self, link: LinkId, told: Told, leases: Leases, env: Runtime, config: NodeConfig) -> None:
+        super().__init__(link, told, leases, env)
+        self._cautious = config.variant == 1
+        self._summary = Summary(config.forwarding == "merging")
+
+    def changed(self, keys: Collection[LeaseId]) -> None:
+        self._summary.update({key: self._leases.wanted(self._link, key) for key in keys})
+
+    def renewed(self, key: LeaseId, wanted: Filter, since: float | None) -> None:
+        widest = self._summary.widest[key]
+        merger = self._summary.merger[widest.hash]
+        if widest.hash == key or since is not None:
+            self._offer(merger.hash, merger, since)
+        if self._cautious and merger.hash != key:
+            fresh = all(self._leases.is_fresh(self._link, one) for one in self._summary.constituents[merger.hash])
+            onward = merger if fresh else wanted
+            self._offer(onward.hash, onward)
+
+    def settle(self, keys: Collection[LeaseId]) -> None:
+        obsolete = self._obsolete()
+        for key, wanted in self._summary.filters.items():
+            # What an obsolete filter stood for may have expired at the far end, although it was told once.
+            if obsolete or key not in self._told.filters:
+                self._offer(key, wanted)
+        for key in obsolete:
+            self._withdraw(key)
+
+    def _obsolete(self) -> list[LeaseId]:
+        covered = self._summary.widest if self._cautious else ()
+        return [key for key in self._told.filters if key not in self._summary.filters and key not in covered]

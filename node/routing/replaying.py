@@ -1,0 +1,64 @@
+"""The base of the strategies whose subscriptions can ask for events that were missed (recent.py, replay.py)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection
+
+from node.filters import Filter
+from node.ids import LinkId
+from node.memory import Once
+from node.routing.recent import Recent
+from node.routing.replay import Replay
+from node.routing.strategy import Strategy, Surroundings
+
+MAX_REPAIRS = 64  # links known to replace others
+REPAIR = 3.0  # s from the radio loss of a link until another one has taken its place, at most
+AGO = 0.01  # s, the unit of `since` in messages
+LONGEST_AGO = 65535
+
+
+class Replaying(Strategy):
+    """Remembers recent events, and works out how far back a link needs them."""
+
+    def __init__(self, around: Surroundings) -> None:
+        super().__init__(around)
+        self._window = around.station.config.replay_window
+        self._begun = -math.inf  # s; nothing was missed before
+        self._repairs: Once[LinkId] = Once(MAX_REPAIRS)  # links that take the place of a lost one
+        self._replay: Replay | None = None
+        if self._window:
+            self._recent = Recent(self._window)
+            self._replay = Replay(
+                self._env,
+                around.channels,
+                self._recent,
+                lambda link, one: self._forward(one.event, None, [link], one.born),
+            )
+
+    def start(self) -> None:
+        self._begun = self._env.now()
+
+    def replaces(self, link: LinkId) -> None:
+        """This link, which is about to open, takes the place of one that was lost just now."""
+        self._repairs.first_time(link)
+
+    def replay(self, link: LinkId, entered: Collection[Filter], since: float | None) -> None:
+        """Send over the link what it has come to want and may have missed."""
+        if self._replay is not None and since is not None and entered:
+            self._replay.begin(link, entered, since)
+
+    def _missed_since(self, link: LinkId) -> float | None:
+        """From when on (s) the far end of a link that opens now may lack events of this side; None without replay."""
+        if not self._window:
+            return None
+        window = min(REPAIR, self._window) if link in self._repairs else self._window
+        return max(self._env.now() - window, self._begun)
+
+    def _since(self, ago: int | None) -> float | None:
+        """The time (s) that a message's `since` refers to, but no earlier than this node remembers."""
+        return None if ago is None or not self._window else self._env.now() - min(ago * AGO, self._window)
+
+    def _ago(self, since: float | None) -> int | None:
+        """A time (s) as a message's `since`."""
+        return None if since is None else min(max(math.ceil((self._env.now() - since) / AGO), 0), LONGEST_AGO)

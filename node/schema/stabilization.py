@@ -1,0 +1,86 @@
+"""How long a lease must be, and how long healing takes (jaeger-self-managing-thesis, section 3.3).
+
+Pure functions, shared by the node, the scenario checks and the analysis. Times are in seconds. `values` is a complete
+node configuration by key. docs/stabilization.md lists what the bounds assume.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
+
+
+class Timing(NamedTuple):
+    """The parameters of the bounds, with their symbols in the thesis."""
+
+    lease: float  # pi
+    refresh: float  # rho
+    diameter: int  # d, in hops
+    hop_delay_min: float  # delta_min
+    hop_delay_max: float  # delta_max
+
+    @property
+    def crossing(self) -> float:
+        """The longest time that a message takes to cross the tree."""
+        return self.diameter * self.hop_delay_max
+
+
+class Bound(NamedTuple):
+    """A time, and the number of the equation that gives it."""
+
+    seconds: float
+    equation: str
+
+
+def timing(values: Mapping[str, Any], brokers: int = 2) -> Timing:
+    """The parameters of a configuration. Unless it states a diameter, the brokers are assumed to form a chain."""
+    diameter = values["diameter"] or max(brokers - 1, 0)
+    return Timing(values["lease"], values["refresh"], diameter, values["hop_delay_min"], values["hop_delay_max"])
+
+
+def general_bound(times: Timing) -> Bound:
+    """For any routing that tolerates resubscription: a wrong entry expires, a client renews, the renewal spreads."""
+    return Bound(2 * times.lease + times.refresh + times.crossing, "3.1")
+
+
+def renewal_gap(times: Timing) -> Bound:
+    """The longest time between two renewals at the farthest broker. A lease must be longer."""
+    return Bound(times.refresh + times.diameter * (times.hop_delay_max - times.hop_delay_min), "3.3")
+
+
+def leased_bound(times: Timing, forwarding: str, variant: int = 1) -> Bound:
+    """The stabilization time of leased routing, counted from the last fault."""
+    if forwarding == "flooding":
+        return Bound(max(2 * times.lease, times.crossing), "3.2")
+    if variant == 2 and forwarding in ("covering", "merging"):
+        return Bound(general_bound(times).seconds, {"covering": "3.7", "merging": "3.9"}[forwarding])
+    equation = {"simple": "3.4", "identity": "3.5", "covering": "3.6", "merging": "3.8"}[forwarding]
+    return Bound(times.crossing + 2 * times.lease, equation)
+
+
+def bound(values: Mapping[str, Any], brokers: int) -> Bound | None:
+    """The stabilization time of so many brokers with this configuration; None if its strategy promises none."""
+    if values["strategy"] != "leased":
+        return None
+    return leased_bound(timing(values, brokers), values["forwarding"], values["variant"])
+
+
+def too_short(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[str, str, str]]:
+    """(key, found, what to do) if a lease could expire between two renewals."""
+    if values["strategy"] != "leased" or values["forwarding"] == "flooding":  # which only needs refresh <= lease
+        return
+    times = timing(values, brokers)
+    gap = renewal_gap(times)
+    if times.lease > round(gap.seconds, 9):
+        return
+    least = (math.floor(round(gap.seconds * 1000, 6)) + 1) / 1000
+    chain = not values["diameter"] and brokers > 2
+    yield (
+        "lease",
+        f"{times.lease:.10g} s, which can expire between two renewals with node.refresh = {times.refresh:g} s, a "
+        f"diameter of {times.diameter} and {times.hop_delay_min:g} to {times.hop_delay_max:g} s per hop (equation "
+        f"{gap.equation})",
+        f"use at least {least:.10g}"
+        + (f", or set node.diameter if the {brokers} brokers never form a chain" if chain else ""),
+    )
