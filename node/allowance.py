@@ -20,8 +20,10 @@ PASSED_ON, PASSED_ON_A_SECOND = 64, 16.0  # messages that go on as they are, lik
 FILTERS_A_MESSAGE = 64  # a larger one counts as several
 PAUSE = 60.0  # s between two records about one neighbor
 
-_PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader})
-_FILTERS = frozenset({wire.Sub, wire.Lease, wire.SubFlush, wire.Unsub, wire.Snapshot, wire.Rec})
+_PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader, wire.Switch})
+_FILTERS = frozenset(
+    {wire.Sub, wire.Lease, wire.SubFlush, wire.Unsub, wire.Snapshot, wire.Owned, wire.ForTable, wire.Rec}
+)
 SPREADING = _PASSED_ON | _FILTERS
 
 

@@ -23,6 +23,9 @@ __all__ = [
     "Late",
     "Resync",
     "Snapshot",
+    "Owned",
+    "Switch",
+    "ForTable",
     "Relay",
     "RelayAck",
     "Leader",
@@ -201,6 +204,26 @@ class _Snapshot(NamedTuple):
 
 class Snapshot(_Snapshot, Message):
     """One part of the full set of filters sent over this link; the complete set replaces the receiver's copy."""
+
+class _Owned(NamedTuple):
+    owners: tuple[bytes, ...]  # per filter, a hash of the subscriber's broker and name; empty if unknown
+    message: Message  # SUB or SNAPSHOT
+
+class Owned(_Owned, Message):
+    """Simple forwarding: names the subscriber of each filter, so that equal filters remain separate subscriptions."""
+
+class _Switch(NamedTuple):
+    tag: int  # names the new table; drawn by the root, at least 2
+
+class Switch(_Switch, Message):
+    """From the root down the tree: discard the older of the two routing tables and rebuild it."""
+
+class _ForTable(NamedTuple):
+    tag: int  # as in SWITCH; 0 and 1 name the older and the newer table at the time the link opened
+    message: Message  # a message of the inner strategy
+
+class ForTable(_ForTable, Message):
+    """A control message for one of the wrapper's two routing tables."""
 
 class _Relay(NamedTuple):
     number: int  # counts the messages that the sender relays to this neighbor

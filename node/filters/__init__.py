@@ -11,6 +11,7 @@ from node.filters.language import (
     attributes_as_record,
     check_attributes,
 )
+from node.filters.merging import mergers
 from node.filters.parser import parse
 
 __all__ = [
@@ -24,6 +25,7 @@ __all__ = [
     "check_attributes",
     "covers",
     "merge",
+    "mergers",
     "never",
     "parse",
 ]

@@ -9,6 +9,7 @@ subscriber of a filter is told to all others, the second to the first) is what f
 a filter's hops change what is wanted only when they go from none to one, from one to two, or back.
 So with identity the work is in proportion to the change. With covering a filter that comes is compared with
 all that a link was told, and one that goes with the whole table, for what it stood for.
+Simple forwarding (simple.py) builds on identity, and merging (merged.py) on covering.
 """
 
 from __future__ import annotations
@@ -23,9 +24,11 @@ from node.ids import LinkId, NodeId
 from node.memory import Once
 from node.reconcile import EVERYTHING, Everything
 from node.routing.holding import Holding
+from node.routing.merged import MergedTold
 from node.routing.recent import Recent
 from node.routing.replay import Replay
 from node.routing.resync import Resync
+from node.routing.simple import Owners
 from node.routing.strategy import Strategy, Surroundings
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, digest_of, parts
 from node.routing.told import Told
@@ -45,7 +48,13 @@ class SubscriptionForwarding(Strategy):
 
     def __init__(self, around: Surroundings) -> None:
         super().__init__(around)
-        self._covering = around.station.config.forwarding == "covering"
+        forwarding = around.station.config.forwarding
+        self._covering = forwarding in ("covering", "merging")
+        self._new_told = MergedTold if forwarding == "merging" else Told
+        self._owners: Owners | None = None
+        if forwarding == "simple":
+            self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
+            self.link_messages[wire.Owned] = self._owners.received
         self.holding = Holding()
         self._window = around.station.config.replay_window
         self._begun = -math.inf  # s; nothing was missed before
@@ -63,7 +72,7 @@ class SubscriptionForwarding(Strategy):
         self._rider: LinkId | None = None
         self._ridden: set[LinkId] = set()
         self._turn = 0
-        self._resync = Resync(around.station, around.channels, self.table, self)
+        self._resync = Resync(around.station, self._channels, self.table, self)
         self.link_messages |= {
             wire.Sub: self._sub_received,
             wire.Unsub: self._unsub_received,
@@ -79,7 +88,7 @@ class SubscriptionForwarding(Strategy):
         """A link opened: tell it all that is wanted, except the filters `held` back until `release`."""
         if link in self.links:
             return
-        state = self.links[link] = Told(self._missed_since(link))
+        state = self.links[link] = self._new_told(self._missed_since(link))
         self.holding.hold(link, held)
         if held is not EVERYTHING:
             for key, wanted in self.table:
@@ -233,10 +242,14 @@ class SubscriptionForwarding(Strategy):
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
+        if self._owners:
+            wanted = self._owners.subscription(client, wanted)
         self.enter(client, wanted)
         self.flush()
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
+        if self._owners:
+            key = self._owners.key(client, key)
         self.leave(client, key)
         self.flush()
         if self._recovery is not None and not any(type(hop) is str for hop in self.table.hops_of(key)):

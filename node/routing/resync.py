@@ -119,7 +119,7 @@ class Resync:
         """Tell a link all that it was told, in parts."""
         told = self._routing.links[link]
         # the receiver holds no more than its limit, whatever it is sent
-        filters = [told.filters[key] for key in sorted(told.filters)[:MAX_FILTERS_PER_LINK]]
+        filters = [told.as_sent()[key] for key in sorted(told.as_sent())[:MAX_FILTERS_PER_LINK]]
         pieces = list(parts(filters)) or [()]
         for number, piece in enumerate(pieces, 1):
             self._channels.send([link], wire.Snapshot(number - 1, number == len(pieces), piece))

@@ -53,6 +53,8 @@ class SubscriptionTable:
         self._of: dict[Hop, dict[FilterHash, Filter]] = {}
         self._digests: dict[Hop, int] = {}
         self.index = Index()  # hops by what an event matches
+        # entries beyond the first with the same hop and filter; simple forwarding gives each its own hash
+        self._repeats: dict[tuple[Hop, Filter], int] = {}
         self._by_filter: Index | None = None  # answers with hashes; made when first asked
 
     def __len__(self) -> int:
@@ -83,7 +85,8 @@ class SubscriptionTable:
         else:
             own[key] = known
             self._digests[hop] ^= digest_of(key)
-        self.index.add(known, hop)
+        if not self.index.add(known, hop):
+            self._repeats[hop, known] = self._repeats.get((hop, known), 0) + 1
         return True
 
     def remove(self, hop: Hop, key: FilterHash) -> Filter | None:
@@ -102,7 +105,11 @@ class SubscriptionTable:
             del self._hops[key], self._filters[key]
             if self._by_filter is not None:
                 self._by_filter.remove(known, key)
-        self.index.remove(known, hop)
+        repeats = self._repeats.pop((hop, known), 0) if self._repeats else 0
+        if not repeats:
+            self.index.remove(known, hop)
+        elif repeats > 1:
+            self._repeats[hop, known] = repeats - 1
         return known
 
     def filters_of(self, hop: Hop) -> Mapping[FilterHash, Filter]:

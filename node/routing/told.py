@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from node.filters import Filter
 from node.routing.table import FilterHash, digest_of
 
@@ -34,6 +36,10 @@ class Told:
         self.asked: dict[FilterHash, float] = {}  # from when on (s) the far end was asked for events
         self.to_unsub: dict[FilterHash, None] = {}
         self.refused = False  # its far end went past MAX_FILTERS_PER_LINK
+
+    def as_sent(self) -> Mapping[FilterHash, Filter]:
+        """The filters in the form in which the far end holds them."""
+        return self.filters
 
     def tell(self, key: FilterHash, wanted: Filter, now: float, since: float | None) -> None:
         """`since`: from when on events may have been missed (s), None for none."""

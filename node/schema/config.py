@@ -276,7 +276,11 @@ def _finding(name: str, choice: Choice, supply: str, by: str, chosen: Mapping[st
         f"{_shown(choice.name)} with node.{by} = {_shown(chosen[by].name)}, which "
         f"{words.lacks if lacking else words.has}"
     )
-    others = [other.name for other in keys()[by].choices.values() if (supply in other.supplies) == lacking]
+    others = [
+        other.name
+        for other in keys()[by].choices.values()
+        if (supply in other.supplies) == lacking and set(other.supplies).isdisjoint(choice.excludes)
+    ]
     own = [other.name for other in keys()[name].choices.values() if not list(_amiss(name, other, chosen))]
     cures = [f"node.{key} = {_or(names)}" for key, names in ((by, others), (name, own)) if names]
     return name, found, "use " + ", or ".join(cures)

@@ -122,6 +122,7 @@ def sound(tree: str, reconcile: str, strategy: str, forwarding: str, recovery: s
         and (tables or reconcile not in ("notified", "informed", "path"))
         and (forwarding == "identity" or strategy in ("subscription", "hierarchical", "leased"))
         and (forwarding != "flooding" or strategy == "leased")
+        and (forwarding in ("identity", "covering") or recovery == "none" and reconcile in ("strawman", "timed"))
         and (tables or recovery == "none")
         and not (forwarding == "covering" and recovery in ("subscriber_pull", "publisher_pull", "combined"))
     )

@@ -11,9 +11,10 @@ from functools import reduce
 from hypothesis import strategies as st
 
 from node import wire
-from node.filters import covers, parse
+from node.filters import covers, mergers, parse
 from node.ids import EventId, LinkId
 from node.reconcile import Everything
+from node.routing.simple import Owners
 from tests.node.tree_world import TreeWorld
 
 FILTERS = [
@@ -216,13 +217,18 @@ class History:
         return self.world.cores[node].clients._filters[client]
 
     def local(self, node):
+        core = self.world.cores[node]
+        if core.config.forwarding == "simple":
+            named = Owners(core, core, {}).subscription
+            own = [named(client, wanted) for client in CLIENTS for wanted in self.own(node, client).values()]
+            return {one.hash: one for one in own}
         return {key: wanted for client in CLIENTS for key, wanted in self.own(node, client).items()}
 
     def told(self, node, to, forwarding):
         """What `node` should have told its tree neighbor `to`, by hash."""
         beyond = [other for other in self.world.neighbors(node) if other != to]
         wanted = reduce(dict.__or__, [self.told(other, node, forwarding) for other in beyond], self.local(node))
-        return wanted if forwarding == "identity" else minimal_cover(wanted)
+        return forwarded(wanted, forwarding)
 
     def check_delivered(self):
         for core in self.world.cores:
@@ -257,7 +263,7 @@ class History:
                 wanted = self.told(other, node, forwarding)
                 assert held == wanted, f"{node} holds {in_words(held)} of {other}, not {in_words(wanted)}"
                 far = self.world.cores[other].routing.links[link]
-                assert far.filters == held, f"{other} to {node}"
+                assert far.as_sent() == held, f"{other} to {node}"
                 assert far.digest == core.routing.table.digest(link), f"{other} to {node}"
             routing = core.routing
             assert not any(vars(routing.holding).values()), f"left over at {node}"
@@ -300,6 +306,13 @@ def _argument(word):
 
 def in_words(filters):
     return sorted(map(str, filters.values()))
+
+
+def forwarded(wanted, forwarding):
+    """What is sent for these filters, by hash."""
+    if forwarding == "merging":
+        return {one.hash: one for one in mergers(minimal_cover(wanted).values())}
+    return minimal_cover(wanted) if forwarding == "covering" else wanted
 
 
 def minimal_cover(wanted):

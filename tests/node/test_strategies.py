@@ -94,7 +94,7 @@ def test_hierarchical_turns_round_when_the_root_is_another():
     assert path_of(world, 1, {"x": 0})[1] == [0]
 
 
-@pytest.mark.parametrize("forwarding", ["identity", "covering"])
+@pytest.mark.parametrize("forwarding", ["identity", "covering", "simple", "merging"])
 @settings(max_examples=60, deadline=None)
 @given(histories.wide)
 def test_hierarchical_tables_equal_those_from_scratch(forwarding, history):
@@ -108,7 +108,7 @@ def test_hierarchical_tables_equal_those_from_scratch(forwarding, history):
             for other in self.world.neighbors(node):
                 if other != to:
                     wanted |= self.told(other, node, forwarding)
-            return wanted if forwarding == "identity" else histories.minimal_cover(wanted)
+            return histories.forwarded(wanted, forwarding)
 
     histories.run(history, Strawman, forwarding, make=Below, strategy=HierarchicalForwarding)
 

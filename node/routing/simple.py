@@ -1,0 +1,73 @@
+"""Simple forwarding: every subscription travels on its own (jaeger-self-managing-thesis, section 3.3.2).
+
+This is identity forwarding with different keys. A subscription's hash covers its subscriber as well as its filter, so
+no two subscriptions count as identical. On the wire, OWNED adds the subscribers to a SUB or SNAPSHOT.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from hashlib import blake2s
+
+from node import wire
+from node.filters import Filter
+from node.filters.language import HASH_BYTES
+from node.ids import LinkId
+from node.routing.table import FilterHash
+from node.seams import AcknowledgedChannels, Host, LinkMessages
+
+
+class Subscription(Filter):
+    """One subscriber's filter. It equals the plain filter, but has its own `hash`."""
+
+    __slots__ = ("owner",)
+
+    owner: bytes
+
+    def __init__(self, wanted: Filter, owner: bytes) -> None:
+        super().__init__(wanted.constraints)
+        object.__setattr__(self, "owner", owner)
+        object.__setattr__(self, "hash", _hash(self.hash + owner))
+
+
+class Owners:
+    """Sits between forwarding and the channels, and carries each subscription's owner across."""
+
+    def __init__(self, station: Host, channels: AcknowledgedChannels, handlers: LinkMessages) -> None:
+        """`handlers` is the live table of the forwarding's message handlers."""
+        self._station = station
+        self._channels = channels
+        self._handlers = handlers
+        self.sent_position = channels.sent_position
+        self.received_position = channels.received_position
+        self.acknowledged_position = channels.acknowledged_position
+
+    def subscription(self, client: str, wanted: Filter) -> Subscription:
+        """A local client's subscription to this filter."""
+        return Subscription(wanted, self._owner(client))
+
+    def key(self, client: str, filter_hash: FilterHash) -> FilterHash:
+        """The hash of that subscription."""
+        return _hash(filter_hash + self._owner(client))
+
+    def _owner(self, client: str) -> bytes:
+        return _hash(ascii((self._station.me.node, client)).encode())
+
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
+        if isinstance(message, (wire.Sub, wire.Snapshot)):
+            owners = tuple(one.owner if isinstance(one, Subscription) else b"" for one in message.filters)
+            plain = tuple(Filter(one.constraints) for one in message.filters)
+            message = wire.Owned(owners, message._replace(filters=plain))
+        self._channels.send(links, message)
+
+    def received(self, link: LinkId, owned: wire.Owned) -> None:
+        message = owned.message
+        if not isinstance(message, (wire.Sub, wire.Snapshot)) or len(message.filters) != len(owned.owners):
+            self._station.dropped("misplaced")
+            return
+        filters = tuple(Subscription(one, owner) if owner else one for one, owner in zip(message.filters, owned.owners))
+        self._handlers[type(message)](link, message._replace(filters=filters))
+
+
+def _hash(data: bytes) -> bytes:
+    return blake2s(data, digest_size=HASH_BYTES).digest()
