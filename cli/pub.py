@@ -20,6 +20,7 @@ Attributes = dict[str, str | int | float | bool]
 
 class Arguments(AtNode):
     synced: bool
+    advertise: list[str]
     lines: bool
     as_json: bool
     attributes: list[str]
@@ -27,6 +28,14 @@ class Arguments(AtNode):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_node(parser)
+    parser.add_argument(
+        "--advertise",
+        action="append",
+        default=[],
+        metavar="FILTER",
+        help="advertise this filter first, and refuse events outside it; may be repeated; required if the node has "
+        'advertisements = "on"',
+    )
     parser.add_argument(
         "--synced", action="store_true", help="return only when the node's record is on disk, safe from a power cut"
     )
@@ -47,8 +56,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help='attributes of the event: kind=temp value:=31 open:=false note="two words"',
     )
     parser.epilog = (
-        "Exit codes: 0 published; 2 not published (a bad attribute, or a problem with the node). With -l, the first "
-        "bad line is reported and the exit code is 2."
+        "Exit codes: 0 published; 2 not published (a bad attribute, an event that is not advertised, or a problem with "
+        "the node). With -l, the first bad line is reported and the exit code is 2."
     )
 
 
@@ -65,11 +74,18 @@ def run(args: Arguments) -> int:
         say(note)
     try:
         with Client(control_of(args)) as client:
+            _advertise(client, args.advertise)
             for attributes in events(common, sys.stdin) if args.lines else (common,):
                 _publish(client, attributes, args)
     except ClientError as error:
         raise UserError(unreachable(args, error)) from None
     return 0
+
+
+def _advertise(client: Client, filters: list[str]) -> None:
+    routed = [client.advertise(text) for text in filters]
+    if not all(routed):
+        say('the node has advertisements = "off", so --advertise only checks the events')
 
 
 def _publish(client: Client, attributes: Attributes, args: Arguments) -> None:

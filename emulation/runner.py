@@ -20,7 +20,7 @@ from emulation import rundir, worlds
 from emulation.propagation import LINK_EXISTS, TRUTH_INTERVAL
 from emulation.records import DiskFull, is_full
 from emulation.rundir import RunDirectory
-from emulation.workload import check_log, check_workload
+from emulation.workload import check_advertisements, check_log, check_workload
 from emulation.workload import notes as workload_notes
 from emulation.world import Report, Run, Say, WorldError
 from mobility import outside
@@ -42,6 +42,7 @@ def check(scenario: Scenario) -> None:
     trial.check(NodeConfig(**scenario.node.model_dump()))
     check_workload(scenario.workload)
     check_log(scenario)
+    check_advertisements(scenario)
 
 
 def notes(scenario: Scenario) -> list[str]:

@@ -9,15 +9,17 @@ from __future__ import annotations
 
 import math
 import random
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
-from itertools import islice, pairwise
+from functools import lru_cache, partial
+from itertools import chain, islice, pairwise
 from typing import Any, Protocol
 
-from emulation import chance, doubts, draws, timing
+from emulation import advertisements, chance, doubts, draws, timing
 from emulation.scheduler import Scheduler
 from node import wire
+from node.advertising import MAX_ADVERTISEMENTS
 from node.event import size_of
 from node.filters import Filter, FilterError, never, parse
 from node.filters.language import check_attributes
@@ -97,6 +99,20 @@ def check_log(scenario: Scenario) -> None:
             check_attributes(row.event)
         except FilterError as error:
             raise WorkloadError(one_line(f"workload.log: {error} (at {row.time:g} s)")) from None
+
+
+def check_advertisements(scenario: Scenario) -> None:
+    """Raises WorkloadError if a host might need more advertisements than its node allows."""
+    rows, most = scenario.workload.publish, MAX_ADVERTISEMENTS - 2  # the generator and the log need one each
+    if scenario.node.advertisements == "off" or len(rows) <= most:
+        return
+    offers = [(row.hosts, advertisements.of_table(row.event)) for row in rows]
+    for host in range(len(scenario.names)):
+        if (count := len({offered for hosts, offered in offers if hosts is None or host in hosts})) > most:
+            raise WorkloadError(
+                f"workload.publish: found {count} different events to advertise at {scenario.naming.who(host)}; "
+                f'expected at most {most}, so combine tables or use node.advertisements = "off"'
+            )
 
 
 def notes(scenario: Scenario) -> Iterator[str]:
@@ -443,20 +459,28 @@ class Workload:
         only: Collection[int] | None = None,
         counts: Counts | None = None,
         log: Sequence[Publication] = (),
+        advertise: bool = False,
     ) -> None:
         """`only`: the hosts that are driven from here; all of them by default. `log`: publications that are replayed,
-        by time."""
+        by time. `advertise`: whether publishers advertise their events."""
         self.counts = OwnCounts() if counts is None else counts
         self._clock = clock
         self._end = end
         self._broker_of = broker_of
         self._wanted: list[dict[str, None]] = [{} for _ in range(hosts)]  # filters subscribed now
+        self._advertising = advertise
+        self._offered: list[Counter[Filter]] = [Counter() for _ in range(hosts)]  # advertised now, by how many sources
         driven = range(hosts) if only is None else only
         for host in driven if workload.hosts is None else [host for host in workload.hosts if host in driven]:
             subscriptions, events = generated(workload, host, seed, end)
             for wanted in subscriptions:
                 self._at(workload.start, self._subscribe, host, wanted)
-            self._follow(host, events)
+            self._source(
+                host,
+                events,
+                workload.start,
+                lambda: advertisements.of_generator(_names(workload.kinds), workload.event),
+            )
         for number, entry in enumerate(workload.subscribe):
             of = range(hosts) if entry.hosts is None else entry.hosts
             for host in _driven(entry, driven):
@@ -465,17 +489,33 @@ class Workload:
             of = range(hosts) if event.hosts is None else event.hosts
             for rank, host in enumerate(of):
                 if host in driven:
-                    self._follow(host, planned(event, number, host, rank, len(of), seed, end))
+                    events = planned(event, number, host, rank, len(of), seed, end)
+                    self._source(host, events, event.at, partial(advertisements.of_table, event.event))
         for host, rows in _by_host(log, driven).items():
-            self._follow(host, ((row.time, row.event, b"") for row in rows))
+            self._source(host, ((row.time, row.event, b"") for row in rows), 0.0, partial(advertisements.of_log, rows))
 
     def started(self, host: int, broker: Any) -> None:
-        """A node began a life: its client attaches and subscribes to what it wants by now."""
+        """A node began a life: its client attaches, and renews its current subscriptions and advertisements."""
         broker.attach(CLIENT, self._deliver)
         for wanted in self._wanted[host]:
             broker.subscribe(CLIENT, wanted)
+        for offered in +self._offered[host]:
+            broker.advertise(CLIENT, offered)
 
     # ---- one after the other ------------------------------------------------------------------
+    def _source(self, host: int, events: Iterator[Event], begin: float, offer: Callable[[], Filter]) -> None:
+        """Publish the events. If publishers advertise, `offer()` is advertised from `begin` (s) to the last event."""
+        if not self._advertising:
+            self._follow(host, events)
+        elif (first := next(events, None)) is not None:
+            offered = offer()
+            self._at(min(begin, first[0]), self._advertise, host, offered, 1)
+            self._follow(host, self._then_withdraw(host, chain([first], events), offered))
+
+    def _then_withdraw(self, host: int, events: Iterator[Event], offered: Filter) -> Iterator[Event]:
+        yield from events
+        self._at(self._clock.now(), self._advertise, host, offered, -1)  # `_next` has yet to publish the last one
+
     def _follow(self, host: int, events: Iterator[Event]) -> None:
         """Publish each event at its time, if it is before the end: the next one is drawn whether the host is up or
         not."""
@@ -516,6 +556,13 @@ class Workload:
         broker = self._broker_of(host)
         if broker is not None:
             broker.unsubscribe(CLIENT, wanted)
+
+    def _advertise(self, host: int, offered: Filter, sources: int) -> None:
+        """So many more, or fewer, sources of events need this advertisement."""
+        self._offered[host][offered] += sources
+        broker = self._broker_of(host)
+        if broker is not None:
+            (broker.advertise if self._offered[host][offered] else broker.unadvertise)(CLIENT, offered)
 
     def _publish(self, host: int, attributes: Mapping[str, object], payload: bytes) -> None:
         broker = self._broker_of(host)

@@ -22,7 +22,19 @@ PAUSE = 60.0  # s between two records about one neighbor
 
 _PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader, wire.Switch})
 _FILTERS = frozenset(
-    {wire.Sub, wire.Lease, wire.SubFlush, wire.Unsub, wire.Snapshot, wire.Owned, wire.ForTable, wire.Rec}
+    {
+        wire.Sub,
+        wire.Lease,
+        wire.SubFlush,
+        wire.Unsub,
+        wire.Snapshot,
+        wire.Owned,
+        wire.Adv,
+        wire.Unadv,
+        wire.AdvSnapshot,
+        wire.ForTable,
+        wire.Rec,
+    }
 )
 SPREADING = _PASSED_ON | _FILTERS
 

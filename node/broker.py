@@ -28,6 +28,7 @@ from node.relay import Relay
 from node.rhythm import Periodic
 from node.roaming.sessions import Sessions
 from node.routes import Route
+from node.routing.advertised import AdvertisedForwarding
 from node.routing.duplicates import SeenEvents
 from node.routing.strategy import Strategy, Surroundings
 from node.routing.table import SubscriptionTable
@@ -71,11 +72,13 @@ class Broker:
             self.recovery = RECOVERIES[config.recovery](
                 recovery.Surroundings(self.station, self.links, self.courier, table, seen, self)
             )
-        self.routing = STRATEGIES[config.strategy](
-            Surroundings(self.station, self.links, self.tree, self, table, seen, self.recovery)
+        advertised = config.advertisements == "on"
+        strategy = (
+            AdvertisedForwarding if advertised and config.strategy == "subscription" else STRATEGIES[config.strategy]
         )
+        self.routing = strategy(Surroundings(self.station, self.links, self.tree, self, table, seen, self.recovery))
         self.reconciler = self._reconciler()
-        self.clients = Clients(self.station, self.routing)
+        self.clients = Clients(self.station, self.routing, self.routing if advertised else None)
         self.sessions = Sessions(self.station, self.neighbors, self.links, self.routing, self.tree)
         self._hop = {
             **self.neighbors.hop_messages,
@@ -148,7 +151,7 @@ class Broker:
                 handler(sender, message)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
-        """Bring a local client in; see `Clients` for these five and what they raise."""
+        """Bring a local client in; see `Clients` for these seven and what they raise."""
         self.clients.attach(client, deliver, recovered)
 
     def detach(self, client: str) -> None:
@@ -159,6 +162,12 @@ class Broker:
 
     def unsubscribe(self, client: str, wanted: Filter | str) -> None:
         self.clients.unsubscribe(client, wanted)
+
+    def advertise(self, client: str, offered: Filter | str) -> Filter:
+        return self.clients.advertise(client, offered)
+
+    def unadvertise(self, client: str, offered: Filter | str) -> bool:
+        return self.clients.unadvertise(client, offered)
 
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
         return self.clients.publish(client, attributes, payload)

@@ -6,7 +6,7 @@
         for event in client:
             print(event.attributes)
 
-Use each client from one thread only. Its subscriptions end when it closes.
+Use each client from one thread only. Its subscriptions and advertisements end when it closes.
 """
 
 from __future__ import annotations
@@ -115,6 +115,19 @@ class Client:
     def unsubscribe(self, filter: str) -> bool:
         """Stop receiving events for `filter`. Returns False if this client had not subscribed to it."""
         return bool(self._ask({"do": "unsubscribe", "filter": filter})["held"])
+
+    def advertise(self, filter: str) -> bool:
+        """Announce that this client publishes events that match `filter`; from now on, an event that matches none of
+        its advertisements is refused. Returns whether the node routes by advertisements (`node.advertisements`).
+
+        You can publish at once, and close afterwards. Events published before the subscriptions have arrived are
+        replayed, and reach their subscribers marked as `recovered` (docs/protocols.md gives the limits).
+        """
+        return bool(self._ask({"do": "advertise", "filter": filter})["routed"])
+
+    def unadvertise(self, filter: str) -> bool:
+        """Withdraw an advertisement. Returns False if this client had not advertised it."""
+        return bool(self._ask({"do": "unadvertise", "filter": filter})["held"])
 
     def settle(self, within: float = 5.0) -> bool:
         """Wait until each tree neighbor of the node has acknowledged all subscriptions, this client's included.

@@ -1,4 +1,4 @@
-"""The local clients of a node: their subscriptions, their events, and what is delivered to them.
+"""The local clients of a node: their subscriptions, advertisements and events, and what is delivered to them.
 
 cugola-murphy-picco-mobile-environment, section 2 (the broker's side of a client). A client is a
 name and a callback; the routing knows it as a hop by its name. Nothing is queued here: whoever
@@ -8,13 +8,15 @@ attaches a slow client brings the queue.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from textwrap import shorten
 from typing import cast
 
 from node import wire
+from node.advertising import MAX_ADVERTISEMENTS, Advertising
 from node.event import id_of
-from node.filters import Attributes, Filter, attributes_as_record, check_attributes, parse
+from node.filters import Attributes, Filter, attributes_as_record, check_attributes, never, parse
 from node.ids import EventId
-from node.seams import Host, Router
+from node.seams import Advertiser, Host, Router
 
 MAX_CLIENTS = 256
 MAX_FILTERS_PER_CLIENT = 1024
@@ -22,6 +24,7 @@ MAX_FILTERS = 4096  # of all clients: a tree neighbor takes no more for one link
 MAX_FILTER_BYTES_PER_CLIENT = 1 << 18  # of filters as they go over the wire
 MAX_FILTER_BYTES = 1 << 20
 MAX_NAME = 64  # characters
+LONGEST_SHOWN = 120  # characters of advertisements in an error
 PREFIX = "@"  # of what the routing calls a device (node/roaming/session.py)
 MAX_PAYLOAD = 32768  # bytes, schema/messages.toml
 
@@ -33,10 +36,13 @@ class ClientError(ValueError):
 
 
 class Clients:
-    def __init__(self, station: Host, routing: Router) -> None:
+    def __init__(self, station: Host, routing: Router, advertiser: Advertiser | None = None) -> None:
+        """With an `advertiser`, advertisements are routed, and clients must advertise before they publish."""
         self._me = station.me
         self._env = station.env
         self._routing = routing
+        self._must_advertise = advertiser is not None
+        self.advertising = Advertising(station, advertiser)
         self._deliver: dict[str, tuple[Deliver, Deliver]] = {}  # in the usual way, and late
         self._filters: dict[str, dict[bytes, Filter]] = {}
         self._bytes: dict[str, int] = {}  # of each client's filters
@@ -61,9 +67,11 @@ class Clients:
         self._bytes[client] = 0
 
     def detach(self, client: str) -> None:
-        """Remove the client and its subscriptions."""
+        """Remove the client with its subscriptions and advertisements."""
         for key in list(self._own(client)):
             self.unsubscribe(client, self._filters[client][key])
+        for offered in list(self.advertising.of(client)):
+            self.unadvertise(client, offered)
         del self._filters[client], self._deliver[client], self._bytes[client]
 
     def subscribe(self, client: str, wanted: Filter | str) -> Filter:
@@ -101,6 +109,33 @@ class Clients:
         """Every (client, filter)."""
         return [(client, wanted) for client, own in self._filters.items() for wanted in own.values()]
 
+    def advertise(self, client: str, offered: Filter | str) -> Filter:
+        """Announce that the client may publish events that match the filter; doing so again changes nothing. Raises
+        FilterError for a bad filter, and ClientError."""
+        if isinstance(offered, str):
+            offered = parse(offered)
+        self._own(client)
+        if offered in self.advertising.of(client):
+            return offered
+        if why := never(offered):
+            raise ClientError(f"advertisement: found {why}; advertise a filter that your events match")
+        if not self.advertising.has_room(offered):
+            self._refuse("current and recently withdrawn advertisements", MAX_ADVERTISEMENTS)
+        self._env.record("advertised", client=client, filter=str(offered), hash=offered.hash.hex())
+        self.advertising.add(client, offered)
+        return offered
+
+    def unadvertise(self, client: str, offered: Filter | str) -> bool:
+        """Withdraw an advertisement; returns False if the client does not have it."""
+        if isinstance(offered, str):
+            offered = parse(offered)
+        self._own(client)
+        if offered not in self.advertising.of(client):
+            return False
+        self._env.record("unadvertised", client=client, hash=offered.hash.hex())
+        self.advertising.remove(client, offered)
+        return True
+
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
         """Publish an event and return its id. Raises FilterError for attributes outside the language's bounds, and
         ClientError."""
@@ -111,6 +146,7 @@ class Clients:
             raise ClientError(
                 f"payload: found {len(payload)} bytes; expected at most {MAX_PAYLOAD}, or publish a reference instead"
             )
+        self._check_advertised(client, checked)
         self._sequence += 1
         name = EventId(*self._me, self._sequence)
         event = wire.Event(*name, self._env.now(), 0, checked, payload)
@@ -136,6 +172,21 @@ class Clients:
         self._env.record(
             "delivered", client=client, event=str(name), hops=event.hops, published=event.published, recovered=recovered
         )
+
+    def _check_advertised(self, client: str, attributes: Attributes) -> None:
+        """Raises ClientError unless the client may publish such an event."""
+        own = self.advertising.of(client)
+        if not own and self._must_advertise:
+            raise ClientError(
+                'event: found no advertisement of this client, which node.advertisements = "on" requires; '
+                "advertise first, with `roamcast pub --advertise FILTER` or `client.advertise(FILTER)`"
+            )
+        if own and not any(offered.matches(attributes) for offered in own):
+            shown = shorten(" or ".join(map(str, own)), LONGEST_SHOWN, placeholder=" ...")
+            raise ClientError(
+                f"event: found attributes outside what this client advertised ({shown}); "
+                "correct the event, or advertise a filter that matches it"
+            )
 
     def _check_room(self, client: str, size: int) -> None:
         """Raises ClientError when another filter of so many bytes finds no room."""

@@ -228,6 +228,13 @@ class _Connection:
             self._tick()
             self._broker.unsubscribe(self._name, wanted)
             return {"held": self._filters.pop(wanted, "") is None}
+        if what == "advertise":
+            self._tick()
+            self._broker.advertise(self._name, request["filter"])
+            return {"routed": self._broker.config.advertisements == "on"}
+        if what == "unadvertise":
+            self._tick()
+            return {"held": self._broker.unadvertise(self._name, request["filter"])}
         if what == "settle":
             return {}
         attributes = lines.attributes_in(request["attributes"])

@@ -183,6 +183,14 @@ class JournaledBroker(Broker):
         self._input("unsubscribe", client=client, filter=str(wanted))
         super().unsubscribe(client, wanted)
 
+    def advertise(self, client: str, offered: Filter | str) -> Filter:
+        self._input("advertise", client=client, filter=str(offered))
+        return super().advertise(client, offered)
+
+    def unadvertise(self, client: str, offered: Filter | str) -> bool:
+        self._input("unadvertise", client=client, filter=str(offered))
+        return super().unadvertise(client, offered)
+
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
         self._input(
             "publish",
@@ -253,6 +261,8 @@ KEYS = {
     "detach": ("client",),
     "subscribe": ("client", "filter"),
     "unsubscribe": ("client", "filter"),
+    "advertise": ("client", "filter"),
+    "unadvertise": ("client", "filter"),
     "publish": ("client", "attributes", "payload"),
     "untaken": ("client", "event"),
 }  # of an input, beside t and in
@@ -460,10 +470,8 @@ def _client_operation(broker: Broker, env: _Replayed, line: dict[str, Any]) -> C
         return partial(broker.attach, client, lambda event: (client, str(id_of(event))) not in env.untaken)
     if kind == "detach":
         return partial(broker.detach, line["client"])
-    if kind == "subscribe":
-        return partial(broker.subscribe, line["client"], line["filter"])
-    if kind == "unsubscribe":
-        return partial(broker.unsubscribe, line["client"], line["filter"])
+    if kind in ("subscribe", "unsubscribe", "advertise", "unadvertise"):
+        return partial(getattr(broker, kind), line["client"], line["filter"])
     if kind == "publish":
         attributes = {name: _from_json(value) for name, value in line["attributes"].items()}
         return partial(broker.publish, line["client"], attributes, binary_in("payload", line["payload"]))

@@ -4,6 +4,8 @@ JSON objects, one a line, UTF-8. A program asks, one line a request, and is answ
 
     {"do": "subscribe", "filter": TEXT}        {"ok": true, "filter": TEXT in its canonical form}
     {"do": "unsubscribe", "filter": TEXT}      {"ok": true}
+    {"do": "advertise", "filter": TEXT}        {"ok": true, "routed": whether the node routes by advertisements}
+    {"do": "unadvertise", "filter": TEXT}      {"ok": true, "held": whether it was advertised}
     {"do": "publish", "attributes": {NAME: VALUE, ...}, "payload": BASE64?, "synced": true?}
                                                {"ok": true, "event": "source.epoch.sequence"}
     {"do": "settle", "within": SECONDS}        {"ok": true, "settled": whether, "neighbors": NUMBER}
@@ -75,6 +77,8 @@ _REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
     "unsubscribe": {"filter": (str, True)},
     "publish": {"attributes": (dict, True), "payload": (str, False), "synced": (bool, False)},
     "settle": {"within": (float, True)},
+    "advertise": {"filter": (str, True)},
+    "unadvertise": {"filter": (str, True)},
 }
 _CALLED = {str: "a text", dict: "an object of names and values", bool: "true or false", float: "a number of seconds"}
 

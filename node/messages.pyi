@@ -26,6 +26,10 @@ __all__ = [
     "Owned",
     "Switch",
     "ForTable",
+    "Adv",
+    "Unadv",
+    "AdvResync",
+    "AdvSnapshot",
     "Relay",
     "RelayAck",
     "Leader",
@@ -224,6 +228,32 @@ class _ForTable(NamedTuple):
 
 class ForTable(_ForTable, Message):
     """A control message for one of the wrapper's two routing tables."""
+
+class _Adv(NamedTuple):
+    filters: tuple[Filter, ...]  # the new advertisements
+
+class Adv(_Adv, Message):
+    """Announces that publishers behind this link may publish events that match these filters."""
+
+class _Unadv(NamedTuple):
+    filters: tuple[bytes, ...]  # hashes of advertisements sent earlier
+
+class Unadv(_Unadv, Message):
+    """Withdraws these advertisements over this link."""
+
+class _AdvResync(NamedTuple):
+    position: int  # channel position of the comparison; the request is void if advertisements were sent after it
+
+class AdvResync(_AdvResync, Message):
+    """Like RESYNC, for advertisements, whose digest a HELLO lists under the link's inverted nonce."""
+
+class _AdvSnapshot(NamedTuple):
+    part: int  # counts from 0; a gap voids the snapshot
+    last: bool  # the snapshot is complete with this part
+    filters: tuple[Filter, ...]  # in the order of their hashes
+
+class AdvSnapshot(_AdvSnapshot, Message):
+    """Like SNAPSHOT, for advertisements."""
 
 class _Relay(NamedTuple):
     number: int  # counts the messages that the sender relays to this neighbor
@@ -504,7 +534,7 @@ class Attach(_Attach, Message):
 class _Attached(NamedTuple):
     nonce: int  # nonce of the ATTACH
     session: int  # identifies the device's session at this broker; 0 if refused
-    refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, too_often
+    refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, too_often, advertisements
     path: tuple[NodeId, ...]  # the broker, its parent in the tree and so on: how the next broker finds it
 
 class Attached(_Attached, Message):

@@ -134,6 +134,13 @@ class Router(Protocol):
     def publish(self, event: wire.Event) -> None: ...
 
 
+class Advertiser(Protocol):
+    """The routing, as publishers see it. It is told of each distinct filter once, for all local clients."""
+
+    def advertise(self, offered: Filter) -> None: ...
+    def unadvertise(self, key: bytes) -> None: ...
+
+
 class FencedRouter(Router, Protocol):
     def told_links(self) -> list[LinkId]:
         """The tree links that have been sent all needed filters, so that any later message acts as a fence for them."""

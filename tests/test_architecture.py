@@ -65,6 +65,7 @@ PARTS = (
 CORES = {"node/broker.py", "node/roaming/device.py", "node/roaming/client.py"}
 NOUNS = {
     "node",
+    "node.advertising",
     "node.airtime",
     "node.allowance",
     "node.beacon",

@@ -344,6 +344,9 @@ def _roaming(scenario: Scenario) -> Iterator[Finding]:
         yield "workload.roam", f"{scenario.naming.who(_twice(roam))} twice", "give each host once"
     if roam and set(range(count)) <= set(roam):
         yield "workload.roam", f"all {count} hosts", "leave at least one out as a broker"
+    if roam and scenario.node.advertisements == "on":
+        found = 'hosts that roam with node.advertisements = "on"'
+        yield "workload.roam", found, 'use node.advertisements = "off", because a handoff does not carry advertisements'
     if roam and scenario.node.tree == "none":
         yield (
             "workload.roam",

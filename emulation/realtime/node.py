@@ -189,6 +189,7 @@ class _Client:
             only=[host],
             counts=_Counts(self._tally),
             log=publications.of(scenario),
+            advertise=scenario.node.advertisements == "on",
         )
         self._clock.run(max(port.tick(), 0.0))  # what was to happen while the host was down
 

@@ -1,6 +1,6 @@
 """The filter language, matching, covering and merging of filters."""
 
-from node.filters.covering import covers, merge, never
+from node.filters.covering import covers, merge, never, overlaps
 from node.filters.index import Index
 from node.filters.language import (
     Attributes,
@@ -27,5 +27,6 @@ __all__ = [
     "merge",
     "mergers",
     "never",
+    "overlaps",
     "parse",
 ]

@@ -1,4 +1,4 @@
-"""Which filters make others superfluous: covering, and perfect merging; and which can never match.
+"""Which filters make others superfluous: covering, and perfect merging; which overlap; and which can never match.
 
 A filter f covers g when every event that matches g matches f; a perfect merger of f and g matches exactly the
 events that either matches (jaeger-self-managing-thesis, section 2.2.3: covering- and merging-based routing).
@@ -16,7 +16,8 @@ from __future__ import annotations
 import math
 import sys
 from collections.abc import Sequence
-from itertools import combinations, permutations
+from functools import lru_cache
+from itertools import combinations, groupby, permutations
 from typing import Any, AnyStr, NamedTuple
 
 from node.filters.language import MAX_CHOICES, Constraint, Filter, FilterError, Value, type_of
@@ -68,6 +69,34 @@ def merge(f: Filter, g: Filter) -> Filter | None:
         return Filter([*(constraint for constraint in f.constraints if constraint is not only_f[0]), union])
     except FilterError:  # the bounds of a filter hold for mergers too
         return None
+
+
+def overlaps(f: Filter, g: Filter) -> bool:
+    """Whether some event may match both (jaeger-self-managing-thesis, section 3.4.2).
+
+    False is always right. True is right wherever `contradiction` is exact, which includes any two filters that have at
+    most two constraints per attribute between them.
+    """
+    first, second = _by_name(f), _by_name(g)
+    if first is None or second is None:
+        return False
+    return all(_compatible(together + second[name]) for name, together in first.items() if name in second)
+
+
+@lru_cache(maxsize=4096)  # routing compares every subscription with every advertisement
+def _by_name(f: Filter) -> dict[str, tuple[Constraint, ...]] | None:
+    """The constraints of f by attribute; None if f can never match."""
+    if contradiction(f):
+        return None
+    return {name: tuple(together) for name, together in groupby(f.constraints, lambda one: one.name)}
+
+
+def _compatible(together: Sequence[Constraint]) -> bool:
+    """The opposite of `_exclude`, with a shortcut for the usual case."""
+    for one in together:
+        if one.op == "=":
+            return all(other.test(one.values[0]) for other in together)
+    return not _exclude(together)
 
 
 def never(f: Filter) -> str:

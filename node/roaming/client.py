@@ -70,6 +70,10 @@ class RoamingClient:
         """
         if state is not None and id is None:
             raise ClientError("state belongs to one device: give its id, too")
+        if config is not None and config.advertisements == "on":
+            raise ClientError(
+                'config: found advertisements = "on", with which brokers serve no roaming clients; use "off" everywhere'
+            )
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
         self._events: queue.Queue[Received | None] = queue.Queue(WAITING)

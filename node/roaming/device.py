@@ -185,6 +185,12 @@ class Device:
     def unsubscribe(self, client: str, wanted: Filter | str) -> None:
         self.clients.unsubscribe(client, wanted)
 
+    def advertise(self, client: str, offered: Filter | str) -> Filter:
+        return self.clients.advertise(client, offered)
+
+    def unadvertise(self, client: str, offered: Filter | str) -> bool:
+        return self.clients.unadvertise(client, offered)
+
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
         return self.clients.publish(client, attributes, payload)
 

@@ -103,6 +103,8 @@ class Sessions:
 
     def _refusal(self, sender: Peer, message: wire.Attach, session: Session | None) -> str:
         """Why a device may not attach; empty if it may."""
+        if self._station.config.advertisements == "on":  # a handoff does not carry them
+            return "advertisements"
         device, now = sender.node, self._env.now()
         if device in self._neighbors.two_way or now < self._barred.get(device, -math.inf):
             return "identity"

@@ -18,6 +18,7 @@ import math
 from collections.abc import Collection, Iterable, Sequence
 
 from node import wire
+from node.config import NodeConfig
 from node.event import AnyEvent
 from node.filters import Filter, covers
 from node.ids import LinkId, NodeId
@@ -46,9 +47,11 @@ class SubscriptionForwarding(Strategy):
     """Besides what all strategies have: what tree neighbors were told. What reconcilers except from that is in
     `holding`, what heals a difference that is left in `resync`."""
 
-    def __init__(self, around: Surroundings) -> None:
+    def __init__(self, around: Surroundings, config: NodeConfig | None = None) -> None:
+        """`config` replaces the node's `forwarding` and `replay_window`."""
         super().__init__(around)
-        forwarding = around.station.config.forwarding
+        config = config or around.station.config
+        forwarding = config.forwarding
         self._covering = forwarding in ("covering", "merging")
         self._new_told = MergedTold if forwarding == "merging" else Told
         self._owners: Owners | None = None
@@ -56,7 +59,7 @@ class SubscriptionForwarding(Strategy):
             self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
             self.link_messages[wire.Owned] = self._owners.received
         self.holding = Holding()
-        self._window = around.station.config.replay_window
+        self._window = config.replay_window
         self._begun = -math.inf  # s; nothing was missed before
         self._repairs: Once[LinkId] = Once(MAX_REPAIRS)  # links that take the place of a lost one
         self._replay: Replay | None = None

@@ -97,6 +97,12 @@ class Strategy:
     def unsubscribe(self, client: str, key: FilterHash) -> None:
         self.table.remove(client, key)
 
+    def advertise(self, offered: Filter) -> None:
+        """Local clients may publish events that match this filter. Called only with `advertisements = "on"`."""
+
+    def unadvertise(self, key: FilterHash) -> None:
+        """Withdraw an advertisement of the local clients."""
+
     def publish(self, event: wire.Event) -> None:
         """Publish a local client's event. A device may resend an unconfirmed event; it is published only once."""
         if self._seen.first_time(event.source, event.epoch, event.sequence):

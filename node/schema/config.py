@@ -63,6 +63,7 @@ _PYTHON: dict[str, type] = {"int": int, "float": float, "bool": bool, "text": st
 _KEY = {"type", "default", "range", "at_least", "at_most", "longest", "unit", "doc", "with", "keys", "choices"}
 _CHOICE = {"doc", "part", "supplies", "needs", "excludes", "keys"}
 OPEN = ("strategy", "reconcile")  # keys that take choices from outside the checkout
+LEAST_REPLAY = 1.0  # s of replay_window with advertisements
 FROM_OUTSIDE = f"one from outside, whose file {outside.PARTS[1]} names (docs/extending.md)"
 
 
@@ -224,6 +225,13 @@ def faults(values: Mapping[str, Any]) -> Iterator[Finding]:
         if low and value < values[key.at_least] or high and value > values[key.at_most]:
             within = f"at least {low[0]}" if low else f"at most {high[0]}"
             yield name, f"{value:g}", f"a number from {low[0]} to {high[0]}" if low and high else within
+    if values["advertisements"] == "on" and values["replay_window"] < LEAST_REPLAY:
+        found = f'{values["replay_window"]:g} with node.advertisements = "on"'
+        yield (
+            "replay_window",
+            found,
+            f"at least {LEAST_REPLAY:g}, because a new publisher's first events arrive by replay",
+        )
 
 
 def _value_faults(key: Key, value: Any) -> Iterator[Finding]:

@@ -12,6 +12,7 @@ class Keys:
     reconcile: str = "timed"  # how subscriptions are updated when the tree changes
     strategy: str = "subscription"  # how far subscriptions and events travel
     forwarding: str = "identity"  # which subscriptions are forwarded
+    advertisements: str = "off"  # whether subscriptions are routed by what publishers advertise
     recovery: str = "none"  # how lost events are recovered
     secret: str = ""  # shared key for authenticating datagrams; empty: no authentication
     hello_interval: float = 0.5  # s: beacon interval, +-10%

@@ -80,7 +80,7 @@ def _tables() -> dict[str, dict[str, list[str]]]:
     return {
         "scenario.md": {"keys": key_rows(), "choices": choice_rows(*config.ours())},
         "protocols.md": {
-            "routing": choice_rows("strategy", "forwarding"),
+            "routing": choice_rows("strategy", "forwarding", "advertisements"),
             "reconciliation": choice_rows("reconcile", with_keys=True),
         },
     }

@@ -33,13 +33,19 @@ SLOW = 0.5  # s; a disk that takes longer to sync is told of
 STANDING = {
     "node_started": (),
     "subscribed": ("client", "hash"),
+    "advertised": ("client", "hash"),
     "link_gained": ("link",),
     "neighbor_up": ("neighbor",),
     "tree_state": (),
     "interface": (),
     "clock": (),
 }
-ENDS = {"unsubscribed": "subscribed", "link_lost": "link_gained", "neighbor_down": "neighbor_up"}
+ENDS = {
+    "unsubscribed": "subscribed",
+    "unadvertised": "advertised",
+    "link_lost": "link_gained",
+    "neighbor_down": "neighbor_up",
+}
 
 
 def pieces(path: Path) -> list[Path]:

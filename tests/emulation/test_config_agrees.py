@@ -114,7 +114,9 @@ def test_both_judge_a_table_alike(table, tmp_path):
     assert problem.split(":")[0] == "".join(f"node.{key}" for key in faults[:1])
 
 
-def sound(tree: str, reconcile: str, strategy: str, forwarding: str, recovery: str, **_: str) -> bool:
+def sound(
+    tree: str, reconcile: str, strategy: str, forwarding: str, recovery: str, advertisements: str, **_: str
+) -> bool:
     """Whether these go together, as the design has it."""
     tables = strategy == "subscription"
     return (
@@ -124,6 +126,7 @@ def sound(tree: str, reconcile: str, strategy: str, forwarding: str, recovery: s
         and (forwarding != "flooding" or strategy == "leased")
         and (forwarding in ("identity", "covering") or recovery == "none" and reconcile in ("strawman", "timed"))
         and (tables or recovery == "none")
+        and (advertisements == "off" or tables and recovery == "none" and reconcile not in ("informed", "path"))
         and not (forwarding == "covering" and recovery in ("subscriber_pull", "publisher_pull", "combined"))
     )
 

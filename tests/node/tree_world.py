@@ -79,7 +79,7 @@ class Core:
         table = SubscriptionTable()
         self.routing = strategy(Surroundings(self, self, self.tree, self, table, SeenEvents(), None))
         self.reconciler = reconciler(reconcile.Surroundings(self, self, Courier(self.relay), self.routing, table))
-        self.clients = Clients(self, self.routing)
+        self.clients = Clients(self, self.routing, self.routing if config.advertisements == "on" else None)
 
     # services
     def send(self, links, message):

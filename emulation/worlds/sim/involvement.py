@@ -19,7 +19,17 @@ from node.ids import LinkId, NodeId
 from node.links import Links
 from node.station import Decode
 
-INVOLVING = (wire.Sub, wire.Unsub, wire.SubFlush, wire.Rec, wire.Snapshot, wire.Owned)
+INVOLVING = (
+    wire.Sub,
+    wire.Unsub,
+    wire.SubFlush,
+    wire.Rec,
+    wire.Snapshot,
+    wire.Owned,
+    wire.Adv,
+    wire.Unadv,
+    wire.AdvSnapshot,
+)
 
 
 Cause = tuple[str, LinkId]  # ("lost", the link that was lost), or ("gained", a new one that replaces none)

@@ -83,6 +83,7 @@ class Simulated:
             self._duration,
             self.simulation.brokers.__getitem__,
             log=publications.of(scenario),
+            advertise=scenario.node.advertisements == "on",
         )
         self.simulation.started.append(self.workload.started)
         for host in range(hosts):

@@ -1,0 +1,67 @@
+"""The advertisements of a node's local clients (jaeger-self-managing-thesis, section 3.4.2).
+
+The routing learns of each distinct filter once. After its last client has withdrawn it, a filter *lingers* for one to
+two replay windows. A program can therefore advertise, publish and exit at once: subscriptions still find their way here
+and fetch the event by replay. And advertising and withdrawing the same filter in a loop sends nothing new.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+
+from node.filters import Filter
+from node.seams import Advertiser, Host
+
+MAX_ADVERTISEMENTS = 256  # distinct filters of one node, including those that linger
+
+
+class Advertising:
+    def __init__(self, station: Host, routing: Advertiser | None) -> None:
+        """Without `routing`, advertisements stay on this node."""
+        self._env = station.env
+        self._linger = station.config.replay_window
+        self._routing = routing
+        self._of: dict[str, dict[Filter, None]] = {}  # by client, in order
+        self._holders: Counter[Filter] = Counter()  # 0 while the filter lingers
+        self._timed: dict[Filter, bool] = {}  # filters with a running timer: whether withdrawn again since it was set
+
+    def of(self, client: str) -> Collection[Filter]:
+        """A live view of the client's advertisements."""
+        return self._of.get(client, ())
+
+    def has_room(self, offered: Filter) -> bool:
+        return offered in self._holders or len(self._holders) < MAX_ADVERTISEMENTS
+
+    def add(self, client: str, offered: Filter) -> None:
+        """Add a filter that the client does not advertise yet."""
+        self._of.setdefault(client, {})[offered] = None
+        if self._routing is not None and offered not in self._holders:
+            self._routing.advertise(offered)
+        self._holders[offered] += 1
+
+    def remove(self, client: str, offered: Filter) -> None:
+        """Remove a filter that the client advertises."""
+        del self._of[client][offered]
+        if not self._of[client]:
+            del self._of[client]
+        self._holders[offered] -= 1
+        if self._holders[offered]:
+            return
+        if self._routing is None:
+            del self._holders[offered]
+        elif offered in self._timed:
+            self._timed[offered] = True  # a new timer each time would let a client fill the world's timer queue
+        else:
+            self._set_timer(self._routing, offered)
+
+    def _set_timer(self, routing: Advertiser, offered: Filter) -> None:
+        self._timed[offered] = False
+        self._env.call_later(self._linger, lambda: self._expired(routing, offered))
+
+    def _expired(self, routing: Advertiser, offered: Filter) -> None:
+        if self._timed.pop(offered):
+            self._set_timer(routing, offered)
+        elif not self._holders[offered]:
+            del self._holders[offered]
+            routing.unadvertise(offered.hash)

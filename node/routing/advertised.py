@@ -1,0 +1,111 @@
+"""Subscription forwarding with advertisements: a subscription travels only towards publishers that it overlaps.
+
+jaeger-self-managing-thesis, sections 2.2.3 and 3.4.2. There are two layers. Advertisements go to every broker
+(advertisements.py). A subscription is wanted on a link only while an advertisement from that link overlaps it, so an
+advertisement that arrives later *pulls* it, and the last one to go withdraws it.
+
+The thesis loses the events published before the pulled subscriptions arrive. Here a pulled subscription asks for a
+replay (recent.py), which also covers the events missed while the tree was broken.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from node import wire
+from node.filters import Filter, overlaps
+from node.ids import LinkId, NodeId
+from node.reconcile import Everything
+from node.routing.advertisements import AdvertisementForwarding
+from node.routing.damage import Damage
+from node.routing.forwarding import MAX_DIGESTS, SubscriptionForwarding
+from node.routing.strategy import Surroundings
+from node.routing.table import FilterHash
+from node.routing.told import Told
+from node.seams import Digest
+
+LOCAL = "publishers"  # the hop of all local clients in the advertisement table
+
+
+class AdvertisedForwarding(SubscriptionForwarding):
+    """The subscription layer. It owns the advertisement layer and passes every change of the tree on to it."""
+
+    def __init__(self, around: Surroundings) -> None:
+        super().__init__(around)
+        self.advertisements = AdvertisementForwarding(around, self._pull, self._retract)
+        self.link_messages |= dict.fromkeys(self.advertisements.link_messages, self._advertisements_received)
+        self._beacons = 0
+
+    # ---- advertisements ---------------------------------------------------------------------------
+    def advertise(self, offered: Filter) -> None:
+        self.advertisements.subscribe(LOCAL, offered)
+
+    def unadvertise(self, key: FilterHash) -> None:
+        self.advertisements.unsubscribe(LOCAL, key)
+
+    def _advertisements_received(self, link: LinkId, message: wire.Message) -> None:
+        self.advertisements.link_messages[type(message)](link, message)
+        self.flush()
+
+    def _pull(self, link: LinkId, offered: Filter) -> None:
+        """Send the subscriptions that overlap a new advertisement, and ask for the events they may have missed."""
+        state = self.links[link]
+        # No broker knows how long the advertisement took to get here, so ask for the whole window.
+        since = self._env.now() - self._window if self._window else None
+        for key, wanted in self.table:
+            if super().is_wanted(link, key) and overlaps(wanted, offered):
+                super().more_wanted(link, state, key, wanted, since)
+        for key, told in state.filters.items():
+            if since is not None and overlaps(told, offered) and state.ask(key, since):
+                self.unsent[link] = state
+
+    def _retract(self, link: LinkId, offered: Filter) -> None:
+        """Withdraw the subscriptions that overlapped only this advertisement."""
+        state = self.links.get(link)
+        if state is None:
+            return
+        for key, wanted in self.table:
+            if overlaps(wanted, offered) and not self._is_advertised(link, wanted):
+                self.less_wanted(link, state, key)
+
+    # ---- subscriptions ----------------------------------------------------------------------------
+    def _is_advertised(self, link: LinkId, wanted: Filter) -> bool:
+        return any(overlaps(wanted, offered) for offered in self.advertisements.table.filters_of(link).values())
+
+    def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
+        return super().is_wanted(link, key) and self._is_advertised(link, self.table.filter(key))
+
+    def more_wanted(
+        self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
+    ) -> None:
+        if self._is_advertised(link, wanted):
+            super().more_wanted(link, state, key, wanted, since)
+
+    # ---- both layers ------------------------------------------------------------------------------
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+        super().add_link(link, held)
+        self.advertisements.add_link(link)
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        super().remove_link(link, keep)
+        self.advertisements.remove_link(link, keep)
+
+    def kept(self, lost: LinkId) -> tuple[Filter, ...]:
+        return super().kept(lost) + self.advertisements.kept(lost)
+
+    def let_go(self, lost: LinkId, flush: bool = True) -> None:
+        super().let_go(lost, flush)
+        self.advertisements.let_go(lost)
+
+    def digests(self) -> list[Digest]:
+        if 2 * len(self.links) <= MAX_DIGESTS:
+            return super().digests() + self.advertisements.digests()
+        self._beacons += 1  # a beacon has no room for both layers, so they take turns
+        return super().digests() if self._beacons % 2 else self.advertisements.digests()
+
+    def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
+        self.advertisements.digests_received(node, digests)
+        super().digests_received(node, digests)
+
+    def corrupt(self, damage: Damage) -> int:
+        return super().corrupt(damage) + self.advertisements.corrupt(damage)

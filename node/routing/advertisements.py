@@ -1,0 +1,95 @@
+"""The advertisement table, and the forwarding of advertisements to every broker.
+
+jaeger-self-managing-thesis, section 3.4.2: advertisements spread by "any of the subscription routing algorithms". So
+this is subscription forwarding (forwarding.py) with a table of its own and under other message names.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from node import wire
+from node.filters import Filter
+from node.ids import LinkId, NodeId
+from node.routing.forwarding import SubscriptionForwarding
+from node.routing.strategy import Surroundings
+from node.routing.table import FilterHash, Hop, SubscriptionTable
+from node.seams import AcknowledgedChannels, Digest
+
+Notice = Callable[[LinkId, Filter], None]
+
+
+class AdvertisementForwarding(SubscriptionForwarding):
+    """`added` and `removed` are called after each change to the entries of a link."""
+
+    def __init__(self, around: Surroundings, added: Notice, removed: Notice) -> None:
+        config = replace(around.station.config, replay_window=0.0)  # no events pass through here
+        if config.forwarding == "simple":  # an advertisement does not name its publisher
+            config = replace(config, forwarding="identity")
+        own = around._replace(channels=_Renaming(around.channels), table=SubscriptionTable(), recovery=None)
+        super().__init__(own, config)
+        self._added, self._removed = added, removed
+        handlers = self.link_messages
+        self.link_messages = {
+            wire.Adv: lambda link, message: self.subscribed(link, message.filters, None),
+            wire.Unadv: handlers[wire.Unsub],
+            wire.AdvResync: handlers[wire.Resync],
+            wire.AdvSnapshot: handlers[wire.Snapshot],
+        }
+
+    def enter(self, hop: Hop, wanted: Filter, since: float | None = None) -> bool:
+        entered = super().enter(hop, wanted)
+        if entered and type(hop) is LinkId:
+            self._added(hop, wanted)
+        return entered
+
+    def leave(self, hop: Hop, key: FilterHash) -> bool:
+        known = self.table.filters_of(hop).get(key)
+        left = super().leave(hop, key)
+        if known is not None and type(hop) is LinkId:
+            self._removed(hop, known)
+        return left
+
+    def digests(self) -> list[Digest]:
+        return _inverted(super().digests())
+
+    def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
+        super().digests_received(node, _inverted(digests))
+
+
+def _inverted(digests: Sequence[Digest]) -> list[Digest]:
+    """A HELLO lists the digest of a link's advertisements under the link's nonce with all bits inverted."""
+    return [(neighbor, nonce ^ 0xFFFFFFFF, position, digest) for neighbor, nonce, position, digest in digests]
+
+
+class _Renaming:
+    """Channels that send each message about subscriptions as its counterpart for advertisements."""
+
+    def __init__(self, channels: AcknowledgedChannels) -> None:
+        self._channels = channels
+
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
+        self._channels.send(links, _renamed(message))
+
+    def sent_position(self, link: LinkId) -> int:
+        return self._channels.sent_position(link)
+
+    def received_position(self, link: LinkId) -> int:
+        return self._channels.received_position(link)
+
+    def acknowledged_position(self, link: LinkId) -> int:
+        return self._channels.acknowledged_position(link)
+
+
+def _renamed(message: wire.Message) -> wire.Message:
+    match message:
+        case wire.Sub():
+            return wire.Adv(message.filters)
+        case wire.Unsub():
+            return wire.Unadv(message.filters)
+        case wire.Resync():
+            return wire.AdvResync(message.position)
+        case wire.Snapshot():
+            return wire.AdvSnapshot(message.part, message.last, message.filters)
+    raise AssertionError(f"{message.name} has no counterpart for advertisements")
