@@ -62,7 +62,7 @@ DROPPED = {
     "attach_moved": "an outdated attach request",
     "attach_too_often": "an attach request too soon after the previous one",
     "refused": "a broker refused this device",
-    "too_many_filters": "a device's filters over the limit per client",
+    "too_many_filters": "a device's filters over the limit per client, or a neighbor's leases over the limit per link",
     "flood": "a device's filter changes over the rate limit",
     "not_its_own": "an event that a device published under another id",
     "bad_proof": "a message about a device from a broker that lacks its key, or on behalf of an impostor",

@@ -56,6 +56,13 @@ def _healed(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     )
 
 
+def _diameter(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+    return (
+        f"{_names(table['node'], hosts)} saw paths of up to {table['hops'].max()} hops, more than node.diameter, so "
+        "the stabilization time was not guaranteed; raise node.diameter"
+    )
+
+
 def _abandoned(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return f"the tree gave up replacing a lost link {_times(table['n'].sum())} at {_names(table['node'], hosts)}"
 
@@ -85,6 +92,7 @@ _TELL = {
     "queue_overflow": _queues,
     "radio_overflow": _radios,
     "table_healed": _healed,
+    "diameter_exceeded": _diameter,
     "link_abandoned": _abandoned,
     "interface": _interfaces,
     "records_lost": _unwritten,

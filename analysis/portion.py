@@ -56,6 +56,7 @@ COUNTED = {
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),
     "table_healed": ([], ["added", "removed"], []),
+    "diameter_exceeded": ([], [], ["hops"]),
     "link_abandoned": ([], [], []),
     "interface": (["state"], [], []),
     "records_lost": ([], ["records"], []),

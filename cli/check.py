@@ -20,6 +20,7 @@ def run(args: Arguments) -> int:
     from cli.run import commands, load
     from emulation import runner
     from emulation.workload import expected
+    from topologies.leases import promise
 
     for path in args.scenarios:
         scenario = load(path, {})
@@ -27,6 +28,8 @@ def run(args: Arguments) -> int:
             f"{path}: OK: {len(scenario.names)} hosts, {scenario.run.duration:g} s in {scenario.run.world}, "
             f"{expected(scenario)}"
         )
+        for line in promise(scenario):
+            print(f"{path}: {line}")
         for command in commands(scenario):
             print(f"{path}: {command}; `roamcast run` starts it only with --allow-commands")
         for note in runner.notes(scenario):

@@ -24,7 +24,6 @@ _PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wi
 _FILTERS = frozenset(
     {
         wire.Sub,
-        wire.Lease,
         wire.SubFlush,
         wire.Unsub,
         wire.Snapshot,

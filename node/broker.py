@@ -56,6 +56,7 @@ class Broker:
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config = config
         self.env = env
+        self._longest_path = config.diameter  # hops; 0: not watched
         self.station = Station(node, epoch, config, env, decode)
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self)
@@ -262,10 +263,19 @@ class Broker:
 
     def tree_changed(self) -> None:
         """The node stands elsewhere in its tree."""
+        self._path_seen(self.tree.status().depth)
         self.routing.tree_changed()
+
+    def _path_seen(self, hops: int) -> None:
+        """The bounds of self-stabilization rest on a diameter that the tree does not enforce."""
+        if 0 < self._longest_path < hops:
+            self._longest_path = hops
+            self.env.record("diameter_exceeded", hops=hops)
 
     # ---- what the routing and a recovery deliver ---------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
+        if born is None:  # a late event may have crossed several trees
+            self._path_seen(event.hops)
         session = self.sessions.hops.get(client)
         if session is not None:
             return session.deliver(plain(event), born)

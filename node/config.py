@@ -41,6 +41,8 @@ class NodeConfig(Keys):
                 f"{self.hello_up} beacons at {self.hello_interval:g} s are needed to accept a neighbor, so there is "
                 f"none for {first:g} s",
             )
+        if not self.diameter and stabilization.bound(asdict(self), 2) is not None:
+            yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
         if self.tree == "none":
             return
         for key, then in (

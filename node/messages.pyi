@@ -18,7 +18,6 @@ __all__ = [
     "Missed",
     "Sub",
     "Unsub",
-    "Lease",
     "Event",
     "Late",
     "Resync",
@@ -167,14 +166,6 @@ class _Unsub(NamedTuple):
 
 class Unsub(_Unsub, Message):
     """Withdraws the subscriptions to these filters over this link."""
-
-class _Lease(NamedTuple):
-    filters: tuple[Filter, ...]  # the new or renewed filters
-    since: int | None  # 10 ms: as in SUB
-    ids: tuple[bytes, ...]  # one per filter
-
-class Lease(_Lease, Message):
-    """A SUB in leased simple routing, where each subscription has its own id. UNSUB then names these ids."""
 
 class _Event(NamedTuple):
     source: NodeId  # the publisher's broker

@@ -19,7 +19,6 @@ _ENVELOPES = (wire.Data, wire.Once, wire.Relay, wire.Routed, wire.Owned, wire.Fo
 # Messages that carry filters or their hashes, and the fields that do: the papers weigh them by their number.
 _FILTERS = {
     wire.Sub: ("filters",),
-    wire.Lease: ("filters",),
     wire.Unsub: ("filters",),
     wire.SubFlush: ("filters",),
     wire.Snapshot: ("filters",),

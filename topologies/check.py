@@ -14,7 +14,7 @@ from mobility.models import Model, ParameterError
 from mobility.trace import misplaced
 from node.schema import config
 from node.schema.outside import PARTS
-from topologies import amount
+from topologies import amount, leases
 from topologies.faults import LinkFault
 from topologies.motion import Outside, Static, Trace
 from topologies.problems import line, nearest, show
@@ -474,6 +474,7 @@ _CHECKS = (  # each with the tables that it looks at
     (_mobility, {"mobility", "hosts", "run"}),
     (_radio, {"radio", "hosts"}),
     (_node, {"node", "radio"}),
+    (leases.problems, {"node", "hosts", "workload", "mobility", "radio"}),
     (_parts, {"parts"}),
     (_workload, {"workload", "hosts", "run", "node"}),
     (_faults, {"faults", "hosts", "run"}),

@@ -14,43 +14,36 @@ Simple forwarding (simple.py) builds on identity, and merging (merged.py) on cov
 
 from __future__ import annotations
 
-import math
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from node import wire
 from node.config import NodeConfig
 from node.event import AnyEvent
 from node.filters import Filter, covers
 from node.ids import LinkId, NodeId
-from node.memory import Once
 from node.reconcile import EVERYTHING, Everything
 from node.routing.holding import Holding
 from node.routing.merged import MergedTold
-from node.routing.recent import Recent
-from node.routing.replay import Replay
+from node.routing.replaying import Replaying
 from node.routing.resync import Resync
 from node.routing.simple import Owners
-from node.routing.strategy import Strategy, Surroundings
+from node.routing.strategy import Surroundings
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, digest_of, parts
 from node.routing.told import Told
 from node.seams import Digest
 
 MAX_UNSUB = 96  # hashes in one UNSUB, which then fits a datagram
 MAX_DIGESTS = 16  # in a HELLO
-MAX_REPAIRS = 64  # links known to replace others
-REPAIR = 3.0  # s from the radio loss of a link until another one has taken its place, at most
-AGO = 0.01  # s, the unit of `since` in messages
-LONGEST_AGO = 65535
 
 
-class SubscriptionForwarding(Strategy):
+class SubscriptionForwarding(Replaying):
     """Besides what all strategies have: what tree neighbors were told. What reconcilers except from that is in
     `holding`, what heals a difference that is left in `resync`."""
 
     def __init__(self, around: Surroundings, config: NodeConfig | None = None) -> None:
         """`config` replaces the node's `forwarding` and `replay_window`."""
-        super().__init__(around)
         config = config or around.station.config
+        super().__init__(around, config.replay_window)
         forwarding = config.forwarding
         self._covering = forwarding in ("covering", "merging")
         self._new_told = MergedTold if forwarding == "merging" else Told
@@ -59,18 +52,6 @@ class SubscriptionForwarding(Strategy):
             self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
             self.link_messages[wire.Owned] = self._owners.received
         self.holding = Holding()
-        self._window = config.replay_window
-        self._begun = -math.inf  # s; nothing was missed before
-        self._repairs: Once[LinkId] = Once(MAX_REPAIRS)  # links that take the place of a lost one
-        self._replay: Replay | None = None
-        if self._window:
-            self._recent = Recent(self._window)
-            self._replay = Replay(
-                self._env,
-                around.channels,
-                self._recent,
-                lambda link, one: self._forward(one.event, None, [link], one.born),
-            )
         self.unsent: dict[LinkId, Told] = {}  # what `flush` sends
         self._rider: LinkId | None = None
         self._ridden: set[LinkId] = set()
@@ -82,9 +63,6 @@ class SubscriptionForwarding(Strategy):
             wire.Resync: self._resync.requested,
             wire.Snapshot: self._resync.snapshot_received,
         }
-
-    def start(self) -> None:
-        self._begun = self._env.now()
 
     # ---- links come and go: what reconcilers ask ------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
@@ -98,18 +76,6 @@ class SubscriptionForwarding(Strategy):
                 if self.is_wanted(link, key):
                     self.more_wanted(link, state, key, wanted, state.missed_since)
             self.flush()
-
-    def replaces(self, link: LinkId) -> None:
-        """This link, which is about to open, takes the place of one that was lost just now."""
-        self._repairs.first_time(link)
-
-    def _missed_since(self, link: LinkId) -> float | None:
-        """From when on (s) the far end of a link that opens now may lack events of this side; None where nobody is
-        asked."""
-        if not self._window:
-            return None
-        window = min(REPAIR, self._window) if link in self._repairs else self._window
-        return max(self._env.now() - window, self._begun)
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         """A link closed: its filters leave the table. With `keep`, what was told to others because
@@ -267,19 +233,13 @@ class SubscriptionForwarding(Strategy):
         if link not in self.links:
             self._station.dropped("dead_link")
             return
-        # nobody has more than its window
-        since = None if ago is None or not self._window else self._env.now() - min(ago * AGO, self._window)
+        since = self._since(ago)
         filters = [
             wanted for wanted in filters if self.enter(link, wanted, since) or link in self.table.hops_of(wanted.hash)
         ]
         self._resync.changed(link)
         self.flush()
         self.replay(link, filters, since)
-
-    def replay(self, link: LinkId, entered: Collection[Filter], since: float | None) -> None:
-        """Send over the link what it has come to want and may have missed."""
-        if self._replay is not None and since is not None and entered:
-            self._replay.begin(link, entered, since)
 
     def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
         if link not in self.links:
@@ -356,12 +316,6 @@ class SubscriptionForwarding(Strategy):
             for one in told:
                 if state.ask(one, since):
                     self.unsent[link] = state
-
-    def _refuse(self, link: LinkId) -> None:
-        state = self.links[link]
-        if not state.refused:  # once a link, or its far end could fill the log
-            state.refused = True
-            self._env.record("refused", what=f"filters over link {link}", limit=MAX_FILTERS_PER_LINK)
 
     def leave(self, hop: Hop, key: FilterHash) -> bool:
         """Take an entry out (no flush); False if it was not there."""
@@ -462,10 +416,6 @@ class SubscriptionForwarding(Strategy):
                 self._channels.send(links, wire.Unsub(keys[i : i + MAX_UNSUB]))
         for link, state in sent.items():
             state.position = self._channels.sent_position(link)
-
-    def _ago(self, since: float | None) -> int | None:
-        """As messages have it."""
-        return None if since is None else min(max(math.ceil((self._env.now() - since) / AGO), 0), LONGEST_AGO)
 
 
 def dominates(f: Filter, g: Filter) -> bool:

@@ -8,8 +8,6 @@ broker's clock. An entry that expires is withdrawn from the neighbors like any o
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from hashlib import blake2s
-from itertools import islice
 
 from node import wire
 from node.event import AnyEvent
@@ -20,9 +18,10 @@ from node.rhythm import Periodic
 from node.routing.damage import Damage
 from node.routing.forwarding import MAX_UNSUB
 from node.routing.hierarchical import EVERYTHING
-from node.routing.leases import LeaseId, Leases
+from node.routing.leases import Leases
 from node.routing.renewals import CoveringRenewals, Renewals
 from node.routing.replaying import Replaying
+from node.routing.simple import Owners
 from node.routing.strategy import Surroundings
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
 from node.routing.told import Told
@@ -32,18 +31,20 @@ class Leased(Replaying):
     """The core must call `start`, and renew its clients' subscriptions once per refresh period with `refresh`."""
 
     def __init__(self, around: Surroundings) -> None:
-        super().__init__(around)
+        super().__init__(around, around.station.config.replay_window)
         self._config = config = around.station.config
         self._tree = around.tree
-        self._simple = config.forwarding == "simple"
         self._flooding = config.forwarding == "flooding"
         self.leases = Leases(self.table)
         self.renewals: dict[LinkId, Renewals] = {}  # of the links that subscriptions are forwarded over
         self.clock = Periodic(self._env, config.lease, self._overrun)
         self.rounds = Periodic(self._env, config.refresh, self._next_round)
         if not self._flooding:
-            self.link_messages[wire.Lease if self._simple else wire.Sub] = self._sub_received
-            self.link_messages[wire.Unsub] = self._unsub_received
+            self.link_messages |= {wire.Sub: self._sub_received, wire.Unsub: self._unsub_received}
+        self._owners: Owners | None = None
+        if config.forwarding == "simple":
+            self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
+            self.link_messages[wire.Owned] = self._owners.received
 
     def start(self) -> None:
         super().start()
@@ -60,7 +61,7 @@ class Leased(Replaying):
         self.renewals.pop(link, None)
         if self._replay is not None:
             self._replay.forget(link)
-        self._remove(link, list(self.leases.of(link)))
+        self._remove(link, list(self.table.filters_of(link)))
 
     def tree_changed(self) -> None:
         for link, told in self.links.items():
@@ -82,7 +83,7 @@ class Leased(Replaying):
         common = link, told, self.leases, self._env
         covering = self._config.forwarding in ("covering", "merging")
         renewals = self.renewals[link] = CoveringRenewals(*common, self._config) if covering else Renewals(*common)
-        keys = self.leases.ids()
+        keys = [key for key, _ in self.table]
         renewals.changed(keys)
         renewals.settle(keys)
         if told.missed_since is not None:
@@ -96,42 +97,31 @@ class Leased(Replaying):
         self.refresh([(client, wanted)])
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
-        self._renew([(client, self._id(client, wanted.hash), wanted) for client, wanted in subscriptions])
+        owners = self._owners
+        self._renew([(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions])
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
-        self._remove(client, [self._id(client, key)])
-
-    def _id(self, hop: Hop, key: FilterHash) -> LeaseId:
-        """Computed rather than stored, so that no fault can change it for good."""
-        return blake2s(f"{self._me} {hop} ".encode() + key, digest_size=8).digest() if self._simple else key
+        self._remove(client, [self._owners.key(client, key) if self._owners else key])
 
     # ---- messages from tree neighbors -----------------------------------------------------------
-    def _sub_received(self, link: LinkId, message: wire.Sub | wire.Lease) -> None:
-        keys = message.ids if isinstance(message, wire.Lease) else [wanted.hash for wanted in message.filters]
+    def _sub_received(self, link: LinkId, message: wire.Sub) -> None:
         if link not in self.links:
             self._station.dropped("dead_link")
-        elif len(keys) != len(message.filters):
-            self._station.dropped("malformed")
-        else:
-            filters, since = self._admitted(link, dict(zip(keys, message.filters))), self._since(message.since)
-            self._renew([(link, key, wanted) for key, wanted in filters.items()], since)
-            self.replay(link, filters.values(), since)
+            return
+        filters, since = self._admitted(link, message.filters), self._since(message.since)
+        self._renew([(link, wanted) for wanted in filters], since)
+        self.replay(link, filters, since)
 
-    def _admitted(self, link: LinkId, filters: dict[LeaseId, Filter]) -> dict[LeaseId, Filter]:
+    def _admitted(self, link: LinkId, filters: Collection[Filter]) -> Collection[Filter]:
         """All renewals, and as many new leases as the link has room for."""
-        held = self.leases.of(link)
-        excess = [key for key in filters if key not in held][max(MAX_FILTERS_PER_LINK - len(held), 0) :]
+        held = self.table.filters_of(link)
+        room = max(MAX_FILTERS_PER_LINK - len(held), 0)
+        excess = [wanted.hash for wanted in filters if wanted.hash not in held][room:]
         if not excess:
             return filters
         self._station.dropped("too_many_filters")
         self._refuse(link)
-        return {key: wanted for key, wanted in filters.items() if key not in excess}
-
-    def _refuse(self, link: LinkId) -> None:
-        state = self.links[link]
-        if not state.refused:  # once a link, or its far end could fill the log
-            state.refused = True
-            self._env.record("refused", what=f"filters over link {link}", limit=MAX_FILTERS_PER_LINK)
+        return [wanted for wanted in filters if wanted.hash not in excess]
 
     def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
         if link in self.links:
@@ -140,25 +130,25 @@ class Leased(Replaying):
             self._station.dropped("dead_link")
 
     # ---- entries are renewed, removed, or expire --------------------------------------------------
-    def _renew(self, entries: Collection[tuple[Hop, LeaseId, Filter]], since: float | None = None) -> None:
-        new = [key for hop, key, wanted in entries if self.leases.renew(hop, key, wanted)]
+    def _renew(self, entries: Collection[tuple[Hop, Filter]], since: float | None = None) -> None:
+        new = [wanted.hash for hop, wanted in entries if self.leases.renew(hop, wanted)]
         for link, renewals in self.renewals.items():
             if new:
                 renewals.changed(new)
-            for hop, key, wanted in entries:
+            for hop, wanted in entries:
                 if hop != link:
-                    renewals.renewed(key, wanted, since)
+                    renewals.renewed(wanted, since)
             if new:
                 renewals.settle(new)
         self._flush()
 
-    def _remove(self, hop: Hop, keys: Iterable[LeaseId]) -> None:
+    def _remove(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
         self._gone([key for key in keys if self.leases.remove(hop, key)])
 
     def _overrun(self) -> None:
         self._gone(self.leases.overrun())
 
-    def _gone(self, keys: Collection[LeaseId]) -> None:
+    def _gone(self, keys: Collection[FilterHash]) -> None:
         if keys:
             for renewals in self.renewals.values():
                 renewals.changed(keys)
@@ -175,10 +165,8 @@ class Leased(Replaying):
         for link, told in self.links.items():
             if told.again:
                 filters, since = told.take_subscriptions()
-                keys, ago = iter(filters), self._ago(since)
                 for part in parts(filters.values()):
-                    ids = tuple(islice(keys, len(part)))
-                    self._channels.send([link], wire.Lease(part, ago, ids) if self._simple else wire.Sub(part, ago))
+                    self._channels.send([link], wire.Sub(part, self._ago(since)))
             if told.to_unsub:
                 gone, told.to_unsub = tuple(told.to_unsub), {}
                 for start in range(0, len(gone), MAX_UNSUB):
@@ -195,14 +183,11 @@ class Leased(Replaying):
 
     # ---- injected faults --------------------------------------------------------------------------
     def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
-        gone = [key for key, lease in self.leases.of(hop).items() if lease.filter.hash not in filters]
-        new = {self._id(hop, key): wanted for key, wanted in filters.items() if key not in self.table.filters_of(hop)}
-        for key in gone:
-            self.leases.remove(hop, key)
-        for key, wanted in new.items():
-            self.leases.renew(hop, key, wanted)
+        changed = sorted(filters.keys() ^ self.table.filters_of(hop).keys())
+        super().restore(hop, filters)
+        self.leases.stale -= {(hop, key) for key in changed}
         for renewals in self.renewals.values():
-            renewals.changed([*gone, *new])
+            renewals.changed(changed)
 
     def corrupt(self, damage: Damage) -> int:
         if damage.what == "clocks":
@@ -210,8 +195,7 @@ class Leased(Replaying):
             self.rounds.set(damage.chance.random())
             return 2
         if damage.what == "flags":
-            hit = [lease for _, _, lease in self.leases if damage.hits()]
-            for lease in hit:
-                lease.fresh = not lease.fresh
+            hit = {entry for entry in self.leases.entries() if damage.hits()}
+            self.leases.stale ^= hit
             return len(hit)
         return super().corrupt(damage)

@@ -15,8 +15,9 @@ from node.config import NodeConfig
 from node.environment import Runtime
 from node.filters import Filter
 from node.ids import LinkId
-from node.routing.leases import LeaseId, Leases
+from node.routing.leases import Leases
 from node.routing.summary import Summary
+from node.routing.table import FilterHash
 from node.routing.told import Told
 
 
@@ -28,23 +29,23 @@ class Renewals:
         self._told = told
         self._leases = leases
         self._env = env
-        self.sent: dict[LeaseId, bool] = {}  # in this round -> whether another renewal waits for the next
+        self.sent: dict[FilterHash, bool] = {}  # in this round -> whether another renewal waits for the next
 
-    def changed(self, keys: Collection[LeaseId]) -> None:
+    def changed(self, keys: Collection[FilterHash]) -> None:
         """Take note that entries with these ids came or went. Queues nothing."""
 
-    def renewed(self, key: LeaseId, wanted: Filter, since: float | None) -> None:
+    def renewed(self, wanted: Filter, since: float | None) -> None:
         """Another hop has subscribed or renewed, and may have missed events from `since` (s) on."""
-        self._offer(key, wanted, since)
+        self._offer(wanted, since)
 
-    def settle(self, keys: Collection[LeaseId]) -> None:
+    def settle(self, keys: Collection[FilterHash]) -> None:
         """Bring the far end up to date about ids whose entries came or went."""
         for key in keys:
             wanted = self._leases.wanted(self._link, key)
             if wanted is None:
                 self._withdraw(key)
-            elif self._told.filters.get(key) != wanted:
-                self._offer(key, wanted)
+            elif key not in self._told.filters:
+                self._offer(wanted)
 
     def next_round(self) -> None:
         """Queue the renewals that waited, and withdraw whatever a fault has left without an entry."""
@@ -54,24 +55,24 @@ class Renewals:
             self.settle(obsolete)
         for key in waiting:
             if key in self._told.filters:
-                self._offer(key, self._told.filters[key])
+                self._offer(self._told.filters[key])
 
-    def _obsolete(self) -> list[LeaseId]:
+    def _obsolete(self) -> list[FilterHash]:
         return [key for key in self._told.filters if self._leases.wanted(self._link, key) is None]
 
-    def _offer(self, key: LeaseId, wanted: Filter, since: float | None = None) -> None:
+    def _offer(self, wanted: Filter, since: float | None = None) -> None:
         """Send the filter now, or in the next round if it was sent in this one."""
-        told = self._told
-        known = told.filters.get(key)
-        if known is None or known.hash != wanted.hash:
+        told, key = self._told, wanted.hash
+        if key not in told.filters:
             told.tell(key, wanted, self._env.now(), since)
-        elif (since is None or not told.ask(key, since)) and key in self.sent and key not in told.again:
-            self.sent[key] = True
-            return
-        told.again[key] = wanted
-        self.sent[key] = False
+        elif since is not None:
+            told.ask(key, since)
+        queued = key in told.to_sub or key in told.again
+        waits = self.sent[key] = key in self.sent and not queued
+        if not waits:
+            told.again[key] = wanted
 
-    def _withdraw(self, key: LeaseId) -> None:
+    def _withdraw(self, key: FilterHash) -> None:
         if key in self._told.filters:
             self._told.withdraw(key)
             self.sent.pop(key, None)
@@ -90,28 +91,28 @@ class CoveringRenewals(Renewals):
         self._cautious = config.variant == 1
         self._summary = Summary(config.forwarding == "merging")
 
-    def changed(self, keys: Collection[LeaseId]) -> None:
+    def changed(self, keys: Collection[FilterHash]) -> None:
         self._summary.update({key: self._leases.wanted(self._link, key) for key in keys})
 
-    def renewed(self, key: LeaseId, wanted: Filter, since: float | None) -> None:
+    def renewed(self, wanted: Filter, since: float | None) -> None:
+        key = wanted.hash
         widest = self._summary.widest[key]
         merger = self._summary.merger[widest.hash]
         if widest.hash == key or since is not None:
-            self._offer(merger.hash, merger, since)
+            self._offer(merger, since)
         if self._cautious and merger.hash != key:
-            fresh = all(self._leases.is_fresh(self._link, one) for one in self._summary.constituents[merger.hash])
-            onward = merger if fresh else wanted
-            self._offer(onward.hash, onward)
+            fresh = all(self._leases.is_fresh(self._link, one.hash) for one in self._summary.constituents[merger])
+            self._offer(merger if fresh else wanted)
 
-    def settle(self, keys: Collection[LeaseId]) -> None:
+    def settle(self, keys: Collection[FilterHash]) -> None:
         obsolete = self._obsolete()
         for key, wanted in self._summary.filters.items():
             # What an obsolete filter stood for may have expired at the far end, although it was told once.
             if obsolete or key not in self._told.filters:
-                self._offer(key, wanted)
+                self._offer(wanted)
         for key in obsolete:
             self._withdraw(key)
 
-    def _obsolete(self) -> list[LeaseId]:
+    def _obsolete(self) -> list[FilterHash]:
         covered = self._summary.widest if self._cautious else ()
         return [key for key in self._told.filters if key not in self._summary.filters and key not in covered]

@@ -21,9 +21,10 @@ LONGEST_AGO = 65535
 class Replaying(Strategy):
     """Remembers recent events, and works out how far back a link needs them."""
 
-    def __init__(self, around: Surroundings) -> None:
+    def __init__(self, around: Surroundings, window: float) -> None:
+        """`window`: how far back to replay (s); 0 for no replay."""
         super().__init__(around)
-        self._window = around.station.config.replay_window
+        self._window = window
         self._begun = -math.inf  # s; nothing was missed before
         self._repairs: Once[LinkId] = Once(MAX_REPAIRS)  # links that take the place of a lost one
         self._replay: Replay | None = None

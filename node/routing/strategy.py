@@ -19,7 +19,7 @@ from node.recovery import Recovery
 from node.routing.damage import Damage, Entries
 from node.routing.duplicates import SeenEvents
 from node.routing.recent import Recent
-from node.routing.table import FilterHash, Hop, SubscriptionTable
+from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, SubscriptionTable
 from node.routing.told import Told
 from node.seams import AcknowledgedChannels, Delivery, Digest, HopMessages, LinkMessages, Rooted, Sender
 
@@ -84,6 +84,12 @@ class Strategy:
 
     def tree_changed(self) -> None:
         """This node's parent, depth or leader has changed."""
+
+    def _refuse(self, link: LinkId) -> None:
+        state = self.links[link]
+        if not state.refused:  # once a link, or its far end could fill the log
+            state.refused = True
+            self._env.record("refused", what=f"filters over link {link}", limit=MAX_FILTERS_PER_LINK)
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:

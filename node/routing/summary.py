@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from node.filters import Filter, covers
+from node.filters import Filter, mergers
 from node.routing.forwarding import dominates
 from node.routing.table import FilterHash
 
@@ -22,7 +22,7 @@ class Summary:
         self._groups: dict[Filter, dict[FilterHash, Filter]] = {}  # the inverse
         self.filters: dict[FilterHash, Filter] = {}  # what the far end has to hold: the widest, or their mergers
         self.merger: dict[FilterHash, Filter] = {}  # for each of the widest, its merger; itself if it has none
-        self.constituents: dict[FilterHash, list[FilterHash]] = {}  # the inverse
+        self.constituents: dict[Filter, tuple[Filter, ...]] = {}  # the inverse
 
     def update(self, changes: Mapping[FilterHash, Filter | None]) -> None:
         """Add these filters, and remove those given as None."""
@@ -54,9 +54,6 @@ class Summary:
                 self._add(uncovered)
 
     def _merge(self) -> None:
-        self.filters = {one.hash: one for one in self._groups}
-        self.merger, self.constituents = {}, {}
-        for widest in self._groups:
-            merger = self.filters.get(widest.hash) or next(one for one in self.filters.values() if covers(one, widest))
-            self.merger[widest.hash] = merger
-            self.constituents.setdefault(merger.hash, []).append(widest.hash)
+        self.constituents = mergers(self._groups) if self._merging else {one: (one,) for one in self._groups}
+        self.filters = {merger.hash: merger for merger in self.constituents}
+        self.merger = {one.hash: merger for merger, group in self.constituents.items() for one in group}

@@ -27,6 +27,7 @@ def troubled(tmp_path_factory, spark):
     log.add(-1, 10.0, "radio_overflow", host=3, frames=2)
     log.add(0, 11.0, "table_healed", link="0-1.00000001", added=2, removed=1)
     log.add(1, 12.0, "table_healed", link="0-1.00000001", added=3, removed=0)
+    log.add(3, 12.5, "diameter_exceeded", hops=3)
     log.add(0, 13.0, "link_abandoned", rid="0-1.00000001")
     log.add(0, 1.0, "interface", name="wlan0", state="up", address="10.77.0.1")
     log.add(2, 14.0, "interface", name="wlan0", state="gone", address=None)
@@ -45,6 +46,8 @@ NOTES = [
     "full channel queues refused 3 messages at hosts h1, h2: EVENT (2), SUB (1)",
     "full transmit queues of radios dropped 42 frames of host h3",
     "digests found a wrong subscription table and repaired it 2 times at hosts h0, h1 (5 filters added, 1 removed)",
+    "host h3 saw paths of up to 3 hops, more than node.diameter, so the stabilization time was not guaranteed; raise "
+    "node.diameter",
     "the tree gave up replacing a lost link once at host h0",
     "interfaces changed: gone once at host h2",
     "1,200 records could not be written at host h3, and are missing",

@@ -46,6 +46,12 @@ NEEDED = (
 FOLDERS = {
     "reconcile": "node/reconcile/",
     "routing": "node/routing/",
+    "leases": (
+        *(f"node/routing/{name}.py" for name in ("leased", "leases", "renewals", "summary")),
+        "node/schema/stabilization.py",
+        "node/rhythm.py",
+        "node/broker.py",
+    ),
     "trees": "node/trees/",
     "roaming": "node/roaming/",
     "recovery": "node/recovery/",
@@ -77,6 +83,7 @@ TESTS = {  # of each room, quick ones first: they run until one fails
         "transient",
         "oracle",
     ),
+    "leases": ("leases", "leases_radio"),
     "trees": ("tree_rules", "maodv", "maodv_histories"),
     "roaming": ("roaming_rules", "stop_way", "handoff", "roaming_client", "roaming_liars", "roaming"),
     "recovery": ("recovery_parts", "recovery_algorithms", "recovery_bad_input", "nouns", "recovery_histories"),

@@ -73,8 +73,8 @@ MUTANTS = [
         "forwarding",
         "SUB over a dead link",
         "if link not in self.links:\n            "
-        'self._station.dropped("dead_link")\n            return\n        # nobody',
-        "# nobody",
+        'self._station.dropped("dead_link")\n            return\n        since =',
+        "since =",
         "a subscription of a dead incarnation counts",
     ),
     _in(
@@ -213,21 +213,21 @@ MUTANTS = [
     ),
     # ---- replay
     _in(
-        "forwarding",
+        "replaying",
         "wrong since",
         "return max(self._env.now() - window, self._begun)",
         "return self._env.now()",
         "a new link asks for nothing",
     ),
     _in(
-        "forwarding",
+        "replaying",
         "since before it began",
         "return max(self._env.now() - window, self._begun)",
         "return self._env.now() - window",
         "a broker that has just begun asks for what was before",
     ),
     _in(
-        "forwarding",
+        "replaying",
         "a repair as a merge",
         "min(REPAIR, self._window) if link in self._repairs else self._window",
         "self._window",
@@ -255,14 +255,14 @@ MUTANTS = [
         "the first subscriber's link is asked for nothing",
     ),
     _in(
-        "forwarding",
+        "replaying",
         "since not grown",
         "min(max(math.ceil((self._env.now() - since) / AGO), 0), LONGEST_AGO)",
         "min(max(int((self._env.now() - since) / AGO) // 2, 0), LONGEST_AGO)",
         "what is passed on asks for less than what came",
     ),
     _in(
-        "forwarding",
+        "replaying",
         "asked for any time",
         "self._env.now() - min(ago * AGO, self._window)",
         "self._env.now() - ago * AGO",

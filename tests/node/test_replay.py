@@ -11,8 +11,8 @@ from node.broker import RECONCILERS
 from node.filters import parse
 from node.ids import LinkId
 from node.routing import recent, replay
-from node.routing.forwarding import REPAIR
 from node.routing.recent import Recent
+from node.routing.replaying import REPAIR
 from tests.node.radio_world import RadioWorld
 from tests.node.tree_world import TreeWorld
 

@@ -6,8 +6,8 @@ from node import wire
 from node.filters import parse
 from node.ids import LinkId
 from node.routing.duplicates import WINDOW, SeenEvents
-from node.routing.forwarding import AGO
 from node.routing.holding import Holding
+from node.routing.replaying import AGO
 from node.routing.told import Told
 from tests.node.tree_world import TreeWorld
 

@@ -1,0 +1,56 @@
+"""`roamcast check` prints the stabilization time with its assumptions, and refuses leases that cannot work."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from cli.main import main
+
+SCENARIO = """
+[run]
+duration = 120
+[mobility]
+positions = [[200, 0], [100, 0], [0, 0], [300, 0], [210, 10]]
+[node]
+strategy = "leased"
+"""
+
+
+@pytest.fixture
+def check(tmp_path, capsys, monkeypatch):
+    def run(more):
+        monkeypatch.chdir(tmp_path)
+        Path("heal.toml").write_text(SCENARIO + more)
+        return main(["check", "heal.toml"]), "".join(capsys.readouterr())
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("more", "code", "said"),
+    [
+        ("", 0, "heals within 61 s of the last fault or tree change (equation 3.5)"),
+        ('forwarding = "covering"\nvariant = 2', 0, "heals within 71 s"),
+        ("[workload]\nroam = [4]", 0, "at most 3 (the most that 4 brokers can have)"),
+        ("diameter = 3", 0, "the tree does not enforce it, and 5 brokers can reach 4"),
+        ("variant = 2", 0, "node.variant: has no effect"),
+        ("lease = 11.001", 0, "heals within 23.002 s"),
+        ("lease = 11", 2, "(equation 3.3); use at least 11.001, or set node.diameter"),
+        ("lease = 0", 2, "node.lease: found 0"),
+        ("refresh = 31", 2, "node.refresh: found 31; expected at most node.lease = 30"),
+        ("diameter = 2", 2, "two brokers are 3 radio hops apart; use at least 3"),
+        ("hop_delay_min = 1", 2, "at most node.hop_delay_max"),
+    ],
+)
+def test_what_check_says(check, more, code, said):
+    found, text = check(more)
+    assert found == code and said in text
+    assert not code or len(text.splitlines()) == 1
+
+
+def test_the_page_shows_what_check_prints(check):
+    page = (Path(__file__).resolve().parents[2] / "docs/stabilization.md").read_text()
+    shown = {line.strip() for line in page.splitlines() if line.startswith("    heal.toml: ")}
+    assert shown and shown <= set(check("")[1].splitlines())

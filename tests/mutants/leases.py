@@ -1,0 +1,66 @@
+"""Mutants of leased routing: of each bound and each rule."""
+
+from __future__ import annotations
+
+from tests.mutants import Mutant
+
+_BY_FILE = {  # (what is wrong, the text, its replacement)
+    "schema/stabilization": [
+        ("3.1 without the refresh", " + times.refresh + times.crossing", " + times.crossing"),
+        ("3.2 without the crossing", "max(2 * times.lease, times.crossing)", "2 * times.lease"),
+        ("3.2 with one lease", "max(2 * times.lease,", "max(times.lease,"),
+        ("3.3 for one hop", "times.diameter * (times.hop_delay_max -", "(times.hop_delay_max -"),
+        ("3.3 allows equality", "times.lease > round(", "times.lease >= round("),
+        ("3.4 to 3.6 and 3.8 with one lease", "times.crossing + 2 * times.lease", "times.crossing + times.lease"),
+        ("3.4 to 3.6 and 3.8 without the crossing", "times.crossing + 2 * times.lease", "2 * times.lease"),
+        ("3.7 and 3.9 as for variant 1", "general_bound(times).seconds", "2 * times.lease + times.crossing"),
+        ("a chain is one hop shorter", "max(brokers - 1, 0)", "max(brokers - 2, 0)"),
+    ],
+    "rhythm": [
+        ("the clock is not modulo", "elapsed % 1", "elapsed"),
+        ("a clock that is set runs twice", "self._timer.cancel()", "pass"),
+    ],
+    "broker": [
+        ("clients do not renew", "self.clients.subscriptions() + ", ""),
+        ("sessions do not renew", " + self.sessions.subscriptions()", ""),
+    ],
+    "routing/leases": [
+        ("a renewal sets no flag", "self.stale.discard((hop, wanted.hash))", "pass"),
+        ("flags are never cleared", "self.stale = set(self.entries())", "pass"),
+        ("no second chance", " if entry in self.stale]", "]"),
+        ("an entry is wanted on its own link", "len(hops) > (link in hops)", "hops"),
+        ("a clear flag counts as set", " and (hop, key) not in self.stale", ""),
+    ],
+    "routing/renewals": [
+        ("postponed renewals are dropped", "self.sent.items() if waits]", "self.sent.items() if False]"),
+        ("every renewal is forwarded", "key in self.sent and not queued", "False"),
+        ("a round never ends", "self.sent = {}", "pass"),
+        ("a round withdraws nothing", "self.settle(obsolete)", "pass"),
+        ("replay is not asked for again", "told.ask(key, since)", "pass"),
+        ("variant 1 is variant 2", "config.variant == 1", "False"),
+        ("variant 2 is variant 1", "config.variant == 1", "True"),
+        ("a stand-in is not renewed", "self._offer(merger if fresh else wanted)", "fresh or self._offer(wanted)"),
+        ("one constituent sets a merger's flag", "fresh = all(", "fresh = any("),
+        ("an uncovered filter waits for its renewal", "if obsolete or key not in", "if key not in"),
+        ("nothing is merged", 'config.forwarding == "merging"', "False"),
+    ],
+    "routing/summary": [
+        ("a wider filter absorbs nothing", "if widest is wanted:", "if False:"),
+        ("covered filters go with their cover", "self._add(uncovered)", "pass"),
+    ],
+    "routing/leased": [
+        ("expiry is not passed on", "self._gone(self.leases.overrun())", "self.leases.overrun()"),
+        ("a renewal goes back", "if hop != link:", "if True:"),
+        ("a lost link's entries stay", "self._remove(link, list(self.table.filters_of(link)))", "pass"),
+        ("a new link waits for renewals", "renewals.settle(keys)\n        if told", "if told"),
+        ("a new link asks for no replay", "told.ask(key, told.missed_since)", "pass"),
+        ("a new parent gets no replay", "self.replay(link, [EVERYTHING], told.missed_since)", "pass"),
+        ("a former parent keeps its entries", "told.withdraw(key)", "pass"),
+        ("events do not go up", "elif self._config.hierarchical:", "elif False:"),
+        ("a link holds any number of leases", "if not excess:", "if True:"),
+    ],
+}
+
+MUTANTS = [
+    Mutant(wrong, f"node/{file}.py", old, new, wrong) for file, rows in _BY_FILE.items() for wrong, old, new in rows
+]
