@@ -42,6 +42,8 @@ DROPPED = {
     "forged": "its authentication tag does not match this node's secret",
     "misplaced": "a known message that this node's protocols do not accept, or not in that place",
     "malformed": "a channel delivered data that was not a valid message",
+    "bad_switch": "a SWITCH that did not come from the parent, or has a reserved tag",
+    "unknown_table": "for a table of the wrapper that this broker does not have, or has just discarded",
     "dead_link": "for a link that is not open here",
     "not_neighbor": "relayed by a node that is not (yet) a two-way neighbor",
     "not_relayed": "could not be relayed because the next node on its route did not answer",

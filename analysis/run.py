@@ -30,7 +30,7 @@ MOST_NAMED = 10  # in one note
 WORLDS = ("sim", "netns", "hwsim", "mininet", "field")
 KNOWN = {
     "tree": ("maodv", "none"),
-    "strategy": ("subscription", "hierarchical", "event", "flood", "leased"),
+    "strategy": ("subscription", "hierarchical", "event", "flood", "leased", "wrapped"),
     "retransmission": (True, False),
 }
 _RECORDS = re.compile(r"(0|[1-9]\d{0,5})\.jsonl", re.ASCII)

@@ -40,6 +40,12 @@ class Advertising:
             self._routing.advertise(offered)
         self._holders[offered] += 1
 
+    def refresh(self) -> None:
+        """Renew every advertisement, including those that linger."""
+        if self._routing is not None:
+            for offered in self._holders:
+                self._routing.advertise(offered)
+
     def remove(self, client: str, offered: Filter) -> None:
         """Remove a filter that the client advertises."""
         del self._of[client][offered]

@@ -121,6 +121,7 @@ class Broker:
             Periodic(self.env, self.config.refresh, self._refresh).set(self.env.random.random())
 
     def _refresh(self) -> None:
+        self.clients.advertising.refresh()
         self.routing.refresh(self.clients.subscriptions() + self.sessions.subscriptions())
 
     def stop(self) -> None:

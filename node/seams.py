@@ -135,7 +135,7 @@ class Router(Protocol):
 
 
 class Advertiser(Protocol):
-    """The routing, as publishers see it. It is told of each distinct filter once, for all local clients."""
+    """The routing, as publishers see it. It is told of each distinct filter for all local clients together."""
 
     def advertise(self, offered: Filter) -> None: ...
     def unadvertise(self, key: bytes) -> None: ...

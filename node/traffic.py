@@ -1,7 +1,7 @@
 """What a node sends and receives, counted per message type, and the `traffic` records.
 
 For the overhead tables (cugola-frey-murphy-picco-dynamic-topology, section V, per message). A DATA, ONCE,
-RELAY or ROUTED counts as the type of the message it carries, envelope and retransmissions included; the
+RELAY or another envelope counts as the type of the message it carries, envelope and retransmissions included; the
 datagram's header, framing and tag count to its first message. So the bytes of all types add up to the
 bytes handed to UDP.
 """

@@ -77,6 +77,9 @@ def promise(scenario: Scenario) -> Iterator[str]:
     )
     if node.strategy == "leased":
         yield from _all_bounds(times)
+    else:
+        rebuild = stabilization.rebuild_time(times, node.advertisements == "on")
+        yield f"a table is rebuilt within {rebuild.seconds:g} s (theorem 1); the lease is {times.lease:g} s"
 
 
 def _all_bounds(times: stabilization.Timing) -> Iterator[str]:

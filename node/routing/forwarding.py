@@ -211,9 +211,12 @@ class SubscriptionForwarding(Replaying):
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
-        if self._owners:
-            wanted = self._owners.subscription(client, wanted)
-        self.enter(client, wanted)
+        self.refresh([(client, wanted)])
+
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        for client, plain in subscriptions:
+            wanted = self._owners.subscription(client, plain) if self._owners else plain
+            self.enter(client, wanted)
         self.flush()
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:

@@ -40,6 +40,10 @@ class Replaying(Strategy):
     def start(self) -> None:
         self._begun = self._env.now()
 
+    def share_replay(self, router: Replaying) -> None:
+        """Replay the events of `router`, which routes them on behalf of this strategy."""
+        self._replay, self._repairs, self._begun = router._replay, router._repairs, router._begun
+
     def replaces(self, link: LinkId) -> None:
         """This link, which is about to open, takes the place of one that was lost just now."""
         self._repairs.first_time(link)

@@ -254,6 +254,8 @@ def mismatches(values: Mapping[str, Any]) -> Iterator[Finding]:
     for name, choice in chosen.items():
         for supply, by in _amiss(name, choice, chosen):
             yield _finding(name, choice, supply, by, chosen)
+    if values["advertisements"] == "on" and values["strategy"] == "wrapped" and values["hierarchical"]:
+        yield "hierarchical", 'true with node.advertisements = "on"', "use only one of the two"
 
 
 def _amiss(name: str, choice: Choice, chosen: Mapping[str, Choice]) -> Iterator[tuple[str, str]]:

@@ -55,7 +55,7 @@ class Keys:
     lease: float = 30.0  # s: leasing period; an entry that is not renewed expires after one to two of these
     refresh: float = 10.0  # s: interval at which every subscription is renewed
     variant: int = 1  # of leased covering and merging; 2 sends fewer renewals, but a wrong entry can cut off intact subscriptions
-    hierarchical: bool = False  # leased subscriptions go only up to the root, and so do all events
+    hierarchical: bool = False  # with leased or wrapped routing, subscriptions go only up to the root, and so do all events
     diameter: int = 0  # hops on the longest path that the tree will ever have; 0: one less than the scenario's brokers
     hop_delay_min: float = 0.0  # s: shortest time that a message takes over one tree link
     hop_delay_max: float = 0.25  # s: longest time that a message takes over one tree link; a slower message counts as a fault

@@ -1,4 +1,4 @@
-"""How long a lease must be, and how long healing takes (jaeger-self-managing-thesis, section 3.3).
+"""How long a lease must be, and how long healing takes (jaeger-self-managing-thesis, sections 3.3 and 3.4).
 
 Pure functions, shared by the node, the scenario checks and the analysis. Times are in seconds. `values` is a complete
 node configuration by key. docs/stabilization.md lists what the bounds assume.
@@ -59,26 +59,45 @@ def leased_bound(times: Timing, forwarding: str, variant: int = 1) -> Bound:
     return Bound(times.crossing + 2 * times.lease, equation)
 
 
+def rebuild_time(times: Timing, advertised: bool = False) -> Bound:
+    """The longest that the wrapper takes to fill a table (theorem 1). A lease must be longer.
+
+    SWITCH crosses the tree, a client renews, and the renewal crosses the tree. The subscriptions that a renewed
+    advertisement pulls cross it a third time.
+    """
+    return Bound(times.refresh + (3 if advertised else 2) * times.crossing, "3.11" if advertised else "3.10")
+
+
+def wrapped_bound(times: Timing, advertised: bool = False) -> Bound:
+    """The stabilization time of the wrapper: the second SWITCH after a fault has reached every broker."""
+    layer = 2 * times.lease + times.crossing
+    return Bound(2 * layer, "3.11") if advertised else Bound(layer, "3.10")
+
+
 def bound(values: Mapping[str, Any], brokers: int) -> Bound | None:
     """The stabilization time of so many brokers with this configuration; None if its strategy promises none."""
+    if values["strategy"] == "wrapped":
+        return wrapped_bound(timing(values, brokers), values["advertisements"] == "on")
     if values["strategy"] != "leased":
         return None
     return leased_bound(timing(values, brokers), values["forwarding"], values["variant"])
 
 
 def too_short(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[str, str, str]]:
-    """(key, found, what to do) if a lease could expire between two renewals."""
-    if values["strategy"] != "leased" or values["forwarding"] == "flooding":  # which only needs refresh <= lease
+    """(key, found, what to do) if a lease could expire between two renewals, or before a table is rebuilt."""
+    if bound(values, brokers) is None or values["forwarding"] == "flooding":  # which only needs refresh <= lease
         return
     times = timing(values, brokers)
-    gap = renewal_gap(times)
+    gap, risk = renewal_gap(times), "expire between two renewals"
+    if values["strategy"] == "wrapped":
+        gap, risk = rebuild_time(times, values["advertisements"] == "on"), "end before a table is rebuilt"
     if times.lease > round(gap.seconds, 9):
         return
     least = (math.floor(round(gap.seconds * 1000, 6)) + 1) / 1000
     chain = not values["diameter"] and brokers > 2
     yield (
         "lease",
-        f"{times.lease:.10g} s, which can expire between two renewals with node.refresh = {times.refresh:g} s, a "
+        f"{times.lease:.10g} s, which can {risk} with node.refresh = {times.refresh:g} s, a "
         f"diameter of {times.diameter} and {times.hop_delay_min:g} to {times.hop_delay_max:g} s per hop (equation "
         f"{gap.equation})",
         f"use at least {least:.10g}"

@@ -122,11 +122,12 @@ def sound(
     return (
         (tree == "none") == (strategy == "flood")
         and (tables or reconcile not in ("notified", "informed", "path"))
-        and (forwarding == "identity" or strategy in ("subscription", "hierarchical", "leased"))
+        and (forwarding == "identity" or strategy in ("subscription", "hierarchical", "leased", "wrapped"))
         and (forwarding != "flooding" or strategy == "leased")
         and (forwarding in ("identity", "covering") or recovery == "none" and reconcile in ("strawman", "timed"))
         and (tables or recovery == "none")
-        and (advertisements == "off" or tables and recovery == "none" and reconcile not in ("informed", "path"))
+        and (advertisements == "off" or tables or strategy == "wrapped")
+        and (advertisements == "off" or recovery == "none" and reconcile not in ("informed", "path"))
         and not (forwarding == "covering" and recovery in ("subscriber_pull", "publisher_pull", "combined"))
     )
 

@@ -26,6 +26,7 @@ INVOLVING = (
     wire.Rec,
     wire.Snapshot,
     wire.Owned,
+    wire.ForTable,
     wire.Adv,
     wire.Unadv,
     wire.AdvSnapshot,
