@@ -167,8 +167,8 @@ def _union(a: Constraint, b: Constraint) -> Constraint | None:
     if a.name != b.name:
         return None
     finite = ("=", "in")
-    if a.op in finite and b.op in finite and len({*_keys(a), *_keys(b)}) <= MAX_CHOICES:
-        return Constraint(a.name, "in", a.values + b.values)
+    if a.op in finite and b.op in finite and len(distinct := {*_keys(a), *_keys(b)}) <= MAX_CHOICES:
+        return Constraint(a.name, "in", [value for _, value in distinct])
     if len(a.values) != 1 or b.op not in (*finite, "<", ">"):
         return None
     value = a.values[0]

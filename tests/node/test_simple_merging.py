@@ -48,6 +48,15 @@ def test_mergers_are_perfect_and_independent_of_order():
                 assert merger.matches(event) == any(one.matches(event) for one in constituents)
 
 
+def test_long_overlapping_choices_merge_without_exceeding_the_limits_of_a_filter():
+    chance = random.Random(1)
+    for _ in range(30):
+        choices = [chance.sample(range(36), chance.randint(15, 32)) for _ in range(3)]
+        found = mergers(parse(f"x in {one}") for one in choices)
+        assert {x for one in found for x in one.constraints[0].values} == set().union(*choices)
+    assert len(mergers(parse(f'x = "{letter * 1000}"') for letter in "abcdef")) == 2
+
+
 def test_one_more_among_many_filters_changes_and_recomputes_only_its_own_merger():
     filters = [parse(f"x = {x}") for x in range(700)]
     before = mergers(filters[1:])
