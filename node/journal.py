@@ -9,10 +9,10 @@ The file is JSON Lines. A life begins with a header line
 `{"journal": 1, "version", "node", "epoch", "config", "random"}`, and "parts" for those from outside the checkout (by
 key the name and the SHA-256 of its text, without which a replay refuses); then one line an input:
 `{"t", "in", ...}` with `in` one of start, stop, flush (the world ended), datagram (data: base64), timer
-(number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe, publish. Behind an
-input stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A
-node that returns appends its next life. The config holds the network's secret: a journal is as private as
-that.
+(number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe, advertise,
+unadvertise, publish. Behind an input stands an `untaken` (client, event) for each event that it brought to a client
+that had no room for it. A node that returns appends its next life. The config holds the network's secret: a journal is
+as private as that.
 """
 
 from __future__ import annotations

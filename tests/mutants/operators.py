@@ -15,6 +15,7 @@ from tests.mutants import ROOT, Mutant
 FILES = {
     "reconcile": "node/reconcile/*.py",
     "routing": "node/routing/*.py",
+    "advertisements": "node/**/advertis*.py",
     "trees": "node/trees/*.py",
     "roaming": "node/roaming/*.py",
     "recovery": "node/recovery/*.py",

@@ -28,8 +28,10 @@ from node.shell import DaemonError
 from node.shell.epoch import next_epoch
 from node.shell.logs import Records
 from node.shell.radio import Radio
+from tests.cli.command import here
 from tests.node.field_hosts import (
     PATIENCE,
+    QUICK,
     Host,
     as_root,
     environment,
@@ -77,6 +79,31 @@ def test_three_hosts_publish_subscribe_and_restart(three):
         one.subscribe('kind = "again"')
         assert received(two, one, {"kind": "again"})[1].id.startswith(f"2.{before + 1}.")
     assert {1, 3} <= {record["neighbor"] for record in b.kinds("neighbor_up")}
+
+
+@pytest.mark.needs("ip", "nsenter")
+@pytest.mark.real_time
+@as_root
+def test_pub_advertises_and_its_only_event_arrives(three, tmp_path):
+    (tmp_path / "quick.toml").write_text(QUICK + "advertisements = 'on'\n")
+    a, b, _ = three
+    for host in (a, b):
+        host.start()
+        host.ready()
+    joined([a, b])
+
+    def pub(*words):
+        return here("pub", "--control", a.socket, *words, "x:=1", cwd=tmp_path)
+
+    with Client(b.socket) as client:
+        client.subscribe("x > 0")
+        for words, why in (((), "found no advertisement"), (("--advertise", "x < 0"), "advertised (x < 0)")):
+            refused = pub(*words)
+            assert refused.returncode == 2 and why in refused.stderr and refused.stderr.count("\n") == 1
+        published = pub("--advertise", "x = 1")
+        assert (published.returncode, published.stderr) == (0, "")
+        assert client.receive(PATIENCE).id == published.stdout.strip()
+        assert client.advertise("*") and client.unadvertise("*") and not client.unadvertise("*")
 
 
 @pytest.mark.needs("ip", "nsenter")

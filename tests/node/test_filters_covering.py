@@ -11,10 +11,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node.filters import Constraint, Filter, covers, merge, never, parse
+from node.filters import Constraint, Filter, covers, merge, never, overlaps, parse
 from node.filters.covering import contradiction
 from node.filters.language import ORDERINGS, PATTERNS
-from tests.node.filter_strategies import attributes, filters
+from tests.node.filter_strategies import NAMES, VALUES, attributes, filters
 
 LARGEST = sys.float_info.max
 
@@ -103,6 +103,26 @@ def test_what_is_told_of_two_constraints_that_can_never_match_is_so(case):
         if bool(contradiction(Filter([f, g]))) != (not satisfied[f] & satisfied[g])
     ]
     assert wrong == []
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_overlap_of_single_constraints_is_exact(case):
+    domain, constraints = CASES[case]
+    satisfied = {Filter([one]): sum(1 << i for i, value in enumerate(domain) if one.test(value)) for one in constraints}
+    pairs = itertools.combinations_with_replacement(satisfied, 2)
+    assert [(f, g) for f, g in pairs if overlaps(f, g) != bool(satisfied[f] & satisfied[g])] == []
+
+
+WITNESSES = [*VALUES, -1, 0.5, 1.25, 1.75, 3, *words(list("\0abc"), 5, ""), *words([b"\0", b"a", b"b"], 4, b"")]
+
+
+@given(filters(4), filters(4))
+def test_overlap_is_sound_always_and_exact_for_two_constraints_per_attribute(f, g):
+    groups = [[one for one in (*f, *g) if one.name == name] for name in NAMES]
+    common = all(any(all(one.test(value) for one in group) for value in WITNESSES) for group in groups)
+    assert overlaps(f, g) == overlaps(g, f)
+    if common or all(len(group) <= 2 for group in groups):
+        assert overlaps(f, g) == common
 
 
 def key_of(value) -> tuple:

@@ -20,7 +20,7 @@ from node import lines
         ({"do": "publish", "attributes": {}, "payload": None}, '"publish" takes "payload", a text'),
         ({"do": "settle", "within": 1e9}, '"within" is a number of seconds from 0 to 60'),
         ({"do": "settle", "within": float("nan")}, '"within" is a number of seconds from 0 to 60'),
-        ({"do": "leave"}, '"do" is one of subscribe, unsubscribe, publish, settle'),
+        ({"do": "leave"}, '"do" is one of subscribe, unsubscribe, publish, settle, advertise, unadvertise'),
     ],
 )
 def test_requests_that_say_more_or_less_than_they_can_are_refused(request_, says):

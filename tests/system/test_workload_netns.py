@@ -55,3 +55,16 @@ def test_hosts_in_namespaces_do_what_they_do_in_the_simulator(tmp_path):
         round(row["t"], 6) for row in published if "logged" in str(row["attributes"])
     ) == pytest.approx([1.5, 3.25])
     assert (ours / "publications.csv").read_bytes() == (tmp_path / "log.csv").read_bytes()
+
+
+@pytest.mark.real_time
+def test_advertisements_route_events_in_namespaces_as_in_the_simulator(tmp_path):
+    text = SCENARIO.partition("[workload]")[0] + (
+        '[node]\nadvertisements = "on"\nhello_interval = 0.2\n'
+        '[[workload.subscribe]]\nhosts = [2]\nfilter = "x > 0"\n'
+        "[[workload.publish]]\nhosts = [0]\nat = 3\nevent = { x = 1 }\n"
+    )
+    for world in ("sim", "netns"):
+        path = runs.run(runs.scenario_file(tmp_path, text), tmp_path / world, run__world=world)
+        found = [(row["node"], row["kind"]) for row in runs.of_kind(path, "advertised", "unadvertised", "delivered")]
+        assert found == [(0, "advertised"), (0, "unadvertised"), (2, "delivered")], world

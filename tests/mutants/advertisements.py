@@ -1,0 +1,114 @@
+"""Mutants of advertisements: both routing layers, the publishers' side, and `overlaps`."""
+
+from __future__ import annotations
+
+from tests.mutants import Mutant
+
+SUBSCRIPTIONS, ADVERTISEMENTS = "node/routing/advertised.py", "node/routing/advertisements.py"
+LOCAL, CLIENTS, FILTERS = "node/advertising.py", "node/clients.py", "node/filters/covering.py"
+
+MUTANTS = [
+    Mutant(
+        "everywhere",
+        SUBSCRIPTIONS,
+        "if self._is_advertised(link, wanted):",
+        "if True:",
+        "subscriptions ignore advertisements",
+    ),
+    Mutant("no pull", ADVERTISEMENTS, "self._added(hop, wanted)", "pass", "a later advertisement pulls nothing"),
+    Mutant(
+        "pull all",
+        SUBSCRIPTIONS,
+        "key) and overlaps(wanted, offered):",
+        "key):",
+        "an advertisement pulls subscriptions that it does not overlap",
+    ),
+    Mutant(
+        "pull back",
+        SUBSCRIPTIONS,
+        "if super().is_wanted(link, key) and overlaps",
+        "if overlaps",
+        "a subscription is sent back to where it came from",
+    ),
+    Mutant(
+        "no replay",
+        SUBSCRIPTIONS,
+        "self._env.now() - self._window if",
+        "self._env.now() if",
+        "the first events are lost",
+    ),
+    Mutant(
+        "no second request",
+        SUBSCRIPTIONS,
+        "and state.ask(key, since)",
+        "and False",
+        "a covering subscription hides the request for replay",
+    ),
+    Mutant(
+        "no retraction", ADVERTISEMENTS, "self._removed(hop, known)", "pass", "subscriptions outlive the advertisement"
+    ),
+    Mutant(
+        "early retraction",
+        SUBSCRIPTIONS,
+        " and not self._is_advertised(link, wanted):",
+        ":",
+        "a subscription goes although another advertisement overlaps it",
+    ),
+    Mutant(
+        "kept for ever",
+        SUBSCRIPTIONS,
+        " + self.advertisements.kept(lost)",
+        "",
+        "a lost link without subscriptions keeps its advertisements",
+    ),
+    Mutant(
+        "never let go", SUBSCRIPTIONS, "self.advertisements.let_go(lost)", "pass", "a lost link's advertisements stay"
+    ),
+    Mutant(
+        "no digest",
+        SUBSCRIPTIONS,
+        "self.advertisements.digests_received(node, digests)",
+        "pass",
+        "a damaged advertisement table stays damaged",
+    ),
+    Mutant("no turns", SUBSCRIPTIONS, "self._beacons += 1", "pass", "with many links, only one table is compared"),
+    Mutant(
+        "no lingering",
+        LOCAL,
+        "call_later(self._linger,",
+        "call_later(0.0,",
+        "the event of a program that exits at once is lost",
+    ),
+    Mutant(
+        "short lingering", LOCAL, "self._timed[offered] = True", "pass", "lingering counts from the first withdrawal"
+    ),
+    Mutant(
+        "renewal ignored",
+        LOCAL,
+        "elif not self._holders[offered]:",
+        "else:",
+        "the timer withdraws an advertisement that is in use again",
+    ),
+    Mutant("no limit", LOCAL, "< MAX_ADVERTISEMENTS", ">= 0", "clients can fill the memory"),
+    Mutant(
+        "unadvertised publisher",
+        CLIENTS,
+        "if not own and self._must_advertise:",
+        "if False:",
+        "an event is accepted and goes nowhere",
+    ),
+    Mutant(
+        "outside the advertisement",
+        CLIENTS,
+        "if own and not any(",
+        "if False and not any(",
+        "any advertisement allows any event",
+    ),
+    Mutant(
+        "one attribute suffices",
+        FILTERS,
+        "return all(_compatible(",
+        "return any(_compatible(",
+        "filters without a common attribute do not overlap",
+    ),
+]
