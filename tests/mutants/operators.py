@@ -16,6 +16,7 @@ FILES = {
     "reconcile": "node/reconcile/*.py",
     "routing": "node/routing/*.py",
     "advertisements": "node/**/advertis*.py",
+    "leases": "node/routing/lease*.py",
     "trees": "node/trees/*.py",
     "roaming": "node/roaming/*.py",
     "recovery": "node/recovery/*.py",

@@ -184,6 +184,20 @@ def test_the_rule_as_printed_loses_events_without_any_fault():
     assert not any(lost(Renewals, seed) for seed in range(5))
 
 
+@pytest.mark.parametrize(("forwarding", "recent"), [("identity", ONE), ("covering", WIDE)])
+def test_replay_reaches_past_a_broker_that_has_just_subscribed_itself(forwarding, recent):
+    world = chain(3, forwarding=forwarding, variant=2, replay_window=10.0)
+    world.run(1)
+    world.cut(2)
+    world.cores[2].subscribe("a", ONE)
+    (due,) = world.publish(0, 1)
+    world.run(1)
+    world.cores[1].subscribe("a", recent)
+    world.join(1, 2)
+    world.run(1)
+    assert world.delivered[due] == 1
+
+
 def test_messages_of_a_lost_link_are_counted_and_change_nothing():
     world = chain(2)
     core, link = world.cores[0], world.cores[0].neighbors[1]
