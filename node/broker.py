@@ -2,7 +2,7 @@
 
 cugola-murphy-picco-mobile-environment, section 6: a core mediates among exchangeable parts that
 do not see each other. What parts may call of each other, and the rule, is in `seams`. Inputs:
-`datagram_received`, the client operations, `start`, `stop`, `flush_records`; they are handled one
+`datagram_received`, the client operations, `start`, `stop`, `flush_records`, `inject`; they are handled one
 at a time, so nothing called back from here may come in again.
 """
 
@@ -19,6 +19,7 @@ from node.environment import Environment
 from node.event import AnyEvent, plain
 from node.filters import Filter
 from node.ids import Epoch, EventId, LinkId, NodeId, Peer
+from node.injection import Injection, Injector
 from node.links import Links
 from node.neighbors import Neighbors
 from node.reconcile import Reconciler, Routing
@@ -81,6 +82,7 @@ class Broker:
         self.reconciler = self._reconciler()
         self.clients = Clients(self.station, self.routing, self.routing if advertised else None)
         self.sessions = Sessions(self.station, self.neighbors, self.links, self.routing, self.tree)
+        self._injector: Injector | None = None
         self._hop = {
             **self.neighbors.hop_messages,
             **self.links.hop_messages,
@@ -138,6 +140,12 @@ class Broker:
     def flush_records(self) -> None:
         """The world ends here, in the midst of this life: record what was counted since the last record."""
         self.station.flush_records()
+
+    def inject(self, order: Injection) -> None:
+        """Corrupt the routing state for an experiment, and record the table from now on."""
+        if self._injector is None:
+            self._injector = Injector(self.station, self.routing)
+        self._injector.inject(order)
 
     def datagram_received(self, datagram: bytes) -> None:
         """What the radio heard. Whatever is wrong with it is counted and changes nothing else."""
@@ -203,6 +211,8 @@ class Broker:
         handler = handlers.get(type(message))
         if handler is None:
             self.station.dropped("misplaced")
+        elif self._injector is not None:
+            self._injector.arrived(link, message, handler)
         else:
             handler(link, message)
 
@@ -239,6 +249,8 @@ class Broker:
         self.env.record("link_gained", link=str(link), neighbor=link.far_end(self.me.node))
         self.links.open(link)
         self.reconciler.gained(link)
+        if self._injector is not None:
+            self._injector.gained(link)
 
     def lost(self, link: LinkId, reason: str) -> None:
         self.env.record("link_lost", link=str(link), neighbor=link.far_end(self.me.node), reason=reason)
@@ -280,6 +292,8 @@ class Broker:
         session = self.sessions.hops.get(client)
         if session is not None:
             return session.deliver(plain(event), born)
+        if client not in self.clients:  # a corrupt entry can outlive its client
+            return False
         if born is not None and not self.clients.wanted_at(client, event.attributes, born):
             return False
         self.clients.deliver(client, plain(event), recovered=born is not None)

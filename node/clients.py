@@ -49,6 +49,9 @@ class Clients:
         self._since: dict[tuple[str, bytes], float] = {}  # (client, filter's hash) -> when it subscribed
         self._sequence = 0
 
+    def __contains__(self, client: str) -> bool:
+        return client in self._deliver
+
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Call `deliver(event)` once for each event that matches a filter of the client, or `recovered(event)` if that
         is given and the event comes late, perhaps after later ones of its publisher. They return False if they have no

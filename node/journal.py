@@ -8,7 +8,7 @@ They equal the original ones exactly, so a fault met in a field is debugged on a
 The file is JSON Lines. A life begins with a header line
 `{"journal": 1, "version", "node", "epoch", "config", "random"}`, and "parts" for those from outside the checkout (by
 key the name and the SHA-256 of its text, without which a replay refuses); then one line an input:
-`{"t", "in", ...}` with `in` one of start, stop, flush (the world ended), datagram (data: base64), timer
+`{"t", "in", ...}` with `in` one of start, stop, flush (the world ended), inject, datagram (data: base64), timer
 (number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe, advertise,
 unadvertise, publish. Behind an input stands an `untaken` (client, event) for each event that it brought to a client
 that had no room for it. A node that returns appends its next life. The config holds the network's secret: a journal is
@@ -32,8 +32,9 @@ from node.clients import ClientError, Deliver
 from node.config import NodeConfig
 from node.environment import Environment, Timer
 from node.event import id_of
-from node.filters import Filter, FilterError
+from node.filters import Filter, FilterError, parse
 from node.ids import Epoch, EventId, NodeId
+from node.injection import Injection
 from node.lines import binary_in, binary_out
 from node.schema.config import defaults as config_defaults
 from node.schema.config import from_outside
@@ -152,6 +153,10 @@ class JournaledBroker(Broker):
         self._input("flush")
         super().flush_records()
 
+    def inject(self, order: Injection) -> None:
+        self._input("inject", **order._asdict())
+        super().inject(order)
+
     def datagram_received(self, datagram: bytes) -> None:
         self._input("datagram", data=binary_out(datagram))
         super().datagram_received(datagram)
@@ -255,6 +260,7 @@ KEYS = {
     "start": (),
     "stop": (),
     "flush": (),
+    "inject": Injection._fields,
     "datagram": ("data",),
     "timer": ("number",),
     "attach": ("client",),
@@ -460,7 +466,16 @@ def _action(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[]
         return broker.stop
     if kind == "flush":
         return broker.flush_records
+    if kind == "inject":
+        return partial(broker.inject, _injection(line))
     return partial(_again, _client_operation(broker, env, line))
+
+
+def _injection(line: dict[str, Any]) -> Injection:
+    """Converts every field, so that a damaged line fails here and not inside the node."""
+    saved = {hop: [str(parse(text)) for text in filters] for hop, filters in line["saved"].items()}
+    share, duration = float(line["share"]), float(line["duration"])
+    return Injection(str(line["what"]), int(line["fault"]), share, int(line["seed"]), duration, saved)
 
 
 def _client_operation(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[], object]:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from mobility import Movement, Trajectory
-from topologies.faults import HostFault, LinkFault
+from topologies.faults import AnyFault, Corruption, HostFault, LinkFault
 
 SHORTEST = 1e-5  # s: a shorter life is left out, because records could not tell its start from its end
 _LEAVES, _FAULT, _ARRIVES = range(3)  # the order within one instant, so that no host starts only to stop at once
@@ -32,7 +32,7 @@ class Churn(NamedTuple):
         return sorted(self.late - {change.host for change in self.of_hosts()})
 
 
-def churn(faults: Sequence[HostFault | LinkFault], movement: Movement) -> Churn:
+def churn(faults: Sequence[AnyFault], movement: Movement) -> Churn:
     """The schedule of a run that lasts as long as `movement`."""
     held = joining_late(faults)  # down or frozen because of a fault
     stays = [list(_stays(way, movement.duration)) for way in movement.trajectories]
@@ -75,7 +75,7 @@ def _without_instant_lives(schedule: Churn) -> Churn:
     )
 
 
-def joining_late(faults: Iterable[HostFault | LinkFault]) -> set[int]:
+def joining_late(faults: Iterable[AnyFault]) -> set[int]:
     """Hosts whose first fault is `start`: they are down until then."""
     first: dict[int, str] = {}
     for fault in sorted(faults, key=lambda fault: fault.at):
@@ -96,10 +96,10 @@ def _stays(way: Trajectory, duration: float) -> Iterator[tuple[float, float]]:
 
 
 def _in_order(
-    faults: Sequence[HostFault | LinkFault], stays: list[list[tuple[float, float]]], duration: float
+    faults: Sequence[AnyFault], stays: list[list[tuple[float, float]]], duration: float
 ) -> list[tuple[float, int, HostFault | LinkFault]]:
     """(time, kind, change) of all faults, arrivals and departures."""
-    changes = [(fault.at, _FAULT, fault) for fault in faults]
+    changes = [(fault.at, _FAULT, fault) for fault in faults if not isinstance(fault, Corruption)]
     for host, spans in enumerate(stays):
         changes += [(at, _ARRIVES, HostFault(at=at, host=host, action="start")) for at, _ in spans if at > 0]
         changes += [(at, _LEAVES, HostFault(at=at, host=host, action="stop")) for _, at in spans if at < duration]

@@ -215,7 +215,7 @@ def _naming(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tuple[str, ..
         (("workload", "subscribe"), workload.get("subscribe"), ("hosts",)),
         (("workload", "publish"), workload.get("publish"), ("hosts",)),
         (("radio", "links"), radio.get("links"), ("from", "to")),
-        (("faults",), tables.get("faults"), ("host", "link")),
+        (("faults",), tables.get("faults"), ("host", "link", "hosts")),
     ):
         if isinstance(rows, list):
             found += [((*place, k), row, keys) for k, row in enumerate(rows) if isinstance(row, dict)]

@@ -162,7 +162,7 @@ def _unknown(place: tuple[Any, ...], schema: type[BaseModel]) -> str:
     if place[-1] == "model" and "<trace>" in place:
         return "give either a trace or a model, not both"
     if place[-1] in ("link", "host") and place[0] == "faults":
-        return "give either a host or a link, not both"
+        return "a corruption takes hosts = [...]" if "<what>" in place else "give either a host or a link, not both"
     if issubclass(model, Model) and (advice := spelling.advice(place[-1], model.model_fields)):
         return advice
     owners = [

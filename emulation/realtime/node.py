@@ -18,6 +18,7 @@ import trio
 
 from emulation import addresses, chance, devices
 from emulation.clock import Clock
+from emulation.corruption import Corrupter
 from emulation.linux import kernel
 from emulation.realtime.channel import Channel
 from emulation.realtime.fidelity import (
@@ -191,6 +192,7 @@ class _Client:
             log=publications.of(scenario),
             advertise=scenario.node.advertisements == "on",
         )
+        self._corrupter = Corrupter(self._clock, scenario, [host], self._of, Path("saved"))
         self._clock.run(max(port.tick(), 0.0))  # what was to happen while the host was down
 
     def _of(self, host: int) -> Broker | Device | None:
@@ -199,6 +201,7 @@ class _Client:
     def start(self) -> None:
         self._up = True
         self._workload.started(self._host, self._broker)
+        self._corrupter.started(self._host, self._port.now() + CLOCKS_AGREE)
 
     async def drive(self) -> None:
         """Do each thing of the plan when it is due."""

@@ -37,6 +37,7 @@ SECTIONS = {
     "[netns]": (netns.Netns, {}),
     "[[faults]] of a host": (faults.HostFault, {}),
     "[[faults]] of a link": (faults.LinkFault, {}),
+    "[[faults]] that corrupt": (faults.Corruption, {}),
 }
 
 

@@ -14,7 +14,7 @@ from mobility import Movement, TooDense, TraceError, Trajectory
 from mobility.contacts import effort
 from mobility.models import Model
 from topologies import placing
-from topologies.faults import HostFault, LinkFault
+from topologies.faults import LinkFault, hosts_of
 from topologies.motion import Outside, Static, Trace, kind_of
 from topologies.notes import trace
 from topologies.notes.radio import farthest, half_range
@@ -90,7 +90,7 @@ def _trace(scenario: Scenario) -> Iterator[str]:
             f"mobility.trace: {named(scenario, never)} {'is' if len(never) == 1 else 'are'} absent during the whole run"
         )
     for k, fault in enumerate(scenario.faults):
-        for host in (fault.host,) if isinstance(fault, HostFault) else fault.link:
+        for host in hosts_of(fault):
             if host in absent and host not in never and not whole.trajectories[host].present(start + fault.at):
                 yield (
                     f"faults[{k}]: affects {scenario.naming.who(host)} at {fault.at:g} "

@@ -11,6 +11,7 @@ from itertools import islice
 from mobility import TraceError
 from topologies.churn import Churn, churn, joining_late
 from topologies.draws import bounds, mean
+from topologies.faults import HostFault
 from topologies.motion import Outside, Trace
 from topologies.notes.words import MOST_NAMED, named
 from topologies.scenario import Scenario
@@ -226,7 +227,7 @@ def why_down(scenario: Scenario, spans: Spans, hosts: Iterable[int]) -> str:
 
 
 def _down_by_faults(scenario: Scenario) -> Spans:
-    return _spans(Churn(joining_late(scenario.faults), [], list(scenario.faults)))
+    return _spans(Churn(joining_late(scenario.faults), [], [one for one in scenario.faults if isinstance(one, HostFault)]))
 
 
 def _spans(schedule: Churn) -> Spans:

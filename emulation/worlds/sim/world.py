@@ -13,6 +13,7 @@ import mobility
 from emulation import devices
 from emulation.capture import Captures
 from emulation.clock import Clock
+from emulation.corruption import Corrupter
 from emulation.records import AppendOnly
 from emulation.rundir import RunDirectory
 from emulation.workload import Workload
@@ -89,6 +90,8 @@ class Simulated:
         for host in range(hosts):
             if host not in schedule.late:
                 clock.call_at(0.0, partial(self.simulation.start, host))
+        corrupter = Corrupter(clock, scenario, range(hosts), self.simulation.brokers.__getitem__)
+        self.simulation.started.append(lambda host, _: corrupter.started(host, clock.time))
         for fault in schedule.faults:
             clock.call_at(fault.at, partial(self._strike, fault))
         self._tick()

@@ -1,0 +1,87 @@
+"""Carries out a scenario's corruptions and restarts with old state. Every world uses this code.
+
+`sim` has one `Corrupter` for all hosts. In real time, each node's process has one for its own host.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Collection
+from functools import partial
+from pathlib import Path
+
+from emulation import chance
+from emulation.clock import Clock
+from node.broker import Broker
+from node.injection import Injection, Saved, save
+from topologies import Scenario
+from topologies.faults import Corruption, HostFault, damaging
+
+LEAD = 1.0  # s before the first fault at which brokers start recording their tables
+
+
+class Corrupter:
+    def __init__(
+        self,
+        clock: Clock,
+        scenario: Scenario,
+        hosts: Collection[int],
+        node_of: Callable[[int], object],
+        folder: Path | None = None,
+    ) -> None:
+        """Schedule the faults of `hosts`. `node_of(host)` is its running node, or None while it is down.
+        Saved tables go into `folder` if they must outlive this process."""
+        self._node_of, self._folder = node_of, folder
+        self._hosts, self._seed = hosts, scenario.run.seed
+        self._faults = damaging(scenario.faults)
+        self._saved: dict[int, Saved] = {}  # by fault
+        self._watching = False
+        if self._faults:
+            clock.call_at(max(min(fault.at for fault in self._faults.values()) - LEAD, 0.0), self._watch)
+        for number, fault in self._faults.items():
+            if isinstance(fault, Corruption):
+                clock.call_at(fault.at, partial(self._corrupt, number, fault))
+            elif fault.state_from is not None and fault.host in hosts:
+                clock.call_at(fault.state_from, partial(self._save, number, fault.host))
+
+    def started(self, host: int, now: float) -> None:
+        """The host's node has started at `now` (s), and its client has subscribed."""
+        if self._watching:
+            self._inject(host, Injection("watch"))
+        for number, fault in self._faults.items():
+            if isinstance(fault, HostFault) and fault.host == host and fault.at <= now:
+                if (saved := self._take(number)) is not None:
+                    self._inject(host, Injection("restart", number, saved=saved))
+
+    def _inject(self, host: int, order: Injection) -> None:
+        if isinstance(node := self._node_of(host), Broker):
+            node.inject(order)
+
+    def _watch(self) -> None:
+        self._watching = True
+        for host in self._hosts:
+            self._inject(host, Injection("watch"))
+
+    def _corrupt(self, number: int, fault: Corruption) -> None:
+        for host in self._hosts:
+            draws = chance.stream(self._seed, "corruption", number, host)
+            if (fault.hosts is None or host in fault.hosts) and draws.random() < fault.chance:
+                for what in fault.what:
+                    self._inject(host, Injection(what, number, fault.share, draws.getrandbits(48), fault.duration))
+
+    def _save(self, number: int, host: int) -> None:
+        if not isinstance(node := self._node_of(host), Broker):
+            return
+        self._saved[number] = save(node.routing, host)
+        if self._folder is not None:
+            self._folder.mkdir(exist_ok=True)
+            scratch = self._folder / f"{number}.new"  # the host may crash while it writes
+            scratch.write_text(json.dumps(self._saved[number]))
+            scratch.replace(scratch.with_suffix(".json"))
+
+    def _take(self, number: int) -> Saved | None:
+        """The table saved for this fault. Only one life gets it."""
+        if self._folder is not None and (path := self._folder / f"{number}.json").exists():
+            self._saved[number] = json.loads(path.read_text())
+            path.unlink()
+        return self._saved.pop(number, None)
