@@ -59,8 +59,9 @@ class Safety:
         self._wishes, self._ends = wishes, ends
         self.found: dict[str, tuple[int, list[Breach]]] = {rule: (0, []) for rule in SAYS}
 
-    def check(self, event: Event, filters: Collection[str]) -> None:
-        """filters: hashes of those that the event matches."""
+    def check(self, event: Event, filters: Collection[str]) -> list[float]:
+        """filters: hashes of those that the event matches. Returns when (s) it reached clients that did not want it."""
+        unwanted = []
         cut_off = self._ends.cut_off(event)
         for (node, client), got in deliveries(event).items():
             times = [t for t, _, _ in got]
@@ -71,6 +72,8 @@ class Safety:
                     self._add("unpublished", [(t, node, client, event.name)])
                 if event.at is not None and not self._wishes.held(node, client, filters, t):
                     self._add("unsubscribed", [(t, node, client, event.name)])
+                    unwanted.append(t)
+        return unwanted
 
     def _add(self, rule: str, breaches: list[Breach], count: int = 1) -> None:
         self.found[rule] = _together(self.found[rule], (count, breaches))

@@ -99,6 +99,18 @@ class Recovery(NamedTuple):
     bytes: int  # of all messages
 
 
+class Healing(NamedTuple):
+    """Corruptions by verdict, and the longest times to heal (s). A time is nan unless it is known for all of them."""
+
+    healed: int
+    late: int
+    never: int
+    unjudged: int
+    tables: float
+    deliveries: float
+    bound: float  # nan if the strategy has none
+
+
 class Repairs(NamedTuple):
     joined: int  # repairs that ended by joining
 

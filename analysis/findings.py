@@ -17,6 +17,7 @@ from analysis import (
     correctness,
     events,
     evidence,
+    healing,
     incidents,
     intervals,
     lives,
@@ -42,6 +43,7 @@ from analysis.facts import (
     Breaches,
     Cost,
     Delivered,
+    Healing,
     Lost,
     Recovery,
     Repairs,
@@ -60,7 +62,7 @@ from analysis.run import Run, some, with_end
 from mobility.stages import stage
 
 # kinds of facts that a run may lack; their metrics are nan then
-MAY_LACK = (Signals, Roaming, Recovery, Repairs, Tree, Waits, Shape)
+MAY_LACK = (Signals, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
 
 
 @dataclass
@@ -91,6 +93,8 @@ class Findings:
     heard: signals.Heard | None  # by radios; None where no capture tells
     unrecorded: pd.DataFrame  # unrecorded.unrecorded
     odd: dict[str, Any]  # _odd
+    episodes: list[healing.Episode]  # of corruption
+    healed: Healing | None
     notes: list[str]
 
     @property
@@ -120,10 +124,10 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
     hosts = 1 + max([*run.hosts, *found.nodes, -1, int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))])
     attached = roaming.attachments(tables, spans.lives, end) if run.roaming or found.counts.get("moved_in") else None
     living, contacts = _brokers(run, spans.lives, spans.contacts, attached)
+    audit = healing.audit(run, found, spans)
     with stage("judge events, follow the tree"), ThreadPoolExecutor(1) as pool:  # tasks are at work meanwhile
-        judging = pool.submit(
-            events.judge, context, _known(run, found, spans, cut, hosts, attached, end), found.counts, folder
-        )
+        known = _known(run, found, spans, cut, hosts, attached, end)._replace(gaps=audit.gaps)
+        judging = pool.submit(events.judge, context, known, found.counts, folder)
         shape = tree.over_time(living, contacts, spans.tree_links, run.ended, hosts)
         waits = outages.outages(spans.tree_links, contacts, living, end)
         judged, counted = judging.result()
@@ -132,6 +136,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
     sent["cost"] = overhead.normalized(sent, sums["misrouted"])
     moves = None if attached is None else roaming.moves(run, tables, attached, _came(came))
     heard, unread = _signals(context, run, folder)
+    episodes = healing.episodes(run, tables["corrupted"], audit, [at for one in judged for at in one.spoiled])
     whole = Findings(
         run=run,
         ingest=found,
@@ -157,6 +162,8 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         heard=heard,
         unrecorded=unrecorded.unrecorded(named),
         odd=_odd(tables, sums),
+        episodes=episodes,
+        healed=healing.facts(episodes, audit),
         notes=[],
     )
     _keep(whole.outages, folder, "outages")
@@ -168,6 +175,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         *lives.unheard(run, found, spans.lives, cut),
         *unrecorded.notes(whole.unrecorded, run.hosts),
         *_notes(whole),
+        *healing.notes(run.scenario, tables["corrupted"], episodes),
         *unread,
         *frames,
         *incidents.incidents(found.sums, run.hosts),
@@ -478,6 +486,7 @@ def _facts(whole: Findings) -> list[object]:
             whole.traffic["airtime"],
             run.ended,
         ),
+        whole.healed,
         signals.facts(whole.heard),
         roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
         recovery.facts(whole.recoveries, whole.sent),

@@ -16,12 +16,13 @@ from analysis import misrouted
 from analysis.bound import ContactGraph
 from analysis.constraints import Filters
 from analysis.correctness import Breach, Ends, Safety
-from analysis.delivery import deliveries, outcome
+from analysis.delivery import Outcome, deliveries, outcome
 from analysis.devices import Attached
 from analysis.event import Event, Published
-from analysis.expected import Wishes
+from analysis.expected import Pair, Wishes
+from analysis.flaws import Gaps
 from analysis.fragments import Forest, Hop, Pieces, Standings
-from analysis.losses import Evidence, Losses, Signs
+from analysis.losses import Evidence, Loss, Losses, Signs, blamed
 from analysis.routes import Routes
 from analysis.run import Rules
 
@@ -69,6 +70,7 @@ class Known(NamedTuple):
     ends: Ends
     attached: Attached | None  # to brokers, where clients roam
     sessions: Attached | None  # with brokers
+    gaps: Gaps | None = None  # where tables were corrupted
 
 
 class Verdict(NamedTuple):
@@ -88,6 +90,7 @@ class Found(NamedTuple):
     lives: dict[tuple[int, int], tuple[int, int, int]]
     # row of the attachments -> first event (s, inf for none) and duplicates meanwhile
     came: dict[int, tuple[float, int]]
+    spoiled: set[float]  # s: when events were published that corruption lost, or reached the wrong client
 
 
 class Judge:
@@ -101,6 +104,7 @@ class Judge:
             known.rules, known.evidence, known.wishes.lived, known.graph.joined, pieces, known.attached
         )
         self._safety = Safety(known.wishes, known.ends)
+        self._spoiled: set[float] = set()
         self._rows: list[tuple[object, ...]] = []
         self._sums: Counter[str] = Counter()
         self._lives: dict[tuple[int, int], tuple[int, int, int]] = {}
@@ -110,7 +114,7 @@ class Judge:
         known = self._known
         for event in events:
             filters = known.filters.matching(event.attributes) if event.at is not None else []
-            self._safety.check(event, filters)
+            self._spoiled.update(self._safety.check(event, filters))
             if isinstance(event, Published) and known.rules.window[0] <= event.at <= known.rules.window[1]:
                 self._expect(event, filters)
             self._count(event)
@@ -120,7 +124,7 @@ class Judge:
         outcomes = pa.table(
             [pa.array(column, field.type) for column, field in zip(columns, OUTCOMES, strict=True)], schema=OUTCOMES
         )
-        return Verdict(outcomes, Found(self._safety.found, self._sums, self._lives, self._came))
+        return Verdict(outcomes, Found(self._safety.found, self._sums, self._lives, self._came, self._spoiled))
 
     def _expect(self, event: Published, filters: list[str]) -> None:
         """The rows of an event in the window."""
@@ -142,7 +146,7 @@ class Judge:
                 if ways is None:
                     ways = self._routes.paths(event.source, event.at), Signs(event)
                 paths, signs = ways
-                loss = self._losses.why(event, signs, pair, became, None if local else paths.get(pair.node))
+                loss = self._why(event, filters, signs, pair, became, None if local else paths.get(pair.node))
             self._rows.append(
                 (
                     event.name,
@@ -166,6 +170,16 @@ class Judge:
                     *loss,
                 )
             )
+
+    def _why(
+        self, event: Published, filters: list[str], signs: Signs, pair: Pair, became: Outcome, path: list[Hop] | None
+    ) -> Loss:
+        loss = self._losses.why(event, signs, pair, became, path)
+        if self._known.gaps is not None:
+            loss = blamed(loss, self._known.gaps, filters, signs, pair, path or [])
+        if loss.reason == "corrupted":
+            self._spoiled.add(event.at)
+        return loss
 
     def _count(self, event: Event) -> None:
         source, made, came = event.namesake, event.of("published"), event.of("delivered")

@@ -16,6 +16,7 @@ from analysis.delivery import Outcome
 from analysis.devices import Attached
 from analysis.event import SIGNS, TOLD, Event, Published
 from analysis.expected import Pair
+from analysis.flaws import Gaps
 from analysis.fragments import Hop, Pieces
 from analysis.run import Rules
 
@@ -27,6 +28,7 @@ REASONS = {  # what each says; docs/analysis.md has the rules
     "seeking": "the tree was split, and a fragment was looking for a new parent",
     "unmerged": "a radio path connected the two, but their trees had not merged",
     "stale_route": "a node on the way did not know where to send the event",
+    "corrupted": "an injected fault had removed its route from a table on the way",
     "overflow": "a queue on the way was full, or the client read too slowly",
     "radio": "sent over a link and not received",
     "node_down": "the host holding the event went down, or the next host on its route was down",
@@ -48,7 +50,7 @@ GIVEN_UP = {
 }
 SPREAD = 2.0  # s after which a link that opened has told what is wanted beyond it; it is given up sooner if it cannot
 REPORT = 1.0  # s between two reports of a world on its radio
-LOOSE = ("stale_route", "radio", "unknown")  # what a client that left its broker explains better
+LOOSE = ("stale_route", "radio", "unknown")  # what a fault, or a client that left its broker, explains better
 Why = tuple[str, str]  # the reason, and in words
 Span = tuple[float, float]  # s
 
@@ -99,6 +101,20 @@ class Signs:
     def broken(self, path: list[Hop] | None) -> int | None:
         """The place on the path of the first hop whose far host shows no sign of the event: where it ended."""
         return next((at for at, hop in enumerate(path or ()) if hop.far not in self.seen), None)
+
+
+def blamed(loss: Loss, gaps: Gaps, filters: list[str], signs: Signs, pair: Pair, path: list[Hop]) -> Loss:
+    """The loss, with the reason `corrupted` if a fault explains why the event found no route.
+
+    `filters`: those that the event matches. A host that receives an event and has no route records nothing, so the
+    whole rest of the path is searched.
+    """
+    if loss.reason not in LOOSE:
+        return loss
+    rest = path[place:] if (place := signs.broken(path)) is not None else []
+    way = [*((hop.near, ("link", hop.link)) for hop in rest), (pair.node, ("client", pair.client))]
+    at = signs.seen.get(way[0][0], min(signs.seen.values()))
+    return loss._replace(reason="corrupted", detail=REASONS["corrupted"]) if gaps.stopped(filters, way, at) else loss
 
 
 class Losses:

@@ -50,6 +50,7 @@ def write(whole: Findings, summary: Summary) -> Path:
         outcome=_outcome(whole),
         fidelity=_flat(whole.run.manifest.get("fidelity")),
         violations=whole.violations,
+        episodes=whole.episodes,
         losses=_losses(whole),
         sent=_sent(whole),
         repairs=whole.repairs.to_dict("records"),

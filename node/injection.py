@@ -57,7 +57,7 @@ class Injector:
         self._garbling: list[tuple[float, int, Damage]] = []  # until when (s), the fault, the damage
         self._saved: dict[str, Sequence[str]] = {}  # old entries that wait for a link to their neighbor
         self._restart = 0  # the fault that they belong to
-        self._env.record("table_watched")
+        self._env.record("table_watched", epoch=station.me.epoch)
         self._poll()
 
     def inject(self, order: Injection) -> None:

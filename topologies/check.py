@@ -14,8 +14,8 @@ from mobility.models import Model, ParameterError
 from mobility.trace import misplaced
 from node.schema import config
 from node.schema.outside import PARTS
-from topologies import amount, leases
-from topologies.faults import LinkFault
+from topologies import amount, corruption, leases
+from topologies.faults import Corruption, LinkFault
 from topologies.motion import Outside, Static, Trace
 from topologies.problems import line, nearest, show
 from topologies.radio import UnitDiskRadio
@@ -386,7 +386,10 @@ def _faults(scenario: Scenario) -> Iterator[Finding]:
     for k, fault in enumerate(scenario.faults):
         if fault.at >= duration:
             yield f"faults[{k}].at", f"{fault.at:g} in a run of {duration:g} s", "expected a time within the run"
-        if isinstance(fault, LinkFault):
+        if isinstance(fault, Corruption):
+            for host in fault.hosts or ():
+                yield from _known(f"faults[{k}].hosts", host, count)
+        elif isinstance(fault, LinkFault):
             for host in fault.link:
                 yield from _known(f"faults[{k}].link", host, count)
             if fault.link[0] == fault.link[1]:
@@ -418,6 +421,8 @@ def _idle_faults(scenario: Scenario) -> Iterator[Finding]:
     states: dict[object, str] = {}
     who = scenario.naming.who
     for k, fault in sorted(enumerate(scenario.faults), key=lambda item: item[1].at):
+        if isinstance(fault, Corruption):
+            continue
         if isinstance(fault, LinkFault):
             struck: object = frozenset(fault.link)
             state = "whole"
@@ -478,5 +483,6 @@ _CHECKS = (  # each with the tables that it looks at
     (_parts, {"parts"}),
     (_workload, {"workload", "hosts", "run", "node"}),
     (_faults, {"faults", "hosts", "run"}),
+    (corruption.problems, {"faults", "hosts", "node", "workload"}),
     (_mininet, {"faults", "radio", "run"}),
 )
