@@ -59,7 +59,9 @@ def audit(run: Run, found: Ingest, spans: Intervals) -> Audit:
     if tables["corrupted"].empty:
         return Audit("nothing was corrupted")
     node = defaults | run.scenario.get("node", {})
-    if any(isinstance(value, float | int) and not isinstance(node[key], float | int) for key, value in defaults.items()):
+    if any(
+        isinstance(value, float | int) and not isinstance(node[key], float | int) for key, value in defaults.items()
+    ):
         return Audit("[node] in scenario.toml is damaged")
     filters = {one["hash"]: one["constraints"] for added in tables["table_changed"]["added"] for one in added}
     filters.update(zip(tables["subscribed"]["hash"], tables["subscribed"]["constraints"], strict=True))
@@ -169,6 +171,8 @@ def notes(scenario: Mapping[str, Any], corrupted: pd.DataFrame, judged: Sequence
     ]
     if len(judged) > MOST_NOTES:
         said.append(f"the report lists {len(judged) - MOST_NOTES} more corruptions")
+    if any("clients" in one.what for one in judged):
+        said.append('corrupt entries of clients can deliver unwanted events until they heal ("not subscribed")')
     faults = scenario.get("faults")
     planned = {
         number

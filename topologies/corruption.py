@@ -25,7 +25,9 @@ def unjudged(node: Mapping[str, Any], roaming: bool) -> str | None:
     """Why the analysis cannot tell what the right tables are; None if it can."""
     if node["strategy"] not in ("subscription", "leased", "wrapped", "event", "flood"):
         return f'the analysis does not know the right tables for strategy "{node["strategy"]}"'
-    if node.get("advertisements") == "on":
+    if node["hierarchical"]:
+        return "the analysis does not know the right tables for hierarchical routing"
+    if node["advertisements"] == "on":
         return "the analysis does not know the right tables with advertisements"
     return "the analysis does not know the right tables with roaming clients" if roaming else None
 

@@ -70,5 +70,8 @@ def _kind(table: object) -> str | None:
     return "<link>" if "link" in table and "host" not in table else "<host>"
 
 
-Fault = Annotated[Annotated[HostFault, Tag("<host>")] | Annotated[LinkFault, Tag("<link>")] | Annotated[Corruption, Tag("<what>")], Discriminator(_kind)]
+Fault = Annotated[
+    Annotated[HostFault, Tag("<host>")] | Annotated[LinkFault, Tag("<link>")] | Annotated[Corruption, Tag("<what>")],
+    Discriminator(_kind),
+]
 Faults = Annotated[tuple[Fault, ...], AsTuple]

@@ -322,6 +322,12 @@ def away(times: int) -> Table:
 
 
 # ---- records ---------------------------------------------------------------------------------------------------------
+def corrupted(times: int) -> Table:
+    """Without digests, nothing brings back the publisher's only route."""
+    faults = [{"at": SETTLED - 1, "action": "corrupt", "hosts": [0], "share": 1}] * 20
+    return scenario(times, ROW, [burst(t, t + 0.5) for t in moments(times)], [2], faults, node={"digest": False})
+
+
 def unrecorded(times: int) -> Table:
     return hops(times)
 
@@ -336,6 +342,7 @@ INJECTIONS = {
     "held back": Injection("stale_route", held_back, "a reconciler held that back"),
     "held beyond": Injection("stale_route", held_beyond, "a reconciler held that back"),
     "hops": Injection("stale_route", hops, "limit of hops", real=False, limit=2),
+    "corrupted": Injection("corrupted", corrupted),
     "full channel": Injection("overflow", full_channel, "a queue on the way was full"),
     "full radio": Injection("overflow", full_radio, "the radio's queue was full", real=False),
     "too large": Injection("overflow", too_large, "too large for a broadcast"),

@@ -21,12 +21,12 @@ from emulation.studies.analysed import analysed  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "stabilization.md", "tests/bench/bench_healing.py --write"
-SEEDS = {30: 10, 100: 5, 200: 4}  # by hosts
+SEEDS = {30: 10, 100: 6, 200: 6}  # by hosts
 FAULT, END = 20, 45  # s
-CURES = {  # leases have no replay, so it is off for the others too
+CURES = {
     "leases": {"strategy": "leased", "lease": 6, "refresh": 4, "diameter": 60, "hop_delay_max": 0.025},
-    "digest": {"digest": True, "replay_window": 0},
-    "nothing": {"digest": False, "replay_window": 0},
+    "digest": {"digest": True},
+    "nothing": {"digest": False},
 }
 HEAD = "| hosts | healing by | sent per host | runs healed | time to heal | delivered | lost to corruption |\n"
 
@@ -51,7 +51,7 @@ def row(hosts: int, cure: str, seeds: int) -> str:
         show(estimate(run["bytes_per_host_second"] for run in runs), "rate"),
         f"{len(times)} of {seeds}",
         show(estimate(times), "seconds"),
-        show(estimate(run["delivery_ratio"] for run in runs), "share"),
+        show(estimate(run["delivered"] / run["expected"] for run in runs), "share"),
         show(estimate(run["lost_corrupted"] / run["expected"] for run in runs), "share"),
     ]
     return f"| {hosts} | {cure} | {' | '.join(cells)} |\n"

@@ -227,7 +227,9 @@ def why_down(scenario: Scenario, spans: Spans, hosts: Iterable[int]) -> str:
 
 
 def _down_by_faults(scenario: Scenario) -> Spans:
-    return _spans(Churn(joining_late(scenario.faults), [], [one for one in scenario.faults if isinstance(one, HostFault)]))
+    return _spans(
+        Churn(joining_late(scenario.faults), [], [one for one in scenario.faults if isinstance(one, HostFault)])
+    )
 
 
 def _spans(schedule: Churn) -> Spans:

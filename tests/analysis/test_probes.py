@@ -1,0 +1,25 @@
+"""Probes tell sets of filters apart exactly when they match different events."""
+
+from __future__ import annotations
+
+import pytest
+
+from analysis.probes import matched
+from node.filters import parse
+
+
+@pytest.mark.parametrize(
+    "whole, first, second, same",
+    [
+        ("x > 1", "x > 1 and x < 5", "x >= 5", True),
+        ("x > 1", "x > 1 and x < 5", "x > 5", False),
+        ("x > 1 and x < 1.001", "x > 2 and x < 1", "x > 3 and x < 1", False),
+        ("x > 1 and y = 2", "x > 1 and y = 2 and z = true", "x > 3 and y = 2", False),
+        ("s prefix 'a'", "s = 'a'", "s prefix 'ab'", False),
+        ("s prefix 'a'", "s prefix 'a' and s suffix 'z'", "s prefix 'a'", True),
+        ("*", "x > 1", "x <= 1", False),
+    ],
+)
+def test_two_filters_against_one(whole, first, second, same):
+    found = matched({text: parse(text).as_record() for text in (whole, first, second)})
+    assert (found[whole] == found[first] | found[second]) == same

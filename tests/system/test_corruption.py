@@ -1,0 +1,193 @@
+"""Corruption from the scenario file to the verdict, in the simulator and in namespaces."""
+
+from __future__ import annotations
+
+import math
+
+import pandas as pd
+import pytest
+
+import topologies
+from analysis import report, run
+from analysis.findings import findings
+from analysis.healing import HARMLESS, HEALED, LATE, NEVER, UNJUDGED
+from analysis.local import Local
+from analysis.summary import Summary
+from emulation import records, runner
+from node import journal
+from node.schema import config
+from tests.analysis.test_causes import LIMITS
+from tests.system import runs
+from tests.system.test_netns import pytestmark as in_namespaces
+from topologies.corruption import corruptible
+
+TIMES = {"lease": 2, "refresh": 1, "hop_delay_max": 0.1}
+LEASED, WRAPPED = {"strategy": "leased", **TIMES}, {"strategy": "wrapped", **TIMES}
+EVERYTHING = ["tables", "clients", "flags", "clocks", "messages"]
+RESTART = [
+    {"at": 9, "host": 1, "action": "crash"},
+    {"at": 9.5, "host": 1, "action": "start", "state_from": 7},
+]
+GONE = {"hosts": [2], "filter": "gone = 1", "until": 8}  # in host 1's old table, but no longer wanted
+
+
+def corrupt(**keys) -> dict:
+    return {"at": 8, "action": "corrupt", "share": 1, **keys}
+
+
+def chain(node: dict, faults: list[dict], *subscribe: dict, **settings) -> topologies.Scenario:
+    """Host 0 publishes to host 2 through host 1. The filters cover each other and can be merged."""
+    wanted = [{"hosts": [2], "filter": text} for text in ("x > 1", "x > 7", "y = 1", "y = 2")]
+    published = [{"hosts": [0], "at": 7.05, "every": 0.2, "event": event} for event in ({"x": 5}, {"y": 1})]
+    return topologies.build(
+        {
+            "run": {"duration": 16, "warm_up": 7, "deadline": 1, "capture": False, **settings},
+            "mobility": {"positions": [[0, 0], [100, 0], [200, 0]]},
+            "node": {"replay_window": 0, **node},
+            "workload": {"subscribe": [*wanted, *subscribe], "publish": published},
+            "faults": faults,
+        }
+    )
+
+
+def studied(scenario: topologies.Scenario, folder):
+    return findings(Local(), run.read(runner.run(scenario, folder / "run")))
+
+
+def verdicts(found) -> list[str]:
+    return [one.verdict for one in found.episodes]
+
+
+def slow(*values):
+    return pytest.param(*values, marks=pytest.mark.slow)
+
+
+@pytest.mark.parametrize(
+    "node",
+    [
+        LEASED | {"forwarding": "merging"},
+        WRAPPED,
+        *(slow(LEASED | {"forwarding": name}) for name in ("simple", "identity", "covering")),
+        *(slow(LEASED | {"forwarding": name, "variant": 2}) for name in ("covering", "merging")),
+        *(slow(WRAPPED | {"forwarding": name}) for name in ("simple", "covering", "merging")),
+    ],
+)
+def test_self_stabilizing_routing_heals_within_its_bound(tmp_path, node):
+    found = studied(chain(node, [corrupt(what=EVERYTHING)]), tmp_path)
+    numbers = found.numbers
+    assert verdicts(found) == [HEALED], found.notes
+    assert 0 <= numbers["heal_deliveries"] < numbers["heal_tables"] <= numbers["heal_bound"]
+    assert numbers["lost_corrupted"] == numbers["expected"] - numbers["delivered"] > 0
+
+
+def test_the_times_agree_with_the_digests_repairs_and_with_the_last_loss(tmp_path):
+    found = studied(chain({}, [corrupt()]), tmp_path)
+    repaired = runs.of_kind(found.run.path, "table_healed")[-1]["t"] - 8
+    assert repaired <= found.numbers["heal_tables"] <= repaired + 0.1
+    lost = pd.read_parquet(found.run.tables / "outcomes.parquet").query("~in_time")
+    assert found.numbers["heal_deliveries"] == lost["published"].max() - 8
+    assert math.isnan(found.numbers["heal_bound"])
+
+
+def test_without_a_cure_the_summary_and_the_report_say_never_healed(tmp_path):
+    found = studied(chain({"digest": False}, [corrupt()]), tmp_path)
+    summary = Summary("chain", [found.numbers], found.notes)
+    assert summary["heal_never"] == 1 and math.isnan(summary["heal_tables"]) and math.isnan(summary["heal_deliveries"])
+    assert "faults[0] at 8.0 s: never healed" in summary.table()
+    assert "<td>never healed</td>" in report.write(found, summary).read_text()
+
+
+def test_a_broken_promise_and_missing_records_are_reported(tmp_path):
+    path = runner.run(chain(LEASED, [corrupt()]), tmp_path / "run")
+    claimed = path / "scenario.toml"
+    claimed.write_text(claimed.read_text().replace("lease = 2.0", "lease = 0.5"))
+    assert verdicts(findings(Local(), run.read(path))) == [LATE]
+    (path / "nodes" / "1.jsonl").unlink()
+    (episode,) = findings(Local(), run.read(path)).episodes
+    assert episode.verdict == UNJUDGED and "hosts 1 were not recorded" in episode.says
+
+
+def test_healing_that_is_cut_short_cannot_be_judged(tmp_path):
+    found = studied(chain(LEASED, [corrupt(), corrupt(at=9.5)], duration=11), tmp_path)
+    assert verdicts(found) == [UNJUDGED, UNJUDGED]
+    assert "the next fault struck" in found.episodes[0].says and "the run ended" in found.episodes[1].says
+
+
+def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
+    late = [{"hosts": [2], "filter": f"z = {n}", "at": 11.1 + n / 5} for n in range(10)]
+    faults = [corrupt(what=["messages"]), corrupt(what=["messages"], at=11, hosts=[1]), corrupt(chance=1e-9)]
+    found = studied(chain({"digest": False}, faults, *late), tmp_path)
+    assert [(one.verdict, one.changes, one.hosts) for one in found.episodes] == [(HARMLESS, 0, 3), (NEVER, 5, 1)]
+    assert any(note.startswith("faults[2] corrupted no host") for note in found.notes)
+
+
+def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path):
+    found = studied(chain({}, [corrupt(), {"at": 11, "host": 2, "action": "crash"}]), tmp_path)
+    assert verdicts(found) == [HEALED] and found.numbers["heal_tables"] < 3
+
+
+@pytest.mark.parametrize("world", ["sim", pytest.param("netns", marks=in_namespaces)])
+def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path, world):
+    faults = [*RESTART, corrupt(at=20, what=EVERYTHING)]
+    limits = {"fidelity": LIMITS} if world == "netns" else {}
+    found = studied(chain(LEASED, faults, GONE, duration=27, world=world, journal=True, **limits), tmp_path)
+    path = found.run.path
+    restored = [one for one in runs.of_kind(path, "table_changed") if one["injected"] and one["t"] < 19]
+    assert [(one["node"], one["link"][:3]) for one in restored if "gone" in str(one["added"])] == [(1, "1-2")]
+    assert verdicts(found) == [HEALED, HEALED], found.notes
+    assert all(one.tables > 0 for one in found.episodes) and found.episodes[1].what == sorted(EVERYTHING)
+    written = [one for one in records.read(path / "nodes" / "1.jsonl") if not journal.of_the_shell(one)]
+    assert list(journal.replay(path / "journals" / "1.journal")) == written
+
+
+@pytest.mark.parametrize(
+    "node, faults, said",
+    [
+        ({}, [corrupt(what=["flags"])], r'faults\[0\].what.*"flags", which this routing does not have'),
+        ({"strategy": "event", "replay_window": 5}, [corrupt()], 'use "clients"'),
+        ({}, [corrupt(what=["tabels"])], '"tables"'),
+        ({}, [corrupt(what=["tables"] * 2)], "more than once"),
+        ({}, [corrupt(hosts=[3])], "from 0 to 2"),
+        ({}, [corrupt(host=1)], "takes hosts"),
+        ({}, [corrupt(duration=3)], 'without "messages"'),
+        ({}, [corrupt()] * 1001, "at most 1,000"),
+        ({}, [RESTART[0] | {"state_from": 1}], 'give it to the "start"'),
+        *(({}, [RESTART[0], RESTART[1] | {"state_from": at}], "host 1 is running") for at in (9, 9.2, 10)),
+    ],
+)
+def test_a_corruption_that_cannot_apply_is_refused(node, faults, said):
+    with pytest.raises(topologies.ScenarioError, match=said):
+        chain(node, faults)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "node",
+    [
+        *({"reconcile": name} for name in ("informed", "path")),
+        *({"recovery": name} for name in ("push", "combined")),
+        *({"strategy": name} for name in ("hierarchical", "event")),
+        *(base | {"forwarding": name} for base in ({}, LEASED, WRAPPED) for name in ("simple", "covering", "merging")),
+        {"advertisements": "on"},
+    ],
+    ids=str,
+)
+def test_no_corruption_crashes_a_node_while_everything_changes(tmp_path, node):
+    node = node | ({"hop_delay_max": 0.02} if "lease" in node else {})
+    what = corruptible(config.defaults() | node)
+    filters = ["x > 1", "x > 7", "y = 1", "y = 2"]
+    tables = {
+        "run": {"duration": 25, "capture": False},
+        "hosts": {"count": 8},
+        "mobility": {"model": "random_waypoint", "area": [300, 300], "speed": [10, 20]},
+        "node": node,
+        "workload": {
+            "roam": [] if "advertisements" in node else [7],
+            "subscribe": [{"filters": filters, "pick": 2, "on": {"exponential": 2}, "off": {"exponential": 2}}],
+            "publish": [{"every": 1, "event": {"x": 5, "y": 1}}],
+        },
+        "faults": [*RESTART, *(corrupt(at=at, what=what, share=0.4) for at in range(6, 22, 2))],
+    }
+    path = runner.run(topologies.build(tables), tmp_path / "run")
+    assert runs.manifest(path)["outcome"] == "complete"
+    assert {one["what"] for one in runs.of_kind(path, "corrupted") if one["changes"]} >= set(what)
