@@ -151,7 +151,10 @@ def facts(judged: Sequence[Episode], audited: Audit) -> Healing | None:
     effective = [one for one in judged if one.verdict != HARMLESS]
     verdicts = [one.verdict for one in effective]
     return Healing(
-        *(verdicts.count(verdict) for verdict in (HEALED, LATE, NEVER, UNJUDGED)),
+        healed=verdicts.count(HEALED),
+        late=verdicts.count(LATE),
+        never=verdicts.count(NEVER),
+        unjudged=verdicts.count(UNJUDGED),
         tables=_worst([one.tables for one in effective]),
         deliveries=_worst([one.deliveries for one in effective]),
         bound=audited.bound.seconds if audited.bound else math.nan,

@@ -53,7 +53,7 @@ def _around(constraints: Constraints) -> Iterator[Value]:
     values = [pair for one in ordered for value in one["values"] for pair in value.items() if pair[1] is not None]
     for kind, value in values:
         if kind == "n":
-            near = [math.nextafter(value, -math.inf), math.nextafter(value, math.inf)]
+            near: list[object] = [math.nextafter(value, -math.inf), math.nextafter(value, math.inf)]
         elif kind == "b":
             near = [not value]
         else:  # "00" is valid as text and as hex
