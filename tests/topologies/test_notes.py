@@ -297,7 +297,8 @@ def test_a_first_try_of_some_seconds_is_told_once(path, warm_up):
     try:
         scenario = topologies.load(path, {"run.duration": 5, "run.deadline": 2, "run.warm_up": warm_up})
     except topologies.ScenarioError as error:
-        assert "found 10 in a run of 5 s" in str(error)  # an event of its own that comes later
+        first = 25 if path.stem == "corrupted-grid" else 10  # a fault or an event of its own that comes later
+        assert f"found {first} in a run of 5 s" in str(error)
         return
     [note] = runner.notes(scenario)
     assert note.startswith("run.grace: ") and "a longer run.duration" in note
