@@ -20,9 +20,9 @@ strategy = "leased"
 
 @pytest.fixture
 def check(tmp_path, capsys, monkeypatch):
-    def run(more):
+    def run(more, strategy="leased"):
         monkeypatch.chdir(tmp_path)
-        Path("heal.toml").write_text(SCENARIO + more)
+        Path("heal.toml").write_text(SCENARIO.replace("leased", strategy) + more)
         return main(["check", "heal.toml"]), "".join(capsys.readouterr())
 
     return run
@@ -54,3 +54,18 @@ def test_the_page_shows_what_check_prints(check):
     page = (Path(__file__).resolve().parents[2] / "docs/stabilization.md").read_text()
     shown = {line.strip() for line in page.splitlines() if line.startswith("    heal.toml: ")}
     assert shown and shown <= set(check("")[1].splitlines())
+
+
+@pytest.mark.parametrize(
+    ("more", "code", "said"),
+    [
+        ("", 0, "heals within 61 s of the last fault or tree change (equation 3.10)"),
+        ("", 0, "a table is rebuilt within 12 s"),
+        ('advertisements = "on"', 0, "heals within 122 s of the last fault or tree change (equation 3.11)"),
+        ("lease = 12", 2, "use at least 12.001"),
+        ('advertisements = "on"\nhierarchical = true', 2, "node.hierarchical: found true with node.advertisements"),
+    ],
+)
+def test_what_check_says_about_the_wrapper(check, more, code, said):
+    found, text = check(more, "wrapped")
+    assert found == code and said in text

@@ -36,13 +36,15 @@ class Mutant(NamedTuple):
 
 def rooms() -> dict[str, list[Mutant]]:
     """The mutants of each room, by its name."""
-    from tests.mutants import advertisements, channel, leases, reconcile, recovery, roaming, routing, trees
+    from tests.mutants import advertisements, channel, leases, reconcile, recovery, roaming, routing, trees, wrapper
 
     return {
         "reconcile": reconcile.MUTANTS,
         "routing": routing.MUTANTS,
         "leases": leases.MUTANTS,
         "advertisements": advertisements.MUTANTS,
+        "wrapper": wrapper.MUTANTS,
+        "forwardings": wrapper.FORWARDING_MUTANTS,
         "trees": trees.MUTANTS,
         "roaming": roaming.MUTANTS,
         "recovery": recovery.MUTANTS,

@@ -104,6 +104,18 @@ def test_digests_agree_over_the_radio_and_heal_a_lost_entry(forwarding, held):
     assert routing.table.filters_of(link) == before
 
 
+def test_equal_subscriptions_keep_their_route_until_the_last_one_goes():
+    world = TreeWorld(2, "simple", edges=[(0, 1)])
+    near, far = world.cores
+    for client in "abc":
+        far.attach(client)
+        far.clients.subscribe(client, "x = 1")
+    for client in "abc":
+        far.clients.detach(client)
+        world.settle()
+        assert bool(near.routing.table.match({"x": 1})[0]) == (client != "c")
+
+
 @pytest.mark.parametrize("inner", [wire.Sub((), None), wire.Unsub((b"12345678",))])
 def test_owners_that_do_not_fit_their_message_are_a_counted_drop(inner):
     core = TreeWorld(2, "simple", edges=[(0, 1)]).cores[0]

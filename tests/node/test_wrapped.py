@@ -13,6 +13,7 @@ from node.filters import parse
 from node.routing.damage import Damage
 from node.routing.wrapped import CATCH_UPS
 from node.schema import config, stabilization
+from node.seams import TreeStatus
 from tests.node import healing, rebuilding
 from tests.node.healing import FAST, REFRESH, SLOW, VALUES
 from tests.node.radio_world import RadioWorld
@@ -158,6 +159,13 @@ def test_a_new_root_switches_one_lease_after_the_last_switch():
     world.set_root(1)
     until(world, 2.9 * lease)
     assert world.cores[1].routing.newer.begun == pytest.approx(2 * lease + SLOW)
+
+
+def test_an_orphan_that_is_looking_for_a_parent_does_not_switch():
+    world = chain()
+    world.cores[0].status = lambda: TreeStatus(0, 0, None, seeking=True)
+    world.run(2 * world.config.lease)
+    assert not world.sent
 
 
 def test_early_switches_keep_what_clients_still_want_but_only_a_few_times_per_lease():

@@ -1,0 +1,85 @@
+"""Mutants of the two-table wrapper and its bounds, and of simple and merging forwarding."""
+
+from __future__ import annotations
+
+from tests.mutants import Mutant
+
+_WRAPPER = {  # file -> (what is wrong, old text, new text)
+    "schema/stabilization": [
+        ("theorem 1 without the refresh", "times.refresh + (3 if", "(3 if"),
+        ("theorem 1 with one crossing", "3 if advertised else 2", "3 if advertised else 1"),
+        ("no time for pulled subscriptions", "3 if advertised else 2", "2"),
+        ("3.10 with one lease", "layer = 2 * times.lease", "layer = times.lease"),
+        ("3.10 without the crossing", "layer = 2 * times.lease + times.crossing", "layer = 2 * times.lease"),
+        ("3.11 for one layer", "2 * layer", "layer"),
+    ],
+    "broker": [("advertisements are not renewed", "self.clients.advertising.refresh()", "pass")],
+    "routing/wrapped": [
+        ("every broker acts as the root", "status.parent is None and ", ""),
+        ("an orphan acts as the root", " and not status.seeking", ""),
+        ("the root switches too rarely", "config.lease, self._overrun", "1.1 * config.lease, self._overrun"),
+        ("a new root ignores the last switch", "self.clock.set(0)  # if", "# if"),
+        ("tags repeat", "self._env.random.randrange(TAGS.start, TAGS.stop)", "TAGS.start"),
+        ("a child can switch", "link.far_end(self._me) != self._tree.status().parent or ", ""),
+        ("a reserved tag is accepted", " or message.tag not in TAGS", ""),
+        ("SWITCH is not forwarded", "if link != arrival]", "if arrival is None]"),
+        ("SWITCH is sent back", " if link != arrival]", "]"),
+        ("the older table is never discarded", "= self.newer, Table(", "= self.older, Table("),
+        ("an early switch drops subscriptions", "            self._catch_up()", "            pass"),
+        ("an early switch drops advertisements", "self.newer.advertise(offered)", "pass"),
+        ("every switch copies the old table", "now - self.newer.begun < self._config.refresh and ", ""),
+        ("early switches cause unlimited work", " and self._catch_ups.take(1, now)", ""),
+        ("an early switch revives subscriptions", "table.subscriptions.pop((client, key), None)", "pass"),
+        ("an early switch revives advertisements", "table.advertisements.pop(key, None)", "pass"),
+        ("tags are ignored", " if one.tags.get(link) == tagged.tag", ""),
+        ("an event can be sent to one table", "kind in self.link_messages or ", ""),
+        (
+            "UNSUB applies to both tables, as in the thesis",
+            "table.inner.link_messages[kind](link, tagged.message)",
+            "[one.inner.link_messages[kind](link, tagged.message)"
+            " for one in (self.tables if kind is wire.Unsub else [table])]",
+        ),
+        ("unsubscribing spares the older table", "table.inner.unsubscribe", "self.newer.inner.unsubscribe"),
+        ("renewals go to the older table", "self.newer.subscribe(list(", "self.older.subscribe(list("),
+        ("a subscription waits for advertisements", "self.older.subscribe([(client, wanted)])", "pass"),
+        ("an advertisement waits for subscriptions", "self.tables:  # the sub", "[self.newer]:  # the sub"),
+        ("advertisements are not withdrawn", "table.inner.unadvertise(key)", "pass"),
+        ("a new link misses the older table", "self.older.add_link(link, OLDER)", "pass"),
+        ("a lost link keeps its tags", "table.tags.pop(link, None)", "pass"),
+        ("a new table does not know the parent", "self.inner.tree_changed()", "pass"),
+        ("tables miss a change of parent", "table.inner.tree_changed()", "pass"),
+        ("nothing is replayed", "self.inner.share_replay(wrapper)", "pass"),
+        ("events ignore the older table", "self.older.inner.next_hops", "self.newer.inner.next_hops"),
+        ("events ignore the newer table", "self.newer.inner.next_hops", "self.older.inner.next_hops"),
+        ("events are forwarded once per table", "{*links, *more_links}", "links + more_links"),
+        ("events are delivered once per table", "{*clients, *more_clients}", "clients + more_clients"),
+    ],
+    "allowance": [("SWITCH has no rate limit", ", wire.Switch", "")],
+}
+
+_FORWARDINGS = {
+    "filters/merging": [
+        ("mergers depend on the order", "sorted(filters, key=lambda one: one.hash)", "filters"),
+        ("large groups are not split", "in _split(alike)", "in [alike]"),
+    ],
+    "routing/merged": [
+        ("obsolete mergers stay", "for key in before if", "for key in () if"),
+        ("the digest includes the constituents", "self.digest = 0", "pass"),
+        ("a merger asks for replay only when it is new", "since is not None and any", "False and any"),
+    ],
+    "routing/simple": [
+        ("clients share an owner", "(self._station.me.node, client)", "self._station.me.node"),
+        ("brokers share an owner", "(self._station.me.node, client)", "client"),
+        (
+            "snapshots have no owners",
+            "if isinstance(message, (wire.Sub, wire.Snapshot))",
+            "if type(message) is wire.Sub",
+        ),
+    ],
+    "routing/table": [("one of two equal subscriptions takes the route with it", "if not repeats:", "if True:")],
+}
+
+MUTANTS, FORWARDING_MUTANTS = (
+    [Mutant(wrong, f"node/{file}.py", old, new, wrong) for file, rows in files.items() for wrong, old, new in rows]
+    for files in (_WRAPPER, _FORWARDINGS)
+)
