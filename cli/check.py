@@ -19,6 +19,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     from cli.run import commands, load
     from emulation import runner
+    from emulation.studies import savings
     from emulation.workload import expected
     from topologies.leases import promise
 
@@ -30,6 +31,7 @@ def run(args: Arguments) -> int:
         )
         for line in promise(scenario):
             print(f"{path}: {line}")
+        print(f"{path}: {savings.describe(scenario)}")
         for command in commands(scenario):
             print(f"{path}: {command}; `roamcast run` starts it only with --allow-commands")
         for note in runner.notes(scenario):

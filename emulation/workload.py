@@ -408,15 +408,20 @@ def planned(row: Publish, number: int, host: int, rank: int, hosts: int, seed: i
 
 def publications(scenario: Scenario) -> Iterator[Event]:
     """What all hosts of a scenario would publish if they were up throughout; host by host, not by time."""
+    return (event for _, event in by_publisher(scenario))
+
+
+def by_publisher(scenario: Scenario) -> Iterator[tuple[int, Event]]:
+    """The events of `publications`, each with the host that publishes it."""
     workload, seed, end = scenario.workload, scenario.run.seed, scenario.run.duration
     everybody = range(len(scenario.names))
     for host in everybody if workload.hosts is None else workload.hosts:
-        yield from generated(workload, host, seed, end)[1]
+        yield from ((host, event) for event in generated(workload, host, seed, end)[1])
     for number, row in enumerate(workload.publish):
         of = everybody if row.hosts is None else row.hosts
         for rank, host in enumerate(of):
-            yield from planned(row, number, host, rank, len(of), seed, end)
-    yield from ((row.time, row.event, b"") for row in logged.of(scenario) if row.time < end)
+            yield from ((host, event) for event in planned(row, number, host, rank, len(of), seed, end))
+    yield from ((row.host, (row.time, row.event, b"")) for row in logged.of(scenario) if row.time < end)
 
 
 def expected(scenario: Scenario) -> str:

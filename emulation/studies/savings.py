@@ -1,0 +1,186 @@
+"""What a scenario's filtering will save, estimated for `roamcast check` without a run.
+
+This applies the recursive form of jaeger-self-managing-thesis, section 3.5.4, to the scenario's own movement and
+workload. docs/reproduction.md lists the assumptions and compares the estimate with runs.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from typing import NamedTuple, cast
+
+import numpy as np
+from scipy.sparse import csr_array
+from scipy.sparse.csgraph import breadth_first_order
+
+from analysis.markov.recursive import Array, Traffic, Tree
+from emulation import chance, timing, workload
+from mobility import Movement
+from mobility.models import Model, ParameterError
+from node.filters import Attributes, Filter, Index, parse
+from topologies import Scenario
+from topologies.notes.radio import half_range
+from topologies.radio import LogDistanceRadio
+from topologies.workload import planned_events
+
+SNAPSHOTS = 8  # of the network, spread evenly over the measured window
+# These limits keep `check` quick.
+MOST_HOSTS = 500
+MOST_CHANGES = 40_000  # subscriptions and unsubscriptions
+MOST_FILTERS = 1000
+MOST_MATCHED = 2000  # events; of more, a random sample is matched
+MOVEMENT_FACTOR = 200  # generating the movement may take this many times fewer steps than a run allows
+NEVER = 1e-12  # in place of probability 0, which has no logarithm
+
+
+class NoEstimate(Exception):
+    """The scenario is outside the model or too large; str() is the reason."""
+
+
+class Estimate(NamedTuple):
+    """Messages per second over all tree links, averaged over the measured window."""
+
+    unfiltered: float  # events, if each crosses every link of its tree
+    events: float
+    control: float  # subscriptions, unsubscriptions and renewals
+
+
+def describe(scenario: Scenario) -> str:
+    """The estimate and its main assumptions in one line, or why there is none. Raises mobility.TraceError."""
+    try:
+        unfiltered, events, control = estimate(scenario)
+    except NoEstimate as reason:
+        return f"filtering: savings not estimated, because {reason}"
+    saved = 100 * (1 - (events + control) / unfiltered)
+    return (
+        f"filtering: about {abs(saved):.0f} % {'fewer' if saved >= 0 else 'more'} messages than sending every event "
+        f"over the whole tree ({events:,.1f} events and {control:,.1f} subscription messages per second, against "
+        f"{unfiltered:,.1f}); assumes shortest-path trees, identity forwarding, and no losses, faults or repairs"
+    )
+
+
+def estimate(scenario: Scenario) -> Estimate:
+    """Raises NoEstimate and mobility.TraceError."""
+    _check(scenario)
+    node = scenario.node
+    filters, load, arrivals = _subscriptions(scenario)
+    matches, published = _events(scenario, filters)
+    wanted = load @ matches
+    refresh = node.refresh if node.strategy == "leased" else math.inf
+
+    def traffic(tree: Tree) -> Traffic:
+        return tree.hierarchical() if node.strategy == "hierarchical" else tree.peer_to_peer()
+
+    total = np.zeros(3)
+    for hosts, parents in _trees(scenario):
+        # Filters may overlap, but the model's classes may not. Events therefore have classes of their own.
+        events = Tree(parents, wanted[hosts], np.zeros_like(wanted[hosts]), published[hosts])
+        control = Tree(parents, load[hosts], arrivals[hosts], np.zeros_like(load[hosts]), refresh)
+        total += events.flooding, traffic(events).events, sum(traffic(control))
+    if not total[0]:
+        raise NoEstimate(f"no publisher has a neighbor at any of {SNAPSHOTS} sampled times")
+    return Estimate(*(total / SNAPSHOTS).tolist())
+
+
+def _check(scenario: Scenario) -> None:
+    plan, hosts, duration = scenario.workload, len(scenario.names), scenario.run.duration
+    if scenario.node.strategy not in ("subscription", "hierarchical", "leased"):
+        raise NoEstimate(f'the model does not cover node.strategy = "{scenario.node.strategy}"')
+    if plan.roam or not all(map(scenario.hosts.runs_node, range(hosts))):
+        raise NoEstimate("the model needs a broker on every host")
+    changes = sum(row.changes(duration) * len(row.hosts or range(hosts)) for row in plan.subscribe)
+    _limit(hosts, MOST_HOSTS, "hosts")
+    _limit(hosts * plan.subscriptions + changes, MOST_CHANGES, "subscriptions and unsubscriptions")
+    _limit(planned_events(scenario), workload.MOST_COUNTED, "publications")
+    if isinstance(scenario.mobility, Model) and scenario.mobility.speeds():
+        try:
+            scenario.mobility.check(hosts * MOVEMENT_FACTOR, duration)
+        except ParameterError:
+            raise NoEstimate("generating the movement would take too long") from None
+
+
+def _limit(found: float, most: int, what: str) -> None:
+    if found > most:
+        raise NoEstimate(f"it would take too long with more than {most:,} {what}")
+
+
+def _holdings(scenario: Scenario) -> Iterator[tuple[int, timing.Holding]]:
+    """Each host's subscriptions, as the run will draw them."""
+    plan, seed, end = scenario.workload, scenario.run.seed, scenario.run.duration
+    everybody = range(len(scenario.names))
+    for host in everybody if plan.hosts is None else plan.hosts:
+        yield host, timing.Holding(plan.start, None, tuple(workload.generated(plan, host, seed, end)[0]))
+    for number, row in enumerate(plan.subscribe):
+        hosts = everybody if row.hosts is None else row.hosts
+        for host in hosts:
+            yield from ((host, held) for held in timing.holdings(row, number, host, len(hosts), seed, end))
+
+
+def _subscriptions(scenario: Scenario) -> tuple[list[Filter], Array, Array]:
+    """The distinct filters, and `load` and `arrivals` of shape (hosts, filters).
+
+    They describe the Markov chain that is empty as long (3.35) and toggles as often (3.29) as the planned subscription.
+    """
+    low, high = scenario.run.window
+    spans = defaultdict(list)
+    for host, (begin, until, texts) in _holdings(scenario):
+        for text in texts:
+            spans[text].append((host, begin, math.inf if until is None else until))
+    _limit(len(spans), MOST_FILTERS, "filters")
+    columns: dict[Filter, int] = {}
+    held, toggles = np.zeros((2, len(scenario.names), len(spans)))
+    for text, own in spans.items():
+        column = columns.setdefault(parse(text), len(columns))
+        for host, begin, end in own:
+            held[host, column] += max(min(end, high) - max(begin, low), 0)
+            toggles[host, column] += (low < begin < high) + (low < end < high)
+    empty = np.maximum(1 - held / (high - low), NEVER)
+    arrivals = np.where(empty > NEVER, toggles / (high - low) / (2 * empty), 0)
+    return list(columns), -np.log(empty[:, : len(columns)]), arrivals[:, : len(columns)]
+
+
+def _events(scenario: Scenario, filters: list[Filter]) -> tuple[Array, Array]:
+    """Events that match the same filters form a class.
+
+    Returns which filters match, as 0 or 1 of shape (filters, classes), and events per second of shape (hosts, classes).
+    """
+    low, high = scenario.run.window
+    events = [(host, event[1]) for host, event in workload.by_publisher(scenario) if low <= event[0] < high]
+    if not events:
+        raise NoEstimate("the workload publishes nothing in the measured window")
+    sample = chance.stream(scenario.run.seed, "savings").sample(events, min(len(events), MOST_MATCHED))
+    index = Index()
+    for row, one in enumerate(filters):
+        index.add(one, row)
+    classes: dict[frozenset[int], Counter[int]] = defaultdict(Counter)
+    for host, attributes in sample:
+        classes[frozenset(cast("set[int]", index.match(cast(Attributes, attributes))))][host] += 1
+    matches, published = np.zeros((len(filters), len(classes))), np.zeros((len(scenario.names), len(classes)))
+    for column, (rows, publishers) in enumerate(classes.items()):
+        matches[list(rows), column] = 1
+        published[list(publishers), column] = list(publishers.values())
+    return matches, published * len(events) / len(sample) / (high - low)
+
+
+def _trees(scenario: Scenario) -> Iterator[tuple[list[int], list[int]]]:
+    """The hosts and `parents` of each connected part in each snapshot. As in `maodv`, the lowest id is the root."""
+    radio, movement, (low, high) = scenario.radio, scenario.movement(), scenario.run.window
+    reach = half_range(radio, radio.sensitivity) if isinstance(radio, LogDistanceRadio) else radio.range
+    for snapshot in range(SNAPSHOTS):
+        near = _in_range(movement, reach, low + (high - low) * (snapshot + 0.5) / SNAPSHOTS)
+        graph, left = csr_array(near, dtype=float), set(np.flatnonzero(near.any(axis=0)).tolist())
+        while left:
+            order, before = breadth_first_order(graph, min(left))
+            numbers = {host: number for number, host in enumerate(order.tolist())}
+            left -= numbers.keys()
+            yield list(numbers), [numbers[parent] for parent in before[order[1:]].tolist()]
+
+
+def _in_range(movement: Movement, reach: float, time: float) -> np.ndarray:
+    """(hosts, hosts) of bool: which different hosts are within `reach` (m) of each other at `time` (s)."""
+    near = np.zeros((len(movement), len(movement)), dtype=bool)
+    contacts = movement.contacts(reach, time, time + 1e-6)
+    near[contacts.i, contacts.j] = near[contacts.j, contacts.i] = True
+    return near
