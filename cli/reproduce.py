@@ -30,6 +30,10 @@ PAPERS = {  # name -> what it is, its figures
         "the reconciliation protocols on a tree repaired over radio, compared with flooding",
         "hosts, speed, rate, interest",
     ),
+    "self-stabilizing": (
+        "leased routing compared with flooding: jaeger-self-managing-thesis, chapter 3",
+        "3.2, 3.3, 3.9 to 3.12, 3.14 to 3.18",
+    ),
 }
 READINGS = {  # option -> the evaluations that leave it open, its choices, its help
     "replacement": (
@@ -96,10 +100,9 @@ def run(args: Arguments) -> int:
             f"--memory {args.memory}: in {args.what} dispatchers remember the subscriptions they sent, as nodes do; "
             "leave it out."
         )
-    if args.replacement and args.what == "mobile":
-        raise UserError(
-            f"--replacement {args.replacement}: in {args.what} radios decide which link comes next; leave it out."
-        )
+    if args.replacement and args.what not in READINGS["replacement"][0]:
+        why = "radios decide which link comes next" if args.what == "mobile" else "the tree never changes"
+        raise UserError(f"--replacement {args.replacement}: in {args.what} {why}; leave it out.")
     readings = {key: value for key in READINGS if (value := getattr(args, key))}
     return _repeat(args.what, args.out or Path("reproduction") / args.what, args.figure, args.seeds, readings)
 
@@ -128,6 +131,10 @@ def _evaluation(paper: str) -> Evaluation:
         from emulation.studies.epidemic import EPIDEMIC
 
         return EPIDEMIC
+    if paper == "self-stabilizing":
+        from emulation.studies.self_stabilizing import SELF_STABILIZING
+
+        return SELF_STABILIZING
     from emulation.studies.mobile import MOBILE
 
     return MOBILE

@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import math
 from contextlib import AbstractContextManager
+from itertools import cycle
 from pathlib import Path
 
 import matplotlib
@@ -55,6 +56,8 @@ def chart(evaluation: Evaluation, panel: Panel, tables: Tables) -> Figure:
         axes = figure.subplots()
         if panel.bars:
             _bars(axes, panel, tables)
+        elif panel.formulas:
+            _formulas(axes, panel, tables)
         else:
             _curves(axes, evaluation, panel, tables)
         named = axes.get_legend_handles_labels()
@@ -99,6 +102,20 @@ def _curves(axes: Axes, evaluation: Evaluation, panel: Panel, tables: Tables) ->
         room = 0.08 * (max(shown) - least) or 1.0
         axes.set_ylim(least - room * (least != 0), max(shown) + 2 * room)
     axes.set(xlabel=panel.xlabel, ylabel=panel.ylabel)
+
+
+def _formulas(axes: Axes, panel: Panel, tables: Tables) -> None:
+    """Each formula as a line, under the measured points of the same name."""
+    for formula, marker in zip(panel.formulas, cycle("os^vDP")):
+        (line,) = axes.plot(*zip(*panel.computed(formula)), label=formula.name, linewidth=1.1)
+        if points := [(x, point.mean, point.high - point.mean) for x, point in tables.curve(panel.name, formula.name)]:
+            xs, means, halves = zip(*points)
+            bars = [0.0 if math.isnan(half) else half for half in halves]
+            axes.errorbar(xs, means, bars, fmt=marker, color=line.get_color(), markersize=3, capsize=2, elinewidth=0.8)
+    key = " (lines: analysis; points: simulation, with 95% intervals)" if panel.series else ""
+    axes.set(xlabel=panel.xlabel + key, ylabel=panel.ylabel, ylim=(0, panel.top))
+    for axis in (axes.xaxis, axes.yaxis):
+        axis.set_major_formatter("{x:,g}")
 
 
 def _bars(axes: Axes, panel: Panel, tables: Tables) -> None:

@@ -19,6 +19,7 @@ Result = dict[str, Any]  # of one run, as the command that does it writes it
 Figure = int | str
 Sweep = tuple[str, tuple[Swept, ...]]  # a parameter and its values
 Claim = tuple[str, str, Callable[[Tables], tuple[str, str]]]  # figure, what is stated, check: measured and verdict
+STEPS = 500  # of a formula's curve
 
 
 class Series(NamedTuple):
@@ -27,6 +28,13 @@ class Series(NamedTuple):
     name: str
     overrides: Given
     quantity: str = ""
+
+
+class Formula(NamedTuple):
+    """A curve that is computed, not measured. A series of the same name is drawn over it as points."""
+
+    name: str
+    value: Callable[[float], float]  # of x
 
 
 class Panel(NamedTuple):
@@ -47,6 +55,13 @@ class Panel(NamedTuple):
     bars: bool = False  # a bar for each value of x, in layers, and no curves
     drawn: bool = True  # False: measured for a claim, and no figure
     seed: str = "seed"  # the parameter; "run.seed" where the runs are scenarios
+    formulas: tuple[Formula, ...] = ()
+    top: float | None = None  # where the y axis of a chart with formulas ends
+
+    def computed(self, formula: Formula) -> list[tuple[float, float]]:
+        """(x, y) of a formula, in even steps over the swept range."""
+        first, last = float(self.sweep[1][0]), float(self.sweep[1][-1])
+        return [(x, formula.value(x)) for x in (first + (last - first) * step / STEPS for step in range(STEPS + 1))]
 
     @property
     def name(self) -> str:
@@ -104,6 +119,7 @@ class Evaluation:
     # of the simulator, what all runs are given
     readings: Given = field(default_factory=lambda: {"replacement": "seeker"})
     shared: dict[str, frozenset[Figure]] = field(default_factory=dict)  # panels measured in the runs of several figures
+    rule: str = ""  # how verdicts are computed, if not as in verdicts.py
 
     @property
     def figures(self) -> tuple[Figure, ...]:

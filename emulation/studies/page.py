@@ -66,6 +66,7 @@ def write(
             tables=tables,
             seeds=seeds,
             read=read,
+            rule=evaluation.rule,
             general=[one for one in verdicts if one.figure not in map(str, evaluation.figures)],
             counts=Counter(one.verdict for one in verdicts).most_common(),
             style=_STYLE.read_text(),

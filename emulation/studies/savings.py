@@ -17,7 +17,7 @@ from scipy.sparse.csgraph import breadth_first_order
 
 from analysis.markov.recursive import Array, Traffic, Tree
 from emulation import chance, timing, workload
-from mobility import Movement
+from mobility import Movement, TraceError
 from mobility.models import Model, ParameterError
 from node.filters import Attributes, Filter, Index, parse
 from topologies import Scenario
@@ -46,14 +46,19 @@ class Estimate(NamedTuple):
     events: float
     control: float  # subscriptions, unsubscriptions and renewals
 
+    @property
+    def saved(self) -> float:
+        """In percent of `unfiltered`; negative if filtering costs more than it saves."""
+        return 100 * (1 - (self.events + self.control) / self.unfiltered)
+
 
 def describe(scenario: Scenario) -> str:
-    """The estimate and its main assumptions in one line, or why there is none. Raises mobility.TraceError."""
+    """The estimate and its main assumptions in one line, or why there is none."""
     try:
-        unfiltered, events, control = estimate(scenario)
-    except NoEstimate as reason:
+        found = estimate(scenario)
+    except (NoEstimate, TraceError) as reason:
         return f"filtering: savings not estimated, because {reason}"
-    saved = 100 * (1 - (events + control) / unfiltered)
+    (unfiltered, events, control), saved = found, found.saved
     return (
         f"filtering: about {abs(saved):.0f} % {'fewer' if saved >= 0 else 'more'} messages than sending every event "
         f"over the whole tree ({events:,.1f} events and {control:,.1f} subscription messages per second, against "
@@ -69,9 +74,10 @@ def estimate(scenario: Scenario) -> Estimate:
     matches, published = _events(scenario, filters)
     wanted = load @ matches
     refresh = node.refresh if node.strategy == "leased" else math.inf
+    hierarchical = node.strategy == "hierarchical" or node.strategy == "leased" and node.hierarchical
 
     def traffic(tree: Tree) -> Traffic:
-        return tree.hierarchical() if node.strategy == "hierarchical" else tree.peer_to_peer()
+        return tree.hierarchical() if hierarchical else tree.peer_to_peer()
 
     total = np.zeros(3)
     for hosts, parents in _trees(scenario):
@@ -88,6 +94,8 @@ def _check(scenario: Scenario) -> None:
     plan, hosts, duration = scenario.workload, len(scenario.names), scenario.run.duration
     if scenario.node.strategy not in ("subscription", "hierarchical", "leased"):
         raise NoEstimate(f'the model does not cover node.strategy = "{scenario.node.strategy}"')
+    if scenario.node.forwarding in ("flooding", "simple"):
+        raise NoEstimate(f'the model does not cover node.forwarding = "{scenario.node.forwarding}"')
     if plan.roam or not all(map(scenario.hosts.runs_node, range(hosts))):
         raise NoEstimate("the model needs a broker on every host")
     changes = sum(row.changes(duration) * len(row.hosts or range(hosts)) for row in plan.subscribe)

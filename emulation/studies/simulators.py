@@ -1,7 +1,7 @@
 """What a study's runs are done by: the papers' simulator, or a scenario in `sim`, whose numbers alone are kept or which
 is analysed.
 
-A run is a dictionary of parameters, and so is its result. One of the parameters says which of the three it is
+A run is a dictionary of parameters, and so is its result. One of the parameters says which simulator does it
 (ASKED_BY).
 """
 
@@ -22,8 +22,9 @@ LONGEST = 1800  # s that one run may take
 ASKED_BY = {
     "scenario": "analyse",  # the tables of a scenario
     "run.seed": "measure",  # a dotted key of one
-    "seed": "overlay",
-}  # of the papers' evaluation
+    "seed": "overlay",  # of the papers' evaluation
+    "hierarchy.seed": "hierarchy",  # of the thesis's evaluation
+}
 
 
 class Simulator(NamedTuple):
@@ -57,6 +58,11 @@ def simulator(name: str) -> Simulator:
         from emulation.studies import overlay
 
         return Simulator(lambda given: overlay.run(overlay.Parameters.of(given)), code(node, overlay))
+    if name == "hierarchy":
+        from emulation.studies import overlay
+        from emulation.studies.overlay import hierarchy
+
+        return Simulator(hierarchy.run, code(node, overlay))
     import analysis
     import emulation
     import mobility

@@ -162,3 +162,7 @@ def write(evaluation: Evaluation, panel: Panel, tables: Tables, path: Path) -> N
         for (name, series, x), point in tables.points.items():
             if name == panel.name:
                 out.writerow([series, x, *(f"{value:.6g}" for value in point[:3]), point.runs])
+        for formula in panel.formulas:
+            out.writerows(
+                [f"{formula.name} (analysis)", f"{x:g}", f"{y:.6g}", "", "", 0] for x, y in panel.computed(formula)
+            )

@@ -239,7 +239,7 @@ def test_a_run_that_fails_is_one_missing_point(tmp_path):
 
 @pytest.mark.parametrize("given", [{}, {"hosts.count": 3}, {"seed": 1, "run.seed": 1}, {"seed": 1, "scenario": {}}])
 def test_parameters_that_do_not_say_what_does_the_run_are_refused(given):
-    with pytest.raises(ValueError, match="exactly one of scenario, run.seed, seed must be among them"):
+    with pytest.raises(ValueError, match="exactly one of scenario, run.seed, seed, hierarchy.seed must be among them"):
         simulators.command(given)
 
 

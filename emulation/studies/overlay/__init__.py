@@ -1,7 +1,8 @@
 """The simulator of the papers' evaluations: dispatchers on a given tree, links replaced on a schedule.
 
 cugola-frey-murphy-picco-dynamic-topology, section V. No radio and no datagrams: FIFO links pass message objects.
-Routing, reconciliation and forwarding are the node's own code, unchanged.
+Routing, reconciliation and forwarding are the node's own code, unchanged. hierarchy.py is the counterpart for the
+thesis's evaluation of leases.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """The thesis's simulation: the node's leased strategy on a fixed, complete tree whose links have a constant delay.
 
 jaeger-self-managing-thesis, section 3.3.3. Subscriptions come and go at the leaves, starting in equilibrium. Filter
-classes do not interact, so a run may simulate only some of them; its results are scaled to all classes.
+classes do not interact, so a run may simulate only some of them; its results are scaled to all classes. A class is
+one of the patterns of events.py.
 """
 
 from __future__ import annotations
@@ -16,17 +17,17 @@ from typing import Any, NamedTuple
 from analysis.markov import CompleteTree
 from emulation import chance
 from emulation.clock import Clock, Timer
+from emulation.studies.overlay.events import PatternTable, Text, pattern
 from emulation.worlds.sim.world import few_collections
 from node import wire
 from node.config import NodeConfig
 from node.event import AnyEvent
-from node.filters import Filter, parse
+from node.filters import Filter
 from node.ids import LinkId, Peer
 from node.rhythm import Periodic
 from node.routing.duplicates import SeenEvents
 from node.routing.leased import Leased
 from node.routing.strategy import Surroundings
-from node.routing.table import SubscriptionTable
 from node.seams import TreeStatus
 
 TREE = CompleteTree(0)
@@ -75,7 +76,7 @@ class Broker:
         self.subscribers: Counter[Filter] = Counter()
         self._clock, self._counts = clock, counts
         self._status = TreeStatus(0, 0, None, False)
-        self.routing = Leased(Surroundings(self, self, self, self, SubscriptionTable(), SeenEvents(), None, quiet=True))
+        self.routing = Leased(Surroundings(self, self, self, self, PatternTable(), SeenEvents(), None, quiet=True))
         self.routing.start()
         Periodic(self, given.refresh, self._refresh).set(self.random.random())  # as in node/broker.py
 
@@ -155,7 +156,7 @@ class Hierarchy:
         self.brokers = [Broker(node, given, self._clock, self._counts) for node in range(TREE.brokers)]
         self._links = [child.join(self.brokers[parent]) for child, parent in zip(self.brokers[1:], TREE.parents)]
         self._leaves = self.brokers[-TREE.leaves :]
-        self._filters = [parse(f"class = {number}") for number in range(given.classes)]
+        self._filters = [pattern(number) for number in range(given.classes)]
         self._begin, self._end = WARM_UP * given.refresh, (WARM_UP + 1) * given.refresh
         self._mean = given.subscriptions * given.classes / TREE.classes
 
@@ -172,7 +173,8 @@ class Hierarchy:
         given, before = self._given, self._counts.copy()
         for number, at in enumerate(sorted(self._draw.uniform(self._begin, self._end) for _ in range(given.events))):
             self._clock.run(at)
-            leaf, attributes = self._draw.choice(self._leaves), {"class": self._draw.randrange(given.classes)}
+            leaf = self._draw.choice(self._leaves)
+            attributes = Text(at, leaf.me.node, [self._draw.randrange(given.classes)])
             leaf.routing.publish(wire.Event(leaf.me.node, 1, number + 1, at, 0, attributes, b""))
         self._clock.run(self._end)
         measured, scale = self._counts - before, TREE.classes / given.classes / given.refresh
