@@ -25,6 +25,11 @@ from topologies.notes.radio import half_range
 from topologies.radio import LogDistanceRadio
 from topologies.workload import planned_events
 
+COVERED = {  # by the model; covering and merging route events as identity does
+    "strategy": ("subscription", "hierarchical", "leased"),
+    "forwarding": ("identity", "covering", "merging"),
+    "advertisements": ("off",),
+}
 SNAPSHOTS = 8  # of the network, spread evenly over the measured window
 # These limits keep `check` quick.
 MOST_HOSTS = 500
@@ -92,10 +97,9 @@ def estimate(scenario: Scenario) -> Estimate:
 
 def _check(scenario: Scenario) -> None:
     plan, hosts, duration = scenario.workload, len(scenario.names), scenario.run.duration
-    if scenario.node.strategy not in ("subscription", "hierarchical", "leased"):
-        raise NoEstimate(f'the model does not cover node.strategy = "{scenario.node.strategy}"')
-    if scenario.node.forwarding in ("flooding", "simple"):
-        raise NoEstimate(f'the model does not cover node.forwarding = "{scenario.node.forwarding}"')
+    for key, covered in COVERED.items():
+        if (value := getattr(scenario.node, key)) not in covered:
+            raise NoEstimate(f'the model does not cover node.{key} = "{value}"')
     if plan.roam or not all(map(scenario.hosts.runs_node, range(hosts))):
         raise NoEstimate("the model needs a broker on every host")
     changes = sum(row.changes(duration) * len(row.hosts or range(hosts)) for row in plan.subscribe)

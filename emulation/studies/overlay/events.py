@@ -119,7 +119,7 @@ class PatternTable(SubscriptionTable):
         if meaning is None:
             hops = [hop for hop, bit in self._bits.items() if found & bit]
             links = sorted(hop for hop in hops if isinstance(hop, LinkId))
-            meaning = self._meaning[found] = links, [CLIENT] if CLIENT in hops else []
+            meaning = self._meaning[found] = links, sorted(hop for hop in hops if isinstance(hop, str))
         return meaning[0].copy(), meaning[1]
 
     def sole(self) -> dict[Hop, set[FilterHash]]:

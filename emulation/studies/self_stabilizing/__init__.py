@@ -5,15 +5,9 @@ Figures 3.2 and 3.3 are simulated (overlay/hierarchy.py); the others come from t
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Evaluation, Given, Quantities
+from emulation.studies.evaluation import Evaluation, Quantities
 from emulation.studies.self_stabilizing.claims import CLAIMS, RULE
 from emulation.studies.self_stabilizing.figures import PANELS, scalar
-
-
-def expense(given: Given) -> float:
-    """A rough run time in seconds, which grows with the number of subscriptions that the run creates."""
-    return float(6e-8 * given["subscriptions"] * given["classes"] * (1 + 3 * given["refresh"] / given["lifetime"]))
-
 
 SELF_STABILIZING = Evaluation(
     name="self-stabilizing",
@@ -23,7 +17,7 @@ SELF_STABILIZING = Evaluation(
     quantities=Quantities(scalar, ("leasing", "toggling", "control")),
     claims=CLAIMS,
     looks={},
-    expense=expense,
+    expense=lambda given: 1.0,  # all runs are short; leaving them in seed order keeps the time left accurate
     readings={},
     rule=RULE,
 )
