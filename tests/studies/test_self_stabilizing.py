@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import csv
 import math
+import re
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 from pytest import approx
@@ -52,6 +54,13 @@ def test_the_leased_strategy_sends_what_the_analysis_predicts():
     assert found["toggling"] == approx(tree.toggling, rel=0.15)
     assert found["hops"] == approx(tree.notifications + tree.upward, rel=0.03)
     assert found["wrong"] == 0
+
+
+def test_only_short_lived_entries_need_fewer_renewals_than_3_26():
+    hierarchy, lasting = measured(SMALL._replace(lifetime=1e12, classes=10))
+    entries = sum(len(one.routing.table.filters_of(link)) for one in hierarchy.brokers for link in one.neighbors)
+    assert lasting["leasing"] == approx(100 * entries / 60, rel=0.01)
+    assert measured(SMALL._replace(lifetime=6, classes=4))[1]["leasing"] < 0.85 * lasting["leasing"]
 
 
 def test_a_run_depends_only_on_its_parameters():
@@ -126,6 +135,20 @@ def test_a_figure_of_the_analysis_needs_no_runs(tmp_path):
 def test_options_that_do_not_apply_are_refused(words, tmp_path):
     done = here("reproduce", "self-stabilizing", *words, cwd=tmp_path)
     assert done.returncode == 2 and words[1] in done.stderr and not list(tmp_path.iterdir())
+
+
+def test_the_page_maps_every_equation_and_figure_to_tests_that_exist():
+    root = Path(__file__).resolve().parents[2]
+    table = (root / "docs/reproduction.md").read_text().partition("| equations | figures |")[2].partition("\n\n")[0]
+    rows = [line.split("|")[1:] for line in table.splitlines()[2:]]
+    for column, count in enumerate((57, 18)):
+        spans = [span for row in rows for span in re.findall(r"3\.(\d+)(?: to 3\.(\d+))?", row[column])]
+        assert {n for low, high in spans for n in range(int(low), int(high or low) + 1)} == set(range(1, count + 1))
+    for name in re.findall(r"`(test[^`]+)`", table):
+        if name.endswith(".py"):
+            source = (root / name).read_text()
+        else:
+            assert f"def {name}(" in source
 
 
 @pytest.mark.slow

@@ -18,7 +18,7 @@ RATES = (1000, 100)  # publications per second
 # (lifetime, refresh) in s -> classes simulated per run. Fewer suffice where many subscriptions come and go per period.
 SETTINGS = {(600, 60): 20, (600, 600): 10, (60, 60): 10, (60, 600): 4}
 PUBLISHING = (60, 600)  # the setting whose runs carry events: its tables change most, so events sample many states
-EVENTS = 400  # per run
+EVENTS = 1000  # per run
 TRAFFIC = "messages per second"
 
 
@@ -87,8 +87,8 @@ _MAGNIFIED = _WHOLE._replace(top=TREE.flooding / 40)
 PANELS = (
     _WHOLE,
     _MAGNIFIED._replace(figure="3.3", title="The break-even points of figure 3.2"),
-    _simulated("3.3", "-leasing", "Renewals alone (not in the thesis)", "leasing"),
-    _simulated("3.3", "-toggling", "Toggle messages alone (not in the thesis)", "toggling"),
+    _simulated("3.3", "-leasing", "Renewals alone; lines with the same ρ coincide", "leasing"),
+    _simulated("3.3", "-toggling", "Toggle messages alone; lines with the same µ coincide", "toggling"),
     _panel("3.9", "A leaf has i subscriptions for a class", [_state(count) for count in range(8)], "probability"),
     _panel("3.10", "Remote routing entries", [Formula("x", formula("entries"))], "entries"),
     _panel("3.11", "Event traffic saved if the root publishes", _by_rate("filtered")),
