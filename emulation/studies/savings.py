@@ -67,7 +67,8 @@ def describe(scenario: Scenario) -> str:
     return (
         f"filtering: about {abs(saved):.0f} % {'fewer' if saved >= 0 else 'more'} messages than sending every event "
         f"over the whole tree ({events:,.1f} events and {control:,.1f} subscription messages per second, against "
-        f"{unfiltered:,.1f}); assumes shortest-path trees, identity forwarding, and no losses, faults or repairs"
+        f"{unfiltered:,.1f}); assumes shortest-path trees, identity forwarding, and no losses, faults or repairs, "
+        "so it is optimistic if hosts move"
     )
 
 
