@@ -22,6 +22,7 @@ WORDS = {
     "reproduce dynamic-topology": [],
     "reproduce epidemic": [],
     "reproduce mobile": [],
+    "reproduce self-stabilizing": [],
     "collect": ["x.jsonl", "--out", "x"],
     "node": [],
     "sweep": ["x.toml"],
@@ -47,6 +48,7 @@ BELOW = {
     ("reproduce dynamic-topology", "--seeds"),
     ("reproduce epidemic", "--seeds"),
     ("reproduce mobile", "--seeds"),
+    ("reproduce self-stabilizing", "--seeds"),
     *(
         (f"trace {action}", option)
         for action in ("inspect", "convert", "contacts", "plot")
