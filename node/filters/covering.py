@@ -44,6 +44,8 @@ def constraint_covers(wide: Constraint, narrow: Constraint) -> bool:
         return True
     if narrow.op == "exists":
         return False
+    if narrow.op in ("=", "in"):
+        return all(map(wide.test, narrow.values))
     larger = _sets(wide)
     return all(_includes(kind, larger.get(kind, _NOTHING), one) for kind, one in _sets(narrow).items())
 
@@ -247,7 +249,7 @@ def _lower(kind: str, bound: str | bytes) -> _Set:
 
 def _is_empty(constraint: Constraint) -> bool:
     """Whether nothing satisfies it, as `< ""`."""
-    return constraint.op != "exists" and not _sets(constraint)
+    return constraint.op in ("<", ">") and not _sets(constraint)
 
 
 def _includes(kind: str, wide: _Set, narrow: _Set) -> bool:

@@ -32,9 +32,10 @@ class AdvertisedForwarding(SubscriptionForwarding):
 
     def __init__(self, around: Surroundings) -> None:
         super().__init__(around)
-        self.advertisements = AdvertisementForwarding(around, self._pull, self._retract)
+        self.advertisements = AdvertisementForwarding(around, self._pull, self._withdrawn)
         self.link_messages |= dict.fromkeys(self.advertisements.link_messages, self._advertisements_received)
         self._beacons = 0
+        self._gone: list[Filter] = []  # the advertisements that the current message has withdrawn
 
     # ---- advertisements ---------------------------------------------------------------------------
     def advertise(self, offered: Filter) -> None:
@@ -45,6 +46,8 @@ class AdvertisedForwarding(SubscriptionForwarding):
 
     def _advertisements_received(self, link: LinkId, message: wire.Message) -> None:
         self.advertisements.link_messages[type(message)](link, message)
+        if self._gone:
+            self._retract(link)
         self.flush()
 
     def _pull(self, link: LinkId, offered: Filter) -> None:
@@ -59,13 +62,16 @@ class AdvertisedForwarding(SubscriptionForwarding):
             if since is not None and overlaps(told, offered) and state.ask(key, since):
                 self.unsent[link] = state
 
-    def _retract(self, link: LinkId, offered: Filter) -> None:
-        """Withdraw the subscriptions that overlapped only this advertisement."""
-        state = self.links.get(link)
-        if state is None:
-            return
+    def _withdrawn(self, link: LinkId, offered: Filter) -> None:
+        if link in self.links:
+            self._gone.append(offered)
+
+    def _retract(self, link: LinkId) -> None:
+        """Withdraw the subscriptions that have lost their last advertisement. This may compare every subscription with
+        every advertisement, so it runs once per message."""
+        state, gone, self._gone = self.links[link], self._gone, []
         for key, wanted in self.table:
-            if overlaps(wanted, offered) and not self._is_advertised(link, wanted):
+            if any(overlaps(wanted, offered) for offered in gone) and not self._is_advertised(link, wanted):
                 self.less_wanted(link, state, key)
 
     # ---- subscriptions ----------------------------------------------------------------------------

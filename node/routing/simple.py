@@ -62,7 +62,11 @@ class Owners:
 
     def received(self, link: LinkId, owned: wire.Owned) -> None:
         message = owned.message
-        if not isinstance(message, (wire.Sub, wire.Snapshot)) or len(message.filters) != len(owned.owners):
+        if (
+            not isinstance(message, (wire.Sub, wire.Snapshot))
+            or type(message) not in self._handlers  # leased routing has no snapshots
+            or len(message.filters) != len(owned.owners)
+        ):
             self._station.dropped("misplaced")
             return
         filters = tuple(Subscription(one, owner) if owner else one for one, owner in zip(message.filters, owned.owners))

@@ -27,10 +27,9 @@ class Summary:
     def update(self, changes: Mapping[FilterHash, Filter | None]) -> None:
         """Add these filters, and remove those given as None."""
         before = list(self._groups)
+        self._remove([key for key, wanted in changes.items() if wanted is None and key in self.widest])
         for key, wanted in changes.items():
-            if wanted is None:
-                self._remove(key)
-            elif key not in self.widest:
+            if wanted is not None and key not in self.widest:
                 self._add(wanted)
         if list(self._groups) != before:
             self._merge()
@@ -44,14 +43,16 @@ class Summary:
         self._groups.setdefault(widest, {}).update(joining)
         self.widest |= dict.fromkeys(joining, widest)
 
-    def _remove(self, key: FilterHash) -> None:
-        widest = self.widest.pop(key, None)
-        if widest is None:
-            return
-        del self._groups[widest][key]
-        if widest.hash == key:
-            for uncovered in self._groups.pop(widest).values():
-                self._add(uncovered)
+    def _remove(self, keys: list[FilterHash]) -> None:
+        """Regrouping takes quadratic time, so it comes last, and only for the filters that stay."""
+        headless = []
+        for key in keys:
+            widest = self.widest.pop(key)
+            del self._groups[widest][key]
+            if widest.hash == key:
+                headless.append(widest)
+        for uncovered in [one for widest in headless for one in self._groups.pop(widest).values()]:
+            self._add(uncovered)
 
     def _merge(self) -> None:
         self.constituents = mergers(self._groups) if self._merging else {one: (one,) for one in self._groups}
