@@ -56,6 +56,11 @@ def _healed(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     )
 
 
+def _settings(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+    keys = _some([f"node.{key}" for key in sorted(set(table["setting"]))])
+    return f"{_names(table['node'], hosts)} had neighbors with a different {keys}, so events may have been lost"
+
+
 def _diameter(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return (
         f"{_names(table['node'], hosts)} saw paths of up to {table['hops'].max()} hops, more than node.diameter, so "
@@ -92,6 +97,7 @@ _TELL = {
     "queue_overflow": _queues,
     "radio_overflow": _radios,
     "table_healed": _healed,
+    "settings_differ": _settings,
     "diameter_exceeded": _diameter,
     "link_abandoned": _abandoned,
     "interface": _interfaces,

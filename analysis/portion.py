@@ -59,6 +59,7 @@ COUNTED = {
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),
     "table_healed": ([], ["added", "removed"], []),
+    "settings_differ": (["setting"], [], []),
     "diameter_exceeded": ([], [], ["hops"]),
     "link_abandoned": ([], [], []),
     "interface": (["state"], [], []),

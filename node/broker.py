@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from typing import cast
 
 from node import reconcile, recovery, trees, wire
+from node.agreement import Agreement
 from node.clients import Clients, Deliver
 from node.config import NodeConfig, parts
 from node.courier import Courier
@@ -57,7 +58,8 @@ class Broker:
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config = config
         self.env = env
-        self._longest_path = config.diameter  # hops; 0: not watched
+        self._renews = "renewals" in keys()["strategy"].choices[config.strategy].supplies
+        self._longest_path = config.diameter if self._renews else 0  # hops; 0: not watched
         self.station = Station(node, epoch, config, env, decode)
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self)
@@ -82,6 +84,7 @@ class Broker:
         self.reconciler = self._reconciler()
         self.clients = Clients(self.station, self.routing, self.routing if advertised else None)
         self.sessions = Sessions(self.station, self.neighbors, self.links, self.routing, self.tree)
+        self._agreement = Agreement(self.station, self.links)
         self._injector: Injector | None = None
         self._hop = {
             **self.neighbors.hop_messages,
@@ -96,6 +99,7 @@ class Broker:
             **self.tree.link_messages,
             **self.reconciler.link_messages,
             **self.sessions.link_messages,
+            **self._agreement.link_messages,
         }
         if self.recovery is not None:
             self._link |= self.recovery.link_messages
@@ -119,7 +123,7 @@ class Broker:
         self.station.traffic.start()
         if self.recovery is not None:
             self.recovery.start()
-        if "renewals" in keys()["strategy"].choices[self.config.strategy].supplies:
+        if self._renews:
             Periodic(self.env, self.config.refresh, self._refresh).set(self.env.random.random())
 
     def _refresh(self) -> None:
@@ -249,6 +253,7 @@ class Broker:
         self.env.record("link_gained", link=str(link), neighbor=link.far_end(self.me.node))
         self.links.open(link)
         self.reconciler.gained(link)
+        self._agreement.gained(link)
         if self._injector is not None:
             self._injector.gained(link)
 

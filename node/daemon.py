@@ -174,6 +174,11 @@ class Port:
         if kind == "identity_conflict":  # nothing works as it should before somebody mends that
             other, epochs = fields["other"], " and ".join(map(str, fields["epochs"]))
             say(f"two running nodes have the id {other} (boot epochs {epochs}); give one of them another id")
+        elif kind == "settings_differ":
+            say(
+                f"node.{fields['setting']} is {fields['ours']} here but {fields['theirs']} at neighbor "
+                f"{fields['neighbor']}, so events may be lost; give all nodes the same value"
+            )
         elif kind == "diameter_exceeded":
             say(f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter")
         elif kind == "refused" and fields["what"] == DATAGRAMS:

@@ -25,6 +25,7 @@ __all__ = [
     "Owned",
     "Switch",
     "ForTable",
+    "Settings",
     "Adv",
     "Unadv",
     "AdvResync",
@@ -219,6 +220,12 @@ class _ForTable(NamedTuple):
 
 class ForTable(_ForTable, Message):
     """A control message for one of the wrapper's two routing tables."""
+
+class _Settings(NamedTuple):
+    values: tuple[str, ...]  # strategy, forwarding, advertisements; with leases also lease, refresh, hierarchical
+
+class Settings(_Settings, Message):
+    """The sender's routing settings, once per link, so that the receiver can report a difference."""
 
 class _Adv(NamedTuple):
     filters: tuple[Filter, ...]  # the new advertisements

@@ -66,6 +66,7 @@ CORES = {"node/broker.py", "node/roaming/device.py", "node/roaming/client.py"}
 NOUNS = {
     "node",
     "node.advertising",
+    "node.agreement",
     "node.airtime",
     "node.allowance",
     "node.beacon",

@@ -27,6 +27,7 @@ def troubled(tmp_path_factory, spark):
     log.add(-1, 10.0, "radio_overflow", host=3, frames=2)
     log.add(0, 11.0, "table_healed", link="0-1.00000001", added=2, removed=1)
     log.add(1, 12.0, "table_healed", link="0-1.00000001", added=3, removed=0)
+    log.add(3, 12.2, "settings_differ", neighbor=2, setting="lease", ours="30", theirs="5")
     log.add(3, 12.5, "diameter_exceeded", hops=3)
     log.add(0, 13.0, "link_abandoned", rid="0-1.00000001")
     log.add(0, 1.0, "interface", name="wlan0", state="up", address="10.77.0.1")
@@ -46,6 +47,7 @@ NOTES = [
     "full channel queues refused 3 messages at hosts h1, h2: EVENT (2), SUB (1)",
     "full transmit queues of radios dropped 42 frames of host h3",
     "digests found a wrong subscription table and repaired it 2 times at hosts h0, h1 (5 filters added, 1 removed)",
+    "host h3 had neighbors with a different node.lease, so events may have been lost",
     "host h3 saw paths of up to 3 hops, more than node.diameter, so the stabilization time was not guaranteed; raise "
     "node.diameter",
     "the tree gave up replacing a lost link once at host h0",

@@ -1,0 +1,59 @@
+"""Reports a tree neighbor whose routing settings differ from this node's, because events would be lost in silence.
+
+Nodes with leases, advertisements or simple forwarding send SETTINGS over each new link. Other nodes only reply, so a
+network without these features sends nothing extra. The link stays open, which lets you change one node at a time.
+"""
+
+from __future__ import annotations
+
+from node import wire
+from node.config import NodeConfig
+from node.ids import LinkId, NodeId
+from node.memory import Once
+from node.seams import AcknowledgedChannels, Host, LinkMessages
+
+REMEMBERED = 256  # links, and reported differences
+LONGEST = 32  # bytes of a value, as in schema/messages.toml
+
+
+def shared(config: NodeConfig) -> dict[str, str]:
+    """The settings that all nodes should have in common, as text by key."""
+    values = {key: getattr(config, key) for key in ("strategy", "forwarding", "advertisements")}
+    if config.strategy in ("leased", "wrapped"):
+        values |= {key: f"{getattr(config, key):g}" for key in ("lease", "refresh")}
+        values["hierarchical"] = str(config.hierarchical).lower()
+    return {key: _printable(value) for key, value in values.items()}
+
+
+def _printable(text: str) -> str:
+    return ascii(text)[1:-1][:LONGEST]
+
+
+class Agreement:
+    """Records `settings_differ` once per neighbor and key."""
+
+    def __init__(self, station: Host, channels: AcknowledgedChannels) -> None:
+        self._station = station
+        self._channels = channels
+        self._ours = ours = shared(station.config)
+        self._speaks_first = "lease" in ours or ours["advertisements"] == "on" or ours["forwarding"] == "simple"
+        self._told: Once[LinkId] = Once(REMEMBERED)
+        self._reported: Once[tuple[NodeId, str]] = Once(REMEMBERED)
+        self.link_messages: LinkMessages = {wire.Settings: self._received}
+
+    def gained(self, link: LinkId) -> None:
+        if self._speaks_first:
+            self._tell(link)
+
+    def _tell(self, link: LinkId) -> None:
+        if self._told.first_time(link):
+            self._channels.send([link], wire.Settings(tuple(self._ours.values())))
+
+    def _received(self, link: LinkId, message: wire.Settings) -> None:
+        self._tell(link)
+        neighbor = link.far_end(self._station.me.node)
+        for (key, ours), theirs in zip(self._ours.items(), message.values):
+            if theirs != ours and self._reported.first_time((neighbor, key)):
+                self._station.env.record(
+                    "settings_differ", neighbor=neighbor, setting=key, ours=ours, theirs=_printable(theirs)
+                )
