@@ -36,6 +36,7 @@ class Audit(NamedTuple):
     flaws: Sequence[Flaw] = ()
     gaps: Gaps | None = None
     bound: stabilization.Bound | None = None
+    downs: Sequence[float] = ()  # when hosts and tree links went down (s)
 
 
 class Episode(NamedTuple):
@@ -72,7 +73,7 @@ def audit(run: Run, found: Ingest, spans: Intervals) -> Audit:
     matched, bound = probes.matched(filters), stabilization.bound(node, len(found.nodes))
     lag = SPREAD + (bound.seconds if bound else node["unsubscription_timer"] + node["subscription_timer"])
     wrong = flaws(tables, spans, matched, "tables" in corruption.corruptible(node), lag, run.ended)
-    return Audit(None, wrong, Gaps(wrong, matched), bound)
+    return Audit(None, wrong, Gaps(wrong, matched), bound, [*spans.lives["down"], *spans.tree_ends["down"]])
 
 
 def _incomplete(run: Run, found: Ingest, spans: Intervals) -> str | None:
@@ -133,13 +134,16 @@ def _judged(one: Episode, audited: Audit, until: float, again: bool) -> Episode:
     if bound and disturbed:
         promise += " for a quiet network, but the tree or the subscriptions changed meanwhile"
     if right > until:
-        verdict = UNJUDGED if until < due and (bound or right < math.inf) else NEVER if right == math.inf else LATE
+        early = until < due and (bound or right < math.inf or until < one.last + SPREAD)
+        verdict = UNJUDGED if early else NEVER if right == math.inf else LATE
         hosts = sorted({flaw.node for flaw in during if flaw.blamed and flaw.down > until})
         one = one._replace(says=f"tables were still wrong (hosts {some(hosts)}) when {ending}; {promise}")
     elif right == one.last and LATENT & set(one.what) and (until < due or disturbed):
         return one._replace(says=f"no damage was seen by the time {ending}, but it may have been missed; {promise}")
     else:
         verdict, took = HEALED if right <= due else LATE, right - one.last
+        if took and any(0 <= right - down <= TABLE_POLL for down in audited.downs):
+            promise = f"a host or link went down just then, which may have removed the damage; {promise}"
         one = one._replace(says=f"every table was right after {took:.1f} s; {promise}", tables=took)
     return one._replace(verdict=UNJUDGED if verdict == LATE and disturbed else verdict)
 

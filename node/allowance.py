@@ -14,9 +14,11 @@ import math
 
 from node import wire
 from node.bucket import Bucket
+from node.schema.bounds import FILTERS_A_SECOND as FILTERS_A_SECOND
+from node.schema.bounds import PASSED_ON_A_SECOND as PASSED_ON_A_SECOND
 
-FILTERS, FILTERS_A_SECOND = 4096, 64.0  # messages that change tables: at once, and on and on; a device has half of it
-PASSED_ON, PASSED_ON_A_SECOND = 64, 16.0  # messages that go on as they are, likewise
+FILTERS = 4096  # a burst of messages that change tables; a device has half the burst and half the rate
+PASSED_ON = 64  # a burst of messages that are passed on unchanged
 FILTERS_A_MESSAGE = 64  # a larger one counts as several
 PAUSE = 60.0  # s between two records about one neighbor
 

@@ -33,7 +33,11 @@ class NodeConfig(Keys):
         yield from stabilization.too_short(values)
 
     def doubts(self) -> Iterator[tuple[str, str]]:
-        """(key, consequence) for each timer that is valid but probably unintended, as almost nothing would happen."""
+        """(key, consequence) for each value that is valid but probably unintended."""
+        values, defaults = asdict(self), config.defaults()
+        for names, without in config.idle(values):
+            yield from ((key, f"has no effect without {without}") for key in names if values[key] != defaults[key])
+        yield from stabilization.doubts(values, max(self.diameter + 1, 2))
         first = self.hello_interval * self.hello_up
         if first > LONG:
             yield (
@@ -41,7 +45,7 @@ class NodeConfig(Keys):
                 f"{self.hello_up} beacons at {self.hello_interval:g} s are needed to accept a neighbor, so there is "
                 f"none for {first:g} s",
             )
-        if not self.diameter and stabilization.bound(asdict(self), 2) is not None:
+        if not self.diameter and stabilization.bound(values, 2) is not None:
             yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
         if self.tree == "none":
             return

@@ -21,6 +21,7 @@ from node.schema.bounds import TABLE_POLL
 from node.seams import Host
 
 REJOIN = 10.0  # s after a restart during which a link to a former neighbor inherits that neighbor's old entries
+ORDERS = ("tables", "clients", "flags", "clocks", "messages", "restart", "watch")
 
 # Filters as text, by "neighbor ID" or "client NAME". Links do not survive a restart, so they cannot be the keys.
 Saved = Mapping[str, Sequence[str]]

@@ -34,7 +34,7 @@ from node.environment import Environment, Timer
 from node.event import id_of
 from node.filters import Filter, FilterError, parse
 from node.ids import Epoch, EventId, NodeId
-from node.injection import Injection
+from node.injection import ORDERS, Injection
 from node.lines import binary_in, binary_out
 from node.schema.config import defaults as config_defaults
 from node.schema.config import from_outside
@@ -345,7 +345,7 @@ def replay(path: str | Path, say: Callable[[str], object] = lambda sentence: Non
             before = _action(broker, env, line), env
         except JournalError as error:
             raise type(error)(f"{where}: {error}") from None
-        except (KeyError, TypeError, ValueError, AttributeError, IndexError) as error:
+        except (KeyError, TypeError, ValueError, AttributeError, IndexError, OverflowError) as error:
             raise JournalError(
                 f"{where}: damaged line ({type(error).__name__}: {error}); restore the file from a copy"
             ) from None
@@ -473,6 +473,8 @@ def _action(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[]
 
 def _injection(line: dict[str, Any]) -> Injection:
     """Converts every field, so that a damaged line fails here and not inside the node."""
+    if line["what"] not in ORDERS:
+        raise ValueError("unknown kind of injection")
     saved = {hop: [str(parse(text)) for text in filters] for hop, filters in line["saved"].items()}
     share, duration = float(line["share"]), float(line["duration"])
     return Injection(str(line["what"]), int(line["fault"]), share, int(line["seed"]), duration, saved)

@@ -48,12 +48,17 @@ def problems(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
             continue
         for what in dict.fromkeys(fault.what):
             if what not in kinds:
-                found = f'"{what}", which this routing does not have (node.strategy = "{scenario.node.strategy}")'
+                by = "forwarding" if scenario.node.forwarding == "flooding" else "strategy"
+                found = f'"{what}", which this routing does not have (node.{by} = "{getattr(scenario.node, by)}")'
                 yield f"{key}.what", found, "use " + " or ".join(f'"{kind}"' for kind in kinds)
             elif fault.what.count(what) > 1:
                 yield f"{key}.what", f'"{what}" more than once', "list it once"
         if "messages" not in fault.what and fault.duration != Corruption.model_fields["duration"].default:
             yield f"{key}.duration", f'{fault.duration:g} without "messages" in what', "leave it out"
+        if fault.what == ("clocks",) and fault.share not in (1, Corruption.model_fields["share"].default):
+            yield f"{key}.share", f"{fault.share:g}, but all clocks of a host are hit", "use chance to hit fewer hosts"
+        if fault.hosts and len(set(fault.hosts)) < len(fault.hosts):
+            yield f"{key}.hosts", "a host more than once", "list each host once"
 
 
 def _restart(key: str, fault: HostFault, scenario: Scenario) -> Iterator[tuple[str, str, str]]:
@@ -67,6 +72,10 @@ def _restart(key: str, fault: HostFault, scenario: Scenario) -> Iterator[tuple[s
         yield key, f"{saved:g}", f"expected a time before {fault.at:g} s at which {who} is running"
 
 
+def _end(fault: Corruption | HostFault) -> float:
+    return fault.at + (fault.duration if isinstance(fault, Corruption) and "messages" in fault.what else 0.0)
+
+
 def notes(scenario: Scenario) -> Iterator[str]:
     """Warnings that the healing will not be measured."""
     faults, node = damaging(scenario.faults), scenario.node.model_dump()
@@ -75,7 +84,7 @@ def notes(scenario: Scenario) -> Iterator[str]:
     if why := unjudged(node, bool(scenario.workload.roam)):
         yield f"faults: the time to heal will not be measured, because {why}"
     elif bound := stabilization.bound(node, len(scenario.names)):
-        last = max(fault.at for fault in faults.values())
+        last = max(map(_end, faults.values()))
         if last + bound.seconds > scenario.run.duration:
             yield (
                 f"faults: healing from the corruption at {last:g} s may take {bound.seconds:g} s, but the run ends at "

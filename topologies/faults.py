@@ -65,7 +65,7 @@ def _kind(table: object) -> str | None:
         return "<link>" if isinstance(table, LinkFault) else "<host>"
     if not isinstance(table, dict):
         return None
-    if table.get("action") == "corrupt" or "what" in table:
+    if str(table.get("action")).lower().startswith("cor") or "what" in table:  # even if misspelled
         return "<what>"
     return "<link>" if "link" in table and "host" not in table else "<host>"
 

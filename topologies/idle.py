@@ -26,13 +26,6 @@ _LIMITS = ("medium", "positions", "nodes", "host", "stall", "dropped", "records_
 IDLE = (
     Idle("node", _ROAMING, lambda s: s.run.world == "sim" and not s.workload.roam, "hosts that roam (workload.roam)"),
     Idle(
-        "node",
-        ("variant",),
-        lambda s: s.node.strategy == "leased" and s.node.forwarding not in ("covering", "merging"),
-        'node.forwarding = "covering" or "merging"',
-    ),
-    Idle("node", ("hierarchical",), lambda s: s.node.forwarding == "flooding", "subscriptions that are forwarded"),
-    Idle(
         "workload",
         ("publish_interval", "publish_jitter", "payload", "start", "until", "hosts", "event"),
         lambda s: not s.workload.kinds,

@@ -38,6 +38,12 @@ def problems(scenario: Scenario) -> Iterator[config.Finding]:
         )
 
 
+def notes(scenario: Scenario) -> Iterator[str]:
+    """Warnings that the stabilization time may not hold."""
+    for key, consequence in stabilization.doubts(scenario.node.model_dump(), len(brokers(scenario))):
+        yield f"node.{key}: {consequence}"
+
+
 def _least_diameter(scenario: Scenario) -> int:
     """A number of hops that every spanning tree reaches; 0 if the radio links are not known in advance."""
     motion, radio, count = scenario.mobility, scenario.radio, len(scenario.names)

@@ -78,6 +78,8 @@ def from_validation(
     found.sort(key=lambda problem: len(problem["loc"]) > 1 or problem["type"] != "extra_forbidden")
     broken = meant | {str(problem["loc"][0]) for problem in found}
     found = [problem for problem in found if not (problem["type"] == "missing" and problem["loc"][0] in meant)]
+    holders = {problem["loc"][:-1] for problem in found}  # pydantic counts only the valid items of a list
+    found = [problem for problem in found if not (problem["type"] == "too_short" and problem["loc"] in holders)]
     told = dict.fromkeys(_tell(path, problem, schema) for problem in found[: 2 * MOST_TOLD])
     return list(told), broken, len(found[2 * MOST_TOLD :])
 

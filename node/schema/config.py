@@ -314,6 +314,12 @@ def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
             without.setdefault(cure, []).append(name)
     for cure, names in without.items():
         yield tuple(names), cure
+    if "renewals" in supplied:
+        yield ("digest", "reconcile"), 'node.strategy = "subscription"'
+    if "leases" in supplied and "covered" not in supplied:
+        yield ("variant",), 'node.forwarding = "covering" or "merging"'
+    if values["forwarding"] == "flooding":
+        yield ("hierarchical", "replay_window", "hop_delay_min"), "subscriptions that are forwarded"
 
 
 def used(name: str) -> tuple[str, ...]:

@@ -10,6 +10,9 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
+from node.schema import config
+from node.schema.bounds import FILTERS_A_SECOND, PASSED_ON_A_SECOND
+
 
 class Timing(NamedTuple):
     """The parameters of the bounds, with their symbols in the thesis."""
@@ -95,11 +98,35 @@ def too_short(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[str
         return
     least = (math.floor(round(gap.seconds * 1000, 6)) + 1) / 1000
     chain = not values["diameter"] and brokers > 2
+    cure = f"use at least {least:.10g}"
+    if (allowed := config.keys()["lease"].range) and least > allowed[1]:
+        cure = "no lease is long enough, so lower node.refresh, node.diameter or node.hop_delay_max"
     yield (
         "lease",
         f"{times.lease:.10g} s, which can {risk} with node.refresh = {times.refresh:g} s, a "
         f"diameter of {times.diameter} and {times.hop_delay_min:g} to {times.hop_delay_max:g} s per hop (equation "
         f"{gap.equation})",
-        f"use at least {least:.10g}"
-        + (f", or set node.diameter if the {brokers} brokers never form a chain" if chain else ""),
+        cure + (f", or set node.diameter if the {brokers} brokers never form a chain" if chain else ""),
     )
+
+
+def doubts(values: Mapping[str, Any], brokers: int) -> Iterator[tuple[str, str]]:
+    """(key, consequence) for values that satisfy the equations, but that real links may not keep up with."""
+    if bound(values, brokers) is None or values["forwarding"] == "flooding":
+        return
+    key, least = "refresh", (brokers - 1) / FILTERS_A_SECOND  # a leaf hears each other broker's renewals separately
+    if values["strategy"] == "wrapped":
+        layers = 2 if values["advertisements"] == "on" else 1
+        key, least = "lease", max(layers * least, 1 / PASSED_ON_A_SECOND)
+    if values[key] < least:
+        yield (
+            key,
+            f"at {values[key]:g} s, {brokers} brokers with different filters exceed the rate limit of a link, which "
+            f"then delays renewals and events; use more than {least:g}",
+        )
+    if values["hop_delay_min"] and any(too_short({**values, "hop_delay_min": 0.0}, brokers)):
+        yield (
+            "hop_delay_min",
+            f"the lease is long enough only if no hop ever takes less than {values['hop_delay_min']:g} s, which "
+            "nothing enforces; raise node.lease unless you are sure",
+        )

@@ -286,7 +286,10 @@ def test_a_file_that_is_not_there_and_a_flag_that_cannot_be(tmp_path):
     ("leader_interval = 3600", "node.leader_interval: 3600 s: a tree hears from its leader only this often"),
     ("request_wait = 60", "node.request_wait: 60 s: a seeker waits this long before it joins"),
     ("merge_wait = 60", "node.merge_wait: 60 s: two trees that meet wait this long to merge"),
-    ("hello_interval = 2", None), ('tree = "none"\nstrategy = "flood"\nmerge_wait = 60', None),
+    ("hierarchical = true", 'node.hierarchical: has no effect without node.strategy = "leased" or "wrapped"'),
+    ("hello_interval = 2", None),
+    ('tree = "none"\nstrategy = "flood"\nmerge_wait = 60',
+         'node.merge_wait: has no effect without node.tree = "maodv"'),
 ])  # fmt: skip
 def test_timers_with_which_nothing_happens_are_told_when_a_node_starts(tmp_path, line, told):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "wlan9"\n[node]\n{line}\n')

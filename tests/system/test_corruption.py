@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import math
 
 import pandas as pd
@@ -113,6 +114,24 @@ def test_healing_that_is_cut_short_cannot_be_judged(tmp_path):
     assert "the next fault struck" in found.episodes[0].says and "the run ended" in found.episodes[1].says
 
 
+def test_a_fault_just_before_the_end_is_not_called_never_healed(tmp_path):
+    assert verdicts(studied(chain({}, [corrupt()], duration=8.01), tmp_path)) == [UNJUDGED]
+
+
+def test_damage_that_ends_with_its_host_is_not_credited_to_the_strategy_in_silence(tmp_path):
+    faults = [corrupt(hosts=[0]), {"at": 10, "host": 0, "action": "crash"}]
+    assert "went down" in studied(chain({"digest": False}, faults), tmp_path).episodes[0].says
+
+
+def test_a_damaged_injection_in_a_journal_is_refused(tmp_path):
+    path = runner.run(chain({}, [corrupt()], journal=True, duration=9), tmp_path / "run") / "journals" / "1.journal"
+    lines = [json.loads(line) for line in path.read_text().splitlines()]
+    for damage in ({"what": "tabels"}, {"seed": math.inf}, {"share": 10**400}, {"saved": []}, {"saved": {"a": ["="]}}):
+        path.write_text("".join(json.dumps(one | damage if one.get("in") == "inject" else one) + "\n" for one in lines))
+        with pytest.raises(journal.JournalError, match="restore the file"):
+            list(journal.replay(path))
+
+
 def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
     late = [{"hosts": [2], "filter": f"z = {n}", "at": 11.1 + n / 5} for n in range(10)]
     faults = [corrupt(what=["messages"]), corrupt(what=["messages"], at=11, hosts=[1]), corrupt(chance=1e-9)]
@@ -124,6 +143,7 @@ def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
 def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path):
     found = studied(chain({}, [corrupt(), {"at": 11, "host": 2, "action": "crash"}]), tmp_path)
     assert verdicts(found) == [HEALED] and found.numbers["heal_tables"] < 3
+    assert "went down" not in found.episodes[0].says
 
 
 @pytest.mark.parametrize("world", ["sim", pytest.param("netns", marks=in_namespaces)])
@@ -148,6 +168,9 @@ def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path
         ({}, [corrupt(what=["tabels"])], '"tables"'),
         ({}, [corrupt(what=["tables"] * 2)], "more than once"),
         ({}, [corrupt(hosts=[3])], "from 0 to 2"),
+        ({}, [corrupt(hosts=[1, 1])], "more than once"),
+        (LEASED, [corrupt(what=["clocks"], share=0.1)], "use chance"),
+        (LEASED | {"forwarding": "flooding"}, [corrupt()], 'node.forwarding = "flooding"'),
         ({}, [corrupt(host=1)], "takes hosts"),
         ({}, [corrupt(duration=3)], 'without "messages"'),
         ({}, [corrupt()] * 1001, "at most 1,000"),

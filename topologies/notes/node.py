@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from topologies import corruption, idle
+from topologies import corruption, idle, leases
 from topologies.churn import joining_late
 from topologies.faults import HostFault, LinkFault
 from topologies.notes.words import named
@@ -134,4 +134,4 @@ def _faults(scenario: Scenario) -> Iterator[str]:
             )
 
 
-KINDS = (_node, _recovery, _faults, corruption.notes)
+KINDS = (_node, _recovery, _faults, corruption.notes, leases.notes)

@@ -1,0 +1,151 @@
+"""Every accepted combination of routing choices delivers on a changing tree, and survives a hostile neighbor."""
+
+from __future__ import annotations
+
+import cProfile
+import random
+from dataclasses import asdict
+from itertools import product
+
+import pytest
+
+from node import wire
+from node.config import NodeConfig
+from node.filters import covers, overlaps, parse
+from node.schema import config
+from tests.node.radio_world import RadioWorld
+
+CHOICES = {key: list(config.keys()[key].choices) for key in ("strategy", "forwarding", "advertisements", "reconcile")}
+CHOICES |= {"variant": [1, 2], "hierarchical": [False, True]}
+TIMES = {"lease": 2.0, "refresh": 1.0, "hop_delay_max": 0.05}
+TEXTS = "x = 1", "x = 2", "x in [2, 3]", "x < 2", "x > 2", "x >= 0", "x = 4 and y = 1", "x = 0 and y = 1"
+FILTERS = [parse(text) for text in TEXTS]
+ODD = [parse(text) for text in ("*", "x = true", 'x < ""', 'y < ""', "x = 1 and x = 2", "x != 2", 'x = "a"', "x <= 2")]
+NODES = 5
+
+
+def combinations():
+    """Those in which every choice has an effect. The default suite runs a few of them."""
+    for values in product(*CHOICES.values()):
+        chosen = {key: value for key, value in zip(CHOICES, values) if value != config.defaults()[key]}
+        whole = NodeConfig(**chosen)
+        if any(whole.mismatches()) or any(chosen.keys() & set(keys) for keys, _ in config.idle(asdict(whole))):
+            continue
+        if "reconcile" not in chosen or whole.strategy == "subscription":
+            quick = whole.forwarding in ("simple", "merging") and len(chosen) == 2 and "reconcile" not in chosen
+            name = ",".join(f"{key}={value}" for key, value in chosen.items())
+            yield pytest.param(chosen, id=name, marks=() if quick else pytest.mark.slow)
+
+
+class Ring(RadioWorld):
+    """Brokers in a ring with one gap."""
+
+    def __init__(self, chosen):
+        super().__init__(NODES, **TIMES, **chosen)
+        self.chance, self.got, self.wanted = random.Random(str(chosen)), [], {}
+        self.link(*range(NODES))
+        for node, broker in self.brokers.items():
+            broker.attach("c", lambda event, node=node: self.got.append((node, event.source, event.attributes["x"])))
+            broker.advertise("c", f"x != {node}")
+        self.resubscribe()
+        self.run(8)
+
+    def resubscribe(self):
+        for node, broker in self.brokers.items():
+            for wanted in self.wanted.get(node, ()):
+                broker.unsubscribe("c", wanted)
+            self.wanted[node] = [broker.subscribe("c", wanted) for wanted in self.chance.sample(FILTERS, 2)]
+
+    def check_delivery(self):
+        self.got.clear()
+        events = [(node, {"x": x, "y": 1}) for node in self.brokers for x in range(NODES) if x != node]
+        for source, event in events:
+            self.brokers[source].publish("c", event)
+            self.run(0.1)
+        assert sorted(self.got) == [
+            (node, source, event["x"])
+            for node, own in self.wanted.items()
+            for source, event in events
+            if any(wanted.matches(event) for wanted in own)
+        ]
+
+
+@pytest.mark.parametrize("chosen", list(combinations()))
+def test_events_arrive_once_after_each_change_of_the_tree(chosen):
+    world = Ring(chosen)
+    for closed, opened in ((4, 0), (1, 2)), ((1, 2), (3, 4)):
+        world.link(*closed)
+        world.unlink(*opened)
+        world.run(1)
+        world.resubscribe()
+        world.run(7)
+        world.check_delivery()
+
+
+def forged(chance, tags, depth=0):
+    filters = tuple(chance.choices(FILTERS + ODD, k=chance.randrange(4)))
+    hashes, part = tuple(one.hash[: chance.choice((8, 8, 8, 0))] for one in filters), chance.randrange(2)
+    if depth < 2 and chance.random() < 0.5:
+        inner = forged(chance, tags, depth + 1)
+        return wire.ForTable(chance.choice(tags), inner) if chance.random() < 0.7 else wire.Owned(hashes, inner)
+    return chance.choice(
+        [
+            *(wire.Sub(filters, since) for since in (None, 0, 65535)),
+            *(kind(hashes) for kind in (wire.Unsub, wire.Unadv)),
+            *(kind(part, chance.random() < 0.7, filters) for kind in (wire.Snapshot, wire.AdvSnapshot)),
+            *(kind(chance.randrange(200)) for kind in (wire.Resync, wire.AdvResync)),
+            wire.Adv(filters),
+            wire.Switch(chance.choice(tags)),
+        ]
+    )
+
+
+@pytest.mark.parametrize("chosen", list(combinations()))
+def test_forged_messages_crash_nothing_and_leases_outlast_them(chosen):
+    world = Ring(chosen)
+    for _ in range(300):
+        liar = world.brokers[world.chance.randrange(NODES)]
+        link = world.chance.choice(list(liar.routing.links))
+        tags = [2, *(table.tags[link] for table in getattr(liar.routing, "tables", ()))]
+        liar.links.send([link], forged(world.chance, tags))
+        world.run(0.005)
+    world.run(5.5)
+    if world.config.strategy in ("leased", "wrapped"):
+        world.check_delivery()
+
+
+def comparisons(broker, link, message):
+    """How many pairs of filters the broker compares to handle this message."""
+    with cProfile.Profile() as profile:
+        broker.link_message(link, message)
+    return sum(one.callcount for one in profile.getstats() if one.code in (covers.__code__, overlaps.__code__))
+
+
+@pytest.mark.parametrize("chosen", [{"advertisements": "on"}, {"strategy": "leased", "forwarding": "covering"}])
+def test_withdrawing_many_wide_filters_takes_no_cubic_time(chosen):
+    world, count = RadioWorld(3, **chosen), 20
+    world.link(0, 1, 2)
+    world.run(8)
+    broker = world.brokers[1]
+    left, right = broker.routing.links
+    narrow, unrelated, wide = ([parse(f"x {op}{n + 1}") for n in range(count)] for op in ("= ", "= -", "> -"))
+    hashes = tuple(one.hash for one in reversed(wide))
+    if "advertisements" in chosen:
+        broker.link_message(left, wire.Sub(narrow, None))
+        broker.link_message(right, wire.Adv(unrelated + wide))
+        assert count < comparisons(broker, right, wire.Unadv(hashes)) <= 2 * count**2
+    else:
+        broker.link_message(left, wire.Sub(wide[-1:] + narrow + wide, None))
+        assert count < comparisons(broker, left, wire.Unsub(hashes)) <= 2 * count**2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("refresh", "too_fast"), [(0.01, True), (0.04, False)])
+def test_renewals_reach_the_rate_limit_where_the_warning_says(refresh, too_fast):
+    world = RadioWorld(3, strategy="leased", refresh=refresh, diameter=2)
+    world.link(0, 1, 2)
+    for node in (0, 1):
+        world.brokers[node].attach("c", print)
+        world.brokers[node].subscribe("c", f"x = {node}")
+    world.run(60)
+    assert bool(world.of_kind("refused")) == ("refresh" in dict(world.config.doubts())) == too_fast
