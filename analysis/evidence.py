@@ -13,6 +13,7 @@ from analysis.ingest import Ingest
 from analysis.intervals import Intervals
 from analysis.losses import Evidence, Span
 from analysis.run import Run
+from topologies.corruption import floods
 
 
 def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Evidence:
@@ -23,14 +24,13 @@ def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Ev
     )
     overflows = found.sums["radio_overflow"]
     full: dict[int, list[float]] = {} if overflows.empty else overflows.groupby("host")["t"].agg(list).to_dict()
-    node = run.scenario.get("node", {})
     return Evidence(
         tables["link_lost"].groupby(["node", "link"])["t"].min().to_dict(),
         spans.tree_links.groupby("link")["up"].min().to_dict(),
         _held_back(tables),
         ended,
         full,
-        node.get("strategy") != "event" and node.get("forwarding") != "flooding",
+        not floods(run.scenario.get("node", {})),
     )
 
 

@@ -259,7 +259,7 @@ def _signals(context: Context, run: Run, folder: Path) -> tuple[signals.Heard | 
 
 
 def _standings(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
-    return tables["tree_state"].sort_values(["node", "t", "line"], ignore_index=True).drop(columns="line")
+    return tables["tree_state"].sort_values(["node", "t", "line"], ignore_index=True).drop(columns=["line", "parent"])
 
 
 def _odd(tables: dict[str, pd.DataFrame], sums: Counter[str]) -> dict[str, Any]:

@@ -1,7 +1,7 @@
 """Finds when recorded routing tables were wrong, and whether a fault is to blame.
 
-A hop's entries are right if they match exactly what the clients behind that hop subscribe to. That is recomputed from
-scratch whenever the tree or a subscription changes. docs/stabilization.md explains the rules for blame.
+The right tables (routing.py) are recomputed whenever the tree, a subscription or an advertisement changes.
+docs/stabilization.md explains the rules for blame.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from itertools import groupby
 from operator import or_
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from analysis.routing import Place, Right, Routing
 from node.schema.bounds import TABLE_POLL
 
 if TYPE_CHECKING:
@@ -21,15 +22,13 @@ if TYPE_CHECKING:
 
     from analysis.intervals import Intervals
 
-Hop = tuple[str, str]  # ("link", its id) or ("client", its name)
 Step = tuple[float, bool, Callable[[], None]]  # when (s), whether a fault did it, and the change
 
 
 class Flaw(NamedTuple):
     """A time span (s) in which one hop of one table was wrong about some probes (see probes.py)."""
 
-    node: int
-    hop: Hop
+    place: Place
     probes: int
     missing: bool  # the hop should have got these events and would not; otherwise the reverse
     up: float
@@ -42,13 +41,13 @@ class Gaps:
 
     def __init__(self, flaws: Iterable[Flaw], matched: Mapping[str, int]) -> None:
         self._matched = matched
-        self._at: dict[tuple[int, Hop], list[Flaw]] = {}
+        self._at: dict[Place, list[Flaw]] = {}
         for flaw in flaws:
             if flaw.blamed and flaw.missing:
-                self._at.setdefault((flaw.node, flaw.hop), []).append(flaw)
+                self._at.setdefault(flaw.place, []).append(flaw)
 
-    def stopped(self, filters: Iterable[str], way: Iterable[tuple[int, Hop]], at: float) -> bool:
-        """Whether a (host, hop) on this way lacked a route at `at` (s) for an event that matches these filters."""
+    def stopped(self, filters: Iterable[str], way: Iterable[Place], at: float) -> bool:
+        """Whether a hop on this way lacked a route at `at` (s) for an event that matches these filters."""
         probes = _union(self._matched.get(key, 0) for key in filters)
         return any(
             flaw.probes & probes and flaw.up - TABLE_POLL <= at <= flaw.down
@@ -57,20 +56,12 @@ class Gaps:
         )
 
 
-def flaws(
-    tables: Mapping[str, pd.DataFrame],
-    spans: Intervals,
-    matched: Mapping[str, int],
-    routed: bool,
-    lag: float,
-    end: float,
-) -> list[Flaw]:
+def flaws(tables: Mapping[str, pd.DataFrame], spans: Intervals, routing: Routing, lag: float, end: float) -> list[Flaw]:
     """All flaws from the time the tables are watched until `end` (s).
 
-    `matched`: probes by filter hash. `routed`: whether links have entries at all. `lag`: how long (s) a table may take
-    to follow an ordinary change.
+    `routing` starts out empty. `lag`: how long (s) a table may take to follow an ordinary change.
     """
-    network = _Network(matched, routed)
+    network = _Network(routing)
     watched, struck = tables["table_watched"]["t"].min(), tables["corrupted"]["t"].min()
     steps = sorted((step for step in _steps(network, tables, spans) if step[0] < end), key=lambda step: step[0])
     for (at, injected), together in groupby(steps, key=lambda step: step[:2]):
@@ -87,67 +78,85 @@ def flaws(
 
 def _steps(network: _Network, tables: Mapping[str, pd.DataFrame], spans: Intervals) -> Iterator[Step]:
     """Every change, in the order that applies within one instant."""
-    for life in spans.lives.itertuples():
-        yield life.down, False, partial(network.wipe, life.node)
+    routing = network.routing
     for one in spans.tree_links.itertuples():
         for at, count in ((one.up, 1), (one.down, -1)):
-            yield at, False, partial(network.count, network.links, (one.link, one.i, one.j), count)
-    for one in spans.held.itertuples():
+            yield at, False, partial(network.count, routing.links, (one.link, one.i, one.j), count)
+    for one in _in_order(tables["tree_state"]) if routing.hierarchical else ():
+        yield one.t, False, partial(network.adopt, one.node, one.parent)
+    at_brokers = spans.held[spans.held["node"].isin(tables["table_watched"]["node"])]
+    for one in at_brokers.itertuples():
+        source = Place(one.node, client=one.client), one.hash
         for at, count in ((one.up, 1), (one.down, -1)):
-            yield at, False, partial(network.count, network.subscriptions, (one.node, one.client, one.hash), count)
-    for one in tables["table_changed"].sort_values(["node", "line"]).itertuples():
-        hop = ("link", one.link) if isinstance(one.link, str) else ("client", str(one.client))
+            yield at, False, partial(network.count, routing.subscriptions, source, count)
+    for life in spans.lives.itertuples():
+        yield life.down, False, partial(network.wipe, life.node)
+    for one in _in_order(tables["source_changed"]):
+        source = Place(one.node, None, one.client, one.advertised), one.hash
+        yield one.t, False, partial(network.count, routing.sources, source, 1 if one.present else -1)
+    for one in _in_order(tables["table_changed"]):
+        hop = (one.link, None) if isinstance(one.link, str) else (None, str(one.client))
         added = [wanted["hash"] for wanted in one.added]
-        yield one.t, one.injected, partial(network.edit, one.node, hop, added, one.removed)
+        yield one.t, one.injected, partial(network.edit, Place(one.node, *hop, one.advertised), added, one.removed)
     for one in tables["corrupted"].itertuples():
         if one.what == "messages" and one.changes:
             yield one.t, True, partial(network.blame, one.node)
 
 
-class _Network:
-    """The tree, the subscriptions and the tables at one moment, and the flaws so far."""
+def _in_order(records: pd.DataFrame) -> Iterator[Any]:
+    return iter(records.sort_values(["node", "line"]).itertuples())
 
-    def __init__(self, matched: Mapping[str, int], routed: bool) -> None:
-        self._matched, self._routed = matched, routed
-        self.links: Counter[tuple[str, int, int]] = Counter()
-        self.subscriptions: Counter[tuple[int, str, str]] = Counter()
-        self._entries: defaultdict[tuple[int, Hop], set[str]] = defaultdict(set)
-        self._right: dict[tuple[int, Hop], int] = {}
+
+class _Network:
+    """The recorded tables at one moment, and the flaws so far."""
+
+    def __init__(self, routing: Routing) -> None:
+        self.routing = routing
+        self._entries: defaultdict[Place, set[str]] = defaultdict(set)
+        self._right: dict[Place, Right] = {}
         self._outdated = True  # whether `_right` must be recomputed
-        self._touched: set[tuple[int, Hop]] = set()
+        self._touched: set[Place] = set()
         self._settling = -1  # probes for which the tables have not caught up with an ordinary change; at first all
-        self._open: dict[tuple[int, Hop], list[Flaw]] = {}
+        self._open: dict[Place, list[Flaw]] = {}
         self._closed: list[Flaw] = []
 
     def count(self, counter: Counter[Any], key: object, by: int) -> None:
-        """A link or a subscription comes (1) or goes (-1)."""
+        """A link or a filter comes (1) or goes (-1)."""
         counter[key] += by
-        if not counter[key]:
+        if counter[key] <= 0:
             del counter[key]
         self._outdated = True
 
-    def edit(self, node: int, hop: Hop, added: Iterable[str], removed: Iterable[str]) -> None:
-        if self._routed or hop[0] == "client":
-            self._entries[node, hop] = self._entries[node, hop].difference(removed).union(added)
-            self._touched.add((node, hop))
+    def adopt(self, node: int, parent: float) -> None:
+        self.routing.parents[node] = parent
+        self._outdated = True
+
+    def edit(self, place: Place, added: Iterable[str], removed: Iterable[str]) -> None:
+        if place.link is None or not self.routing.floods:
+            self._entries[place] = self._entries[place].difference(removed).union(added)
+            self._touched.add(place)
 
     def wipe(self, node: int) -> None:
-        for place in [place for place in self._entries if place[0] == node]:
+        """A broker's life ends, and with it its tables, sessions and advertisements."""
+        for place in [place for place in self._entries if place.node == node]:
             del self._entries[place]
             self._touched.add(place)
+        for source in [source for source in self.routing.sources if source[0].node == node]:
+            self.count(self.routing.sources, source, -1)
 
     def blame(self, node: int) -> None:
         """A message to this node was corrupted. It may have been the one that would have mended its flaws."""
         for place, own in self._open.items():
-            if place[0] == node:
+            if place.node == node:
                 own[:] = [flaw._replace(blamed=True) for flaw in own]
 
     def judge(self, at: float, injected: bool) -> None:
         """Open and close flaws after the changes of one instant."""
         if self._outdated:
-            before, self._right, self._outdated = self._right, self._from_scratch(), False
+            before, self._right, self._outdated = self._right, self.routing.right(), False
             for place, _ in before.items() ^ self._right.items():
-                self._settling |= before.get(place, 0) ^ self._right.get(place, 0)
+                old, new = before.get(place, Right()), self._right.get(place, Right())
+                self._settling |= (old.needed ^ new.needed) | (old.allowed ^ new.allowed)
                 self._touched.add(place)
         while self._touched:
             self._compare(self._touched.pop(), at, 0 if injected else self._settling)
@@ -156,9 +165,10 @@ class _Network:
     def flaws(self) -> list[Flaw]:
         return [*self._closed, *(flaw for own in self._open.values() for flaw in own)]
 
-    def _compare(self, place: tuple[int, Hop], at: float, excused: int) -> None:
-        held, right = _union(self._matched[key] for key in self._entries[place]), self._right.get(place, 0)
-        wrong, still = {True: right & ~held, False: held & ~right}, []  # by `missing`
+    def _compare(self, place: Place, at: float, excused: int) -> None:
+        held = _union(self.routing.matched[key] for key in self._entries[place])
+        right = self._right.get(place, Right())
+        wrong, still = {True: right.needed & ~held, False: held & ~right.allowed}, []  # by `missing`
         for flaw in self._open.pop(place, ()):
             if mended := flaw.probes & ~wrong[flaw.missing]:
                 self._closed.append(flaw._replace(probes=mended, down=at))
@@ -167,26 +177,9 @@ class _Network:
                 wrong[flaw.missing] &= ~left
         for missing, new in wrong.items():
             parts = (new & excused, False), (new & ~excused, True)
-            still += [Flaw(*place, probes, missing, at, math.inf, blamed) for probes, blamed in parts if probes]
+            still += [Flaw(place, probes, missing, at, math.inf, blamed) for probes, blamed in parts if probes]
         if still:
             self._open[place] = still
-
-    def _from_scratch(self) -> dict[tuple[int, Hop], int]:
-        """The probes that each hop should get: every subscription spreads until it finds nothing new to enter."""
-        right: defaultdict[tuple[int, Hop], int] = defaultdict(int)
-        for node, client, key in self.subscriptions:
-            right[node, ("client", client)] |= self._matched[key]
-        around = defaultdict(list)
-        for link, i, j in self.links if self._routed else ():
-            around[i].append((j, ("link", link)))
-            around[j].append((i, ("link", link)))
-        spreading = list(right)
-        for place in spreading:
-            for onward in around[place[0]]:
-                if onward[1] != place[1] and right[place] & ~right[onward]:
-                    right[onward] |= right[place]
-                    spreading.append(onward)
-        return right
 
 
 def _union(sets: Iterable[int]) -> int:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from itertools import product
 from typing import Any, NamedTuple
 
 import pandas as pd
@@ -17,6 +18,7 @@ from analysis.flaws import Flaw, Gaps, flaws
 from analysis.ingest import Ingest
 from analysis.intervals import Intervals
 from analysis.losses import SPREAD
+from analysis.routing import Routing
 from analysis.run import Run, some
 from node.schema import config, stabilization
 from node.schema.bounds import TABLE_POLL
@@ -24,6 +26,7 @@ from topologies import corruption
 
 TOGETHER = 1.0  # s; faults that follow each other this closely are judged as one
 MOST_FILTERS = 2000  # distinct ones in a run; comparing them takes quadratic time
+MOST_PAIRS = 10_000  # of a distinct subscription and a distinct advertisement
 MOST_NOTES = 10
 LATENT = {"flags", "clocks"}  # their damage shows in the tables only later
 HEALED, LATE, NEVER, UNJUDGED, HARMLESS = "healed", "BOUND EXCEEDED", "never healed", "cannot be judged", "no effect"
@@ -65,21 +68,26 @@ def audit(run: Run, found: Ingest, spans: Intervals) -> Audit:
     ):
         return Audit("[node] in scenario.toml is damaged")
     filters = {one["hash"]: one["constraints"] for added in tables["table_changed"]["added"] for one in added}
-    filters.update(zip(tables["subscribed"]["hash"], tables["subscribed"]["constraints"], strict=True))
+    subscribed, sources = tables["subscribed"], tables["source_changed"]
+    for named in (subscribed, sources):
+        filters.update(zip(named["hash"], named["constraints"], strict=True))
+    wanted, offered = set(subscribed["hash"]), {one.hash for one in sources.itertuples() if one.advertised}
     if len(filters) > MOST_FILTERS:
         return Audit(f"the tables hold {len(filters):,} distinct filters, and the limit is {MOST_FILTERS:,}")
-    if obstacle := corruption.unjudged(node, bool(run.roaming)) or _incomplete(run, found, spans):
+    if (pairs := len(wanted) * len(offered)) > MOST_PAIRS:
+        return Audit(f"subscriptions and advertisements form {pairs:,} pairs, and the limit is {MOST_PAIRS:,}")
+    brokers = {*found.nodes, *spans.tree_ends["far"]} - set(run.roaming)
+    if obstacle := corruption.unjudged(node) or _incomplete(run, found, spans, brokers):
         return Audit(obstacle)
-    matched, bound = probes.matched(filters), stabilization.bound(node, len(found.nodes))
+    matched, bound = probes.matched(filters, product(wanted, offered)), stabilization.bound(node, len(brokers))
     lag = SPREAD + (bound.seconds if bound else node["unsubscription_timer"] + node["subscription_timer"])
-    wrong = flaws(tables, spans, matched, "tables" in corruption.corruptible(node), lag, run.ended)
+    wrong = flaws(tables, spans, Routing(node, matched), lag, run.ended)
     return Audit(None, wrong, Gaps(wrong, matched), bound, [*spans.lives["down"], *spans.tree_ends["down"]])
 
 
-def _incomplete(run: Run, found: Ingest, spans: Intervals) -> str | None:
+def _incomplete(run: Run, found: Ingest, spans: Intervals, brokers: set[int]) -> str | None:
     """A table is recorded as a series of changes, so one lost record spoils it for good."""
     tables = found.tables
-    brokers = {*found.nodes, *spans.tree_ends["far"]}
     living = set(spans.lives[spans.lives["down"] >= tables["corrupted"]["t"].min()]["node"])
     if unwatched := brokers & living - set(tables["table_watched"]["node"]):
         return f"the tables of hosts {some(sorted(unwatched))} were not recorded"
@@ -136,7 +144,7 @@ def _judged(one: Episode, audited: Audit, until: float, again: bool) -> Episode:
     if right > until:
         early = until < due and (bound or right < math.inf or until < one.last + SPREAD)
         verdict = UNJUDGED if early else NEVER if right == math.inf else LATE
-        hosts = sorted({flaw.node for flaw in during if flaw.blamed and flaw.down > until})
+        hosts = sorted({flaw.place.node for flaw in during if flaw.blamed and flaw.down > until})
         one = one._replace(says=f"tables were still wrong (hosts {some(hosts)}) when {ending}; {promise}")
     elif right == one.last and LATENT & set(one.what) and (until < due or disturbed):
         return one._replace(says=f"no damage was seen by the time {ending}, but it may have been missed; {promise}")

@@ -18,6 +18,7 @@ from analysis.event import SIGNS, TOLD, Event, Published
 from analysis.expected import Pair
 from analysis.flaws import Gaps
 from analysis.fragments import Hop, Pieces
+from analysis.routing import Place
 from analysis.run import Rules
 
 REASONS = {  # what each says; docs/analysis.md has the rules
@@ -51,6 +52,8 @@ GIVEN_UP = {
 SPREAD = 2.0  # s after which a link that opened has told what is wanted beyond it; it is given up sooner if it cannot
 REPORT = 1.0  # s between two reports of a world on its radio
 LOOSE = ("stale_route", "radio", "unknown")  # what a fault, or a client that left its broker, explains better
+MOVED = "handoff", "the client moved before the deadline"
+WITHHELD = "handoff", "its broker did not deliver it"
 Why = tuple[str, str]  # the reason, and in words
 Span = tuple[float, float]  # s
 
@@ -109,11 +112,14 @@ def blamed(loss: Loss, gaps: Gaps, filters: list[str], signs: Signs, pair: Pair,
     `filters`: those that the event matches. A host that receives an event and has no route records nothing, so the
     whole rest of the path is searched.
     """
-    if loss.reason not in LOOSE:
+    if loss.reason not in LOOSE and (loss.reason, loss.detail) not in (MOVED, WITHHELD):
         return loss
     rest = path[place:] if (place := signs.broken(path)) is not None else []
-    way = [*((hop.near, ("link", hop.link)) for hop in rest), (pair.node, ("client", pair.client))]
-    at = signs.seen.get(way[0][0], min(signs.seen.values()))
+    way = [
+        Place(hop.near, client=f"@{hop.far}") if hop.link.startswith("@") else Place(hop.near, hop.link) for hop in rest
+    ]
+    way.append(Place(pair.node, client=pair.client))
+    at = signs.seen.get(way[0].node, min(signs.seen.values()))
     return loss._replace(reason="corrupted", detail=REASONS["corrupted"]) if gaps.stopped(filters, way, at) else loss
 
 
@@ -204,9 +210,9 @@ class Losses:
         """What the tree tells, unless the client had left its broker, or that had the event."""
         until = devices.until(pair.node, event.at) if pair.node in devices.ids else None
         if until is not None and until < event.at + self._run.deadline and why[0] in LOOSE:
-            return "handoff", "the client moved before the deadline"
+            return MOVED
         if way and way[0].link.startswith("@") and way[0].far == pair.node:
-            return "handoff", "its broker did not deliver it"
+            return WITHHELD
         return why
 
     # ---- with a tree ------------------------------------------------------------------------------------

@@ -19,14 +19,18 @@ Value = tuple[str, Any]  # the type (n, s, b or x) and the value
 Probe = frozenset[tuple[str, Value]]
 
 
-def matched(filters: Mapping[str, Constraints]) -> dict[str, int]:
-    """The probes that each filter matches, by its hash; 0 for a filter for which no matching event was found."""
+def matched(filters: Mapping[str, Constraints], pairs: Iterable[tuple[str, str]] = ()) -> dict[str, int]:
+    """The probes that each filter matches, by its hash; 0 for a filter for which no matching event was found.
+
+    `pairs`: hashes of filters whose overlap needs probes of its own.
+    """
     mentioned: dict[str, set[Value]] = {}
     for constraints in filters.values():
         for one in constraints:
             mentioned.setdefault(one["name"], set()).update(_around([one]))
     borrowed = {name: sorted(values)[:: 1 + len(values) // BORROWED] for name, values in mentioned.items()}
     probes = {probe for constraints in filters.values() for probe in _probes(constraints, borrowed)}
+    probes.update(probe for one, other in pairs for probe in _probes([*filters[one], *filters[other]], {}))
     index, found = Filters(dict(filters)), dict.fromkeys(filters, 0)
     for bit, probe in enumerate(probes):
         for key in index.matching(_attributes(probe)):
@@ -39,7 +43,7 @@ def _probes(constraints: Constraints, borrowed: Mapping[str, list[Value]]) -> It
     fitting = {}
     for name in {one["name"] for one in constraints}:
         own = [one for one in constraints if one["name"] == name]
-        tried = [*_around(own), *borrowed[name]]
+        tried = [*_around(own), *borrowed.get(name, ())]
         fitting[name] = [value for value in tried if matches(_attributes([(name, value)]), own)]
     if all(fitting.values()):
         first = {name: values[0] for name, values in fitting.items()}

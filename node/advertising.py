@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Collection
 
 from node.filters import Filter
-from node.seams import Advertiser, Host
+from node.seams import PUBLISHERS, Advertiser, Host, Watcher
 
 MAX_ADVERTISEMENTS = 256  # distinct filters of one node, including those that linger
 
@@ -25,6 +25,13 @@ class Advertising:
         self._of: dict[str, dict[Filter, None]] = {}  # by client, in order
         self._holders: Counter[Filter] = Counter()  # 0 while the filter lingers
         self._timed: dict[Filter, bool] = {}  # filters with a running timer: whether withdrawn again since it was set
+        self._watcher: Watcher = lambda *_: None
+
+    def watch(self, watcher: Watcher) -> None:
+        self._watcher = watcher
+        if self._routing is not None:
+            for offered in self._holders:
+                watcher(PUBLISHERS, offered, True)
 
     def of(self, client: str) -> Collection[Filter]:
         """A live view of the client's advertisements."""
@@ -38,6 +45,7 @@ class Advertising:
         self._of.setdefault(client, {})[offered] = None
         if self._routing is not None and offered not in self._holders:
             self._routing.advertise(offered)
+            self._watcher(PUBLISHERS, offered, True)
         self._holders[offered] += 1
 
     def refresh(self) -> None:
@@ -71,3 +79,4 @@ class Advertising:
         elif not self._holders[offered]:
             del self._holders[offered]
             routing.unadvertise(offered.hash)
+            self._watcher(PUBLISHERS, offered, False)

@@ -148,7 +148,7 @@ class Broker:
     def inject(self, order: Injection) -> None:
         """Corrupt the routing state for an experiment, and record the table from now on."""
         if self._injector is None:
-            self._injector = Injector(self.station, self.routing)
+            self._injector = Injector(self.station, self.routing, self.sessions, self.clients.advertising)
         self._injector.inject(order)
 
     def datagram_received(self, datagram: bytes) -> None:

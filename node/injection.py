@@ -9,16 +9,17 @@ from __future__ import annotations
 import math
 import random
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 from node import wire
 from node.filters import Filter, parse
 from node.ids import LinkId
-from node.routing.damage import Damage
+from node.routing.damage import Damage, Entries
 from node.routing.strategy import Strategy
 from node.routing.table import FilterHash, Hop
 from node.schema.bounds import TABLE_POLL
-from node.seams import Host
+from node.seams import Host, Source
 
 REJOIN = 10.0  # s after a restart during which a link to a former neighbor inherits that neighbor's old entries
 ORDERS = ("tables", "clients", "flags", "clocks", "messages", "restart", "watch")
@@ -50,15 +51,17 @@ def _name(hop: Hop, me: int) -> str:
 class Injector:
     """Exists from a broker's first injection on, and records every change of the table from then on."""
 
-    def __init__(self, station: Host, routing: Strategy) -> None:
+    def __init__(self, station: Host, routing: Strategy, sessions: Source, advertising: Source) -> None:
         self._env = station.env
         self._me = station.me.node
         self._routing = routing
-        self._recorded: dict[Hop, set[FilterHash]] = {}
+        self._recorded: dict[bool, dict[Hop, set[FilterHash]]] = {False: {}, True: {}}  # by `advertised`
         self._garbling: list[tuple[float, int, Damage]] = []  # until when (s), the fault, the damage
         self._saved: dict[str, Sequence[str]] = {}  # old entries that wait for a link to their neighbor
         self._restart = 0  # the fault that they belong to
         self._env.record("table_watched", epoch=station.me.epoch)
+        sessions.watch(partial(self._record_source, False))
+        advertising.watch(partial(self._record_source, True))
         self._poll()
 
     def inject(self, order: Injection) -> None:
@@ -114,26 +117,37 @@ class Injector:
         now = self._env.now()
         self._env.call_later(math.floor(now / TABLE_POLL + 1.001) * TABLE_POLL - now, self._poll)
 
+    def _record_source(self, advertised: bool, client: str, one: Filter, present: bool) -> None:
+        self._env.record(
+            "source_changed", advertised=advertised, client=client, present=present, **_described(one.hash, one)
+        )
+
     def _record_table(self, injected: bool = False) -> None:
-        entries = self._routing.snapshot()
-        for hop in {**self._recorded, **entries}:
-            filters, before = entries.get(hop, {}), self._recorded.get(hop, set())
+        self._record_entries(False, self._routing.snapshot(), injected)
+        self._record_entries(True, self._routing.advertisement_snapshot(), injected)
+
+    def _record_entries(self, advertised: bool, entries: Entries, injected: bool) -> None:
+        recorded = self._recorded[advertised]
+        for hop in {**recorded, **entries}:
+            filters, before = entries.get(hop, {}), recorded.get(hop, set())
             if filters.keys() == before:
                 continue
             self._env.record(
                 "table_changed",
+                advertised=advertised,
                 link=None if isinstance(hop, str) else str(hop),
                 client=hop if isinstance(hop, str) else None,
-                added=[
-                    {"hash": key.hex(), "constraints": filters[key].as_record()}
-                    for key in sorted(filters.keys() - before)
-                ],
+                added=[_described(key, filters[key]) for key in sorted(filters.keys() - before)],
                 removed=sorted(key.hex() for key in before - filters.keys()),
                 injected=injected,
             )
-            self._recorded[hop] = set(filters)
+            recorded[hop] = set(filters)
             if not filters:
-                del self._recorded[hop]
+                del recorded[hop]
+
+
+def _described(key: FilterHash, one: Filter) -> dict[str, Any]:
+    return {"hash": key.hex(), "constraints": one.as_record()}
 
 
 def _garbled(value: Any, damage: Damage) -> Any:

@@ -134,6 +134,17 @@ class Router(Protocol):
     def publish(self, event: wire.Event) -> None: ...
 
 
+PUBLISHERS = "publishers"  # the hop of all local clients in the advertisement table
+Watcher = Callable[[str, Filter, bool], None]  # the hop, the filter, and whether it came or went
+
+
+class Source(Protocol):
+    """A part whose own list of filters the routing tables are built from."""
+
+    def watch(self, watcher: Watcher) -> None:
+        """Report the present filters, and every change from now on."""
+
+
 class Advertiser(Protocol):
     """The routing, as publishers see it. It is told of each distinct filter for all local clients together."""
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from node.schema import stabilization
 from topologies.faults import Corruption, HostFault, damaging, hosts_of
+from topologies.leases import brokers
 
 if TYPE_CHECKING:
     from topologies.scenario import Scenario
@@ -14,22 +15,22 @@ if TYPE_CHECKING:
 MOST = 1000  # corruptions and restarts with old state in one scenario
 
 
+def floods(node: Mapping[str, Any]) -> bool:
+    """Whether every event goes to every broker, so that links have no entries."""
+    return node.get("strategy") in ("event", "flood") or node.get("forwarding") == "flooding"
+
+
 def corruptible(node: Mapping[str, Any]) -> list[str]:
     """The kinds of state that brokers have under this complete configuration."""
-    floods = node["strategy"] in ("event", "flood") or node["forwarding"] == "flooding"
     timed = node["strategy"] in ("leased", "wrapped")
-    return ["clients", *(() if floods else ("tables", "messages")), *(("flags", "clocks") if timed else ())]
+    return ["clients", *(() if floods(node) else ("tables", "messages")), *(("flags", "clocks") if timed else ())]
 
 
-def unjudged(node: Mapping[str, Any], roaming: bool) -> str | None:
+def unjudged(node: Mapping[str, Any]) -> str | None:
     """Why the analysis cannot tell what the right tables are; None if it can."""
-    if node["strategy"] not in ("subscription", "leased", "wrapped", "event", "flood"):
+    if node["strategy"] not in ("subscription", "hierarchical", "leased", "wrapped", "event", "flood"):
         return f'the analysis does not know the right tables for strategy "{node["strategy"]}"'
-    if node["hierarchical"]:
-        return "the analysis does not know the right tables for hierarchical routing"
-    if node["advertisements"] == "on":
-        return "the analysis does not know the right tables with advertisements"
-    return "the analysis does not know the right tables with roaming clients" if roaming else None
+    return None
 
 
 def problems(scenario: Scenario) -> Iterator[tuple[str, str, str]]:
@@ -81,9 +82,9 @@ def notes(scenario: Scenario) -> Iterator[str]:
     faults, node = damaging(scenario.faults), scenario.node.model_dump()
     if not faults:
         return
-    if why := unjudged(node, bool(scenario.workload.roam)):
+    if why := unjudged(node):
         yield f"faults: the time to heal will not be measured, because {why}"
-    elif bound := stabilization.bound(node, len(scenario.names)):
+    elif bound := stabilization.bound(node, len(brokers(scenario))):
         last = max(map(_end, faults.values()))
         if last + bound.seconds > scenario.run.duration:
             yield (

@@ -19,7 +19,7 @@ from node.roaming.handoff import Handoffs
 from node.roaming.question import ALIVE_BEACONS
 from node.roaming.session import CHANGES_A_SECOND, Phase, Session
 from node.routes import Route
-from node.seams import DeviceChannels, FencedRouter, HopMessages, LinkMessages, Neighborhood, Placed, Radio
+from node.seams import DeviceChannels, FencedRouter, HopMessages, LinkMessages, Neighborhood, Placed, Radio, Watcher
 
 MAX_SESSIONS = 256
 PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
@@ -47,6 +47,7 @@ class Sessions:
         self._barred: Memory[NodeId, float] = Memory(MAX_SESSIONS)  # device -> until when
         self._full_recorded = -math.inf
         self._sweeping = False
+        self._watcher: Watcher = lambda *_: None
         self.handoffs = Handoffs(station, channels, routing, tree, self)
         self.hop_messages: HopMessages = {
             wire.Attach: self._attach,
@@ -190,6 +191,11 @@ class Sessions:
         """Every (hop, filter), including those of devices that are away, whose sessions still collect events."""
         return [(hop, wanted) for hop, session in self.hops.items() for wanted in session.filters.values()]
 
+    def watch(self, watcher: Watcher) -> None:
+        self._watcher = watcher
+        for hop, wanted in self.subscriptions():
+            watcher(hop, wanted, True)
+
     def _want(self, link: LinkId, message: wire.Want) -> None:
         session = self.links[link]
         fresh = [wanted for wanted in message.filters if wanted.hash not in session.filters]
@@ -208,6 +214,7 @@ class Sessions:
                 return
             session.filters[wanted.hash] = wanted
             self._routing.subscribe(session.hop, wanted)
+            self._watcher(session.hop, wanted, True)
 
     def _unwant(self, link: LinkId, message: wire.Unwant) -> None:
         session = self.links[link]
@@ -229,8 +236,9 @@ class Sessions:
         return False
 
     def _take_back(self, session: Session, key: bytes) -> None:
-        if session.filters.pop(key, None) is not None:
+        if (wanted := session.filters.pop(key, None)) is not None:
             self._routing.unsubscribe(session.hop, key)
+            self._watcher(session.hop, wanted, False)
 
     def _publish(self, link: LinkId, message: wire.Publish) -> None:
         session, event = self.links[link], message.event

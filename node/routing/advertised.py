@@ -17,14 +17,12 @@ from node.filters import Filter, overlaps
 from node.ids import LinkId, NodeId
 from node.reconcile import Everything
 from node.routing.advertisements import AdvertisementForwarding
-from node.routing.damage import Damage
+from node.routing.damage import Damage, Entries
 from node.routing.forwarding import MAX_DIGESTS, SubscriptionForwarding
 from node.routing.strategy import Surroundings
 from node.routing.table import FilterHash
 from node.routing.told import Told
-from node.seams import Digest
-
-LOCAL = "publishers"  # the hop of all local clients in the advertisement table
+from node.seams import PUBLISHERS, Digest
 
 
 class AdvertisedForwarding(SubscriptionForwarding):
@@ -39,10 +37,10 @@ class AdvertisedForwarding(SubscriptionForwarding):
 
     # ---- advertisements ---------------------------------------------------------------------------
     def advertise(self, offered: Filter) -> None:
-        self.advertisements.subscribe(LOCAL, offered)
+        self.advertisements.subscribe(PUBLISHERS, offered)
 
     def unadvertise(self, key: FilterHash) -> None:
-        self.advertisements.unsubscribe(LOCAL, key)
+        self.advertisements.unsubscribe(PUBLISHERS, key)
 
     def _advertisements_received(self, link: LinkId, message: wire.Message) -> None:
         self.advertisements.link_messages[type(message)](link, message)
@@ -112,6 +110,9 @@ class AdvertisedForwarding(SubscriptionForwarding):
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
         self.advertisements.digests_received(node, digests)
         super().digests_received(node, digests)
+
+    def advertisement_snapshot(self) -> Entries:
+        return self.advertisements.snapshot()
 
     def corrupt(self, damage: Damage) -> int:
         return super().corrupt(damage) + self.advertisements.corrupt(damage)

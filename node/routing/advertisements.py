@@ -13,9 +13,10 @@ from node import wire
 from node.filters import Filter
 from node.ids import LinkId, NodeId
 from node.routing.forwarding import SubscriptionForwarding
+from node.routing.rewriting import Rewriting
 from node.routing.strategy import Surroundings
 from node.routing.table import FilterHash, Hop, SubscriptionTable
-from node.seams import AcknowledgedChannels, Digest
+from node.seams import Digest
 
 Notice = Callable[[LinkId, Filter], None]
 
@@ -63,23 +64,11 @@ def _inverted(digests: Sequence[Digest]) -> list[Digest]:
     return [(neighbor, nonce ^ 0xFFFFFFFF, position, digest) for neighbor, nonce, position, digest in digests]
 
 
-class _Renaming:
+class _Renaming(Rewriting):
     """Channels that send each message about subscriptions as its counterpart for advertisements."""
-
-    def __init__(self, channels: AcknowledgedChannels) -> None:
-        self._channels = channels
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         self._channels.send(links, _renamed(message))
-
-    def sent_position(self, link: LinkId) -> int:
-        return self._channels.sent_position(link)
-
-    def received_position(self, link: LinkId) -> int:
-        return self._channels.received_position(link)
-
-    def acknowledged_position(self, link: LinkId) -> int:
-        return self._channels.acknowledged_position(link)
 
 
 def _renamed(message: wire.Message) -> wire.Message:

@@ -415,10 +415,15 @@ class SubscriptionForwarding(Replaying):
                 self._channels.send(links, wire.SubFlush(pieces[-1], ago, self._rider))
                 self._ridden.update(links)
         for keys, links in unsubs.items():
-            for i in range(0, len(keys), MAX_UNSUB):
-                self._channels.send(links, wire.Unsub(keys[i : i + MAX_UNSUB]))
+            for message in withdrawals(keys):
+                self._channels.send(links, message)
         for link, state in sent.items():
             state.position = self._channels.sent_position(link)
+
+
+def withdrawals(keys: tuple[FilterHash, ...]) -> list[wire.Unsub]:
+    """The UNSUB messages for these filters, each small enough for a datagram."""
+    return [wire.Unsub(keys[i : i + MAX_UNSUB]) for i in range(0, len(keys), MAX_UNSUB)]
 
 
 def dominates(f: Filter, g: Filter) -> bool:

@@ -16,7 +16,7 @@ from node.ids import LinkId
 from node.reconcile import Everything
 from node.rhythm import Periodic
 from node.routing.damage import Damage
-from node.routing.forwarding import MAX_UNSUB
+from node.routing.forwarding import withdrawals
 from node.routing.hierarchical import EVERYTHING
 from node.routing.leases import Leases
 from node.routing.renewals import CoveringRenewals, Renewals
@@ -169,8 +169,8 @@ class Leased(Replaying):
                     self._channels.send([link], wire.Sub(part, self._ago(since)))
             if told.to_unsub:
                 gone, told.to_unsub = tuple(told.to_unsub), {}
-                for start in range(0, len(gone), MAX_UNSUB):
-                    self._channels.send([link], wire.Unsub(gone[start : start + MAX_UNSUB]))
+                for message in withdrawals(gone):
+                    self._channels.send([link], message)
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:

@@ -13,6 +13,7 @@ from node import wire
 from node.filters import Filter
 from node.filters.language import HASH_BYTES
 from node.ids import LinkId
+from node.routing.rewriting import Rewriting
 from node.routing.table import FilterHash
 from node.seams import AcknowledgedChannels, Host, LinkMessages
 
@@ -30,17 +31,14 @@ class Subscription(Filter):
         object.__setattr__(self, "hash", _hash(self.hash + owner))
 
 
-class Owners:
+class Owners(Rewriting):
     """Sits between forwarding and the channels, and carries each subscription's owner across."""
 
     def __init__(self, station: Host, channels: AcknowledgedChannels, handlers: LinkMessages) -> None:
         """`handlers` is the live table of the forwarding's message handlers."""
+        super().__init__(channels)
         self._station = station
-        self._channels = channels
         self._handlers = handlers
-        self.sent_position = channels.sent_position
-        self.received_position = channels.received_position
-        self.acknowledged_position = channels.acknowledged_position
 
     def subscription(self, client: str, wanted: Filter) -> Subscription:
         """A local client's subscription to this filter."""

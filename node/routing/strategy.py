@@ -128,6 +128,10 @@ class Strategy:
         a run with corruption polls it to record the tables."""
         return self.table.by_hop()
 
+    def advertisement_snapshot(self) -> Entries:
+        """Likewise, the advertisements that came from each hop."""
+        return {}
+
     def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
         """Overwrite the entries of an open link or a client without telling anyone, as a memory error would.
         Entries that stay are left untouched, and new ones count as fresh."""

@@ -22,6 +22,7 @@ from node.routing.damage import Damage, Entries
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.hierarchical import HierarchicalForwarding
 from node.routing.replaying import Replaying
+from node.routing.rewriting import Rewriting
 from node.routing.strategy import Surroundings
 from node.routing.table import FilterHash, Hop, SubscriptionTable
 
@@ -30,14 +31,11 @@ TAGS = range(2, 2**32)  # for SWITCH
 CATCH_UPS = 4  # per lease; limits the work that forged SWITCH messages can cause
 
 
-class Table:
+class Table(Rewriting):
     """One instance of the inner strategy. It also serves as that instance's channels, and tags what it sends."""
 
     def __init__(self, around: Surroundings, wrapper: Replaying) -> None:
-        self._channels = around.channels
-        self.sent_position = around.channels.sent_position
-        self.received_position = around.channels.received_position
-        self.acknowledged_position = around.channels.acknowledged_position
+        super().__init__(around.channels)
         self.begun = around.station.env.now()  # s
         self.tags: dict[LinkId, int] = {}  # the name of this table on each link
         self.subscriptions: dict[tuple[str, FilterHash], Filter] = {}  # of local clients
@@ -68,6 +66,10 @@ def _inner(around: Surroundings) -> SubscriptionForwarding:
     if config.hierarchical:
         return HierarchicalForwarding(around)
     return AdvertisedForwarding(around) if config.advertisements == "on" else SubscriptionForwarding(around)
+
+
+def _united(older: Entries, newer: Entries) -> Entries:
+    return {hop: {**older.get(hop, {}), **newer.get(hop, {})} for hop in {**older, **newer}}
 
 
 class Wrapped(Replaying):
@@ -181,8 +183,10 @@ class Wrapped(Replaying):
 
     # ---- injected faults ------------------------------------------------------------------------
     def snapshot(self) -> Entries:
-        older, newer = (table.inner.snapshot() for table in self.tables)
-        return {hop: {**older.get(hop, {}), **newer.get(hop, {})} for hop in {**older, **newer}}
+        return _united(*(table.inner.snapshot() for table in self.tables))
+
+    def advertisement_snapshot(self) -> Entries:
+        return _united(*(table.inner.advertisement_snapshot() for table in self.tables))
 
     def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
         older = self.older.inner.snapshot().get(hop, {})

@@ -23,3 +23,9 @@ from node.filters import parse
 def test_two_filters_against_one(whole, first, second, same):
     found = matched({text: parse(text).as_record() for text in (whole, first, second)})
     assert (found[whole] == found[first] | found[second]) == same
+
+
+def test_an_overlap_across_attributes_gets_a_probe():
+    filters = {text: parse(text).as_record() for text in ("x > 1", "y = 2", "x < 0")}
+    found = matched(filters, [("x > 1", "y = 2"), ("x > 1", "x < 0")])
+    assert found["x > 1"] & found["y = 2"] and not found["x > 1"] & found["x < 0"]

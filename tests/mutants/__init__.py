@@ -34,9 +34,27 @@ class Mutant(NamedTuple):
         return text.replace(self.old, self.new)
 
 
+def listed(files: dict[str, list[tuple[str, str, str]]], folder: str = "node/") -> list[Mutant]:
+    """Mutants from (what is wrong, old text, new text), by the file's path in `folder` without its ending."""
+    return [
+        Mutant(wrong, f"{folder}{file}.py", old, new, wrong) for file, rows in files.items() for wrong, old, new in rows
+    ]
+
+
 def rooms() -> dict[str, list[Mutant]]:
     """The mutants of each room, by its name."""
-    from tests.mutants import advertisements, channel, leases, reconcile, recovery, roaming, routing, trees, wrapper
+    from tests.mutants import (
+        advertisements,
+        channel,
+        faults,
+        leases,
+        reconcile,
+        recovery,
+        roaming,
+        routing,
+        trees,
+        wrapper,
+    )
 
     return {
         "reconcile": reconcile.MUTANTS,
@@ -45,6 +63,7 @@ def rooms() -> dict[str, list[Mutant]]:
         "advertisements": advertisements.MUTANTS,
         "wrapper": wrapper.MUTANTS,
         "forwardings": wrapper.FORWARDING_MUTANTS,
+        "faults": faults.MUTANTS,
         "trees": trees.MUTANTS,
         "roaming": roaming.MUTANTS,
         "recovery": recovery.MUTANTS,

@@ -61,6 +61,7 @@ FOLDERS = {
     ),
     "wrapper": ("node/routing/wrapped.py", "node/schema/stabilization.py", "node/broker.py", "node/allowance.py"),
     "forwardings": ("node/filters/merging.py", *(f"node/routing/{name}.py" for name in ("merged", "simple", "table"))),
+    "faults": ("node/", "emulation/corruption.py", "analysis/"),
     "trees": "node/trees/",
     "roaming": "node/roaming/",
     "recovery": "node/recovery/",
@@ -96,6 +97,7 @@ TESTS = {  # of each room, quick ones first: they run until one fails
     "advertisements": ("advertised", "advertised_oracle", "filters_covering"),
     "wrapper": ("wrapped",),
     "forwardings": ("simple_merging",),
+    "faults": ("analysis/probes", "system/corruption"),
     "trees": ("tree_rules", "maodv", "maodv_histories"),
     "roaming": ("roaming_rules", "stop_way", "handoff", "roaming_client", "roaming_liars", "roaming"),
     "recovery": ("recovery_parts", "recovery_algorithms", "recovery_bad_input", "nouns", "recovery_histories"),
@@ -121,7 +123,9 @@ def copy_of_checkout(folder: Path) -> Path:
 
 
 def tests_of(room: str) -> list[str]:
-    return [f"tests/node/test_{name}.py" for name in TESTS[room]]
+    """A name without a folder is in tests/node."""
+    names = (name.rpartition("/") for name in TESTS[room])
+    return [f"tests/{folder or 'node'}/test_{name}.py" for folder, _, name in names]
 
 
 def processor_time() -> float:
@@ -147,6 +151,8 @@ def first_failure(folder: Path, tests: Sequence[str], patience: int | None = Non
         "-q",
         "--tb=no",
         "-rfE",
+        "-k",
+        "not netns",  # a test in real time could fail for other reasons than the mutant
         *tests,
     ]
     if patience is not None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.mutants import Mutant
+from tests.mutants import listed
 
 _BY_FILE = {  # (what is wrong, the text, its replacement)
     "schema/stabilization": [
@@ -61,6 +61,4 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
     ],
 }
 
-MUTANTS = [
-    Mutant(wrong, f"node/{file}.py", old, new, wrong) for file, rows in _BY_FILE.items() for wrong, old, new in rows
-]
+MUTANTS = listed(_BY_FILE)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.mutants import Mutant
+from tests.mutants import listed
 
 _WRAPPER = {  # file -> (what is wrong, old text, new text)
     "schema/stabilization": [
@@ -79,7 +79,4 @@ _FORWARDINGS = {
     "routing/table": [("one of two equal subscriptions takes the route with it", "if not repeats:", "if True:")],
 }
 
-MUTANTS, FORWARDING_MUTANTS = (
-    [Mutant(wrong, f"node/{file}.py", old, new, wrong) for file, rows in files.items() for wrong, old, new in rows]
-    for files in (_WRAPPER, _FORWARDINGS)
-)
+MUTANTS, FORWARDING_MUTANTS = listed(_WRAPPER), listed(_FORWARDINGS)

@@ -385,13 +385,33 @@ def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):
             port.record("identity_conflict", other=7, epochs=[3, 9])
             port.record("refused", what="datagrams of one life", limit=2**32 - 1)
             port.record("refused", what="neighbors", limit=256)
+            port.record("diameter_exceeded", hops=5)
         finally:
             radio.close()
 
     trio.run(life)
     said = capsys.readouterr().err.splitlines()
-    assert len(said) == 2 and "two running nodes have the id 7 (boot epochs 3 and 9)" in said[0]
+    assert len(said) == 3 and "two running nodes have the id 7 (boot epochs 3 and 9)" in said[0]
     assert "start the node again" in said[1]
+    assert "a path of 5 hops" in said[2] and "raise node.diameter" in said[2]
+
+
+@pytest.mark.parametrize(
+    "keys, warned",
+    [
+        ('strategy = "leased"', True),
+        ('strategy = "wrapped"', True),
+        ('strategy = "leased"\ndiameter = 3', False),
+        ("", False),
+    ],
+)
+def test_a_node_with_leases_and_no_diameter_warns_before_it_starts(tmp_path, keys, warned):
+    """The start then fails, because the state directory is a file."""
+    file = tmp_path / "node.toml"
+    file.write_text(f"[node]\n{keys}\n")
+    done = here("node", "--config", str(file), "--id", "1", "--interface", "lo", "--state", str(file), cwd=tmp_path)
+    assert done.returncode == 2
+    assert ("node.diameter: not set, so the lease was checked for one hop only" in done.stderr) == warned, done.stderr
 
 
 def test_a_client_without_a_node_says_what_would_do(tmp_path):

@@ -8,7 +8,8 @@ import pytest
 
 from tests.mutants import ROOT, Mutant, rooms
 from tests.mutants.__main__ import FOLDERS, TESTS, first_failure, main
-from tests.mutants.operators import sample
+from tests.mutants.__main__ import tests_of as files_of
+from tests.mutants.operators import FILES, sample
 
 
 @pytest.mark.parametrize("room", rooms())
@@ -21,10 +22,8 @@ def test_each_mutant_applies_and_compiles(room):
 
 
 def test_each_room_has_tests_and_all_of_them_exist():
-    assert set(TESTS) == set(rooms())
-    assert not [
-        name for names in TESTS.values() for name in names if not (ROOT / f"tests/node/test_{name}.py").exists()
-    ]
+    assert set(TESTS) == set(FILES) == set(rooms())
+    assert not [name for room in TESTS for name in files_of(room) if not (ROOT / name).exists()]
 
 
 @pytest.mark.parametrize("text", ["b", "a a"])

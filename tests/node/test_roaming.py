@@ -182,6 +182,32 @@ def test_crashes_and_partitions_lose_only_what_died_with_a_broker(history, seed)
     assert wrongs(play(history, seed), whole_tree=False) == []
 
 
+TIMES = {"lease": 2.0, "refresh": 1.0, "hop_delay_max": 0.1}
+ROUTINGS = [
+    {"forwarding": "simple"},
+    {"forwarding": "merging"},
+    {"strategy": "wrapped", **TIMES},
+    {"strategy": "wrapped", "forwarding": "merging", **TIMES},
+    {"strategy": "leased", **TIMES},
+]
+
+
+@pytest.mark.parametrize("config", ROUTINGS[:3], ids=str)
+def test_handoffs_lose_nothing_with_other_routing(config):
+    """The pauses are out of step with the lease, so the handoffs meet the wrapper in different phases."""
+    world = play([(3.7, ("hear", {broker})) for broker in (3, 0, 2, 1)], **config)
+    assert wrongs(world, whole_tree=True) == [] and len(world.kinds("handoff")) >= 3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("config", ROUTINGS, ids=str)
+@given(walks, histories, st.integers(0, 3))
+@SETTINGS
+def test_random_histories_with_other_routing(config, walk, history, seed):
+    assert wrongs(play(walk, seed, **config), whole_tree=True) == []
+    assert wrongs(play(history, seed, **config), whole_tree=False) == []
+
+
 # ---- the tests bite: each of these mistakes is found -----------------------------------------------------------
 def stop_before_the_subscriptions(monkeypatch):
     """The STOP does not travel behind the subscriptions that it fences."""

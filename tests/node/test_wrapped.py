@@ -203,6 +203,32 @@ def test_bad_messages_are_counted_and_change_nothing(sender, message, reason):
     assert core.drops == [reason] and core.routing.tables == before and not world.sent
 
 
+# ---- any broker as the root
+TREES = [[0], [0, 1], [0, 1, 2], [0, 0, 0], [0, 1, 2, 3], [0, 0, 0, 0], [0, 0, 0, 1]]  # all of two to five brokers
+
+
+@pytest.mark.parametrize("shape", SHAPES, ids=str)
+@pytest.mark.parametrize(
+    "forwarding",
+    ["identity", *(pytest.param(name, marks=pytest.mark.slow) for name in FORWARDINGS if name != "identity")],
+)
+def test_every_tree_heals_with_every_broker_as_the_root(forwarding, shape):
+    for parents, root in ((parents, root) for parents in TREES for root in range(len(parents) + 1)):
+        world = World(parents, random.Random(root), root=root, forwarding=forwarding, **shape)
+        for core in world.cores:
+            core.subscribe("a", parse(f"x = {core.node}"))
+            world.advertise(core, parse("x in [0, 1, 2, 3, 4]"))
+        world.run(world.config.lease + MS)
+        assert [core.node for core in world.cores if core.routing.newer.begun > 0] == [root], "the root switches first"
+        for core in world.cores:
+            for what in ("tables", "clients", "flags", "clocks"):
+                assert core.routing.corrupt(Damage(what, world.chance, 1.0))
+        world.run(world.bound + MS)
+        due = [one for core in world.cores for x in VALUES for one in world.publish(core.node, x)]
+        world.stays_right(world.config.lease)
+        assert len(due) == len(world.cores) ** 2 and world.delivered == Counter(due), (parents, root)
+
+
 # ---- random histories
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
 @pytest.mark.parametrize("count", [30, pytest.param(10_000, marks=pytest.mark.slow)])

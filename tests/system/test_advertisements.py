@@ -60,6 +60,24 @@ def test_a_run_delivers_the_same_with_advertisements_as_without(tmp_path):
     assert numbers["twice"] == numbers["unpublished"] == numbers["unsubscribed"] == 0
 
 
+def test_advertisements_save_traffic_when_most_subscriptions_have_no_publisher(tmp_path):
+    """Both subscribers watch twenty kinds each, and only one kind is published, at one end of the chain."""
+    text = ON + "[[workload.publish]]\nhosts = [0]\nat = 8\nevery = 1\nevent = { kind = 40 }\n"
+    for kind in range(20, 60):
+        text += f'[[workload.subscribe]]\nhosts = [{kind // 20}]\nat = 7\nfilter = "kind = {kind}"\n'
+    scenario = runs.scenario_file(tmp_path, text)
+    on, off = (runs.run(scenario, tmp_path / name, node__advertisements=name) for name in ("on", "off"))
+
+    def total(path, way, field, *types):
+        return sum(row[field] for one in runs.of_kind(path, "traffic") for row in one[way] if row["type"] in types)
+
+    assert deliveries(on) == deliveries(off) != set()
+    assert total(on, "sent", "filters", "SUB") == 2  # one subscription, over both links
+    assert total(off, "received", "filters", "SUB") >= 2 * 40
+    control = "SUB", "UNSUB", "ADV", "UNADV"
+    assert total(on, "sent", "bytes", *control) < total(off, "sent", "bytes", *control) / 5
+
+
 def test_a_host_advertises_again_when_it_returns(tmp_path):
     text = ON + '[[faults]]\naction = "crash"\nhost = 0\nat = 8\n[[faults]]\naction = "start"\nhost = 0\nat = 10\n'
     path = runs.run(runs.scenario_file(tmp_path, text), tmp_path / "run", workload__kinds=2)

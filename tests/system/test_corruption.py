@@ -24,6 +24,7 @@ from topologies.corruption import corruptible
 
 TIMES = {"lease": 2, "refresh": 1, "hop_delay_max": 0.1}
 LEASED, WRAPPED = {"strategy": "leased", **TIMES}, {"strategy": "wrapped", **TIMES}
+ADVERTISED, UPWARD = {"advertisements": "on", "replay_window": 1}, {"hierarchical": True}
 EVERYTHING = ["tables", "clients", "flags", "clocks", "messages"]
 RESTART = [
     {"at": 9, "host": 1, "action": "crash"},
@@ -36,7 +37,7 @@ def corrupt(**keys) -> dict:
     return {"at": 8, "action": "corrupt", "share": 1, **keys}
 
 
-def chain(node: dict, faults: list[dict], *subscribe: dict, **settings) -> topologies.Scenario:
+def chain(node: dict, faults: list[dict], *subscribe: dict, publish=(), roam=(), **settings) -> topologies.Scenario:
     """Host 0 publishes to host 2 through host 1. The filters cover each other and can be merged."""
     wanted = [{"hosts": [2], "filter": text} for text in ("x > 1", "x > 7", "y = 1", "y = 2")]
     published = [{"hosts": [0], "at": 7.05, "every": 0.2, "event": event} for event in ({"x": 5}, {"y": 1})]
@@ -45,7 +46,7 @@ def chain(node: dict, faults: list[dict], *subscribe: dict, **settings) -> topol
             "run": {"duration": 16, "warm_up": 7, "deadline": 1, "capture": False, **settings},
             "mobility": {"positions": [[0, 0], [100, 0], [200, 0]]},
             "node": {"replay_window": 0, **node},
-            "workload": {"subscribe": [*wanted, *subscribe], "publish": published},
+            "workload": {"subscribe": [*wanted, *subscribe], "publish": [*published, *publish], "roam": list(roam)},
             "faults": faults,
         }
     )
@@ -68,6 +69,9 @@ def slow(*values):
     [
         LEASED | {"forwarding": "merging"},
         WRAPPED,
+        LEASED | UPWARD,
+        slow(WRAPPED | UPWARD),
+        *(slow(WRAPPED | ADVERTISED | {"forwarding": name}) for name in ("simple", "covering", "merging")),
         *(slow(LEASED | {"forwarding": name}) for name in ("simple", "identity", "covering")),
         *(slow(LEASED | {"forwarding": name, "variant": 2}) for name in ("covering", "merging")),
         *(slow(WRAPPED | {"forwarding": name}) for name in ("simple", "covering", "merging")),
@@ -81,8 +85,54 @@ def test_self_stabilizing_routing_heals_within_its_bound(tmp_path, node):
     assert numbers["lost_corrupted"] == numbers["expected"] - numbers["delivered"] > 0
 
 
-def test_the_times_agree_with_the_digests_repairs_and_with_the_last_loss(tmp_path):
-    found = studied(chain({}, [corrupt()]), tmp_path)
+def test_the_wrapper_with_advertisements_is_held_to_equation_3_11(tmp_path):
+    """An advertisement comes and goes after the tables have healed, which is not the fault's doing."""
+    publish = [{"hosts": [1], "at": 14, "event": {"x": 9, "z": 1}}]
+    found = studied(chain(WRAPPED | ADVERTISED, [corrupt(at=9)], publish=publish, duration=18), tmp_path)
+    assert verdicts(found) == [HEALED] and "the bound is 8.4 s (equation 3.11)" in found.episodes[0].says
+    assert 0 < found.numbers["heal_tables"] <= 4.3
+    assert found.numbers["lost_corrupted"] == found.numbers["expected"] - found.numbers["delivered"] > 0
+
+
+def test_damage_to_the_advertisement_table_alone_is_seen(tmp_path):
+    found = studied(chain(ADVERTISED, [corrupt(what=["clients"], hosts=[0])]), tmp_path)
+    assert {one["advertised"] for one in runs.of_kind(found.run.path, "table_changed") if one["injected"]} == {True}
+    assert verdicts(found) == [NEVER]
+
+
+@pytest.mark.parametrize("node, verdict", [(WRAPPED, HEALED), ({}, NEVER), slow(LEASED, HEALED)])
+def test_the_entries_of_a_roaming_device_are_judged(tmp_path, node, verdict):
+    """The device changes a subscription twice while attached, and once more where its broker cannot hear it."""
+    faults = [corrupt(what=["clients"]), {"at": 15, "link": [1, 2], "action": "cut"}]
+    changing = [{"hosts": [2], "filter": f"z = {end}", "at": 13, "until": end} for end in (14, 16)]
+    near = [{"hosts": [1], "at": 8.001, "event": {"x": 5}}]
+    found = studied(chain(node, faults, *changing, publish=near, roam=[2], duration=24), tmp_path)
+    assert verdicts(found) == [verdict], found.notes
+    lost = pd.read_parquet(found.run.tables / "outcomes.parquet").query("~in_time and published < 13")
+    assert set(lost["reason"]) == {"corrupted"}
+    if verdict == HEALED:
+        assert found.numbers["heal_tables"] <= found.numbers["heal_bound"] == 4.1  # the device adds no hop
+
+
+@pytest.mark.parametrize("world", ["sim", pytest.param("netns", marks=in_namespaces)])
+@pytest.mark.parametrize(
+    "node, roam",
+    [({"forwarding": "simple"}, [2]), ({"forwarding": "merging"}, [2]), (WRAPPED, [2]), (WRAPPED | ADVERTISED, [])],
+    ids=["simple", "merging", "wrapped", "advertised"],
+)
+@pytest.mark.slow
+def test_the_same_routing_heals_in_both_worlds(tmp_path, world, node, roam):
+    limits = {"fidelity": LIMITS} if world == "netns" else {}
+    found = studied(chain(node, [corrupt()], roam=roam, world=world, **limits), tmp_path)
+    assert verdicts(found) == [HEALED], found.notes
+    outcomes = pd.read_parquet(found.run.tables / "outcomes.parquet")
+    after = outcomes[outcomes["published"] > found.episodes[0].last + found.episodes[0].tables]
+    assert len(after) > 20 and after["in_time"].all() and found.numbers["twice"] == 0
+
+
+@pytest.mark.parametrize("node", [{}, {"strategy": "hierarchical"}])
+def test_the_times_agree_with_the_digests_repairs_and_with_the_last_loss(tmp_path, node):
+    found = studied(chain(node, [corrupt()]), tmp_path)
     repaired = runs.of_kind(found.run.path, "table_healed")[-1]["t"] - 8
     assert repaired <= found.numbers["heal_tables"] <= repaired + 0.1
     lost = pd.read_parquet(found.run.tables / "outcomes.parquet").query("~in_time")
@@ -140,8 +190,9 @@ def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
     assert any(note.startswith("faults[2] corrupted no host") for note in found.notes)
 
 
-def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path):
-    found = studied(chain({}, [corrupt(), {"at": 11, "host": 2, "action": "crash"}]), tmp_path)
+@pytest.mark.parametrize("node, host", [({}, 2), ({"strategy": "hierarchical"}, 0), (ADVERTISED, 0)])
+def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):
+    found = studied(chain(node, [corrupt(), {"at": 11, "host": host, "action": "crash"}], duration=24), tmp_path)
     assert verdicts(found) == [HEALED] and found.numbers["heal_tables"] < 3
     assert "went down" not in found.episodes[0].says
 

@@ -1,0 +1,15 @@
+"""The base of the layers between forwarding and the channels, which rename, tag or extend each message."""
+
+from __future__ import annotations
+
+from node.seams import AcknowledgedChannels
+
+
+class Rewriting:
+    """A subclass adds `send`. It must send one message for each that it is given, so that positions stay valid."""
+
+    def __init__(self, channels: AcknowledgedChannels) -> None:
+        self._channels = channels
+        self.sent_position = channels.sent_position
+        self.received_position = channels.received_position
+        self.acknowledged_position = channels.acknowledged_position
