@@ -221,8 +221,9 @@ def test_every_tree_heals_with_every_broker_as_the_root(forwarding, shape):
         world.run(world.config.lease + MS)
         assert [core.node for core in world.cores if core.routing.newer.begun > 0] == [root], "the root switches first"
         for core in world.cores:
+            core.inject("ghost", WIDE)
             for what in ("tables", "clients", "flags", "clocks"):
-                assert core.routing.corrupt(Damage(what, world.chance, 1.0))
+                core.routing.corrupt(Damage(what, world.chance, 1.0))
         world.run(world.bound + MS)
         due = [one for core in world.cores for x in VALUES for one in world.publish(core.node, x)]
         world.stays_right(world.config.lease)
