@@ -95,9 +95,10 @@ def _steps(network: _Network, tables: Mapping[str, pd.DataFrame], spans: Interva
         source = Place(one.node, None, one.client, one.advertised), one.hash
         yield one.t, False, partial(network.count, routing.sources, source, 1 if one.present else -1)
     for one in _in_order(tables["table_changed"]):
-        hop = (one.link, None) if isinstance(one.link, str) else (None, str(one.client))
+        link, client = (one.link, None) if isinstance(one.link, str) else (None, str(one.client))
         added = [wanted["hash"] for wanted in one.added]
-        yield one.t, one.injected, partial(network.edit, Place(one.node, *hop, one.advertised), added, one.removed)
+        place = Place(one.node, link, client, one.advertised)
+        yield one.t, one.injected, partial(network.edit, place, added, one.removed)
     for one in tables["corrupted"].itertuples():
         if one.what == "messages" and one.changes:
             yield one.t, True, partial(network.blame, one.node)

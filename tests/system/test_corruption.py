@@ -88,7 +88,8 @@ def test_self_stabilizing_routing_heals_within_its_bound(tmp_path, node):
 def test_the_wrapper_with_advertisements_is_held_to_equation_3_11(tmp_path):
     """An advertisement comes and goes after the tables have healed, which is not the fault's doing."""
     publish = [{"hosts": [1], "at": 14, "event": {"x": 9, "z": 1}}]
-    found = studied(chain(WRAPPED | ADVERTISED, [corrupt(at=9)], publish=publish, duration=18), tmp_path)
+    unserved = {"hosts": [0], "filter": "x = 0", "at": 10}  # rightly stays where it is
+    found = studied(chain(WRAPPED | ADVERTISED, [corrupt(at=9)], unserved, publish=publish, duration=22), tmp_path)
     assert verdicts(found) == [HEALED] and "the bound is 8.4 s (equation 3.11)" in found.episodes[0].says
     assert 0 < found.numbers["heal_tables"] <= 4.3
     assert found.numbers["lost_corrupted"] == found.numbers["expected"] - found.numbers["delivered"] > 0
