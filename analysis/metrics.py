@@ -240,7 +240,7 @@ METRICS: list[Metric] = [
     Metric("roam_moves", "Roaming", "moves", "count", NEITHER, of(Roaming, lambda f: len(f.moves)),
            "attachments that came from a different broker", shown="known"),
     Metric("roam_away", "Roaming", "without a broker, median", "seconds", LOWER,
-           of(Roaming, lambda f: float(f.attachments["away"].median())),
+           of(Roaming, lambda f: float(f.attachments["away"].dropna().median())),
            "time detached before each attachment except the first", shown="known"),
     Metric("roam_let_in", "Roaming", "let in, median", "seconds", LOWER,
            of(Roaming, lambda f: float(f.moves["let_in"].median())),
