@@ -96,7 +96,7 @@ def compare(
                     d,
                     p := next(left_p),
                     _verdict(d, p),
-                    min(len(a), len(b)),
+                    len(a.keys() & b.keys()) if paired else min(len(a), len(b)),
                 )
                 for metric, a, b, d in rows
             ],
@@ -117,8 +117,7 @@ def _differences(
     found = []
     for metric in _metrics(one, other):
         a, b = one.values(metric.key), other.values(metric.key)
-        if paired:  # the means, too, are of the seeds that both have, or they would not fit their difference
-            shared = a.keys() & b.keys()
+        if paired and (shared := a.keys() & b.keys()):  # the means must cover the same seeds as their difference
             a, b = ({seed: values[seed] for seed in sorted(shared)} for values in (a, b))
         found.append((metric, a, b, difference(a, b, paired)))
     return paired, found

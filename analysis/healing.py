@@ -128,7 +128,7 @@ def _struck(corrupted: pd.DataFrame) -> list[Episode]:
 def _judged(one: Episode, audited: Audit, until: float, again: bool) -> Episode:
     """`until`: when the observation ends (s), because another fault strikes (`again`) or the run is over."""
     if not one.changes:
-        return one._replace(verdict=HARMLESS, says="it changed nothing")
+        return one._replace(verdict=HARMLESS, says=_why_harmless(one.what))
     if audited.obstacle:
         return one._replace(says=audited.obstacle)
     during = [flaw for flaw in audited.flaws if flaw.down > one.first and flaw.up < until]
@@ -154,6 +154,15 @@ def _judged(one: Episode, audited: Audit, until: float, again: bool) -> Episode:
             promise = f"a host or link went down just then, which may have removed the damage; {promise}"
         one = one._replace(says=f"every table was right after {took:.1f} s; {promise}", tables=took)
     return one._replace(verdict=UNJUDGED if verdict == LATE and disturbed else verdict)
+
+
+def _why_harmless(what: Sequence[str]) -> str:
+    reasons = {
+        "restart": "the old entries were already there, or belonged to neighbors that the host did not rejoin in time",
+        "messages": "no routing message was hit (raise duration or share)",
+    }
+    other = "nothing was hit (raise share, or choose other hosts)"
+    return "; ".join(dict.fromkeys(reasons.get(kind, other) for kind in what))
 
 
 def facts(judged: Sequence[Episode], audited: Audit) -> Healing | None:
@@ -187,7 +196,7 @@ def notes(scenario: Mapping[str, Any], corrupted: pd.DataFrame, judged: Sequence
     if len(judged) > MOST_NOTES:
         said.append(f"the report lists {len(judged) - MOST_NOTES} more corruptions")
     if any("clients" in one.what for one in judged):
-        said.append('corrupt entries of clients can deliver unwanted events until they heal ("not subscribed")')
+        said.append('a corrupted client entry can deliver unwanted events, which count as "not subscribed"')
     faults = scenario.get("faults")
     planned = {
         number

@@ -107,7 +107,7 @@ def sides(
     summaries = {run.path: _summary_of(run, needed, say) for part in parts for run in part}
     _same_window({run.path: summaries[run.path]["window"] for part in parts for run in part})
     members = [tuple(_member(run, summaries[run.path]) for run in part) for part in parts]
-    labels = (
+    labels = _strategies([part[0].settings for part in members]) or (
         _labels(members[0][0].settings, members[1][0].settings)
         if len(members) == 2
         else _several_labels([part[0].settings for part in members])
@@ -424,6 +424,13 @@ def families_sent(run: Run, deliveries: float) -> Families:
             messages, size = sent[family := known.get(row["type"], "other")]
             sent[family] = (messages + row["messages_sum"], size + row["bytes_sum"])
     return Families({family: Sent(deliveries, messages, size) for family, (messages, size) in sent.items()})
+
+
+def _strategies(settings: Sequence[dict[str, object]]) -> list[str]:
+    """The sides' strategies, if they tell the sides of one world apart. Other keys may apply to only some of them."""
+    names = [str(one.get("node.strategy", "unset")) for one in settings]
+    one_world = all(one.get("run.world") == settings[0].get("run.world") for one in settings)
+    return names if one_world and len(set(names)) == len(names) else []
 
 
 def _labels(left: dict[str, object], right: dict[str, object]) -> tuple[str, str]:

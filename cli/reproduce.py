@@ -153,7 +153,7 @@ def _tell(found: Outcome, evaluation: Evaluation, seconds: float) -> None:
         )
     for figure, says, measured, verdict in found.verdicts:
         place = f"figure {figure}" if figure in map(str, evaluation.figures) else figure
-        print(f"{verdict:<10} {place}: {says}\n{'':<11}{measured}")
+        print(f"{verdict:<10} {place}: {says}\n{'':<11}ours: {measured}")
     for line in found.tables.missing[:5]:
         print(f"missing: {line}", file=sys.stderr)
     print(f"Page: {found.page}")

@@ -93,8 +93,10 @@ def _all_bounds(times: stabilization.Timing) -> Iterator[str]:
         **{name: stabilization.leased_bound(times, name) for name in ("flooding", "simple", "identity", "covering")},
         "merging": stabilization.leased_bound(times, "merging"),
         **{f"{name} variant 2": stabilization.leased_bound(times, name, 2) for name in ("covering", "merging")},
-        "any": stabilization.general_bound(times),
+        "general bound": stabilization.general_bound(times),
     }
-    yield "by forwarding: " + ", ".join(f"{name} {one.seconds:g} s ({one.equation})" for name, one in bounds.items())
+    yield "time to heal (and equation) by node.forwarding: " + ", ".join(
+        f"{name} {one.seconds:g} s ({one.equation})" for name, one in bounds.items()
+    )
     gap = stabilization.renewal_gap(times)
     yield f"forwarded renewals are at most {gap.seconds:g} s apart ({gap.equation}); the lease is {times.lease:g} s"

@@ -62,7 +62,10 @@ def named(interface: str | None, address: str | None) -> str:
     for name in names:
         if _ipv4(name, SIOCGIFADDR) == address:
             return name
-    raise DaemonError(f"found no interface with the address {address}; `ip address` lists all addresses")
+    raise DaemonError(
+        f"found no interface whose first IPv4 address is {address}; see `ip address`, and give "
+        "each node its own interface"
+    )
 
 
 def managed(name: str) -> bool:

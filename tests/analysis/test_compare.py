@@ -506,3 +506,19 @@ def test_runs_of_a_study_that_failed_are_said_and_means_are_of_the_same_seeds(tm
     assert (
         "path: 1 of 10 runs have notes" in text and "path, seed 1" in text and "VIOLATED, see the columns twice" in text
     )
+
+
+@pytest.mark.filterwarnings("error::RuntimeWarning")
+@pytest.mark.parametrize("left", [math.nan, 2.0])
+def test_a_number_without_a_pair_is_still_shown(tmp_path, left):
+    found = compare(both(tmp_path, [left, math.nan], [math.nan, 9.5], "heal_tables"))
+    assert "9.50 s" in table(found)
+    assert row(found, "heal_tables").runs == 0 and math.isnan(row(found, "heal_tables").difference.mean)
+
+
+def test_strategies_name_the_sides_and_healing_verdicts_are_compared(tmp_path):
+    default = made(tmp_path / "a", numbers={"heal_never": 1}, node__strategy="subscription", node__lease=30)
+    leased = made(tmp_path / "b", numbers={"heal_healed": 1}, node__strategy="leased", node__lease=5)
+    found = compare([default, leased])
+    assert (found.left.label, found.right.label) == ("subscription", "leased")
+    assert [row(found, key).difference.mean for key in ("heal_never", "heal_healed")] == [-1, 1]

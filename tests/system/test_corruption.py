@@ -266,3 +266,9 @@ def test_no_corruption_crashes_a_node_while_everything_changes(tmp_path, node):
     path = runner.run(topologies.build(tables), tmp_path / "run")
     assert runs.manifest(path)["outcome"] == "complete"
     assert {one["what"] for one in runs.of_kind(path, "corrupted") if one["changes"]} >= set(what)
+
+
+def test_a_restart_without_effect_says_why(tmp_path):
+    alone = [{"at": 9.2, "link": [1, other], "action": "cut"} for other in (0, 2)]
+    [one] = studied(chain(LEASED, [*RESTART, *alone], GONE), tmp_path).episodes
+    assert one.verdict == HARMLESS and "did not rejoin" in one.says
