@@ -178,7 +178,9 @@ class Leased(Replaying):
         if self._flooding:
             links = list(self.links)
         elif self._config.hierarchical:
-            links += [up for up in self.renewals if up not in links]
+            for up in self.renewals:
+                if up not in links:
+                    links.append(up)
         return links, clients
 
     # ---- injected faults --------------------------------------------------------------------------

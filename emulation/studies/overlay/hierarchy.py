@@ -171,11 +171,13 @@ class Hierarchy:
     def measure(self) -> dict[str, float | None]:
         """`leasing` and `toggling` in messages per second, `hops` per event, and the `wrong` entries at the end."""
         given, before = self._given, self._counts.copy()
-        for number, at in enumerate(sorted(self._draw.uniform(self._begin, self._end) for _ in range(given.events))):
+        published: Counter[Broker] = Counter()
+        for at in sorted(self._draw.uniform(self._begin, self._end) for _ in range(given.events)):
             self._clock.run(at)
             leaf = self._draw.choice(self._leaves)
             attributes = Text(at, leaf.me.node, [self._draw.randrange(given.classes)])
-            leaf.routing.publish(wire.Event(leaf.me.node, 1, number + 1, at, 0, attributes, b""))
+            published[leaf] += 1
+            leaf.routing.publish(wire.Event(leaf.me.node, 1, published[leaf], at, 0, attributes, b""))
         self._clock.run(self._end)
         measured, scale = self._counts - before, TREE.classes / given.classes / given.refresh
         self._clock.run(self._end + (DIAMETER + 1) * DELAY)
