@@ -13,6 +13,7 @@ from analysis.ingest import Ingest
 from analysis.intervals import Intervals
 from analysis.losses import Evidence, Span
 from analysis.run import Run
+from topologies.corruption import floods
 
 
 def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Evidence:
@@ -29,7 +30,7 @@ def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Ev
         _held_back(tables),
         ended,
         full,
-        run.scenario.get("node", {}).get("strategy") != "event",
+        not floods(run.scenario.get("node", {})),
     )
 
 

@@ -16,7 +16,9 @@ from analysis.delivery import Outcome
 from analysis.devices import Attached
 from analysis.event import SIGNS, TOLD, Event, Published
 from analysis.expected import Pair
+from analysis.flaws import Gaps
 from analysis.fragments import Hop, Pieces
+from analysis.routing import Place
 from analysis.run import Rules
 
 REASONS = {  # what each says; docs/analysis.md has the rules
@@ -27,6 +29,7 @@ REASONS = {  # what each says; docs/analysis.md has the rules
     "seeking": "the tree was split, and a fragment was looking for a new parent",
     "unmerged": "a radio path connected the two, but their trees had not merged",
     "stale_route": "a node on the way did not know where to send the event",
+    "corrupted": "an injected fault had removed its route from a table on the way",
     "overflow": "a queue on the way was full, or the client read too slowly",
     "radio": "sent over a link and not received",
     "node_down": "the host holding the event went down, or the next host on its route was down",
@@ -48,7 +51,9 @@ GIVEN_UP = {
 }
 SPREAD = 2.0  # s after which a link that opened has told what is wanted beyond it; it is given up sooner if it cannot
 REPORT = 1.0  # s between two reports of a world on its radio
-LOOSE = ("stale_route", "radio", "unknown")  # what a client that left its broker explains better
+LOOSE = ("stale_route", "radio", "unknown")  # what a fault, or a client that left its broker, explains better
+MOVED = "handoff", "the client moved before the deadline"
+WITHHELD = "handoff", "its broker did not deliver it"
 Why = tuple[str, str]  # the reason, and in words
 Span = tuple[float, float]  # s
 
@@ -99,6 +104,23 @@ class Signs:
     def broken(self, path: list[Hop] | None) -> int | None:
         """The place on the path of the first hop whose far host shows no sign of the event: where it ended."""
         return next((at for at, hop in enumerate(path or ()) if hop.far not in self.seen), None)
+
+
+def blamed(loss: Loss, gaps: Gaps, filters: list[str], signs: Signs, pair: Pair, path: list[Hop]) -> Loss:
+    """The loss, with the reason `corrupted` if a fault explains why the event found no route.
+
+    `filters`: those that the event matches. A host that receives an event and has no route records nothing, so the
+    whole rest of the path is searched.
+    """
+    if loss.reason not in LOOSE and (loss.reason, loss.detail) not in (MOVED, WITHHELD):
+        return loss
+    rest = path[place:] if (place := signs.broken(path)) is not None else []
+    way = [
+        Place(hop.near, client=f"@{hop.far}") if hop.link.startswith("@") else Place(hop.near, hop.link) for hop in rest
+    ]
+    way.append(Place(pair.node, client=pair.client))
+    at = signs.seen.get(way[0].node, min(signs.seen.values()))
+    return loss._replace(reason="corrupted", detail=REASONS["corrupted"]) if gaps.stopped(filters, way, at) else loss
 
 
 class Losses:
@@ -188,9 +210,9 @@ class Losses:
         """What the tree tells, unless the client had left its broker, or that had the event."""
         until = devices.until(pair.node, event.at) if pair.node in devices.ids else None
         if until is not None and until < event.at + self._run.deadline and why[0] in LOOSE:
-            return "handoff", "the client moved before the deadline"
+            return MOVED
         if way and way[0].link.startswith("@") and way[0].far == pair.node:
-            return "handoff", "its broker did not deliver it"
+            return WITHHELD
         return why
 
     # ---- with a tree ------------------------------------------------------------------------------------

@@ -2,7 +2,7 @@
 
 cugola-murphy-picco-mobile-environment, section 6: a core mediates among exchangeable parts that
 do not see each other. What parts may call of each other, and the rule, is in `seams`. Inputs:
-`datagram_received`, the client operations, `start`, `stop`, `flush_records`; they are handled one
+`datagram_received`, the client operations, `start`, `stop`, `flush_records`, `inject`; they are handled one
 at a time, so nothing called back from here may come in again.
 """
 
@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from typing import cast
 
 from node import reconcile, recovery, trees, wire
+from node.agreement import Agreement
 from node.clients import Clients, Deliver
 from node.config import NodeConfig, parts
 from node.courier import Courier
@@ -19,14 +20,17 @@ from node.environment import Environment
 from node.event import AnyEvent, plain
 from node.filters import Filter
 from node.ids import Epoch, EventId, LinkId, NodeId, Peer
+from node.injection import Injection, Injector
 from node.links import Links
 from node.neighbors import Neighbors
 from node.reconcile import Reconciler, Routing
 from node.reconcile.strawman import Strawman
 from node.recovery import Recovery
 from node.relay import Relay
+from node.rhythm import Periodic
 from node.roaming.sessions import Sessions
 from node.routes import Route
+from node.routing.advertised import AdvertisedForwarding
 from node.routing.duplicates import SeenEvents
 from node.routing.strategy import Strategy, Surroundings
 from node.routing.table import SubscriptionTable
@@ -54,6 +58,8 @@ class Broker:
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config = config
         self.env = env
+        self._renews = "renewals" in keys()["strategy"].choices[config.strategy].supplies
+        self._longest_path = config.diameter if self._renews else 0  # hops; 0: not watched
         self.station = Station(node, epoch, config, env, decode)
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self)
@@ -70,12 +76,16 @@ class Broker:
             self.recovery = RECOVERIES[config.recovery](
                 recovery.Surroundings(self.station, self.links, self.courier, table, seen, self)
             )
-        self.routing = STRATEGIES[config.strategy](
-            Surroundings(self.station, self.links, self.tree, self, table, seen, self.recovery)
+        advertised = config.advertisements == "on"
+        strategy = (
+            AdvertisedForwarding if advertised and config.strategy == "subscription" else STRATEGIES[config.strategy]
         )
+        self.routing = strategy(Surroundings(self.station, self.links, self.tree, self, table, seen, self.recovery))
         self.reconciler = self._reconciler()
-        self.clients = Clients(self.station, self.routing)
+        self.clients = Clients(self.station, self.routing, self.routing if advertised else None)
         self.sessions = Sessions(self.station, self.neighbors, self.links, self.routing, self.tree)
+        self._agreement = Agreement(self.station, self.links)
+        self._injector: Injector | None = None
         self._hop = {
             **self.neighbors.hop_messages,
             **self.links.hop_messages,
@@ -89,6 +99,7 @@ class Broker:
             **self.tree.link_messages,
             **self.reconciler.link_messages,
             **self.sessions.link_messages,
+            **self._agreement.link_messages,
         }
         if self.recovery is not None:
             self._link |= self.recovery.link_messages
@@ -112,6 +123,12 @@ class Broker:
         self.station.traffic.start()
         if self.recovery is not None:
             self.recovery.start()
+        if self._renews:
+            Periodic(self.env, self.config.refresh, self._refresh).set(self.env.random.random())
+
+    def _refresh(self) -> None:
+        self.clients.advertising.refresh()
+        self.routing.refresh(self.clients.subscriptions() + self.sessions.subscriptions())
 
     def stop(self) -> None:
         """End this life in order: tree neighbors are told, so that they repair at once. The world then runs no
@@ -128,6 +145,12 @@ class Broker:
         """The world ends here, in the midst of this life: record what was counted since the last record."""
         self.station.flush_records()
 
+    def inject(self, order: Injection) -> None:
+        """Corrupt the routing state for an experiment, and record the table from now on."""
+        if self._injector is None:
+            self._injector = Injector(self.station, self.routing, self.sessions, self.clients.advertising)
+        self._injector.inject(order)
+
     def datagram_received(self, datagram: bytes) -> None:
         """What the radio heard. Whatever is wrong with it is counted and changes nothing else."""
         opened = self.station.received(datagram, self.neighbors.heard)
@@ -142,7 +165,7 @@ class Broker:
                 handler(sender, message)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
-        """Bring a local client in; see `Clients` for these five and what they raise."""
+        """Bring a local client in; see `Clients` for these seven and what they raise."""
         self.clients.attach(client, deliver, recovered)
 
     def detach(self, client: str) -> None:
@@ -153,6 +176,12 @@ class Broker:
 
     def unsubscribe(self, client: str, wanted: Filter | str) -> None:
         self.clients.unsubscribe(client, wanted)
+
+    def advertise(self, client: str, offered: Filter | str) -> Filter:
+        return self.clients.advertise(client, offered)
+
+    def unadvertise(self, client: str, offered: Filter | str) -> bool:
+        return self.clients.unadvertise(client, offered)
 
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
         return self.clients.publish(client, attributes, payload)
@@ -186,6 +215,8 @@ class Broker:
         handler = handlers.get(type(message))
         if handler is None:
             self.station.dropped("misplaced")
+        elif self._injector is not None:
+            self._injector.arrived(link, message, handler)
         else:
             handler(link, message)
 
@@ -222,6 +253,9 @@ class Broker:
         self.env.record("link_gained", link=str(link), neighbor=link.far_end(self.me.node))
         self.links.open(link)
         self.reconciler.gained(link)
+        self._agreement.gained(link)
+        if self._injector is not None:
+            self._injector.gained(link)
 
     def lost(self, link: LinkId, reason: str) -> None:
         self.env.record("link_lost", link=str(link), neighbor=link.far_end(self.me.node), reason=reason)
@@ -247,13 +281,24 @@ class Broker:
 
     def tree_changed(self) -> None:
         """The node stands elsewhere in its tree."""
+        self._path_seen(self.tree.status().depth)
         self.routing.tree_changed()
+
+    def _path_seen(self, hops: int) -> None:
+        """The bounds of self-stabilization rest on a diameter that the tree does not enforce."""
+        if 0 < self._longest_path < hops:
+            self._longest_path = hops
+            self.env.record("diameter_exceeded", hops=hops)
 
     # ---- what the routing and a recovery deliver ---------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
+        if born is None:  # a late event may have crossed several trees
+            self._path_seen(event.hops)
         session = self.sessions.hops.get(client)
         if session is not None:
             return session.deliver(plain(event), born)
+        if client not in self.clients:  # a corrupt entry can outlive its client
+            return False
         if born is not None and not self.clients.wanted_at(client, event.attributes, born):
             return False
         self.clients.deliver(client, plain(event), recovered=born is not None)

@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass
 from importlib import import_module
 from typing import Any
 
-from node.schema import config
+from node.schema import config, stabilization
 from node.schema.config import Finding
 from node.schema.keys import Keys
 
@@ -27,11 +27,17 @@ class NodeConfig(Keys):
         return config.faults(asdict(self))
 
     def mismatches(self) -> Iterator[Finding]:
-        """(key, found, expected) for each choice that conflicts with the others."""
-        return config.mismatches(asdict(self))
+        """(key, found, expected) for each choice that conflicts with the others, and for a lease that is too short."""
+        values = asdict(self)
+        yield from config.mismatches(values)
+        yield from stabilization.too_short(values)
 
     def doubts(self) -> Iterator[tuple[str, str]]:
-        """(key, consequence) for each timer that is valid but probably unintended, as almost nothing would happen."""
+        """(key, consequence) for each value that is valid but probably unintended."""
+        values, defaults = asdict(self), config.defaults()
+        for names, without in config.idle(values):
+            yield from ((key, f"has no effect without {without}") for key in names if values[key] != defaults[key])
+        yield from stabilization.doubts(values, max(self.diameter + 1, 2))
         first = self.hello_interval * self.hello_up
         if first > LONG:
             yield (
@@ -39,6 +45,8 @@ class NodeConfig(Keys):
                 f"{self.hello_up} beacons at {self.hello_interval:g} s are needed to accept a neighbor, so there is "
                 f"none for {first:g} s",
             )
+        if not self.diameter and stabilization.bound(values, 2) is not None:
+            yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
         if self.tree == "none":
             return
         for key, then in (

@@ -8,11 +8,11 @@ They equal the original ones exactly, so a fault met in a field is debugged on a
 The file is JSON Lines. A life begins with a header line
 `{"journal": 1, "version", "node", "epoch", "config", "random"}`, and "parts" for those from outside the checkout (by
 key the name and the SHA-256 of its text, without which a replay refuses); then one line an input:
-`{"t", "in", ...}` with `in` one of start, stop, flush (the world ended), datagram (data: base64), timer
-(number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe, publish. Behind an
-input stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A
-node that returns appends its next life. The config holds the network's secret: a journal is as private as
-that.
+`{"t", "in", ...}` with `in` one of start, stop, flush (the world ended), inject, datagram (data: base64), timer
+(number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe, advertise,
+unadvertise, publish. Behind an input stands an `untaken` (client, event) for each event that it brought to a client
+that had no room for it. A node that returns appends its next life. The config holds the network's secret: a journal is
+as private as that.
 """
 
 from __future__ import annotations
@@ -32,8 +32,9 @@ from node.clients import ClientError, Deliver
 from node.config import NodeConfig
 from node.environment import Environment, Timer
 from node.event import id_of
-from node.filters import Filter, FilterError
+from node.filters import Filter, FilterError, parse
 from node.ids import Epoch, EventId, NodeId
+from node.injection import ORDERS, Injection
 from node.lines import binary_in, binary_out
 from node.schema.config import defaults as config_defaults
 from node.schema.config import from_outside
@@ -152,6 +153,10 @@ class JournaledBroker(Broker):
         self._input("flush")
         super().flush_records()
 
+    def inject(self, order: Injection) -> None:
+        self._input("inject", **order._asdict())
+        super().inject(order)
+
     def datagram_received(self, datagram: bytes) -> None:
         self._input("datagram", data=binary_out(datagram))
         super().datagram_received(datagram)
@@ -182,6 +187,14 @@ class JournaledBroker(Broker):
     def unsubscribe(self, client: str, wanted: Filter | str) -> None:
         self._input("unsubscribe", client=client, filter=str(wanted))
         super().unsubscribe(client, wanted)
+
+    def advertise(self, client: str, offered: Filter | str) -> Filter:
+        self._input("advertise", client=client, filter=str(offered))
+        return super().advertise(client, offered)
+
+    def unadvertise(self, client: str, offered: Filter | str) -> bool:
+        self._input("unadvertise", client=client, filter=str(offered))
+        return super().unadvertise(client, offered)
 
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
         self._input(
@@ -247,12 +260,15 @@ KEYS = {
     "start": (),
     "stop": (),
     "flush": (),
+    "inject": Injection._fields,
     "datagram": ("data",),
     "timer": ("number",),
     "attach": ("client",),
     "detach": ("client",),
     "subscribe": ("client", "filter"),
     "unsubscribe": ("client", "filter"),
+    "advertise": ("client", "filter"),
+    "unadvertise": ("client", "filter"),
     "publish": ("client", "attributes", "payload"),
     "untaken": ("client", "event"),
 }  # of an input, beside t and in
@@ -329,7 +345,7 @@ def replay(path: str | Path, say: Callable[[str], object] = lambda sentence: Non
             before = _action(broker, env, line), env
         except JournalError as error:
             raise type(error)(f"{where}: {error}") from None
-        except (KeyError, TypeError, ValueError, AttributeError, IndexError) as error:
+        except (KeyError, TypeError, ValueError, AttributeError, IndexError, OverflowError) as error:
             raise JournalError(
                 f"{where}: damaged line ({type(error).__name__}: {error}); restore the file from a copy"
             ) from None
@@ -450,7 +466,18 @@ def _action(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[]
         return broker.stop
     if kind == "flush":
         return broker.flush_records
+    if kind == "inject":
+        return partial(broker.inject, _injection(line))
     return partial(_again, _client_operation(broker, env, line))
+
+
+def _injection(line: dict[str, Any]) -> Injection:
+    """Converts every field, so that a damaged line fails here and not inside the node."""
+    if line["what"] not in ORDERS:
+        raise ValueError("unknown kind of injection")
+    saved = {hop: [str(parse(text)) for text in filters] for hop, filters in line["saved"].items()}
+    share, duration = float(line["share"]), float(line["duration"])
+    return Injection(str(line["what"]), int(line["fault"]), share, int(line["seed"]), duration, saved)
 
 
 def _client_operation(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[], object]:
@@ -460,10 +487,8 @@ def _client_operation(broker: Broker, env: _Replayed, line: dict[str, Any]) -> C
         return partial(broker.attach, client, lambda event: (client, str(id_of(event))) not in env.untaken)
     if kind == "detach":
         return partial(broker.detach, line["client"])
-    if kind == "subscribe":
-        return partial(broker.subscribe, line["client"], line["filter"])
-    if kind == "unsubscribe":
-        return partial(broker.unsubscribe, line["client"], line["filter"])
+    if kind in ("subscribe", "unsubscribe", "advertise", "unadvertise"):
+        return partial(getattr(broker, kind), line["client"], line["filter"])
     if kind == "publish":
         attributes = {name: _from_json(value) for name, value in line["attributes"].items()}
         return partial(broker.publish, line["client"], attributes, binary_in("payload", line["payload"]))

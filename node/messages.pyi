@@ -22,6 +22,14 @@ __all__ = [
     "Late",
     "Resync",
     "Snapshot",
+    "Owned",
+    "Switch",
+    "ForTable",
+    "Settings",
+    "Adv",
+    "Unadv",
+    "AdvResync",
+    "AdvSnapshot",
     "Relay",
     "RelayAck",
     "Leader",
@@ -192,6 +200,58 @@ class _Snapshot(NamedTuple):
 
 class Snapshot(_Snapshot, Message):
     """One part of the full set of filters sent over this link; the complete set replaces the receiver's copy."""
+
+class _Owned(NamedTuple):
+    owners: tuple[bytes, ...]  # per filter, a hash of the subscriber's broker and name; empty if unknown
+    message: Message  # SUB or SNAPSHOT
+
+class Owned(_Owned, Message):
+    """Simple forwarding: names the subscriber of each filter, so that equal filters remain separate subscriptions."""
+
+class _Switch(NamedTuple):
+    tag: int  # names the new table; drawn by the root, at least 2
+
+class Switch(_Switch, Message):
+    """From the root down the tree: discard the older of the two routing tables and rebuild it."""
+
+class _ForTable(NamedTuple):
+    tag: int  # as in SWITCH; 0 and 1 name the older and the newer table at the time the link opened
+    message: Message  # a message of the inner strategy
+
+class ForTable(_ForTable, Message):
+    """A control message for one of the wrapper's two routing tables."""
+
+class _Settings(NamedTuple):
+    values: tuple[str, ...]  # strategy, forwarding, advertisements; with leases also lease, refresh, hierarchical
+
+class Settings(_Settings, Message):
+    """The sender's routing settings, once per link, so that the receiver can report a difference."""
+
+class _Adv(NamedTuple):
+    filters: tuple[Filter, ...]  # the new advertisements
+
+class Adv(_Adv, Message):
+    """Announces that publishers behind this link may publish events that match these filters."""
+
+class _Unadv(NamedTuple):
+    filters: tuple[bytes, ...]  # hashes of advertisements sent earlier
+
+class Unadv(_Unadv, Message):
+    """Withdraws these advertisements over this link."""
+
+class _AdvResync(NamedTuple):
+    position: int  # channel position of the comparison; the request is void if advertisements were sent after it
+
+class AdvResync(_AdvResync, Message):
+    """Like RESYNC, for advertisements, whose digest a HELLO lists under the link's inverted nonce."""
+
+class _AdvSnapshot(NamedTuple):
+    part: int  # counts from 0; a gap voids the snapshot
+    last: bool  # the snapshot is complete with this part
+    filters: tuple[Filter, ...]  # in the order of their hashes
+
+class AdvSnapshot(_AdvSnapshot, Message):
+    """Like SNAPSHOT, for advertisements."""
 
 class _Relay(NamedTuple):
     number: int  # counts the messages that the sender relays to this neighbor
@@ -472,7 +532,7 @@ class Attach(_Attach, Message):
 class _Attached(NamedTuple):
     nonce: int  # nonce of the ATTACH
     session: int  # identifies the device's session at this broker; 0 if refused
-    refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, too_often
+    refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, too_often, advertisements
     path: tuple[NodeId, ...]  # the broker, its parent in the tree and so on: how the next broker finds it
 
 class Attached(_Attached, Message):

@@ -14,8 +14,8 @@ from mobility.models import Model, ParameterError
 from mobility.trace import misplaced
 from node.schema import config
 from node.schema.outside import PARTS
-from topologies import amount
-from topologies.faults import LinkFault
+from topologies import amount, corruption, leases
+from topologies.faults import Corruption, LinkFault
 from topologies.motion import Outside, Static, Trace
 from topologies.problems import line, nearest, show
 from topologies.radio import UnitDiskRadio
@@ -344,6 +344,9 @@ def _roaming(scenario: Scenario) -> Iterator[Finding]:
         yield "workload.roam", f"{scenario.naming.who(_twice(roam))} twice", "give each host once"
     if roam and set(range(count)) <= set(roam):
         yield "workload.roam", f"all {count} hosts", "leave at least one out as a broker"
+    if roam and scenario.node.advertisements == "on":
+        found = 'hosts that roam with node.advertisements = "on"'
+        yield "workload.roam", found, 'use node.advertisements = "off", because a handoff does not carry advertisements'
     if roam and scenario.node.tree == "none":
         yield (
             "workload.roam",
@@ -383,7 +386,10 @@ def _faults(scenario: Scenario) -> Iterator[Finding]:
     for k, fault in enumerate(scenario.faults):
         if fault.at >= duration:
             yield f"faults[{k}].at", f"{fault.at:g} in a run of {duration:g} s", "expected a time within the run"
-        if isinstance(fault, LinkFault):
+        if isinstance(fault, Corruption):
+            for host in fault.hosts or ():
+                yield from _known(f"faults[{k}].hosts", host, count)
+        elif isinstance(fault, LinkFault):
             for host in fault.link:
                 yield from _known(f"faults[{k}].link", host, count)
             if fault.link[0] == fault.link[1]:
@@ -415,6 +421,8 @@ def _idle_faults(scenario: Scenario) -> Iterator[Finding]:
     states: dict[object, str] = {}
     who = scenario.naming.who
     for k, fault in sorted(enumerate(scenario.faults), key=lambda item: item[1].at):
+        if isinstance(fault, Corruption):
+            continue
         if isinstance(fault, LinkFault):
             struck: object = frozenset(fault.link)
             state = "whole"
@@ -471,8 +479,10 @@ _CHECKS = (  # each with the tables that it looks at
     (_mobility, {"mobility", "hosts", "run"}),
     (_radio, {"radio", "hosts"}),
     (_node, {"node", "radio"}),
+    (leases.problems, {"node", "hosts", "workload", "mobility", "radio"}),
     (_parts, {"parts"}),
     (_workload, {"workload", "hosts", "run", "node"}),
     (_faults, {"faults", "hosts", "run"}),
+    (corruption.problems, {"faults", "hosts", "node", "workload"}),
     (_mininet, {"faults", "radio", "run"}),
 )

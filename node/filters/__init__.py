@@ -1,6 +1,6 @@
 """The filter language, matching, covering and merging of filters."""
 
-from node.filters.covering import covers, merge, never
+from node.filters.covering import covers, merge, never, overlaps
 from node.filters.index import Index
 from node.filters.language import (
     Attributes,
@@ -11,6 +11,7 @@ from node.filters.language import (
     attributes_as_record,
     check_attributes,
 )
+from node.filters.merging import mergers
 from node.filters.parser import parse
 
 __all__ = [
@@ -24,6 +25,8 @@ __all__ = [
     "check_attributes",
     "covers",
     "merge",
+    "mergers",
     "never",
+    "overlaps",
     "parse",
 ]

@@ -63,6 +63,7 @@ _PYTHON: dict[str, type] = {"int": int, "float": float, "bool": bool, "text": st
 _KEY = {"type", "default", "range", "at_least", "at_most", "longest", "unit", "doc", "with", "keys", "choices"}
 _CHOICE = {"doc", "part", "supplies", "needs", "excludes", "keys"}
 OPEN = ("strategy", "reconcile")  # keys that take choices from outside the checkout
+LEAST_REPLAY = 1.0  # s of replay_window with advertisements
 FROM_OUTSIDE = f"one from outside, whose file {outside.PARTS[1]} names (docs/extending.md)"
 
 
@@ -224,6 +225,13 @@ def faults(values: Mapping[str, Any]) -> Iterator[Finding]:
         if low and value < values[key.at_least] or high and value > values[key.at_most]:
             within = f"at least {low[0]}" if low else f"at most {high[0]}"
             yield name, f"{value:g}", f"a number from {low[0]} to {high[0]}" if low and high else within
+    if values["advertisements"] == "on" and values["replay_window"] < LEAST_REPLAY:
+        found = f'{values["replay_window"]:g} with node.advertisements = "on"'
+        yield (
+            "replay_window",
+            found,
+            f"at least {LEAST_REPLAY:g}, because a new publisher's first events arrive by replay",
+        )
 
 
 def _value_faults(key: Key, value: Any) -> Iterator[Finding]:
@@ -246,6 +254,8 @@ def mismatches(values: Mapping[str, Any]) -> Iterator[Finding]:
     for name, choice in chosen.items():
         for supply, by in _amiss(name, choice, chosen):
             yield _finding(name, choice, supply, by, chosen)
+    if values["advertisements"] == "on" and values["strategy"] == "wrapped" and values["hierarchical"]:
+        yield "hierarchical", 'true with node.advertisements = "on"', "use only one of the two"
 
 
 def _amiss(name: str, choice: Choice, chosen: Mapping[str, Choice]) -> Iterator[tuple[str, str]]:
@@ -276,7 +286,11 @@ def _finding(name: str, choice: Choice, supply: str, by: str, chosen: Mapping[st
         f"{_shown(choice.name)} with node.{by} = {_shown(chosen[by].name)}, which "
         f"{words.lacks if lacking else words.has}"
     )
-    others = [other.name for other in keys()[by].choices.values() if (supply in other.supplies) == lacking]
+    others = [
+        other.name
+        for other in keys()[by].choices.values()
+        if (supply in other.supplies) == lacking and set(other.supplies).isdisjoint(choice.excludes)
+    ]
     own = [other.name for other in keys()[name].choices.values() if not list(_amiss(name, other, chosen))]
     cures = [f"node.{key} = {_or(names)}" for key, names in ((by, others), (name, own)) if names]
     return name, found, "use " + ", or ".join(cures)
@@ -300,6 +314,12 @@ def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
             without.setdefault(cure, []).append(name)
     for cure, names in without.items():
         yield tuple(names), cure
+    if "renewals" in supplied:
+        yield ("digest", "reconcile"), 'node.strategy = "subscription"'
+    if "leases" in supplied and "covered" not in supplied:
+        yield ("variant",), 'node.forwarding = "covering" or "merging"'
+    if values["forwarding"] == "flooding":
+        yield ("hierarchical", "replay_window", "hop_delay_min"), "subscriptions that are forwarded"
 
 
 def used(name: str) -> tuple[str, ...]:

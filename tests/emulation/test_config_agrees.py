@@ -114,14 +114,20 @@ def test_both_judge_a_table_alike(table, tmp_path):
     assert problem.split(":")[0] == "".join(f"node.{key}" for key in faults[:1])
 
 
-def sound(tree: str, reconcile: str, strategy: str, forwarding: str, recovery: str, **_: str) -> bool:
+def sound(
+    tree: str, reconcile: str, strategy: str, forwarding: str, recovery: str, advertisements: str, **_: str
+) -> bool:
     """Whether these go together, as the design has it."""
     tables = strategy == "subscription"
     return (
         (tree == "none") == (strategy == "flood")
         and (tables or reconcile not in ("notified", "informed", "path"))
-        and (forwarding == "identity" or strategy in ("subscription", "hierarchical"))
+        and (forwarding == "identity" or strategy in ("subscription", "hierarchical", "leased", "wrapped"))
+        and (forwarding != "flooding" or strategy == "leased")
+        and (forwarding in ("identity", "covering") or recovery == "none" and reconcile in ("strawman", "timed"))
         and (tables or recovery == "none")
+        and (advertisements == "off" or tables or strategy == "wrapped")
+        and (advertisements == "off" or recovery == "none" and reconcile not in ("informed", "path"))
         and not (forwarding == "covering" and recovery in ("subscriber_pull", "publisher_pull", "combined"))
     )
 

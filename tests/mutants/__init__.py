@@ -34,13 +34,36 @@ class Mutant(NamedTuple):
         return text.replace(self.old, self.new)
 
 
+def listed(files: dict[str, list[tuple[str, str, str]]], folder: str = "node/") -> list[Mutant]:
+    """Mutants from (what is wrong, old text, new text), by the file's path in `folder` without its ending."""
+    return [
+        Mutant(wrong, f"{folder}{file}.py", old, new, wrong) for file, rows in files.items() for wrong, old, new in rows
+    ]
+
+
 def rooms() -> dict[str, list[Mutant]]:
     """The mutants of each room, by its name."""
-    from tests.mutants import channel, reconcile, recovery, roaming, routing, trees
+    from tests.mutants import (
+        advertisements,
+        channel,
+        faults,
+        leases,
+        reconcile,
+        recovery,
+        roaming,
+        routing,
+        trees,
+        wrapper,
+    )
 
     return {
         "reconcile": reconcile.MUTANTS,
         "routing": routing.MUTANTS,
+        "leases": leases.MUTANTS,
+        "advertisements": advertisements.MUTANTS,
+        "wrapper": wrapper.MUTANTS,
+        "forwardings": wrapper.FORWARDING_MUTANTS,
+        "faults": faults.MUTANTS,
         "trees": trees.MUTANTS,
         "roaming": roaming.MUTANTS,
         "recovery": recovery.MUTANTS,

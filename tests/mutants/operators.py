@@ -15,6 +15,11 @@ from tests.mutants import ROOT, Mutant
 FILES = {
     "reconcile": "node/reconcile/*.py",
     "routing": "node/routing/*.py",
+    "advertisements": "node/**/advertis*.py",
+    "leases": "node/routing/lease*.py",
+    "wrapper": "node/routing/wrapped.py",
+    "forwardings": "node/filters/merging.py",
+    "faults": "analysis/flaws.py",
     "trees": "node/trees/*.py",
     "roaming": "node/roaming/*.py",
     "recovery": "node/recovery/*.py",

@@ -28,8 +28,10 @@ from node.shell import DaemonError
 from node.shell.epoch import next_epoch
 from node.shell.logs import Records
 from node.shell.radio import Radio
+from tests.cli.command import here
 from tests.node.field_hosts import (
     PATIENCE,
+    QUICK,
     Host,
     as_root,
     environment,
@@ -77,6 +79,31 @@ def test_three_hosts_publish_subscribe_and_restart(three):
         one.subscribe('kind = "again"')
         assert received(two, one, {"kind": "again"})[1].id.startswith(f"2.{before + 1}.")
     assert {1, 3} <= {record["neighbor"] for record in b.kinds("neighbor_up")}
+
+
+@pytest.mark.needs("ip", "nsenter")
+@pytest.mark.real_time
+@as_root
+def test_pub_advertises_and_its_only_event_arrives(three, tmp_path):
+    (tmp_path / "quick.toml").write_text(QUICK + "advertisements = 'on'\n")
+    a, b, _ = three
+    for host in (a, b):
+        host.start()
+        host.ready()
+    joined([a, b])
+
+    def pub(*words):
+        return here("pub", "--control", a.socket, *words, "x:=1", cwd=tmp_path)
+
+    with Client(b.socket) as client:
+        client.subscribe("x > 0")
+        for words, why in (((), "found no advertisement"), (("--advertise", "x < 0"), "advertised (x < 0)")):
+            refused = pub(*words)
+            assert refused.returncode == 2 and why in refused.stderr and refused.stderr.count("\n") == 1
+        published = pub("--advertise", "x = 1")
+        assert (published.returncode, published.stderr) == (0, "")
+        assert client.receive(PATIENCE).id == published.stdout.strip()
+        assert client.advertise("*") and client.unadvertise("*") and not client.unadvertise("*")
 
 
 @pytest.mark.needs("ip", "nsenter")
@@ -358,13 +385,33 @@ def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):
             port.record("identity_conflict", other=7, epochs=[3, 9])
             port.record("refused", what="datagrams of one life", limit=2**32 - 1)
             port.record("refused", what="neighbors", limit=256)
+            port.record("diameter_exceeded", hops=5)
         finally:
             radio.close()
 
     trio.run(life)
     said = capsys.readouterr().err.splitlines()
-    assert len(said) == 2 and "two running nodes have the id 7 (boot epochs 3 and 9)" in said[0]
+    assert len(said) == 3 and "two running nodes have the id 7 (boot epochs 3 and 9)" in said[0]
     assert "start the node again" in said[1]
+    assert "a path of 5 hops" in said[2] and "raise node.diameter" in said[2]
+
+
+@pytest.mark.parametrize(
+    "keys, warned",
+    [
+        ('strategy = "leased"', True),
+        ('strategy = "wrapped"', True),
+        ('strategy = "leased"\ndiameter = 3', False),
+        ("", False),
+    ],
+)
+def test_a_node_with_leases_and_no_diameter_warns_before_it_starts(tmp_path, keys, warned):
+    """The start then fails, because the state directory is a file."""
+    file = tmp_path / "node.toml"
+    file.write_text(f"[node]\n{keys}\n")
+    done = here("node", "--config", str(file), "--id", "1", "--interface", "lo", "--state", str(file), cwd=tmp_path)
+    assert done.returncode == 2
+    assert ("node.diameter: not set, so the lease was checked for one hop only" in done.stderr) == warned, done.stderr
 
 
 def test_a_client_without_a_node_says_what_would_do(tmp_path):

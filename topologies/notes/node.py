@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from topologies import idle
+from topologies import corruption, idle, leases
 from topologies.churn import joining_late
 from topologies.faults import HostFault, LinkFault
 from topologies.notes.words import named
@@ -29,6 +29,7 @@ _NEVER = {  # what does not come to pass where a timer of [node] is as long as t
     "path_wait": "an interrupted reconfiguration is never given up",
     "handoff_wait": "a new broker waits for old ones until the end",
     "roam_dwell": "no client moves to a broker that it hears better",
+    "lease": "a wrong routing entry never expires",
     "traffic_interval": "traffic is counted once, at the end",
 }
 
@@ -133,4 +134,4 @@ def _faults(scenario: Scenario) -> Iterator[str]:
             )
 
 
-KINDS = (_node, _recovery, _faults)
+KINDS = (_node, _recovery, _faults, corruption.notes, leases.notes)

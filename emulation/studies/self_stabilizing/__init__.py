@@ -1,0 +1,23 @@
+"""When leased routing is cheaper than flooding: jaeger-self-managing-thesis, sections 3.3.3 and 3.5.
+
+Figures 3.2 and 3.3 are simulated (overlay/hierarchy.py); the others come from the analysis (analysis/markov/).
+"""
+
+from __future__ import annotations
+
+from emulation.studies.evaluation import Evaluation, Quantities
+from emulation.studies.self_stabilizing.claims import CLAIMS, RULE
+from emulation.studies.self_stabilizing.figures import PANELS, scalar
+
+SELF_STABILIZING = Evaluation(
+    name="self-stabilizing",
+    title="Self-stabilizing routing compared with flooding",
+    place="the evaluation",
+    panels=PANELS,
+    quantities=Quantities(scalar, ("leasing", "toggling", "control")),
+    claims=CLAIMS,
+    looks={},
+    expense=lambda given: 1.0,  # all runs are short; leaving them in seed order keeps the time left accurate
+    readings={},
+    rule=RULE,
+)

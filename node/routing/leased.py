@@ -1,0 +1,203 @@
+"""Self-stabilizing routing: every entry is leased, and expires unless its subscriber keeps renewing it.
+
+jaeger-self-managing-thesis, section 3.3. leases.py holds the entries and their flags, and renewals.py decides what goes
+over each link. A lease has no duration or timestamp that could be corrupted: it ends at the second overrun of this
+broker's clock. An entry that expires is withdrawn from the neighbors like any other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+
+from node import wire
+from node.event import AnyEvent
+from node.filters import Filter
+from node.ids import LinkId
+from node.reconcile import Everything
+from node.rhythm import Periodic
+from node.routing.damage import Damage
+from node.routing.forwarding import withdrawals
+from node.routing.hierarchical import EVERYTHING
+from node.routing.leases import Leases
+from node.routing.renewals import CoveringRenewals, Renewals
+from node.routing.replaying import Replaying
+from node.routing.simple import Owners
+from node.routing.strategy import Surroundings
+from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
+from node.routing.told import Told
+
+
+class Leased(Replaying):
+    """The core must call `start`, and renew its clients' subscriptions once per refresh period with `refresh`."""
+
+    def __init__(self, around: Surroundings) -> None:
+        super().__init__(around, around.station.config.replay_window)
+        self._config = config = around.station.config
+        self._tree = around.tree
+        self._flooding = config.forwarding == "flooding"
+        self.leases = Leases(self.table)
+        self.renewals: dict[LinkId, Renewals] = {}  # of the links that subscriptions are forwarded over
+        self.clock = Periodic(self._env, config.lease, self._overrun)
+        self.rounds = Periodic(self._env, config.refresh, self._next_round)
+        if not self._flooding:
+            self.link_messages |= {wire.Sub: self._sub_received, wire.Unsub: self._unsub_received}
+        self._owners: Owners | None = None
+        if config.forwarding == "simple":
+            self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
+            self.link_messages[wire.Owned] = self._owners.received
+
+    def start(self) -> None:
+        super().start()
+        self.clock.set(self._env.random.random())
+        self.rounds.set(self._env.random.random())
+
+    # ---- links come and go ----------------------------------------------------------------------
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+        self.links.setdefault(link, Told(self._missed_since(link)))
+        self.tree_changed()
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        self.links.pop(link, None)
+        self.renewals.pop(link, None)
+        if self._replay is not None:
+            self._replay.forget(link)
+        self._remove(link, list(self.table.filters_of(link)))
+
+    def tree_changed(self) -> None:
+        for link, told in self.links.items():
+            if self._forwards_over(link):
+                if link not in self.renewals:
+                    self._open(link, told)
+            elif self.renewals.pop(link, None) is not None:
+                for key in list(told.filters):
+                    told.withdraw(key)
+        self._flush()
+
+    def _forwards_over(self, link: LinkId) -> bool:
+        if self._flooding:
+            return False
+        return not self._config.hierarchical or link.far_end(self._me) == self._tree.status().parent
+
+    def _open(self, link: LinkId, told: Told) -> None:
+        """Send all subscriptions now, so that a repaired tree does not wait for the next refresh."""
+        common = link, told, self.leases, self._env
+        covering = self._config.forwarding in ("covering", "merging")
+        renewals = self.renewals[link] = CoveringRenewals(*common, self._config) if covering else Renewals(*common)
+        keys = [key for key, _ in self.table]
+        renewals.changed(keys)
+        renewals.settle(keys)
+        if told.missed_since is not None:
+            for key in told.filters:
+                told.ask(key, told.missed_since)
+        if self._config.hierarchical:  # a parent gets all events without asking
+            self.replay(link, [EVERYTHING], told.missed_since)
+
+    # ---- local clients --------------------------------------------------------------------------
+    def subscribe(self, client: str, wanted: Filter) -> None:
+        self.refresh([(client, wanted)])
+
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        owners = self._owners
+        self._renew([(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions])
+
+    def unsubscribe(self, client: str, key: FilterHash) -> None:
+        self._remove(client, [self._owners.key(client, key) if self._owners else key])
+
+    # ---- messages from tree neighbors -----------------------------------------------------------
+    def _sub_received(self, link: LinkId, message: wire.Sub) -> None:
+        if link not in self.links:
+            self._station.dropped("dead_link")
+            return
+        filters, since = self._admitted(link, message.filters), self._since(message.since)
+        self._renew([(link, wanted) for wanted in filters], since)
+        self.replay(link, filters, since)
+
+    def _admitted(self, link: LinkId, filters: Collection[Filter]) -> Collection[Filter]:
+        """All renewals, and as many new leases as the link has room for."""
+        held = self.table.filters_of(link)
+        room = max(MAX_FILTERS_PER_LINK - len(held), 0)
+        excess = [wanted.hash for wanted in filters if wanted.hash not in held][room:]
+        if not excess:
+            return filters
+        self._station.dropped("too_many_filters")
+        self._refuse(link)
+        return [wanted for wanted in filters if wanted.hash not in excess]
+
+    def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
+        if link in self.links:
+            self._remove(link, message.filters)
+        else:
+            self._station.dropped("dead_link")
+
+    # ---- entries are renewed, removed, or expire --------------------------------------------------
+    def _renew(self, entries: Collection[tuple[Hop, Filter]], since: float | None = None) -> None:
+        new = [wanted.hash for hop, wanted in entries if self.leases.renew(hop, wanted)]
+        for link, renewals in self.renewals.items():
+            if new:
+                renewals.changed(new)
+            for hop, wanted in entries:
+                if hop != link:
+                    renewals.renewed(wanted, since)
+            if new:
+                renewals.settle(new)
+        self._flush()
+
+    def _remove(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
+        self._gone([key for key in keys if self.leases.remove(hop, key)])
+
+    def _overrun(self) -> None:
+        self._gone(self.leases.overrun())
+
+    def _gone(self, keys: Collection[FilterHash]) -> None:
+        if keys:
+            for renewals in self.renewals.values():
+                renewals.changed(keys)
+                renewals.settle(keys)
+            self._flush()
+
+    def _next_round(self) -> None:
+        for renewals in self.renewals.values():
+            renewals.next_round()
+        self._flush()
+
+    def _flush(self) -> None:
+        """Send what is due on each link, subscriptions before withdrawals."""
+        for link, told in self.links.items():
+            if told.again:
+                filters, since = told.take_subscriptions()
+                for part in parts(filters.values()):
+                    self._channels.send([link], wire.Sub(part, self._ago(since)))
+            if told.to_unsub:
+                gone, told.to_unsub = tuple(told.to_unsub), {}
+                for message in withdrawals(gone):
+                    self._channels.send([link], message)
+
+    # ---- events -----------------------------------------------------------------------------------
+    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
+        links, clients = self.table.match(event.attributes)
+        if self._flooding:
+            links = list(self.links)
+        elif self._config.hierarchical:
+            for up in self.renewals:
+                if up not in links:
+                    links.append(up)
+        return links, clients
+
+    # ---- injected faults --------------------------------------------------------------------------
+    def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
+        changed = sorted(filters.keys() ^ self.table.filters_of(hop).keys())
+        super().restore(hop, filters)
+        self.leases.stale -= {(hop, key) for key in changed}
+        for renewals in self.renewals.values():
+            renewals.changed(changed)
+
+    def corrupt(self, damage: Damage) -> int:
+        if damage.what == "clocks":
+            self.clock.set(damage.chance.random())
+            self.rounds.set(damage.chance.random())
+            return 2
+        if damage.what == "flags":
+            hit = {entry for entry in self.leases.entries() if damage.hits()}
+            self.leases.stale ^= hit
+            return len(hit)
+        return super().corrupt(damage)
