@@ -23,6 +23,7 @@ _OUTCOMES = {
     "interrupted": "The run was interrupted; the analysis covers what it had recorded by then.",
     "disk_full": "The disk filled up and the run stopped; records of the last seconds may be missing.",
     "failed": "The run failed; the analysis covers what it had recorded by then.",
+    "killed": "The run was killed; records of the last seconds may be missing.",
     "running": "The run did not record its end: it was killed, or it is still running.",
 }
 

@@ -24,6 +24,7 @@ from analysis.errors import AnalysisError
 from node.schema.once import Twice, once
 
 SECTIONS = ("run", "hosts", "mobility", "radio", "node", "workload")
+UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}  # by outcome
 LONGEST = 1e9  # s, or m: what a run can have at most, and more
 MOST_HOSTS = 100_000
 MOST_NAMED = 10  # in one note
@@ -256,18 +257,15 @@ def _manifest_notes(run: Run) -> list[str]:
     manifest, notes = run.manifest, list[str]()
     outcome = manifest.get("outcome")
     if manifest and outcome not in ("complete", "interrupted"):
-        why = (
-            "the run is still in progress, or was killed"
-            if outcome in (None, "running")
-            else f"the run did not end cleanly ({outcome}: {str(manifest.get('reason'))[:200]})"
-        )
+        unclean = f"the run did not end cleanly ({outcome}: {str(manifest.get('reason'))[:200]})"
+        why = UNFINISHED.get(str(outcome or "running"), unclean)
         notes.append(f"according to manifest.json {why}: its last records may be missing")
     for said in (manifest.get("notes"), manifest.get("fidelity", {}).get("notes")):  # before the run, and in it
         if isinstance(said, list):
             notes += map(str, said)
         elif said is not None:
             notes.append("notes in manifest.json are not a list and were not read: open the file")
-    if manifest and outcome not in (None, "running"):
+    if manifest and outcome not in (None, *UNFINISHED):
         if math.isnan(run.ended):
             notes.append(
                 f"manifest.json says ended = {str(manifest.get('ended'))[:40]!r}, which is not a time: the "
@@ -555,8 +553,8 @@ def _manifest(path: Path, notes: list[str]) -> dict[str, Any]:
 
 def _ended(manifest: dict[str, Any]) -> float:
     """The time that the run reached; nan when it did not write its last word."""
-    ended = manifest.get("ended")
-    if manifest.get("outcome", "running") == "running" or isinstance(ended, bool) or not isinstance(ended, int | float):
+    ended, outcome = manifest.get("ended"), str(manifest.get("outcome", "running"))
+    if outcome in UNFINISHED or isinstance(ended, bool) or not isinstance(ended, int | float):
         return math.nan
     return float(ended) if 0 <= ended <= LONGEST else math.nan
 

@@ -10,13 +10,13 @@ import json
 import signal
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
 import mobility
 import topologies
-from emulation import rundir, worlds
+from emulation import killed, rundir, worlds
 from emulation.propagation import LINK_EXISTS, TRUTH_INTERVAL
 from emulation.records import DiskFull, is_full
 from emulation.rundir import RunDirectory
@@ -77,7 +77,9 @@ def run(
         **_about(scenario, movement),
     )
     outcome, reason = rundir.FAILED, None
+    watch = ExitStack()
     try:
+        watch.enter_context(killed.watched(path))
         _keep_parts(scenario, directory)
         _write_trace(movement, path / trace)
         if scenario.workload.log is not None:
@@ -100,9 +102,9 @@ def run(
         reason = f"{type(error).__name__}: {error}"
         raise
     finally:
-        directory.finish(
-            outcome, run.now(), reason, **run.told(), truth={"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL}
-        )
+        with watch:
+            truth = {"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL}
+            directory.finish(outcome, run.now(), reason, **run.told(), truth=truth)
     return path
 
 

@@ -181,6 +181,7 @@ def test_what_scenario_and_manifest_leave_open_or_contradict_is_said(tmp_path):
     for outcome, told in (
         (None, "is still in progress, or was killed"),
         ("running", "or was killed"),
+        ("killed", "the run was killed"),
         ("disk_full", "cleanly (disk_full: no room"),
     ):
         assert told in notes(manifest={"outcome": outcome, "reason": "no room"})

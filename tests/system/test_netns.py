@@ -273,6 +273,9 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
             manifest = runs.manifest(out)
             assert manifest["outcome"] == "failed" and "killed" in manifest["reason"]
             assert not (out / "live.json").exists()
+        else:
+            until(lambda: not (out / "live.json").exists(), "the killed run still looks live")
+            assert runs.manifest(out)["outcome"] == "killed"
     left = set(Path("/var/run/netns").iterdir()) if Path("/var/run/netns").is_dir() else set()
     assert left <= named or all("roamcast" in name.name for name in left - named)  # other tests make theirs
     assert not any(name == addresses.INTERFACE for _, name in socket.if_nameindex())
