@@ -15,6 +15,10 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.epilog = (
+        "Works in the worlds netns, hwsim and mininet while the run lasts. "
+        "Example: roamcast exec runs/NAME 7 -- ping 10.0.0.3"
+    )
     parser.add_argument("run", type=Path, metavar="RUN", help="run directory")
     parser.add_argument("host", metavar="HOST", help="id or name of the host")
     parser.add_argument(
