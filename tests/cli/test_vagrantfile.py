@@ -63,21 +63,23 @@ def test_it_sets_up_both_providers():
     said = done.stdout.splitlines()
     for provider in ("virtualbox", "libvirt"):
         assert f"vm.provider({provider}).memory= 4096" in said and f"vm.provider({provider}).cpus= 2" in said
+    assert "vm.provider(virtualbox).customize modifyvm id --ioapic on" in said
+    assert any(re.fullmatch(r"vm.box_version= >= \d{8}\.0\.0", line) for line in said)
     assert "configure 2" in said and any(line.startswith("vm.box= ") for line in said)
     assert list(scripts()) == re.findall(r"^vm\.provision ([\w-]+) type=shell", done.stdout, re.MULTILINE)
 
 
 def test_scripts_are_shell():
-    assert list(scripts()) == ["kernel", "mininet-wifi", "roamcast"]
+    assert list(scripts()) == ["apt", "kernel", "mininet-wifi", "roamcast"]
     for text in scripts().values():
         done = subprocess.run(["sh", "-n"], input=text, capture_output=True, text=True)
         assert done.returncode == 0 and text.lstrip().startswith("set -eu\n"), done.stderr
         assert "#{" not in text
 
 
-def test_mininet_wifi_is_pinned_and_installed_as_its_readme_says():
+def test_mininet_wifi_is_pinned_and_only_the_parts_we_use_are_installed():
     text = scripts()["mininet-wifi"]
-    assert re.search(r"git checkout -q [0-9a-f]{40}$", text, re.MULTILINE) and "util/install.sh -Wlnfv" in text
+    assert re.search(r"git checkout -q [0-9a-f]{40}$", text, re.MULTILINE) and "util/install.sh -l -n\n" in text
     assert "https://github.com/intrig-unicamp/mininet-wifi" in text
 
 
@@ -100,6 +102,13 @@ def test_what_it_runs_of_ours_is_there(tmp_path):
 
 def test_what_grows_in_a_checkout_is_not_copied():
     left_out = re.search(r"rsync__exclude: \[(.*?)\]", TEXT, re.DOTALL)[1]
-    assert set(re.findall(r'"([^"]+)"', left_out)) == {".venv*", ".guest", ".hypothesis", "runs"}
+    assert set(re.findall(r'"([^"]+)"', left_out)) == {
+        ".venv*",
+        ".guest",
+        ".hypothesis",
+        "runs",
+        "/reproduction/",
+        "/studies/",
+    }
     ignored = {line.strip("/") for line in (ROOT / ".gitignore").read_text().split()}
     assert {".venv*", ".guest", ".hypothesis", "runs", ".vagrant"} <= ignored
