@@ -139,7 +139,7 @@ DERIVED = {
     ),
     "signals": Table(
         "one row per frame that a radio received from a known sender other than its own host; "
-        "only where captures have radiotap headers (world `hwsim`; "
+        "only where captures have radiotap headers (worlds `hwsim` and `mininet`; "
         "`roamcast capture --monitor`, whose file goes to "
         "`captures/N.pcap`; also `N.pcapng`, `N.cap`, each also with `.gz`)",
         (
@@ -149,6 +149,9 @@ DERIVED = {
             Column("signal", "int64", "dBm", "signal strength reported by the radio"),
             Column("rate", "double", "bit/s", "data rate; null if the header has none"),
             Column("bytes", "int64", "B", "size of the 802.11 frame, including its check sequence"),
+            Column("distance", "double", "m", "between the two hosts; null if the manifest has no `path_loss`"),
+            Column("model", "double", "dBm", "the model's mean signal at that distance; null likewise"),
+            Column("fade", "double", "dB", "`signal` minus `model`; null likewise"),
         ),
     ),
     "ingested": Table(

@@ -78,6 +78,13 @@ class Signals(NamedTuple):
     levels: np.ndarray  # dBm, one for each frame received; not empty
 
 
+class Fades(NamedTuple):
+    """The signals of received frames minus the model's mean for their distance, in dB."""
+
+    mean: float
+    deviation: float
+
+
 class Roaming(NamedTuple):
     """Facts about roaming clients."""
 

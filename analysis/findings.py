@@ -17,6 +17,7 @@ from analysis import (
     correctness,
     events,
     evidence,
+    fades,
     incidents,
     intervals,
     lives,
@@ -42,6 +43,7 @@ from analysis.facts import (
     Breaches,
     Cost,
     Delivered,
+    Fades,
     Lost,
     Recovery,
     Repairs,
@@ -60,7 +62,7 @@ from analysis.run import Run, some, with_end
 from mobility.stages import stage
 
 # kinds of facts that a run may lack; their metrics are nan then
-MAY_LACK = (Signals, Roaming, Recovery, Repairs, Tree, Waits, Shape)
+MAY_LACK = (Signals, Fades, Roaming, Recovery, Repairs, Tree, Waits, Shape)
 
 
 @dataclass
@@ -246,8 +248,9 @@ def _signals(context: Context, run: Run, folder: Path) -> tuple[signals.Heard | 
     if not captures:
         return None, notes
     with stage("read signals from captures"):
-        found = signals.signals(context, run, captures, folder)
-    return found, [*notes, *signals.broken_off(found, run.ended)]
+        model, unread = fades.model(run)
+        found = signals.signals(context, run, captures, folder, model)
+    return found, [*notes, *unread, *signals.broken_off(found, run.ended)]
 
 
 def _standings(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
@@ -479,6 +482,7 @@ def _facts(whole: Findings) -> list[object]:
             run.ended,
         ),
         signals.facts(whole.heard),
+        signals.fade_facts(whole.heard),
         roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
         recovery.facts(whole.recoveries, whole.sent),
     ]

@@ -20,6 +20,7 @@ from analysis.facts import (
     Breaches,
     Cost,
     Delivered,
+    Fades,
     Families,
     Lost,
     Recovery,
@@ -62,6 +63,7 @@ FORMS = {
     "bytes": Form(1, " B", 0, 0),
     "rate": Form(1, " B/s", 0, 0),
     "power": Form(1, " dBm", 0, 1),
+    "gain": Form(1, " dB", 1, 1),
     "seconds": Form(1, " s", 2, 2),  # but summary.seconds chooses between s and ms
 }
 
@@ -232,6 +234,10 @@ METRICS: list[Metric] = [
            "strength of received frames, if captures record it", shown="known"),
     Metric("signal_weak", "Radio", "signal, weakest 5 %", "power", HIGHER,
            of(Signals, lambda f: _level(f, 5)), "5th percentile of the signal strength", shown="known", plain=True),
+    Metric("fade_mean", "Radio", "fade, mean", "gain", NEITHER, of(Fades, lambda f: f.mean),
+           "signal of received frames minus the model's mean for the distance", shown="known"),
+    Metric("fade_deviation", "Radio", "fade, deviation", "gain", NEITHER, of(Fades, lambda f: f.deviation),
+           "standard deviation of the fades", shown="known", plain=True),
 
     Metric("roam_attachments", "Roaming", "attachments", "count", NEITHER,
            of(Roaming, lambda f: len(f.attachments)), "times a roaming client attached to a broker",
@@ -359,7 +365,16 @@ METRICS += _from_outside()
 BY_KEY = {metric.key: metric for metric in METRICS}
 PAGE = Path(__file__).resolve().parent.parent / "docs" / "analysis.md"  # of a checkout
 BEGIN, END = "<!-- metrics: written by `python -m analysis.metrics` -->\n", "<!-- end -->\n"
-UNITS = {"count": "", "number": "", "share": "0 to 1", "seconds": "s", "bytes": "B", "rate": "B/s", "power": "dBm"}
+UNITS = {
+    "count": "",
+    "number": "",
+    "share": "0 to 1",
+    "seconds": "s",
+    "bytes": "B",
+    "rate": "B/s",
+    "power": "dBm",
+    "gain": "dB",
+}
 
 
 def numbers(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:

@@ -1,7 +1,7 @@
 """How strong the frames were that radios heard, where a capture tells: 802.11 frames behind radiotap headers.
 
-The world hwsim captures so, and `roamcast capture --monitor` in a field. The sender of a frame is known from its
-datagram, and that station's other frames from its address from then on. Frames are read as everywhere
+The worlds hwsim and mininet write such captures, as does `roamcast capture --monitor` in the field. The sender of a
+frame is known from its datagram, and from then on by its address. Frames are read as everywhere
 (analysis/frames/).
 """
 
@@ -17,13 +17,13 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from analysis import stored
-from analysis.facts import Signals
+from analysis import fades, stored
+from analysis.facts import Fades, Signals
 from analysis.frames import capture, datagrams, layers
 from analysis.local import Context
 from analysis.run import Run
 
-SCHEMA = pa.schema(
+CAPTURED = pa.schema(
     [
         ("receiver", pa.int64()),
         ("sender", pa.int64()),
@@ -33,10 +33,11 @@ SCHEMA = pa.schema(
         ("bytes", pa.int64()),
     ]
 )
-WITH_SIGNALS = ("hwsim", "field")  # worlds whose captures have some, or should
+SCHEMA = pa.schema([*CAPTURED, *((name, pa.float64()) for name in ("distance", "model", "fade"))])
+WITH_SIGNALS = ("hwsim", "mininet", "field")  # worlds whose captures have some, or should
 ASTRAY = 5.0  # s before or behind a run that a capture may be by its clock
 
-Row = tuple[int, int, float, int, float | None, int]  # of SCHEMA
+Row = tuple[int, int, float, int, float | None, int]  # of CAPTURED
 
 
 def captured(run: Run) -> tuple[dict[int, Path], list[str]]:
@@ -94,24 +95,30 @@ class Heard(NamedTuple):
     damaged: dict[int, int]  # host -> places where its capture is damaged or cut
     without: dict[int, bool]  # host whose capture tells no signal -> whether it has radiotap headers at all
     spans: dict[int, tuple[float, float]]  # host -> s of the run, the earliest and the latest frame that counts
+    fades: tuple[float, ...] = (0.0, 0.0, 0.0)  # their number, sum (dB) and sum of squares
 
 
-def signals(context: Context, run: Run, captures: dict[int, Path], out: Path) -> Heard:
+def signals(
+    context: Context, run: Run, captures: dict[int, Path], out: Path, model: fades.Model | None = None
+) -> Heard:
     """Write `out`/signals.parquet, one row a frame that was received and whose sender is known, one Spark job.
 
     `t` in s of the run, `signal` in dBm, `rate` in bit/s (null where the header has none), `bytes` of the 802.11 frame
     with its check sequence; `receiver` is the number in the capture's name. Frames whose check sequence is wrong do not
-    count, nor what the host itself sent, by whichever of its radios that was captured.
+    count, nor what the host itself sent, by whichever of its radios that was captured. `distance` (m), `model`
+    (dBm) and `fade` (dB) are null without a `model`.
     """
     began, folder = run.began or 0.0, out.resolve() / "signals.parquet"
     folder.mkdir()
 
     def written(host: int, path: str) -> Heard:
         rows, damaged, tells = heard(host, Path(path), began)
-        columns = zip(*rows, strict=True) if rows else [()] * len(SCHEMA)
+        columns = zip(*rows, strict=True) if rows else [()] * len(CAPTURED)
         table = pa.table(
-            [pa.array(column, field.type) for column, field in zip(columns, SCHEMA, strict=True)], schema=SCHEMA
+            [pa.array(column, field.type) for column, field in zip(columns, CAPTURED, strict=True)], schema=CAPTURED
         )
+        table = _with_fades(table, host, model)
+        faded = table["fade"].drop_null().to_numpy()
         with (folder / f"part-{host}.parquet").open("wb") as file:
             pq.write_table(table, file)
         times = [row[2] for row in rows]
@@ -120,6 +127,7 @@ def signals(context: Context, run: Run, captures: dict[int, Path], out: Path) ->
             {host: damaged} if damaged else {},
             {} if rows else {host: tells},
             {host: (min(times), max(times))} if times else {},
+            (len(faded), float(faded.sum()), float(faded @ faded)),
         )
 
     files = [(host, str(path.resolve())) for host, path in captures.items()]
@@ -129,7 +137,17 @@ def signals(context: Context, run: Run, captures: dict[int, Path], out: Path) ->
         {host: count for one in found for host, count in one.damaged.items()},
         {host: tells for one in found for host, tells in one.without.items()},
         {host: span for one in found for host, span in one.spans.items()},
+        tuple(sum(one.fades[k] for one in found) for k in range(3)),
     )
+
+
+def _with_fades(table: pa.Table, receiver: int, model: fades.Model | None) -> pa.Table:
+    distance = expected = np.full(len(table), np.nan)
+    if model is not None:
+        distance = model.distances(receiver, table["sender"].to_numpy(), table["t"].to_numpy())
+        expected = model.expected(distance)
+    more = (distance, expected, table["signal"].to_numpy() - expected)
+    return pa.table([*table.columns, *(pa.array(values, mask=np.isnan(values)) for values in more)], schema=SCHEMA)
 
 
 def broken_off(found: Heard, ended: float = math.inf) -> list[str]:
@@ -163,6 +181,14 @@ def facts(found: Heard | None) -> Signals | None:
         return None
     levels = sorted(found.levels)
     return Signals(np.repeat(np.array(levels, dtype=np.int16), [found.levels[level] for level in levels]))
+
+
+def fade_facts(found: Heard | None) -> Fades | None:
+    """None where no signal could be compared with a model."""
+    if found is None or not found.fades[0]:
+        return None
+    count, total, squares = found.fades
+    return Fades(total / count, math.sqrt(max(squares / count - (total / count) ** 2, 0.0)))
 
 
 def heard(receiver: int, path: Path, began: float) -> tuple[list[Row], int, bool]:

@@ -30,7 +30,7 @@ from analysis.local import Context
 from analysis.run import Run, some, table_bytes
 from mobility.wholefile import SCRATCH, write_whole
 
-FORM = 3  # of what is stored
+FORM = 4  # of what is stored
 STATE, HANDED, FRAMES = "ingested.json", "ingested.parquet", "frames.parquet"
 MEDIUM = "medium.jsonl"  # beside captures, by the medium of the world netns: what became of each frame
 State = dict[str, Any]
@@ -110,14 +110,15 @@ def records(context: Context, run: Run, folder: Path) -> ingest.Ingest:
 
 
 def captures(run: Run) -> tuple[list[Path], list[str]]:
-    """The captures of a run, by name, and notes on files that are none. Of two of one host the first counts."""
+    """The captures of a run, by name, and notes on files that are none. Of two of one host the first counts, which
+    puts N.air.pcap before N.pcap."""
     folder = run.path / "captures"
     found: dict[str, Path] = {}
     for file in sorted(folder.iterdir()) if folder.is_dir() else ():
         if capture.NAME.fullmatch(file.name) and file.is_file():
             found.setdefault(file.name.partition(".")[0], file)
     here = {path.name for path in folder.iterdir()} if folder.is_dir() else set()
-    others = sorted(here - {path.name for path in found.values()} - {MEDIUM})
+    others = sorted(here - {path.name for path in found.values()} - {MEDIUM} - capture.covered(folder))
     notes = (
         [f"in captures were left out, for their names or because the same host has another: {some(others)}"]
         if others

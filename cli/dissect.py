@@ -27,6 +27,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
+    from cli.dissecttext import lines
     from cli.errors import UserError
     from cli.hosts import whose
     from emulation import dissect
@@ -39,7 +40,7 @@ def run(args: Arguments) -> int:
         elif args.capture is not None:  # one of the two is required
             if told := whose(args.capture):
                 say(told)
-            for line in dissect.lines(args.capture):
+            for line in lines(args.capture):
                 print(line)
     except BrokenPipeError:
         raise

@@ -21,6 +21,7 @@ from emulation.records import AppendOnly, flush_all
 
 MAGIC = 0xA1B23C4D  # time stamps in nanoseconds
 ETHERNET, RADIOTAP = 1, 127  # link types
+AIR = ".air.pcap"  # ends the name of a host's 802.11 capture, which lies beside its Ethernet capture
 SNAP_LENGTH = 65535
 HELD = 1 << 24  # bytes of frames, of all radios together, that wait to be written at most
 HELD_EACH = 1 << 15  # likewise, times the radios: what stays in the processor's cache is written faster
@@ -105,7 +106,8 @@ class Captures:
         """`epoch`: the wall clock (s since 1970) at time 0 of the run; `bytes_of(frame)`: what is written of it;
         `most`: bytes of one file, at which it ends."""
         head = file_header(link_type)
-        self._files = [AppendOnly(folder / f"{host}.pcap", head, most) for host in range(hosts)]
+        ending = AIR if link_type == RADIOTAP else ".pcap"
+        self._files = [AppendOnly(folder / f"{host}{ending}", head, most) for host in range(hosts)]
         self._pieces = [file.pieces for file in self._files]  # filled here, one list for each radio
         self._most_held = min(HELD, HELD_EACH * hosts)
         self._held = 0  # bytes in them, a frame that several radios saw counted for each

@@ -12,18 +12,13 @@ looking.
 
 from __future__ import annotations
 
-import gzip
-import zlib
-from collections.abc import Iterator
-from datetime import UTC, datetime
-from io import BufferedReader, BytesIO
+from io import BytesIO
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 import cbor2
 from scapy.base_classes import BasePacket
 from scapy.config import conf
-from scapy.error import Scapy_Exception
 from scapy.fields import (
     ByteField,
     ConditionalField,
@@ -37,17 +32,15 @@ from scapy.fields import (
     StrFixedLenField,
     XStrFixedLenField,
 )
-from scapy.layers.dot11 import RadioTap
+from scapy.layers import dot11  # noqa: F401  # registers the link types of 802.11
 from scapy.layers.inet import IP, UDP
 from scapy.packet import Packet, bind_layers
-from scapy.utils import PcapReader
 
 from node import schema
 from node.filters import Filter, FilterError
 from node.filters.language import value_text
 from topologies.problems import one_line
 
-GZIP = b"\x1f\x8b"  # how a file begins that gzip packed
 _HEADER = schema.header()
 _DEFAULTS = {
     "bool": False,
@@ -247,62 +240,15 @@ bind_layers(UDP, Roamcast, dport=_HEADER.port)
 bind_layers(UDP, Roamcast, sport=_HEADER.port)
 
 
-def lines(path: Path) -> Iterator[str]:
-    """A capture's frames, a line each: the time of day (UTC; in `sim`, which begins at midnight, that of the run),
-    from whom to whom, the messages, and the signal where the capture has it. Raises OSError, and ValueError for what is
-    no capture, or, behind the last frame, for one that ends within a frame or has none."""
-    last = ""
+def summary(link: int, data: bytes) -> str:
+    """A frame of this pcap link type in one line: its addresses and messages, or else scapy's summary."""
     try:
-        # a file will do, too
-        with path.open("rb") as plain, _Whole(plain) as file, PcapReader(cast(str, file)) as frames:
-            for frame in frames:
-                when = datetime.fromtimestamp(float(frame.time), UTC).time()
-                what = frame.summary()
-                if Roamcast in frame and IP in frame:
-                    what = f"{frame[IP].src} > {frame[IP].dst} {frame[Roamcast].mysummary()}"
-                if RadioTap in frame and frame.dBm_AntSignal is not None:
-                    what += f" {frame.dBm_AntSignal} dBm"
-                last = one_line(f"{when.isoformat('microseconds')} {what}")
-                yield last
-    except (Scapy_Exception, EOFError, gzip.BadGzipFile, zlib.error):
-        if not last:
-            raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run") from None
-        file.cut = True
-    if file.cut:
-        raise ValueError(f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing")
-    if not file.ended:  # scapy stops at a damaged block as if the file ended there
-        raise ValueError(f"{path}: damaged here, and the rest is missing; `roamcast frames` reads past damage")
-    if not last:
-        raise ValueError(f"{path}: a capture without frames")
-
-
-class _Whole:
-    """A file for scapy, unpacked where gzip packed it. scapy takes the end of a file in the middle of a frame for the
-    end: `cut` reports that."""
-
-    def __init__(self, file: BufferedReader) -> None:
-        self.cut = self.ended = False
-        self.name = file.name
-        self._file = gzip.GzipFile(fileobj=file) if file.peek(2)[:2] == GZIP else file
-
-    def read(self, size: int) -> bytes:
-        try:
-            data = self._file.read(size)
-        except (EOFError, gzip.BadGzipFile, zlib.error):
-            self.cut = True
-            raise EOFError from None
-        self.cut |= 0 < len(data) < size
-        self.ended |= len(data) < size
-        return data
-
-    def close(self) -> None:
-        self._file.close()
-
-    def __enter__(self) -> _Whole:
-        return self
-
-    def __exit__(self, *failure: object) -> None:
-        self.close()
+        frame = conf.l2types.num2layer[link](data)
+    except Exception:  # an unknown link type, or whatever a layer of scapy raises for bytes that it cannot read
+        frame = conf.raw_layer(data)
+    if Roamcast in frame and IP in frame:
+        return f"{frame[IP].src} > {frame[IP].dst} {frame[Roamcast].mysummary()}"
+    return str(frame.summary())
 
 
 # ---- Wireshark -----------------------------------------------------------------------------------------

@@ -7,15 +7,26 @@ from __future__ import annotations
 
 import struct
 
-RATE, CHANNEL, SIGNAL = 2, 3, 5  # bits of the fields, in the order of the fields
+RATE, CHANNEL, SIGNAL, TX_FLAGS, RETRIES = 2, 3, 5, 15, 17  # bits of the fields, in the order of the fields
 OFDM, GHZ_2, GHZ_5 = 0x0040, 0x0080, 0x0100  # flags of a channel
 _HEAD = struct.Struct("<BBHIBxHH")
 _SIGNAL = struct.Struct("<b")
+_OUTCOME = struct.Struct("<HB")  # flags, whose lowest bit means failure; retries
 
 
 def header(rate: int, frequency: int, signal: int | None = None) -> bytes:
     """`rate` in bit/s, `frequency` in MHz, `signal` in dBm where the frame was received."""
-    fields = 1 << RATE | 1 << CHANNEL | (0 if signal is None else 1 << SIGNAL)
+    if signal is None:
+        return _header(rate, frequency, 0, b"")
+    return _header(rate, frequency, 1 << SIGNAL, _SIGNAL.pack(max(-128, min(signal, 127))))
+
+
+def sent_header(rate: int, frequency: int, retries: int, failed: bool) -> bytes:
+    """The header of a frame that the capturing radio sent, with its outcome as Linux reports it to monitors."""
+    return _header(rate, frequency, 1 << TX_FLAGS | 1 << RETRIES, _OUTCOME.pack(failed, min(retries, 255)))
+
+
+def _header(rate: int, frequency: int, more: int, tail: bytes) -> bytes:
+    fields = 1 << RATE | 1 << CHANNEL | more
     flags = OFDM | (GHZ_5 if frequency > 5000 else GHZ_2)
-    tail = b"" if signal is None else _SIGNAL.pack(max(-128, min(signal, 127)))
     return _HEAD.pack(0, 0, _HEAD.size + len(tail), fields, rate // 500_000, frequency, flags) + tail

@@ -44,6 +44,7 @@ BYTE_ORDER = 0x1A2B3C4D
 OTHER_BLOCKS = {4, 5, 7, 8, 9, 10, 11, 0xBAD, 0x40000BAD, *range(0x201, 0x20A)}  # known, and without packets
 _BLOCKS = {SECTION, INTERFACE, OLD_PACKET, SIMPLE, PACKET, *OTHER_BLOCKS}
 GARBLED = "block: says that the frame was received with errors"
+UNKNOWN = "block: of the unknown type"
 LATEST = 2**63 - 1  # ns since 1970
 
 
@@ -91,10 +92,17 @@ def cut(paths: list[Path]) -> list[Captured]:
     return [Captured(part, path.name.partition(".")[0]) for path in paths for part in parts(path.resolve())]
 
 
+def covered(folder: Path) -> set[str]:
+    """The names in a folder to skip: a world's N.pcap only repeats the data frames of the N.air.pcap beside it."""
+    stems = {path.name.partition(".")[0] for path in folder.glob("*.air.pcap*") if NAME.fullmatch(path.name)}
+    return {stem + ending for stem in stems if stem.isdecimal() for ending in (".pcap", ".pcap.gz")}
+
+
 def files(path: Path) -> list[Path]:
     """The capture at a path, or those in a folder by their names. Raises FileNotFoundError where there is none."""
     if path.is_dir():
-        if found := sorted(file for file in path.iterdir() if NAME.fullmatch(file.name)):
+        skipped = covered(path)
+        if found := sorted(file for file in path.iterdir() if NAME.fullmatch(file.name) and file.name not in skipped):
             return found
         raise FileNotFoundError(f"{path}: no file in it ends in .pcap, .pcapng or .cap, or these with .gz")
     if not path.exists():
@@ -349,7 +357,7 @@ class _Reader:
         if kind == INTERFACE and len(self._part.interfaces) == before:
             return Packet(offset, size, None, None, None, b"", "block: an interface description is too short")
         if kind not in _BLOCKS:
-            return Packet(offset, size, None, None, None, b"", f"block: of the unknown type {kind:#x}")
+            return Packet(offset, size, None, None, None, b"", f"{UNKNOWN} {kind:#x}")
         return None
 
 

@@ -33,6 +33,8 @@ COLUMNS = (
     "rate",
     "air",
     "retry",
+    "retries",
+    "failed",
     "target",
     "sender",
     "epoch",
@@ -52,6 +54,7 @@ FLAT = {
             ("epoch", _WHOLE),
             ("counter", _WHOLE),
             ("retry", _WHOLE),
+            ("retries", _WHOLE),  # that the capturing radio reports for a frame of its own
             ("time", _WHOLE),
             ("air", _REAL),
             ("bytes", _WHOLE),
@@ -109,6 +112,16 @@ SUMS = {
             ("last", _WHOLE),
         ]
     ),
+    "rates": pa.schema(
+        [
+            ("capture", _WHOLE),
+            ("target", _TEXT),
+            ("rate", _REAL),
+            ("frames", _WHOLE),
+            ("retries", _WHOLE),
+            ("failed", _WHOLE),
+        ]
+    ),
     # captures that have a datagram of ours; whether one is to somebody else alone
     "captures": pa.schema([("capture", _WHOLE), ("to_others", _FLAG)]),
 }
@@ -135,6 +148,8 @@ def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iter
     )
     if len(good) < len(frames):
         yield "malformed", _malformed(frames.filter(pc.is_valid(frames["malformed"])), capture)
+    if good["retries"].null_count < len(good):
+        yield "rates", _rates(good.filter(pc.is_valid(good["retries"])), capture)
     others = pc.invert(theirs)
     if pc.any(others).as_py():
         yield "others", _others(good.filter(others), air[others.to_numpy(zero_copy_only=False)], capture)
@@ -177,17 +192,31 @@ def _malformed(bad: pa.RecordBatch, capture: int) -> pa.Table:
     )
 
 
+def _rates(sent: pa.RecordBatch, capture: int) -> pa.Table:
+    rows = _table(
+        SUMS["rates"],
+        capture=np.full(len(sent), capture),
+        target=pc.if_else(pa.array(to_all(sent)), "all", sent["target"]),
+        rate=sent["rate"],
+        frames=np.full(len(sent), 1),
+        retries=sent["retries"],
+        failed=sent["failed"],
+    )
+    return added("rates", rows)
+
+
 def _others(frames: pa.RecordBatch, air: np.ndarray, capture: int) -> pa.Table:
     kind = pc.if_else(
         pc.fill_null(pc.equal(frames["kind"], "data"), False), "other data", pc.fill_null(frames["kind"], "not read")
     )
-    rows = pa.table({"type": kind, "length": frames["length"], "air": air})
-    found = rows.group_by("type", use_threads=False).aggregate([([], "count_all"), ("length", "sum"), ("air", "sum")])
+    times = 1 + pc.fill_null(frames["retries"], 0).to_numpy()
+    rows = pa.table({"type": kind, "times": times, "length": pc.multiply(frames["length"], times), "air": air * times})
+    found = rows.group_by("type", use_threads=False).aggregate([("times", "sum"), ("length", "sum"), ("air", "sum")])
     return _table(
         SUMS["others"],
         capture=np.full(len(found), capture),
         type=found["type"],
-        messages=found["count_all"],
+        messages=found["times_sum"],
         bytes=found["length_sum"],
         airtime=found["air_sum"],
     )
@@ -200,6 +229,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
         "malformed": (["capture", "what"], "sum"),
         "others": (["capture", "type"], "sum"),
         "signals": (["capture", "sender", "signal"], "sum"),
+        "rates": (["capture", "target", "rate"], "sum"),
         "captures": (["capture"], "max"),
     }
     by, usual = how[name]
@@ -254,7 +284,8 @@ def _ours(
             sender=sender,
             epoch=frames["epoch"],
             counter=frames["counter"],
-            retry=frames["retry"].cast(pa.int64()),
+            retry=pc.and_(frames["retry"], pc.is_null(frames["retries"])),  # a report stands for the first try
+            retries=pc.fill_null(frames["retries"], 0),
             time=frames["time"],
             air=air,
             bytes=frames["bytes"],

@@ -8,6 +8,7 @@ frame.
 from __future__ import annotations
 
 import struct
+from collections.abc import Iterator
 from dataclasses import dataclass
 from ipaddress import IPv6Address
 
@@ -38,8 +39,17 @@ FIELDS = (
     (1, 1),
     (8, 4),
     (3, 1),
+    (8, 4),
+    (12, 2),
+    (12, 8),
+    (12, 2),
+    (12, 2),
+    (6, 2),
+    (1, 1),
+    (4, 2),
 )
-FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, MCS = 1, 2, 3, 5, 14, 19
+FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, TX_FLAGS, RETRIES, MCS = 1, 2, 3, 5, 14, 15, 17, 19
+RESTART, VENDOR, MORE = 1 << 29, 1 << 30, 1 << 31  # the next bitmap starts again at field 0, is a vendor's, exists
 FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 HT_RATES = (6.5e6, 13e6, 19.5e6, 26e6, 39e6, 52e6, 58.5e6, 65e6)  # bit/s, one stream, 20 MHz, long guard interval
 FCS_BYTES = 4
@@ -71,6 +81,8 @@ class Layers:
     air: int | None = None  # bytes of the 802.11 frame, its check sequence included
     kind: str | None = None  # data, 802.11 beacon, 802.11 ack, ...
     retry: bool | None = None  # the radio sent it again
+    retries: int | None = None  # how often the capturing radio repeated a frame of its own
+    failed: bool | None = None  # the capturing radio got no acknowledgement for a frame of its own
     station: str | None = None  # who put it on the air, as an Ethernet address
     target: str | None = None
     source: str | None = None  # IP addresses
@@ -113,41 +125,74 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int, bool]:
     """The frame behind the header, without its check sequence; how many bytes were cut off; and whether the driver
     padded the header of 802.11 to a multiple of 4 bytes."""
     _need(data, 8, "radiotap")
-    size, present = struct.unpack_from("<HI", data, 2)
+    (size,) = struct.unpack_from("<H", data, 2)
     if data[0] != 0 or not 8 <= size <= len(data):
         raise _Short("radiotap: invalid version or length")
-    at, word = 8, present
-    while word & 1 << 31:
-        if at + 4 > size:
-            raise _Short("radiotap: its fields extend past its end")
-        (word,) = struct.unpack_from("<I", data, at)
-        at += 4
-    flags = 0
-    for bit, (width, alignment) in enumerate(FIELDS):
-        if not present & 1 << bit:
+    flags, antennas = 0, []
+    for bit, at, first in _fields(data, size):
+        if not first and bit != SIGNAL:
             continue
-        at += -at % alignment
-        if at + width > size:
-            raise _Short("radiotap: its fields extend past its end")
         if bit == FLAGS:
             flags = data[at]
         elif bit == RATE:
             found.rate = data[at] * 500_000.0 or None
         elif bit == CHANNEL:
             (found.frequency,) = struct.unpack_from("<H", data, at)
-        elif bit == SIGNAL:
+        elif bit == SIGNAL and first:
             (found.signal,) = struct.unpack_from("<b", data, at)
+        elif bit == SIGNAL:
+            antennas.append(struct.unpack_from("<b", data, at)[0])
+        elif bit == TX_FLAGS:
+            found.failed = bool(data[at] & 1)
+        elif bit == RETRIES:
+            found.retries = data[at]
         elif bit == RX_FLAGS and data[at] & 2:
             found.fault = "802.11: the check sequence of its PLCP header is wrong"
         elif bit == MCS and data[at] & 2:
             known = (3 if data[at] & 1 else 0) | data[at] & 4  # width, guard interval
             found.rate = _ht_rate(data[at + 1] & known, data[at + 2])
-        at += width
+    if found.signal is None:  # some drivers report each antenna, but no combined signal
+        found.signal = max(antennas, default=None)
     frame = data[size:-FCS_BYTES] if flags & FCS_INCLUDED and len(data) >= size + FCS_BYTES else data[size:]
     found.air = len(frame) + FCS_BYTES
     if flags & FCS_WRONG:
         found.fault = "802.11: its check sequence is wrong"
     return frame, len(data) - len(frame), bool(flags & PADDED)
+
+
+def _fields(data: bytes, size: int) -> Iterator[tuple[int, int, bool]]:
+    """(bit, offset, whether in the first namespace) of each standard field in a radiotap header of `size` bytes.
+
+    Skips vendors' namespaces, and stops at a field of unknown size, which hides all later ones.
+    """
+    bitmaps: list[int] = []
+    at = 4
+    while not bitmaps or bitmaps[-1] & MORE:
+        at = _within(at + 4, size)
+        bitmaps.append(int.from_bytes(data[at - 4 : at], "little"))
+    known, vendor = len(FIELDS), False
+    for number, bitmap in enumerate(bitmaps):
+        left = 0 if vendor else bitmap & RESTART - 1
+        while left:
+            bit = (left & -left).bit_length() - 1
+            left &= left - 1
+            if bit >= known:
+                return
+            width, alignment = FIELDS[bit]
+            at = _within(at + -at % alignment + width, size)
+            yield bit, at - width, number == 0
+        if bitmap & VENDOR:  # its data begin with 6 bytes that end in their length
+            at = _within(at + at % 2 + 6, size)
+            at += int.from_bytes(data[at - 2 : at], "little")
+        if bitmap & (RESTART | VENDOR):
+            vendor = bool(bitmap & VENDOR)
+        known = len(FIELDS) if bitmap & RESTART else 0
+
+
+def _within(end: int, size: int) -> int:
+    if end > size:
+        raise _Short("radiotap: its fields extend past its end")
+    return end
 
 
 def _ht_rate(flags: int, index: int) -> float | None:

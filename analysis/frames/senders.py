@@ -124,17 +124,24 @@ def _lost(datagrams: pa.Table) -> pa.Table:
 
 def _airtime(datagrams: pa.Table, messages: pa.Table) -> pa.Table:
     """Many captures may have one transmission: that one counts which has it most often, with the radio's retries."""
-    sent = datagrams.group_by(["capture", *LIFE, "retry"], use_threads=False).aggregate(
-        [([], "count_all"), ("air", "max"), ("frame", "min")]
+    retry = pc.fill_null(datagrams["retry"], 0)
+    tries = datagrams.append_column("first", pc.subtract(1, retry))
+    tries = tries.append_column("again", pc.add(retry, datagrams["retries"]))
+    for name in ("first", "again"):
+        tries = tries.append_column(f"{name}_air", pc.multiply(tries[name], tries["air"]))
+    sums = ("first", "again", "first_air", "again_air")
+    sent = tries.group_by(["capture", *LIFE], use_threads=False).aggregate(
+        [*((name, "sum") for name in sums), ("frame", "min")]
     )
-    once = sent.group_by([*LIFE, "retry"], use_threads=False).aggregate(
-        [("count_all", "max"), ("air_max", "max"), ("frame_min", "min")]
+    once = sent.group_by(LIFE, use_threads=False).aggregate(
+        [*((f"{name}_sum", "max") for name in sums), ("frame_min", "min")]
     )
     rows = pc.index_in(messages["frame"], once["frame_min_min"].combine_chunks())
     of, place = messages.filter(pc.is_valid(rows)), pc.drop_null(rows)
-    times, air = once["count_all_max"].take(place).to_numpy(), once["air_max_max"].take(place).to_numpy()
+    first, again, first_air, again_air = (once[f"{name}_sum_max"].take(place).to_numpy() for name in sums)
+    times, air = first + again, first_air + again_air
     octets, size = of["bytes"].to_numpy(), of["size"].to_numpy()
-    rows = pa.table({"type": of["type"], "n": times, "bytes": times * octets, "air": times * air * octets / size})
+    rows = pa.table({"type": of["type"], "n": times, "bytes": times * octets, "air": air * octets / size})
     return _grouped("airtime", rows, ["type"], ("n", "sum"), ("bytes", "sum"), ("air", "sum"))
 
 
@@ -146,9 +153,10 @@ def _channels(addressed: pa.Table) -> pa.Table:
 
 
 def _retries(datagrams: pa.Table) -> pa.Table:
-    sent = datagrams.group_by([*LIFE, "capture"], use_threads=False).aggregate([("retry", "sum")])
-    most = sent.group_by(LIFE, use_threads=False).aggregate([("retry_sum", "max")])
-    return _grouped("retries", most, ["sender"], ("retry_sum_max", "sum"))
+    tries = datagrams.append_column("again", pc.add(datagrams["retry"], datagrams["retries"]))
+    sent = tries.group_by([*LIFE, "capture"], use_threads=False).aggregate([("again", "sum")])
+    most = sent.group_by(LIFE, use_threads=False).aggregate([("again_sum", "max")])
+    return _grouped("retries", most, ["sender"], ("again_sum_max", "sum"))
 
 
 def _doubled(datagrams: pa.Table) -> pa.Table:

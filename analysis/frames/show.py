@@ -33,6 +33,7 @@ TITLES = {
     "hearing": "Who heard whom (receiver: a capture or a node; said: beacons of the receiver that name the sender)",
     "airtime": "Airtime by message",
     "channels": "Retransmissions over channels",
+    "rates": "Rates and retries of the capturing radios",
     "hidden": "Hidden terminals: never heard each other, shared receivers",
     "events": "Events on the air",
     "malformed": "Malformed",
@@ -42,6 +43,7 @@ ORDER = {
     "hearing": ("receiver", "sender"),
     "airtime": ("-airtime", "type"),
     "channels": ("-again", "sender", "receiver"),
+    "rates": ("-retries", "capture", "target", "rate"),
     "hidden": ("a", "b"),
     "events": ("first", "event"),
     "malformed": ("capture", "-rows", "what"),
@@ -49,7 +51,15 @@ ORDER = {
 }
 SMALLEST = 100  # bytes of a capture for a frame, about, and rather too few
 Tables = dict[str, pa.Table]
-UNITS = {"signal_median": "dBm", "signal_weak": "dBm", "bytes": "B", "airtime": "s", "first": "s", "last": "s"}
+UNITS = {
+    "signal_median": "dBm",
+    "signal_weak": "dBm",
+    "bytes": "B",
+    "airtime": "s",
+    "first": "s",
+    "last": "s",
+    "rate": "bit/s",
+}
 
 
 def divided(paths: Sequence[Path]) -> tuple[list[Run], list[Path]]:
@@ -156,7 +166,8 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
         for note in (*notes(), *(stored.captures(run)[1] if run is not None else _numbered(captures)), *merged)
     )
     for name, table in tables.items():
-        yield _table(TITLES[name], ordered(name, table))
+        if name != "rates" or len(table):  # "none" would suggest that there were no retries
+            yield _table(TITLES[name], ordered(name, table))
 
 
 def ordered(name: str, table: pa.Table) -> pa.Table:
@@ -290,6 +301,8 @@ def _text(name: str, value: object) -> str:
         return "-"
     if isinstance(value, list):
         return ", ".join(map(str, value[:8])) + (" ..." if len(value) > 8 else "")
+    if name == "rate":
+        return f"{value:,.0f}"
     if isinstance(value, float):
         return f"{value:.1%}" if name in ("loss", "share") else f"{value:.3f}"
     return (

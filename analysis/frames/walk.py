@@ -33,6 +33,7 @@ class Walk(NamedTuple):
     hearing: pa.Table  # receiver, sender: frames, signals, beacons, losses
     airtime: pa.Table  # by type of message
     channels: pa.Table  # sender, receiver: messages and how often they were sent again
+    rates: pa.Table  # what each capturing radio sent, by target and rate: frames, retries, failures
     hidden: pa.Table  # pairs that never heard each other and shared a receiver
     events: pa.Table  # how far each was seen to come; of many, job.FIRST rows
     malformed: pa.Table  # by what is wrong
@@ -55,16 +56,21 @@ def walk(told: Mapping[str, pa.Table], asked: Asked) -> Walk:
     names = pa.array(asked.captures, pa.string())
     of_captures = {name: _named(told[name], names) for name in ("signals", "missed", "lost")}
     hearing = _hearing({**told, **of_captures}, asked)
-    bad = told["malformed"]
-    malformed = bad.set_column(0, "capture", names.take(bad["capture"].combine_chunks()))
+    rates, malformed = (_named(told[name], names, "capture") for name in ("rates", "malformed"))
     return Walk(
-        hearing, _airtime(told), _channels(told), _hidden(hearing, told, asked), job.first(told["events"]), malformed
+        hearing,
+        _airtime(told),
+        _channels(told),
+        rates,
+        _hidden(hearing, told, asked),
+        job.first(told["events"]),
+        malformed,
     )
 
 
-def _named(table: pa.Table, names: pa.Array) -> pa.Table:
-    """With the name of a capture as `receiver`, in place of its number. Two parts of one capture have one name."""
-    return table.set_column(0, "receiver", names.take(table["capture"].combine_chunks()))
+def _named(table: pa.Table, names: pa.Array, column: str = "receiver") -> pa.Table:
+    """With the name of a capture as `column`, in place of its number. Two parts of one capture have one name."""
+    return table.set_column(0, column, names.take(table["capture"].combine_chunks()))
 
 
 def _grouped(table: pa.Table, by: list[str], what: dict[str, str]) -> pa.Table:

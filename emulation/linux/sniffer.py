@@ -207,17 +207,20 @@ class Sniffer:
 class Monitor:
     """A monitor interface beside an interface of a radio, for as long as the context lasts; its value is the name."""
 
-    def __init__(self, interface: str) -> None:
-        self._interface = interface
+    def __init__(self, interface: str, name: str | None = None) -> None:
+        self._interface, self._name = interface, name
 
     def __enter__(self) -> str:
-        """Raises SnifferError."""
+        return self.add()
+
+    def add(self) -> str:
+        """Add the monitor and return its name. Outside a context it lasts as long as the radio. Raises SnifferError."""
         try:
             index = socket.if_nametoindex(self._interface)
         except OSError:
             names = ", ".join(name for _, name in socket.if_nameindex())
             raise SnifferError(f"there is no interface {self._interface}; there are {names}") from None
-        name = f"mon{index}"
+        name = self._name or f"mon{index}"
         heard = attribute(CONTROL, b"") + attribute(OTHER_CELLS, b"")
         try:
             with genetlink.open_socket() as control:

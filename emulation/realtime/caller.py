@@ -133,7 +133,9 @@ class RealTimeRun:
         return self._now
 
     def told(self) -> dict[str, object]:
+        path_loss = self._fabric.path_loss(self._scenario)
         return {
+            **({} if path_loss is None else {"path_loss": path_loss._asdict()}),
             "epoch": self._epoch,
             "workload": self._workload,
             "limits": self._scenario.run.fidelity.model_dump(),

@@ -6,7 +6,7 @@ import select
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from emulation.neighborhood import Neighborhood
 from emulation.realtime.channel import Channel
@@ -84,6 +84,14 @@ class Setting:
     record: Callable[..., None]  # record(kind, **fields) of the world
 
 
+class PathLoss(NamedTuple):
+    """The mean signal that a world's radios report: it falls by 10 * exponent dB for ten times the distance."""
+
+    signal: float  # dBm at `distance` or closer
+    distance: float  # m
+    exponent: float
+
+
 def nothing(plan: Plan) -> None:
     """Before the hosts."""
 
@@ -101,6 +109,7 @@ class Fabric:
     switches: bool = False  # a radio that the scenario switches off is an interface that is down, as its host sees it
     compares: bool = False  # the medium counts the datagrams that pass between nodes and their interfaces
     edge: float = 0.0  # share of the range, about it, within which two hosts may hear each other or not
+    path_loss: Callable[[Scenario], PathLoss | None] = lambda scenario: None  # None: signals follow no known model
 
 
 @dataclass(slots=True)

@@ -288,7 +288,7 @@ class Supervisor:
         words = [tally.words for tally in plan.nodes]
         setting_up = sum(word[SETTING_UP] for word in words) * 1e-9
         hosts = self._hosts.processor() - report["whole_processor"] - setting_up
-        more = {name: report[name] for name in ("ports", "capture_drops") if report.get(name)}
+        more = {name: report[name] for name in ("ports", "capture_drops", "without_monitor") if report.get(name)}
         return {
             "real_time": True,
             **more,
@@ -339,5 +339,9 @@ def clocks_said(before: tuple[float, float], after: tuple[float, float], devices
 
 def _told(measured: dict[str, Any]) -> list[str]:
     """What is lacking without making the run invalid, in sentences."""
-    dropped = measured.get("capture_drops", 0)
-    return [f"the captures lack {dropped} frames that nobody read in time"] if dropped else []
+    said = []
+    if dropped := measured.get("capture_drops"):
+        said.append(f"the captures lack {dropped} frames that nobody read in time")
+    if hosts := measured.get("without_monitor"):
+        said.append(f"there is no 802.11 capture for {hosts} of the hosts, whose wlan0 does not support monitor mode")
+    return said

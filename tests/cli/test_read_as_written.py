@@ -15,9 +15,8 @@ import topologies
 from analysis import ingest, local, signals
 from analysis.frames import capture, layers, table
 from analysis.run import Run
-from cli import collect, pub, radio, run
+from cli import collect, dissecttext, pub, radio, run
 from cli.errors import UserError
-from emulation import dissect
 from emulation.studies import measure
 from emulation.studies import study as sweep
 from node import lines
@@ -172,9 +171,9 @@ def test_the_flags_of_a_frame_count():
 
 @pytest.mark.parametrize("rest", [packet(), b""], ids=["middle", "last"])
 def test_dissect_does_not_take_damage_for_the_end(rest):
-    assert len(list(dissect.lines(pcapng(packet() * 2)))) == 2
+    assert len(list(dissecttext.lines(pcapng(packet() * 2)))) == 2
     with pytest.raises(ValueError, match="is missing"):
-        list(dissect.lines(pcapng(packet() + packet()[:-4] + bytes(4) + rest)))
+        list(dissecttext.lines(pcapng(packet() + packet()[:-4] + bytes(4) + rest)))
 
 
 def test_a_record_with_damaged_text_is_counted_as_malformed():
@@ -194,3 +193,9 @@ def test_a_damaged_epoch_is_not_replaced_by_the_start(epoch):
     manifest = {"started": "2026-12-25T00:00:00+00:00"}
     assert Run.began.fget(SimpleNamespace(manifest=manifest)) is not None
     assert Run.began.fget(SimpleNamespace(manifest=manifest | {"epoch": epoch})) is None
+
+
+def test_dissect_adds_the_time_offset_of_each_interface():
+    shifted = block(1, struct.pack("<IIHHq", layers.IEEE802_11, 0, 14, 8, 3661))
+    told = dissecttext.lines(pcapng(shifted + packet(first=1) + packet()))
+    assert [line[:15] for line in told] == ["01:01:01.000001", "00:00:00.000001"]

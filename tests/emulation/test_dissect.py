@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from scapy.all import ARP, IP, UDP, Ether, Raw, rdpcap, wrpcap, wrpcapng
 
+from cli import dissecttext
 from emulation import dissect
 from emulation.capture import ETHERNET, file_header
 from node import filters, schema, wire
@@ -135,14 +136,14 @@ def test_a_capture_is_told_a_line_a_frame(capture):
     for k, one in enumerate(frames):
         one.time = 1_767_225_600 + 3600 + k / 8  # an hour into a run in `sim`
     wrpcap(str(ours), frames)
-    told = list(dissect.lines(ours))
+    told = list(dissecttext.lines(ours))
     assert told[0] == "01:00:00.000000 10.0.0.1 > 10.255.255.255 Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
     assert told[1].startswith("01:00:00.125000 Ether / IP / UDP ") and told[2].startswith(
         "01:00:00.250000 Ether / ARP "
     )
     ours.write_text("a text")
     with pytest.raises(ValueError, match=r"air\.pcap: not a capture; give a pcap file"):
-        list(dissect.lines(ours))
+        list(dissecttext.lines(ours))
 
 
 @pytest.mark.parametrize("packed", [False, True], ids=["plain", "gzip"])
@@ -152,20 +153,20 @@ def test_a_capture_that_ends_within_a_frame_shows_the_others_and_says_so(tmp_pat
     write(str(path), [frame(wire.encode(ME, number, MESSAGES)) for number in range(3)])
     whole = kept(path.read_bytes())
     path.write_bytes(whole)
-    assert [f"#{number} " in told for number, told in enumerate(dissect.lines(path))] == [True] * 3
+    assert [f"#{number} " in told for number, told in enumerate(dissecttext.lines(path))] == [True] * 3
     path.write_bytes(whole[:-40])
     told = []
     with pytest.raises(ValueError, match="ends within a frame"):
-        told.extend(dissect.lines(path))
+        told.extend(dissecttext.lines(path))
     path.write_bytes(kept(b"a text"))
     with pytest.raises(ValueError, match="not a capture"):
-        list(dissect.lines(path))
+        list(dissecttext.lines(path))
 
 
 def test_a_capture_without_a_frame_is_told(tmp_path):
     (tmp_path / "air.pcap").write_bytes(file_header(ETHERNET))
     with pytest.raises(ValueError, match="a capture without frames"):
-        list(dissect.lines(tmp_path / "air.pcap"))
+        list(dissecttext.lines(tmp_path / "air.pcap"))
 
 
 def test_the_page_shows_how_scapy_reads_a_capture(tmp_path, monkeypatch, capsys):

@@ -13,7 +13,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scapy.layers.dot11 import RadioTap
 
-from emulation import addresses, capture, dissect, radiotap
+from cli import dissecttext
+from emulation import addresses, capture, radiotap
 from emulation.capture import RADIOTAP, Captures
 from emulation.clock import Clock
 from emulation.linux import genetlink
@@ -266,8 +267,8 @@ def test_a_capture_of_radios_is_dissected_with_its_signals(tmp_path):
     captures.note(0, 0.5, radiotap.header(6_000_000, 5180, -61) + body)
     captures.note(0, 0.75, radiotap.header(6_000_000, 5180) + body)
     captures.flush()
-    assert [data for _, data in capture.read(tmp_path / "0.pcap")][1].endswith(body)
-    heard, sent = dissect.lines(tmp_path / "0.pcap")
+    assert [data for _, data in capture.read(tmp_path / "0.air.pcap")][1].endswith(body)
+    heard, sent = dissecttext.lines(tmp_path / "0.air.pcap")
     assert heard.startswith("00:00:01.500000 ") and "10.0.0.2" in heard and heard.endswith(" -61 dBm")
     assert sent.startswith("00:00:01.750000 ") and not sent.endswith("dBm")
 

@@ -246,7 +246,8 @@ def test_a_run_moves_captures_and_strikes_its_faults(tmp_path):
     assert process.returncode == 0, said + log
     manifest = runs.manifest(out)
     fidelity = manifest["fidelity"]
-    assert fidelity["notes"] == []  # the scenario's own faults switch its radio
+    (note,) = fidelity["notes"]  # none about the radio, which the scenario's own faults switch
+    assert "no 802.11 capture for 3 of the hosts" in note
     assert manifest["world"] == "mininet" and fidelity["valid"] and fidelity["medium"]["samples"] == 0
     assert 0 < fidelity["positions"]["samples"] <= 46 and fidelity["receptions"] > 50
     assert {(r["from"], r["to"]) for r in runs.of_kind(out, "radio_down")} == {(0, 2), (2, 0), (1, 2), (2, 1)}

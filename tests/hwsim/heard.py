@@ -107,7 +107,7 @@ def _broadcasts(run: Path, sender: int, duration: float):
         note = json.loads(line)
         if note["from"] == sender and note["to"] is None:
             notes[round(note["t"], 6)] = note
-    for at, data in capture.read(run / "captures" / f"{sender}.pcap"):
+    for at, data in capture.read(run / "captures" / f"{sender}.air.pcap"):
         frame = data[int.from_bytes(data[2:4], "little") :]
         time = round(at / 1e9 - epoch, 6)
         ours = frame[:1] == b"\x08" and frame[10:16] == addresses.mac(sender) and frame[4] & 1

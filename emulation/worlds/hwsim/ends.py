@@ -2,8 +2,8 @@
 
 A radio hands over every frame that it sends, beacons included, and is told when the medium has done with it: how many
 tries it took, at which rate, and whether it was acknowledged. What the 802.11 stack would have chosen itself, rates and
-retries, is thus the radio model's. Captures are what each radio saw: 802.11 frames behind a radiotap header with the
-rate and, where the frame was received, the signal.
+retries, is thus the radio model's. Each radio has two captures: its 802.11 frames behind radiotap headers, with
+rates, signals and retries, and its data frames in Ethernet form as in every other world.
 """
 
 from __future__ import annotations
@@ -46,31 +46,49 @@ class RadioFrame(Frame):
 
 
 class RadioCaptures:
-    """emulation.realtime.carrier.FrameCaptures, of frames whose headers differ from receiver to receiver by the
-    signal."""
+    """emulation.realtime.carrier.FrameCaptures: N.air.pcap and N.pcap for each radio."""
 
     def __init__(self, folder: Path, hosts: int, power: Power, most: int | None) -> None:
-        self._files = Captures(folder, hosts, 0.0, lambda frame: frame.payload, RADIOTAP, most)
+        self._air = Captures(folder, hosts, 0.0, lambda frame: frame.payload, RADIOTAP, most)
+        self._ethernet = Captures(folder, hosts, 0.0, lambda frame: frame.ethernet or b"", most=most)
         self._power = power
+        self._trying: set[Frame] = set()  # unicasts whose outcome is open, at most one per radio
 
     def begin(self, epoch: float) -> None:
-        self._files.begin(epoch)
+        self._air.begin(epoch)
+        self._ethernet.begin(epoch)
 
     def files(self) -> Sequence[AppendOnly]:
-        return self._files.files()
+        return [*self._air.files(), *self._ethernet.files()]
 
     def sent(self, frame: Frame, time: float) -> None:
-        assert isinstance(frame, RadioFrame)
-        self._files.note(
-            frame.sender, time, radiotap.header(frames.RATES[frame.rate], frames.FREQUENCY) + frame.payload
-        )
+        frame.ethernet = frames.to_ethernet(frame.payload)
+        if frame.ethernet is not None:
+            self._ethernet.sent(frame, time)
+        if frame.destination is None:
+            self._outcome(frame, time, failed=False)
+        else:
+            self._trying.add(frame)
+
+    def done(self, frame: Frame, time: float) -> None:
+        """A unicast goes into its sender's 802.11 capture when its retries are known, as in a Linux monitor."""
+        if frame in self._trying:
+            self._trying.remove(frame)
+            self._outcome(frame, time, failed=not frame.acknowledged)
 
     def received(self, frame: Frame, hosts: list[int], time: float) -> None:
         assert isinstance(frame, RadioFrame)
+        if frame.ethernet is not None:
+            self._ethernet.received(frame, hosts, time)
         rate = frames.RATES[frame.rate]
         for host in hosts:
             header = radiotap.header(rate, frames.FREQUENCY, frame.signal(host, self._power))
-            self._files.note(host, time, header + frame.payload)
+            self._air.note(host, time, header + frame.payload)
+
+    def _outcome(self, frame: Frame, time: float, failed: bool) -> None:
+        assert isinstance(frame, RadioFrame)
+        header = radiotap.sent_header(frames.RATES[frame.rate], frames.FREQUENCY, frame.tries - 1, failed)
+        self._air.note(frame.sender, time, header + frame.payload)
 
 
 class Radios:
@@ -80,6 +98,8 @@ class Radios:
 
     def __init__(self, setting: Setting, power: Power) -> None:
         self.refused = 0
+        self._captures: RadioCaptures | None = None
+        self._now = setting.scheduler.now
         self._ends, self._stations, self._power = setting.ends, setting.stations, power
         self._radios = [b"" if space < 0 else radio.station(space) for space in setting.spaces]
         scenario = setting.plan.scenario.radio
@@ -112,6 +132,8 @@ class Radios:
         """Tell the sender what became of its frame."""
         assert isinstance(frame, RadioFrame)
         sender, to = frame.sender, frame.destination
+        if self._captures is not None:
+            self._captures.done(frame, self._now())
         if frame.sent is None:
             return
         signal = round(self._power(to, sender)) if frame.acknowledged and to is not None else 0
@@ -123,7 +145,8 @@ class Radios:
         )
 
     def captures(self, folder: Path, most: int | None) -> RadioCaptures:
-        return RadioCaptures(folder, len(self._ends), self._power, most)
+        self._captures = RadioCaptures(folder, len(self._ends), self._power, most)
+        return self._captures
 
     def dropped(self, host: int, interface: str) -> int:
         return device_drops(interface) + radio.dropped(interface)

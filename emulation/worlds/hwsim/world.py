@@ -3,9 +3,19 @@
 from __future__ import annotations
 
 from emulation.realtime.caller import RealTimeWorld
-from emulation.realtime.plan import Fabric
+from emulation.realtime.plan import Fabric, PathLoss
 from emulation.worlds.hwsim import radio
 from emulation.worlds.hwsim.ends import carrier
+from topologies import Scenario
+from topologies.radio import LogDistanceRadio
 
-FABRIC = Fabric(radio.check, radio.make, carrier)
+
+def _path_loss(scenario: Scenario) -> PathLoss | None:
+    model = scenario.radio
+    if not isinstance(model, LogDistanceRadio):
+        return None
+    return PathLoss(model.tx_power - model.reference_loss, model.reference_distance, model.exponent)
+
+
+FABRIC = Fabric(radio.check, radio.make, carrier, path_loss=_path_loss)
 WORLD = RealTimeWorld(FABRIC)

@@ -7,6 +7,7 @@ Like `netns`, with three differences:
     wmediumd.py  gives wmediumd the stations' positions and the scenario's range
     station.py   a host: the station's namespace, joined to the network, its capture begun
     carrier.py   in the medium's place: moves the stations, captures, knows who is in range
+    monitors.py  captures 802.11 frames with their signals, rates and retries
     loop.py      a real device in a station's place
 
 The frames are carried by wmediumd. Everything else is in emulation/realtime: processes, self-check, faults, fidelity.

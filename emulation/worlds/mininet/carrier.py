@@ -32,6 +32,7 @@ from emulation.records import AppendOnly
 from emulation.scheduler import Scheduler
 from emulation.worlds.hwsim import radio
 from emulation.worlds.mininet import loop, station
+from emulation.worlds.mininet.monitors import Monitors
 from emulation.worlds.mininet.wmediumd import Moves
 
 STEP = 0.1  # s between two places of a station
@@ -143,7 +144,8 @@ class Watcher:
         self._home = os.open("/proc/self/ns/net", os.O_RDONLY)
         self._from = 0  # ns since 1970: the run's begin, before which nothing is captured
         self._network = Network(plan, setting.scheduler)
-        self.air = Truth(setting.scheduler, plan, setting.record, self._network.switch)
+        self._monitors = Monitors(plan, setting.spaces)
+        self.air = Truth(setting.scheduler, plan, setting.record, self._switch)
         self._captured: list[AppendOnly] = []
         if plan.scenario.run.capture:
             head = file_header(ETHERNET)
@@ -171,16 +173,20 @@ class Watcher:
 
     def begin(self, epoch: float) -> None:
         self._from = round(epoch * 1e9)
+        self._monitors.begin(epoch)
         self._scheduler.call_at(0.0, self._network.step)
 
     def discard(self) -> None:
         for descriptor, ring in self._rings.items():
             self.read(descriptor)
             ring.dropped = 0
+        self._monitors.discard()
 
     def read(self, descriptor: int) -> None:
         if descriptor == self._network.channel.fileno():
             self._hear_network()
+        elif descriptor in self._monitors.hosts:
+            self._monitors.read(descriptor)
         elif descriptor in self._behind:
             self._from_device(self._behind[descriptor], descriptor)
         else:
@@ -188,6 +194,7 @@ class Watcher:
 
     def switch_interface(self, host: int, on: bool) -> None:
         """As its host did itself: the network has nothing to switch."""
+        self._monitors.switch(host, on)
         (self.air.neighborhood.up if on else self.air.neighborhood.down)(host)
 
     def end(self) -> None:
@@ -197,14 +204,21 @@ class Watcher:
             loop.back(interface, self._home)
 
     def files(self) -> Iterable[AppendOnly]:
-        return self._captured
+        return [*self._captured, *self._monitors.files.values()]
 
     def dropped(self, host: int, interface: str) -> int:
         return device_drops(interface) + radio.dropped(interface)
 
     def told(self) -> dict[str, int]:
         """What the captures lack."""
-        return {"capture_drops": sum(ring.dropped for ring in self._rings.values())}
+        return {
+            "capture_drops": sum(ring.dropped for ring in self._rings.values()) + self._monitors.dropped,
+            "without_monitor": len(self._monitors.missing),
+        }
+
+    def _switch(self, host: int, on: bool) -> None:
+        self._monitors.switch(host, on)
+        self._network.switch(host, on)
 
     # ---- what comes in ---------------------------------------------------------------------------
     def _hear_network(self) -> None:

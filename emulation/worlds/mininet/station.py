@@ -9,7 +9,7 @@ from emulation.linux import kernel, netlink
 from emulation.linux.sniffer import open_ring
 from emulation.realtime.plan import Plan
 from emulation.worlds.hwsim.radio import PATIENCE, await_carrier
-from emulation.worlds.mininet import loop
+from emulation.worlds.mininet import loop, monitors
 
 BLOCKS = 8  # of 256 KiB, which a host's frames wait in
 RETIRE, PORT_RETIRE = 50, 2  # ms that a frame waits there at most; where it has to go on to a device
@@ -26,6 +26,8 @@ def make(plan: Plan, host: int) -> int:
         loop.switch_on(plan.ports[host])
     else:
         address(plan, host)
+    if plan.scenario.run.capture:
+        monitors.add()
     opened, _ = open_ring(addresses.INTERFACE, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
     opened.setblocking(False)
     return opened.detach()

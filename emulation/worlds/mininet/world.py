@@ -4,8 +4,17 @@ from __future__ import annotations
 
 from emulation.realtime.caller import RealTimeWorld
 from emulation.realtime.plan import Fabric
-from emulation.worlds.mininet import network, station
+from emulation.worlds.mininet import monitors, network, station
 from emulation.worlds.mininet.carrier import Watcher
 
-FABRIC = Fabric(network.check, station.make, Watcher, network.begin, inside=True, switches=True, edge=0.03)
+FABRIC = Fabric(
+    network.check,
+    station.make,
+    Watcher,
+    network.begin,
+    inside=True,
+    switches=True,
+    edge=0.03,
+    path_loss=monitors.path_loss,
+)
 WORLD = RealTimeWorld(FABRIC)

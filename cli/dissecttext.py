@@ -1,0 +1,55 @@
+"""The lines of `roamcast dissect`. Files, times and signals are read as in `roamcast frames`; scapy names the rest."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+
+from analysis.frames import capture, layers
+from emulation import dissect
+from topologies.problems import one_line
+
+
+def lines(path: Path) -> Iterator[str]:
+    """One line per frame: the time of day (UTC; `sim` starts at midnight), the addresses, the messages, and the signal
+    or retries if the capture has them.
+
+    Raises OSError. Raises ValueError for a file that is not a capture, has no frames, or is cut or damaged, after
+    yielding the frames before that point.
+    """
+    whole = capture.parts(path, sys.maxsize)[0]
+    if whole.form not in ("pcap", "pcapng"):
+        raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run")
+    empty = True
+    for packet in capture.packets(whole):
+        fault = packet.fault or ""
+        if packet.link is not None:
+            empty = False
+            yield _line(packet, packet.link)
+        if fault.startswith(("cut:", "gzip:")):
+            raise ValueError(
+                f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing"
+            )
+        if fault.startswith(("dropped:", capture.UNKNOWN)):
+            yield f"({fault})"
+        elif packet.link is None:
+            raise ValueError(f"{path}: damaged here, and the rest is missing; `roamcast frames` reads past damage")
+    if empty:
+        raise ValueError(f"{path}: a capture without frames")
+
+
+def _line(packet: capture.Packet, link: int) -> str:
+    when = "(no time)"
+    if packet.time is not None:
+        when = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")
+    line = f"{when} {dissect.summary(link, packet.data)}"
+    found = layers.read(link, packet.length or 0, packet.data)
+    if found.signal is not None:
+        line += f" {found.signal} dBm"
+    if found.retries:
+        line += f" (sent {found.retries + 1} times)"
+    if found.failed:
+        line += " (not acknowledged)"
+    return one_line(line)

@@ -1,0 +1,113 @@
+"""The 802.11 captures of the world mininet, taken from a monitor interface on each station's radio.
+
+A monitor shows each received frame with its signal, and each sent frame with the retries and outcome that wmediumd
+reported (net/mac80211/status.c). hwsim0 shows neither, and mixes in the radios of every other run on the machine.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import select
+import socket
+import struct
+import time
+from contextlib import suppress
+
+from emulation import addresses
+from emulation.capture import AIR, RADIOTAP, file_header
+from emulation.linux import kernel
+from emulation.linux.sniffer import Monitor, Ring, SnifferError, open_ring
+from emulation.realtime.plan import PathLoss, Plan
+from emulation.records import AppendOnly
+from emulation.worlds.mininet import wmediumd
+from topologies import Scenario
+from topologies.radio import UnitDiskRadio
+
+INTERFACE = "air0"
+BLOCKS = 8  # of 256 KiB, in which a station's frames wait
+FLOOR = -91  # dBm: wmediumd reports the signal-to-noise ratio plus this, whatever noise it was given
+
+
+def path_loss(scenario: Scenario) -> PathLoss | None:
+    """The signals that wmediumd should report; None unless we fitted its model to the scenario's range."""
+    if not isinstance(scenario.radio, UnitDiskRadio):
+        return None
+    exponent, noise = wmediumd.path_loss(scenario.radio.range)
+    return PathLoss(wmediumd.TX_POWER + 2 * wmediumd.GAIN - wmediumd.FIRST - noise + FLOOR, 1.0, exponent)
+
+
+def add() -> None:
+    """Add the monitor to the radio of this namespace. If that fails, `Monitors.missing` lists the host."""
+    with suppress(SnifferError):
+        Monitor(addresses.INTERFACE, INTERFACE).add()
+
+
+class Monitors:
+    """Writes captures/N.air.pcap for each station, unless the scenario disables captures."""
+
+    def __init__(self, plan: Plan, spaces: list[int]) -> None:
+        """`spaces`: each host's network namespace. Registers the descriptors in `hosts` with `plan.poll`."""
+        self.hosts: dict[int, int] = {}  # by descriptor
+        self.files: dict[int, AppendOnly] = {}  # by host
+        self.missing: list[int] = []  # hosts without a monitor
+        self._rings: dict[int, Ring] = {}
+        self._epoch = math.inf  # s since 1970, before which nothing is captured
+        self._off: dict[int, tuple[float, float]] = {}  # s since 1970: each host's latest time off the air
+        if not plan.scenario.run.capture:
+            return
+        home = os.open("/proc/self/ns/net", os.O_RDONLY)
+        for host, space in enumerate(spaces):
+            kernel.setns(space, kernel.CLONE_NEWNET)
+            self._open(plan, host)
+        kernel.setns(home, kernel.CLONE_NEWNET)
+        os.close(home)
+        for host in plan.late():
+            self.switch(host, False)
+
+    def _open(self, plan: Plan, host: int) -> None:
+        try:
+            opened, _ = open_ring(INTERFACE, BLOCKS)
+        except SnifferError:
+            self.missing.append(host)
+            return
+        self.hosts[opened.fileno()] = host
+        self._rings[host] = Ring(opened, BLOCKS)
+        self.files[host] = AppendOnly(
+            plan.path / "captures" / f"{host}{AIR}", file_header(RADIOTAP), plan.scenario.run.capture_most
+        )
+        plan.poll.register(opened, select.EPOLLIN)
+
+    @property
+    def dropped(self) -> int:
+        """Frames that were not read in time."""
+        return sum(ring.dropped for ring in self._rings.values())
+
+    def begin(self, epoch: float) -> None:
+        """Capture from `epoch` (s since 1970) on."""
+        self._epoch = epoch
+
+    def discard(self) -> None:
+        """Forget what was dropped before the run."""
+        for descriptor, host in self.hosts.items():
+            self.read(descriptor)
+            self._rings[host].dropped = 0
+
+    def switch(self, host: int, on: bool) -> None:
+        """A host went on or off the air. Its monitor keeps listening, but the host does not receive those frames."""
+        since, until = self._off.get(host, (0.0, 0.0))
+        if on:
+            self._off[host] = since, min(until, time.time())
+        elif until != math.inf:
+            self._off[host] = time.time(), math.inf
+
+    def read(self, descriptor: int) -> None:
+        """Take the frames that wait at one of the descriptors in `hosts`. Raises DiskFull."""
+        host = self.hosts[descriptor]
+        ring, (since, until) = self._rings[host], self._off.get(host, (0.0, 0.0))
+        ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)  # or an interface that went down stays readable
+        for head, data in ring.records():
+            seconds, nanoseconds = struct.unpack_from("<II", head)
+            at = seconds + nanoseconds * 1e-9
+            if at >= self._epoch and not since <= at < until:
+                self.files[host].append(head + data)
