@@ -1,0 +1,71 @@
+"""`roamcast guest`: build the kernel behind `run --virtual-time`, or run any command in it."""
+
+from __future__ import annotations
+
+import argparse
+from pathlib import Path
+
+from cli.errors import UserError
+from cli.progress import say
+
+HELP = "build the kernel for 802.11 in virtual time, or run a command in it"
+NOT_SHARED = ("/", "/dev", "/proc", "/run", "/sys")  # the guest has its own
+
+
+class Arguments(argparse.Namespace):
+    verb: str
+    qemu: bool
+    share: list[Path]
+    command: list[str]
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    verbs = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
+    about = "build the guest once, into ~/.cache/roamcast; needs no root"
+    building = verbs.add_parser("build", help=about, description=about)
+    building.add_argument("--qemu", action="store_true", help="use QEMU, which is slower but needs no compiler")
+    about = "run a command as the guest's root; only its changes to the current folder are kept"
+    running = verbs.add_parser("run", help=about, description=about)
+    running.add_argument(
+        "--share", type=Path, action="append", default=[], metavar="DIR", help="another writable folder; may be repeated"
+    )
+    running.add_argument(
+        "command", nargs=argparse.REMAINDER, metavar="-- COMMAND", help="command and its arguments (default: a shell)"
+    )
+
+
+def run(args: Arguments) -> int:
+    """0 or the command's exit code; 2 if the guest cannot be built or started."""
+    from emulation.guest import GuestError, cache, machine
+
+    if args.verb == "build":
+        print(f"The guest is ready in {build('qemu' if args.qemu else 'uml')}")
+        return 0
+    shares = [Path.cwd(), *args.share]
+    for share in shares:
+        if not share.is_dir() or str(share.resolve()) in NOT_SHARED:
+            raise UserError(f"{share}: cannot be shared with the guest; use an existing folder of your own")
+    command = args.command[1:] if args.command[:1] == ["--"] else args.command
+    try:
+        return machine.execute(cache.find(), command or ["/bin/sh"], shares)
+    except GuestError as error:
+        raise UserError(str(error)) from None
+
+
+def build(name: str) -> Path:
+    """Build that kind of guest unless it exists; returns its folder. Raises UserError."""
+    from emulation.guest import GuestError, cache
+
+    shown: set[str] = set()
+
+    def step(what: str, share: float) -> None:
+        line = f"{what}: {int(share * 10) * 10} % ..." if share >= 0.1 else f"{what} ..."
+        if line not in shown:
+            shown.add(line)
+            say(line)
+
+    try:
+        cache.build(cache.KINDS[name], say, step)
+    except GuestError as error:
+        raise UserError(str(error)) from None
+    return cache.folder(cache.KINDS[name])

@@ -1,0 +1,17 @@
+"""The guest: a second Linux kernel, run by an ordinary user, that has 802.11 radios and a virtual clock.
+
+It sees this machine's files read-only and has no network to the outside (docs/virtual-time.md).
+
+packages    Debian packages: download, checksum, unpack
+uml, qemu   the two kinds of guest: how to build and boot each
+cache       builds a guest once, and finds it again
+machine     a running guest, seen from outside
+init        its first process
+relay       messages and socket connections between the two, through a shared folder
+session     a command in the guest, attached to the user's terminal
+world, job  a real-time world in the guest: the outer and the inner half
+"""
+
+
+class GuestError(Exception):
+    """The guest cannot be built or started, or it died; str() is one sentence."""

@@ -1,0 +1,129 @@
+"""Builds a guest once into the user's cache, and finds it there.
+
+A guest's folder is named after its recipe and appears only when it is complete. An unfinished build stays in a folder
+next to it, and the next build continues from there.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import hashlib
+import os
+import platform
+import shutil
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Protocol
+
+from emulation.guest import GuestError, packages, qemu, uml
+from emulation.guest.packages import Package, Step
+
+CHOICE = "ROAMCAST_GUEST"  # environment variable: the kind to use if both are built
+ELSEWHERE = "set XDG_CACHE_HOME to another folder"
+
+
+class Kind(Protocol):
+    """A kind of guest: the module `uml` or `qemu`."""
+
+    NAME: str
+    PACKAGES: tuple[Package, ...]
+    TOOLS: dict[str, str]  # programs that it needs, and their Debian packages
+    ALTERNATIVE: str  # advice for when it cannot be had
+    ROOM: int  # bytes on disk during the build
+    EFFORT: str
+    RECIPE: str  # changes whenever the guest must be rebuilt
+
+    def build(self, work: Path, out: Path, step: Step) -> None:
+        """Fill `out` from PACKAGES, which are in `work`."""
+
+    def command(self, built: Path, scratch: Path, memory: int, date: int) -> list[str]:
+        """The command that, run in `scratch`, boots into the script `init` there. `memory` is in MiB, and `date` is
+        the guest's wall clock at boot in Unix seconds."""
+
+
+KINDS: dict[str, Kind] = {"uml": uml, "qemu": qemu}  # the better one first
+
+
+def root() -> Path:
+    """The folder that holds all guests."""
+    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute() / "roamcast" / "guest"
+
+
+def folder(kind: Kind) -> Path:
+    """Where that guest is once it has been built."""
+    return root() / f"{kind.NAME}-{hashlib.sha256(kind.RECIPE.encode()).hexdigest()[:12]}"
+
+
+def find() -> Kind:
+    """The guest to use. Raises GuestError if none is built."""
+    wanted = os.environ.get(CHOICE)
+    if wanted and wanted not in KINDS:
+        raise GuestError(f"{CHOICE}: found {wanted!r}, expected {' or '.join(KINDS)}")
+    for kind in [KINDS[wanted]] if wanted else KINDS.values():
+        if os.path.isdir(folder(kind)):
+            return kind
+    option = " --qemu" if wanted == qemu.NAME else ""
+    raise GuestError(f"the guest kernel is not built yet; run `roamcast guest build{option}` once (it needs no root)")
+
+
+def build(kind: Kind, say: Callable[[str], None], step: Step) -> None:
+    """Build that guest unless it exists. `say` first receives what this will take. Raises GuestError."""
+    built = folder(kind)
+    if os.path.isdir(built):
+        return
+    _check_tools(kind)
+    work = built.with_suffix(".unfinished")
+    try:
+        with _locked(work):
+            _check_room(kind, work)
+            say(
+                f"this takes a download of {sum(package.size for package in kind.PACKAGES) / 1e6:.0f} MB, "
+                f"{kind.ROOM / 1e9:.1f} GB in {root()} until it is done, and {kind.EFFORT}; if you interrupt it, the "
+                "same command continues"
+            )
+            for package in kind.PACKAGES:
+                packages.download(package, work, step)
+            (work / "out").mkdir(exist_ok=True)
+            kind.build(work, work / "out", step)
+            (work / "out").rename(built)
+            shutil.rmtree(work)
+    except OSError as error:
+        raise GuestError(f"cannot build the guest in {root()} ({error.strerror}); fix that, or {ELSEWHERE}") from None
+
+
+def _check_tools(kind: Kind) -> None:
+    if (machine := f"{platform.system()} {platform.machine()}") != "Linux x86_64":
+        raise GuestError(f"the guest needs Linux x86_64, and this is {machine}; use the Vagrantfile, or --world sim")
+    if missing := {tool: package for tool, package in kind.TOOLS.items() if shutil.which(tool) is None}:
+        raise GuestError(
+            f"the guest needs {', '.join(missing)}; install what is missing (on Debian: apt install "
+            f"{' '.join(missing.values())}), or {kind.ALTERNATIVE}"
+        )
+
+
+def _check_room(kind: Kind, work: Path) -> None:
+    free = shutil.disk_usage(work).free
+    if free < kind.ROOM and free + sum(file.lstat().st_size for file in work.rglob("*")) < kind.ROOM:
+        raise GuestError(
+            f"the build needs {kind.ROOM / 1e9:.1f} GB, and {root()} has {free / 1e9:.1f} GB free; free some space, "
+            f"or {ELSEWHERE}"
+        )
+
+
+@contextlib.contextmanager
+def _locked(work: Path) -> Iterator[None]:
+    """Create the folder for this process alone, and remove it afterwards if it is empty."""
+    work.mkdir(parents=True, exist_ok=True)
+    descriptor = os.open(work, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        os.close(descriptor)
+        raise GuestError(f"another `roamcast guest build` is running in {work}; wait for it to finish") from None
+    try:
+        yield
+    finally:
+        with contextlib.suppress(OSError):
+            work.rmdir()
+        os.close(descriptor)

@@ -1,0 +1,126 @@
+"""The guest's first process: mounts the file systems, starts the job, and serves connections from outside.
+
+It publishes the guest's clock in the file `clock` of the shared folder, and the job's exit code in the mailbox `exit`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import pickle
+import resource
+import socket
+import struct
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from emulation.guest import relay, session
+from emulation.guest.relay import Mailbox
+from emulation.linux import kernel
+from emulation.realtime import virtual
+
+TICK = 0.05  # s
+CLOCK = struct.Struct("d")
+MOUNTS = (
+    ("proc", "/proc"),
+    ("sysfs", "/sys"),
+    ("debugfs", "/sys/kernel/debug"),
+    ("tmpfs", "/run"),
+    ("tmpfs", "/dev/shm"),
+    ("devpts", "/dev/pts"),
+)
+LINKS = {"fd": "fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}  # in /dev, to /proc/self
+MS_BIND, SIOCSIFFLAGS, IFF_UP = 0x1000, 0x8914, 1
+FILES = 1 << 16  # that a process may have open
+
+
+class Setup(NamedTuple):
+    """What the guest is told, in the file `setup`."""
+
+    kind: str
+    shares: list[Path]  # writable folders, at the same paths as outside
+    job: list[str] | None
+    environment: dict[str, str]
+    folder: str
+
+
+def main(scratch: Path) -> None:
+    setup: Setup = pickle.loads((scratch / "setup").read_bytes())
+    _mount(setup.kind, sorted([scratch, *setup.shares]))
+    log = os.open(scratch / "log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+    for number, descriptor in enumerate((os.open(os.devnull, os.O_RDONLY), log, log)):
+        os.dup2(descriptor, number)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (1024, FILES))
+    socket.sethostname("guest")
+    with socket.socket() as any_socket:
+        fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
+    path = f"{setup.environment.get('PATH', os.defpath)}:/usr/local/sbin:/usr/sbin:/sbin"
+    overrides = {virtual.VARIABLE: setup.kind, "TMPDIR": "/tmp", "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
+    os.chdir(setup.folder)
+    job = setup.job and _fork(partial(os.execve, setup.job[0], setup.job, setup.environment | overrides))
+    clock, connections = os.open(scratch / "clock", os.O_WRONLY), Mailbox(scratch, "connect")
+    while True:  # until the guest is ended from outside
+        os.pwrite(clock, CLOCK.pack(time.monotonic()), 0)
+        for number, target in connections.received():
+            _fork(partial(_connection, scratch, number, target, overrides))
+        with contextlib.suppress(ChildProcessError):
+            while (ended := os.waitpid(-1, os.WNOHANG))[0]:
+                if ended[0] == job:
+                    Mailbox(scratch, "exit").send(os.waitstatus_to_exitcode(ended[1]))
+        time.sleep(TICK)
+
+
+def _mount(kind: str, shares: list[Path]) -> None:
+    for system, at in MOUNTS:
+        os.makedirs(at, exist_ok=True)
+        kernel.mount(system, at, system)
+    for name, target in LINKS.items():
+        os.symlink(f"/proc/self/{target}", f"/dev/{name}")
+    for folder in ("/run/lock", "/run/tmp/upper", "/run/tmp/work"):
+        os.makedirs(folder)
+    # Programs expect to write to /tmp, but the user's scenario may be there too.
+    kernel.mount("tmp", "/tmp", "overlay", options="lowerdir=/tmp,upperdir=/run/tmp/upper,workdir=/run/tmp/work")
+    for share in shares:
+        share.mkdir(parents=True, exist_ok=True)
+        if kind == "uml":
+            kernel.mount("share", str(share), "hostfs", options=str(share))
+        else:
+            kernel.mount(f"/dev/.shared{share}", str(share), "none", MS_BIND)
+    if os.path.exists("/sbin/modprobe"):  # the drivers are already there, and Mininet-WiFi insists on loading one
+        kernel.mount("/bin/true", "/sbin/modprobe", "none", MS_BIND)
+
+
+def _connection(scratch: Path, number: int, target: Path | None, overrides: dict[str, str]) -> None:
+    """Carry a connection from outside to the socket `target`, or to a new session."""
+    if target is None:
+        end, other = socket.socketpair()
+        _fork(partial(session.serve, other, overrides))
+        other.close()
+    else:
+        end = socket.socket(socket.AF_UNIX)
+        with contextlib.suppress(OSError), relay.address(target) as name:  # if it fails, `carry` hangs up
+            end.connect(name)
+    relay.carry(end, Mailbox(scratch, f"out{number}"), Mailbox(scratch, f"in{number}"), threading.Event())
+
+
+def _fork(work: Callable[[], object]) -> int:
+    if pid := os.fork():
+        return pid
+    try:
+        with contextlib.suppress(EOFError, ConnectionError):  # a client hung up
+            work()
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        os._exit(1)
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))

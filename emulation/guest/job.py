@@ -1,0 +1,86 @@
+"""The inner half of a run in the guest: the real-time world itself, unchanged.
+
+It reads an Order from the mailbox `order`, and stops early if another message follows. To the mailbox `news` it sends
+sentences for the user, each second's Progress, and a Status each second and at the end.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from emulation import runner, worlds
+from emulation.guest.relay import Mailbox
+from emulation.linux import kernel
+from emulation.realtime import virtual
+from emulation.realtime.caller import RealTimeWorld
+from emulation.records import DiskFull
+from emulation.world import Progress, Refused, WorldError
+from mobility import Movement
+from topologies import Scenario
+
+
+class Order(NamedTuple):
+    scenario: Scenario
+    movement: Movement
+    path: Path  # of the run directory
+
+
+class Status(NamedTuple):
+    now: float  # s
+    told: dict[str, Any]  # for the manifest
+    error: WorldError | DiskFull | None = None
+
+
+def main() -> None:
+    """Do the run; the program's argument is the shared folder."""
+    orders, news = Mailbox(Path(sys.argv[1]), "order"), Mailbox(Path(sys.argv[1]), "news")
+    scenario, movement, path = next(orders.received())
+    runner.check(scenario)  # loads the parts from outside the checkout
+    world = worlds.named(scenario.run.world)
+    assert isinstance(world, RealTimeWorld)
+    try:
+        world.check(scenario)
+    except WorldError as error:
+        news.send(Status(0.0, {}, Refused(str(error))))
+        return
+
+    def report(progress: Progress) -> None:
+        news.send(Status(run.now(), run.told()))
+        news.send(progress)
+        run.stopping |= any(orders.received())
+
+    run = world.prepare(scenario, movement, report, news.send)
+    failure = None
+    try:
+        with _in_memory(path) if virtual.guest() == "qemu" else contextlib.nullcontext():
+            (path / "control").mkdir(exist_ok=True)
+            kernel.mount("control", str(path / "control"), "tmpfs")  # each side has its own sockets under these names
+            run.run_in(path)
+    except (WorldError, DiskFull) as error:
+        failure = error
+    news.send(Status(run.now(), run.told(), failure))
+
+
+@contextlib.contextmanager
+def _in_memory(path: Path) -> Iterator[None]:
+    """Keep the run away from files outside, because QEMU's clock races ahead while it waits for one."""
+    for line in Path("/proc/self/maps").read_text().splitlines():
+        if "/" in line and " r-x" in line:
+            Path(line[line.index("/") :]).read_bytes()
+    outside = f"/proc/self/fd/{os.open(path, os.O_PATH)}"
+    kernel.mount("run", str(path), "tmpfs")
+    skipped = shutil.ignore_patterns("control", "manifest.json")
+    shutil.copytree(outside, path, ignore=skipped, dirs_exist_ok=True)
+    try:
+        yield
+    finally:
+        try:
+            shutil.copytree(path, outside, ignore=skipped, copy_function=shutil.copyfile, dirs_exist_ok=True)
+        except OSError as error:
+            raise DiskFull(f"cannot copy the records out of the guest: {str(error)[:200]}") from None

@@ -1,0 +1,209 @@
+"""A running guest, seen from outside: starts it, connects sockets to it, holds its clock back, and ends it."""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import os
+import pickle
+import selectors
+import shlex
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from emulation.guest import GuestError, cache, init, relay, session
+from emulation.guest.cache import Kind
+from emulation.guest.relay import Mailbox
+from emulation.linux import kernel
+
+MEMORY = 2048  # MiB; only what the guest touches is allocated
+STUCK = 600.0  # s that the guest's clock may stand still
+LONGEST_HOLD = 0.5  # s that a guest is paused at a time
+MOST_CONNECTIONS = 256
+ADDR_NO_RANDOMIZE = 0x40000  # personality(2)
+# Waits until our end of its input closes, which also happens if we are killed. A parent-death signal would not do: it
+# reaches only the kernel's process, and each process in user-mode Linux is another one of ours.
+KEEPER = 'read -r group; read -r _; [ -z "$group" ] || kill -s KILL -- "-$group"; rm -rf "$1" || { sleep 1; rm -rf "$1"; }'
+
+
+class Machine:
+    """One guest, made by `created`. After `boot`, call `attend` in a loop."""
+
+    def __init__(self, kind: Kind, scratch: Path, keeper: subprocess.Popen[bytes]) -> None:
+        self.scratch = scratch  # private, and shared with the guest
+        self.paced = False  # whether to keep its clock from running faster than the wall clock
+        self._kind, self._keeper = kind, keeper
+        self._process: subprocess.Popen[bytes] | None = None
+        self._listeners = selectors.DefaultSelector()
+        self._connections, self._count = Mailbox(scratch, "connect"), 0
+        self._carriers: list[threading.Thread] = []
+        self._gone = threading.Event()
+        self._clock = self._ahead = self._still = 0.0  # s
+        self._looked = time.monotonic()
+
+    def boot(self, shares: Sequence[Path], job: list[str] | None, memory: int, date: int) -> None:
+        """Start the guest with these writable folders; `memory` and `date` as in cache.Kind. Raises GuestError."""
+        scratch = self.scratch
+        modules = os.pathsep.join(os.path.abspath(entry) for entry in sys.path)
+        environment = {**os.environ, "PYTHONPATH": modules}
+        setup = init.Setup(self._kind.NAME, [share.resolve() for share in shares], job, environment, os.getcwd())
+        first = ["/usr/bin/env", f"PYTHONPATH={modules}", sys.executable, "-PB", "-m", init.__name__, str(scratch)]
+        mask = os.umask(0)
+        os.umask(mask)
+        try:
+            (scratch / "setup").write_bytes(pickle.dumps(setup))
+            (scratch / "init").write_text(f"umask {mask:o}\nexec {shlex.join(first)} 2>/dev/kmsg\n")
+            (scratch / "clock").write_bytes(init.CLOCK.pack(0.0))
+            with (scratch / "console").open("ab") as console:
+                self._process = subprocess.Popen(
+                    self._kind.command(cache.folder(self._kind), scratch, memory, date),
+                    cwd=scratch,
+                    env={"PATH": os.environ.get("PATH", os.defpath), "TMPDIR": _memory_folder(memory)},
+                    stdin=subprocess.DEVNULL,
+                    stdout=console,
+                    stderr=console,
+                    start_new_session=True,
+                    preexec_fn=self._prepare_process,
+                )
+        except OSError as error:
+            raise GuestError(f"cannot start the guest ({error}); fix that, or {self._kind.ALTERNATIVE}") from None
+
+    def _prepare_process(self) -> None:
+        assert self._keeper.stdin is not None
+        os.write(self._keeper.stdin.fileno(), b"%d\n" % os.getpid())
+        kernel.allow_files(init.FILES)  # each file that is open in the guest is open here too
+        libc = ctypes.CDLL(None)
+        libc.personality(ADDR_NO_RANDOMIZE)  # the kernel's addresses end up in its random numbers
+        # Only one of its processes runs at a time, and they switch much faster on a single core.
+        os.sched_setaffinity(0, {libc.sched_getcpu()})
+
+    def listen(self, path: Path, target: Path | None) -> None:
+        """Create a socket at `path` whose connections are passed to `connect`. Raises OSError."""
+        listener = socket.socket(socket.AF_UNIX)
+        self._listeners.register(listener, selectors.EVENT_READ, (listener, target))
+        with relay.address(path) as name:
+            listener.bind(name)
+        path.chmod(0o600)
+        listener.listen()
+
+    def connect(self, end: socket.socket, target: Path | None) -> None:
+        """Take over `end` and connect it to the guest's socket `target`, or to a new session if that is None."""
+        self._carriers = [thread for thread in self._carriers if thread.is_alive()]
+        if len(self._carriers) >= MOST_CONNECTIONS:
+            end.close()
+            return
+        self._count += 1
+        self._connections.send((self._count, target))
+        boxes = Mailbox(self.scratch, f"in{self._count}"), Mailbox(self.scratch, f"out{self._count}")
+        self._carriers.append(threading.Thread(target=relay.carry, args=(end, *boxes, self._gone), daemon=True))
+        self._carriers[-1].start()
+
+    def attend(self) -> None:
+        """Wait a moment, accept connections and follow the clock. Raises GuestError if the guest died or hangs."""
+        assert self._process is not None
+        for key, _ in self._listeners.select(relay.POLL):
+            listener, target = key.data
+            self.connect(listener.accept()[0], target)
+        if self._process.poll() is not None:
+            cure = "try again" if self._clock else self._kind.ALTERNATIVE
+            raise GuestError(f"the guest stopped unexpectedly ({self._last_words(self._process.returncode)}); {cure}")
+        (clock,), now = init.CLOCK.unpack((self.scratch / "clock").read_bytes()), time.monotonic()
+        virtual, real = clock - self._clock, now - self._looked
+        self._clock, self._looked = clock, now
+        self._still = 0.0 if virtual else self._still + min(real, 1.0)  # we may have been suspended ourselves
+        if self._still > STUCK:
+            raise GuestError(
+                f"the guest's clock stood still for {STUCK:g} s because a program in it never waits; make it sleep, "
+                "or run it in real time"
+            )
+        was_held = self._ahead > 0
+        self._ahead = max(-LONGEST_HOLD, min(self._ahead + virtual - real, LONGEST_HOLD)) if self.paced else 0.0
+        if was_held != (self._ahead > 0):
+            self._process.send_signal(signal.SIGCONT if was_held else signal.SIGSTOP)
+
+    def output(self) -> str:
+        """The end of what the kernel, the first process and the job have printed."""
+        files = [file for file in (self.scratch / "console", self.scratch / "log") if file.exists()]
+        return "".join(file.read_text(errors="replace")[-relay.CHUNK :] for file in files)
+
+    def _last_words(self, code: int) -> str:
+        lines = self.output().splitlines()
+        telling = [line for sign in ("Error", "panic", "failed") for line in lines if sign in line]
+        return telling[0].strip()[:200] if telling else f"signal {-code}" if code < 0 else f"exit code {code}"
+
+    def end(self) -> None:
+        """Kill the guest, and close its connections once they have delivered what they hold."""
+        if self._gone.is_set():
+            return
+        if self._process is not None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self._process.pid, signal.SIGKILL)
+            self._process.wait()
+        self._gone.set()
+        for key in self._listeners.get_map().values():
+            key.data[0].close()
+        self._listeners.close()
+        deadline = time.monotonic() + 1.0
+        for thread in self._carriers:
+            thread.join(deadline - time.monotonic())
+
+
+@contextlib.contextmanager
+def created(kind: Kind) -> Iterator[Machine]:
+    """A machine that leaves no process or file behind, however this process ends."""
+    scratch = Path(tempfile.mkdtemp(prefix="roamcast-guest-", dir="/tmp")).resolve()  # $TMPDIR may be hidden inside
+    with subprocess.Popen(
+        ["/bin/sh", "-c", KEEPER, "keeper", scratch],
+        env={"PATH": os.defpath},
+        stdin=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        start_new_session=True,
+    ) as keeper:
+        machine = Machine(kind, scratch, keeper)
+        try:
+            yield machine
+        finally:
+            machine.end()
+
+
+def _memory_folder(memory: int) -> str:
+    """User-mode Linux keeps its memory in an unlinked file, which must be executable and have room to grow."""
+    with contextlib.suppress(OSError):
+        if not os.statvfs("/dev/shm").f_flag & os.ST_NOEXEC and shutil.disk_usage("/dev/shm").free > memory << 20:
+            return "/dev/shm"
+    return str(cache.root())
+
+
+def execute(kind: Kind, command: list[str], shares: Sequence[Path]) -> int:
+    """Run a command as root in a new guest, on our terminal or pipes; returns its exit code. Raises GuestError."""
+    done = threading.Event()
+
+    def attend(machine: Machine) -> None:
+        try:
+            while not done.is_set():
+                machine.attend()
+        finally:
+            machine.end()
+
+    with created(kind) as machine, ThreadPoolExecutor(1) as pool:
+        machine.boot(shares, None, 2 * MEMORY, int(time.time()))
+        machine.paced = kind.NAME == "uml" and os.isatty(0)
+        here, there = socket.socketpair()
+        machine.connect(there, None)
+        attending = pool.submit(attend, machine)
+        try:
+            code = session.attach(here, command, {})
+        finally:
+            done.set()
+        attending.result()
+        return code

@@ -1,0 +1,147 @@
+"""The user-mode Linux guest: a kernel that runs as an ordinary program, compiled from Debian's source package.
+
+With `time-travel=inf-cpu` its clock stands still while anything computes, and jumps to the next timer when everything
+waits (arch/um/kernel/time.c in the kernel).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from emulation.guest import GuestError, packages
+from emulation.guest.packages import Step
+
+NAME = "uml"
+SOURCE = packages.debian(
+    "l/linux/linux-source-6.1_6.1.176-1_all.deb",
+    139_131_140,
+    "88a9623d7b92776fbdae70dba1510eeca618a7fa",
+    "9305d1a151b8e83dcb88aa11361e7b9513f0c252bdf7f5647e4542762d99c094",
+)
+PACKAGES: tuple[packages.Package, ...] = (SOURCE,)
+TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "bc", "xz": "xz-utils"}
+ALTERNATIVE = "use `roamcast guest build --qemu`, which needs no compiler"
+ROOM = 1_300_000_000
+EFFORT = "several minutes of compiling"
+UNUSED = ("*/drivers/gpu/*.[ch]", "*/drivers/net/ethernet/*.[ch]", "*/boot/dts")  # large, and never compiled
+OBJECTS = 950  # files that the compiler produces, roughly
+# The kernel's only source of entropy becomes a constant, so that runs can be repeated.
+ENTROPY = "arch/um/os-Linux/util.c", "return getrandom(buf, len, flags);", "memset(buf, 0, len); return len;"
+# Everything else is off (`allnoconfig`). In particular, there is no driver that reaches the host's network.
+OPTIONS = {
+    "machine": "64BIT GENERIC_CPU UML_TIME_TRAVEL_SUPPORT HIGH_RES_TIMERS NO_HZ_IDLE CC_OPTIMIZE_FOR_SIZE NULL_CHAN "
+    "STDERR_CONSOLE INIT_STACK_NONE RANDOM_TRUST_BOOTLOADER",
+    "processes": "BINFMT_ELF BINFMT_SCRIPT SYSVIPC NAMESPACES UTS_NS IPC_NS USER_NS PID_NS NET_NS CGROUPS EXPERT "
+    "MULTIUSER POSIX_TIMERS PRINTK BUG BASE_FULL FUTEX EPOLL SIGNALFD TIMERFD EVENTFD SHMEM ADVISE_SYSCALLS KALLSYMS "
+    "TTY UNIX98_PTYS MODULES",
+    "files": "HOSTFS TMPFS TMPFS_XATTR DEVTMPFS DEVTMPFS_MOUNT DEBUG_FS OVERLAY_FS PROC_FS PROC_SYSCTL SYSFS "
+    "PROC_PAGE_MONITOR PROC_CHILDREN FILE_LOCKING INOTIFY_USER",
+    "network": "NET UNIX PACKET INET IPV6 IP_MULTICAST IP_ADVANCED_ROUTER IP_MULTIPLE_TABLES IPV6_MULTIPLE_TABLES "
+    "IPV6_SUBTREES INET_DIAG NETLINK_DIAG NETDEVICES NET_CORE TUN VETH DUMMY BRIDGE OPENVSWITCH BATMAN_ADV "
+    "BATMAN_ADV_BATMAN_V",
+    "tc": "NET_SCHED NET_SCH_NETEM NET_SCH_HTB NET_SCH_TBF NET_SCH_HFSC NET_SCH_RED NET_SCH_PRIO NET_SCH_INGRESS "
+    "NET_CLS_U32 NET_CLS_ACT NET_ACT_MIRRED IFB",
+    "802.11": "WIRELESS WLAN RFKILL CFG80211 CFG80211_WEXT CFG80211_CERTIFICATION_ONUS MAC80211 MAC80211_MESH "
+    "MAC80211_RC_MINSTREL MAC80211_DEBUGFS MAC80211_HWSIM FW_LOADER",
+    "WPA": "CRYPTO_AES CRYPTO_CCM CRYPTO_GCM CRYPTO_CMAC CRYPTO_LIB_ARC4 CRYPTO_MANAGER_DISABLE_TESTS",
+}
+RECIPE = repr((SOURCE.sha256, OPTIONS, ENTROPY))
+
+
+def build(work: Path, out: Path, step: Step) -> None:
+    """Compile `out`/linux from the package in `work`, continuing an earlier attempt. Raises GuestError and OSError."""
+    tree = work / "source"
+    if not tree.exists():
+        _unpack(work, tree, step)
+    step("configuring", 0.0)
+    _configure(tree)
+    done = sum(1 for _ in tree.rglob("*.o"))
+    for line in make(tree, "linux"):
+        done += line.startswith("  CC ")
+        step("compiling", min(done / OBJECTS, 0.99))
+    shutil.copy(tree / "linux", out / "linux")
+
+
+def _unpack(work: Path, tree: Path, step: Step) -> None:
+    step("unpacking", 0.0)
+    partial = work / "unpacking"
+    partial.mkdir(exist_ok=True)
+    with tempfile.NamedTemporaryFile(dir=work) as tarball:
+        for name, content in packages.files(work / SOURCE.name):
+            if name.endswith(".tar.xz"):
+                shutil.copyfileobj(content, tarball)
+        tarball.flush()
+        skipped = [f"--exclude={pattern}" for pattern in UNUSED]
+        list(_output(partial, "tar", "-xJf", tarball.name, "--strip-components=1", *skipped))
+    partial.rename(tree)
+
+
+def _configure(tree: Path) -> None:
+    name, old, new = ENTROPY
+    (tree / name).write_text((tree / name).read_text().replace(old, new))
+    wanted = [f"CONFIG_{option}=y" for group in OPTIONS.values() for option in group.split()]
+    (tree / "wanted.config").write_text("\n".join(wanted) + "\n")
+    list(make(tree, "KCONFIG_ALLCONFIG=wanted.config", "allnoconfig"))
+    if missing := sorted(set(wanted) - set((tree / ".config").read_text().splitlines())):
+        raise GuestError(f"the kernel cannot be configured with {', '.join(missing)} here; {ALTERNATIVE}")
+
+
+def make(tree: Path, *arguments: str) -> Iterator[str]:
+    """Run make in the source tree and yield its output lines. Raises GuestError."""
+    # The version string seeds the kernel's random numbers, so it must not depend on who builds it, or when.
+    stamp = [f"KBUILD_BUILD_{entry}" for entry in ("USER=roamcast", "HOST=guest", "VERSION=1", "TIMESTAMP=2026-01-01")]
+    return _output(tree, "make", f"-j{len(os.sched_getaffinity(0))}", "ARCH=um", *stamp, *arguments)
+
+
+def _output(folder: Path, *command: str) -> Iterator[str]:
+    path = folder.parent / "build.log"
+    problem = line = ""
+    with (
+        path.open("w", buffering=1) as log,
+        subprocess.Popen(
+            command,
+            cwd=folder,
+            env={"PATH": os.environ.get("PATH", os.defpath), "LC_ALL": "C"},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+            process_group=0,
+        ) as process,
+    ):
+        try:
+            for line in process.stdout or ():
+                log.write(line)
+                if not problem and any(sign in line for sign in ("error:", "***", "No space")):
+                    problem = line
+                yield line
+            process.wait()
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGTERM)  # make then deletes its half-written files
+    if process.returncode:
+        raise GuestError(
+            f"the kernel build failed ({(problem or line).strip()[:200]}; see {path}); fix that and run "
+            f"`roamcast guest build` again to continue, or {ALTERNATIVE}"
+        )
+
+
+def command(built: Path, scratch: Path, memory: int, date: int) -> list[str]:
+    """The command that boots the guest; see cache.Kind."""
+    return [
+        str(built / "linux"),
+        f"mem={memory}M",
+        *("root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro"),
+        *("time-travel=inf-cpu", f"time-travel-start={date * 10**9}", "mac80211_hwsim.radios=0"),
+        *("con=null", "con0=null", "stderr=1", "console=stderr", "quiet", "uml_dir=.", "umid=uml"),
+        # The command line also seeds the random numbers, so it must not contain the name of `scratch`.
+        *("init=/bin/sh", "--", "/proc/self/cwd/init"),
+    ]

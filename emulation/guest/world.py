@@ -1,0 +1,136 @@
+"""The outer half of a run in the guest: a world that boots one and relays progress, Ctrl-C and the control sockets.
+
+The runner, the manifest and the analysis stay outside, so they work as for any other run.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from pathlib import Path
+
+from emulation import worlds
+from emulation.guest import GuestError, cache, job, machine, session
+from emulation.guest.cache import Kind
+from emulation.guest.relay import Mailbox
+from emulation.realtime import caller, virtual
+from emulation.rundir import RunDirectory
+from emulation.world import Progress, Refused, Report, Say, World, WorldError
+from emulation.worlds.hwsim import radio
+from emulation.worlds.sim.world import EPOCH
+from mobility import Movement
+from topologies import Scenario
+
+NEED_RADIOS = ("hwsim", "mininet")
+MEMORY_PER_HOST = 32  # MiB
+
+
+def choose(name: str, virtual_time: bool) -> World:
+    """The real-time world of that name: in a guest if `virtual_time`, or if this kernel cannot supply its radios."""
+    if virtual.guest() is None:
+        if virtual_time:
+            return GuestWorld("--virtual-time needs a guest")
+        if name in NEED_RADIOS and not radio.available():
+            return GuestWorld(f"{radio.MODULE} cannot be loaded here, so world {name} needs a guest")
+    return worlds.named(name)
+
+
+class GuestWorld:
+    """emulation.world.World. `reason` says why the guest is used, as the start of a sentence."""
+
+    def __init__(self, reason: str) -> None:
+        self._reason = reason
+
+    def check(self, scenario: Scenario) -> None:
+        for host in range(len(scenario.names)):
+            if (interface := scenario.hosts.interface_of(host)) is not None:
+                raise WorldError(
+                    f"{self._reason}, which cannot reach host {host}'s real device behind {interface}; use "
+                    "--world netns in real time"
+                )
+        try:
+            kind = cache.find()
+        except GuestError as error:
+            raise WorldError(f"{self._reason}, but {error}") from None
+        if kind.NAME == "qemu" and scenario.run.world == "mininet":
+            raise WorldError(f"the QEMU guest does not support world mininet; {kind.ALTERNATIVE}")
+
+    def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> GuestRun:
+        worlds.named(scenario.run.world)  # the guest cannot cache bytecode itself
+        say(f"{self._reason}: starting it ...")
+        return GuestRun(cache.find(), scenario, movement, progress, say)
+
+
+class GuestRun:
+    """emulation.world.Run."""
+
+    def __init__(self, kind: Kind, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> None:
+        self._kind, self._scenario, self._movement, self._progress, self._say = kind, scenario, movement, progress, say
+        self._status = job.Status(0.0, {"fidelity": virtual.marked({}, kind.NAME)})
+        self.stopping = False
+
+    @property
+    def begun(self) -> bool:
+        return self._status.told.get("epoch") is not None
+
+    def now(self) -> float:
+        return self._status.now
+
+    def told(self) -> dict[str, object]:
+        return self._status.told
+
+    def run(self, directory: RunDirectory) -> None:
+        path = directory.path.resolve()
+        try:
+            with machine.created(self._kind) as guest:
+                self._listen(guest, path)
+                try:
+                    self._follow(guest, path)
+                except GuestError as error:
+                    with contextlib.suppress(OSError):
+                        (path / "guest.log").write_text(guest.output())
+                    self._status.told["fidelity"].update(valid=False, invalid_because=[str(error)])
+                    raise WorldError(str(error)) from None
+        finally:
+            caller.tidy(path)
+        if self._status.error is not None:
+            raise self._status.error
+
+    def _listen(self, guest: machine.Machine, path: Path) -> None:
+        try:
+            (path / "control").mkdir()
+            guest.listen(path / session.DOOR, None)
+            for host in filter(self._scenario.hosts.runs_node, range(len(self._movement))):
+                control = path / "control" / f"{host}.sock"
+                guest.listen(control, control)
+        except OSError as error:
+            raise Refused(
+                f"{path}: cannot be shared with the guest ({error.strerror}); use --out with a folder on a local "
+                "Linux file system"
+            ) from None
+
+    def _follow(self, guest: machine.Machine, path: Path) -> None:
+        orders, news, exits = (Mailbox(guest.scratch, name) for name in ("order", "news", "exit"))
+        orders.send(job.Order(self._scenario, self._movement, path))
+        command = [sys.executable, "-P", "-c", f"import {job.__name__} as job; job.main()", str(guest.scratch)]
+        guest.boot([path], command, machine.MEMORY + MEMORY_PER_HOST * len(self._movement), int(EPOCH))
+        code, asked = None, False
+        while code is None:
+            if self.stopping and not asked:
+                asked = True
+                orders.send("stop")
+            guest.paced = self.begun and not self.stopping
+            guest.attend()
+            code = next(exits.received(), None)
+            for message in news.received():
+                self._take(message)
+        if code:
+            raise GuestError(f"the run crashed in the guest with exit code {code}; see {path / 'guest.log'}")
+
+    def _take(self, message: str | Progress | job.Status) -> None:
+        if isinstance(message, str):
+            self._say(message)
+        elif isinstance(message, job.Status):
+            self._status = message
+        elif self._progress is not None:
+            self._progress(message)

@@ -1,0 +1,28 @@
+"""Whether this process runs in a guest with a virtual clock (emulation/guest), and what that means for a run."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+VARIABLE = "ROAMCAST_INSIDE_GUEST"  # set by the guest's first process
+MEANING = {
+    "uml": "this run used virtual time (user-mode Linux): computing takes no time, so nothing can be late, and the "
+    "results do not show what the load would do to a real machine",
+    "qemu": "this run used virtual time (QEMU): its lateness is that of one emulated processor with 10^9 instructions "
+    "per second, not that of a real machine",
+}
+
+
+def guest() -> str | None:
+    """The kind of guest that this process runs in, if any."""
+    kind = os.environ.get(VARIABLE)
+    return kind if kind in MEANING else None
+
+
+def marked(fidelity: dict[str, Any], kind: str | None) -> dict[str, Any]:
+    """The manifest's table `fidelity` for a run in that kind of guest, which cannot measure processor time."""
+    if kind is None:
+        return fidelity
+    kept = {key: value for key, value in fidelity.items() if "processor" not in key}
+    return {**kept, "real_time": False, "virtual_time": kind, "notes": [MEANING[kind], *fidelity.get("notes", ())]}
