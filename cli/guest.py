@@ -27,7 +27,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     about = "run a command as the guest's root; only its changes to the current folder are kept"
     running = verbs.add_parser("run", help=about, description=about)
     running.add_argument(
-        "--share", type=Path, action="append", default=[], metavar="DIR", help="another writable folder; may be repeated"
+        "--share",
+        type=Path,
+        action="append",
+        default=[],
+        metavar="DIR",
+        help="another writable folder; may be repeated",
     )
     running.add_argument(
         "command", nargs=argparse.REMAINDER, metavar="-- COMMAND", help="command and its arguments (default: a shell)"

@@ -111,12 +111,16 @@ def control_of(args: AtNode) -> Path:
         if args.host is not None:
             raise UserError("--host goes with --run, the directory of a live run")
         return Path(os.environ.get(VARIABLE) or DEFAULT)
-    from emulation.realtime.live import LiveRun, NotLive  # a host that has the node alone lacks this
+    from emulation.guest import session  # a host that has the node alone lacks these
+    from emulation.realtime.live import LiveRun, NotLive
 
     if args.host is None:
         raise UserError("--run needs --host, the host's id or name")
     try:
-        LiveRun(args.live)
+        if guest := session.connect(args.live):
+            guest.close()
+        else:
+            LiveRun(args.live)
     except NotLive as error:
         raise UserError(str(error)) from None
     control = Path("control", f"{host_of(args.live, args.host)}.sock")

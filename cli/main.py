@@ -26,7 +26,7 @@ GROUPS = {  # of commands, as the help lists them
     "Look closer": ("replay", "dissect", "frames", "capture", "exec"),
     "On real hosts": ("node", "radio", "pub", "sub", "collect"),
     "Repeat the papers' evaluation": ("reproduce",),
-    "Set up and develop": ("test", "completion"),
+    "Set up and develop": ("guest", "test", "completion"),
 }
 MOVED = {"measure": "run SCENARIO --measure", "overlay": "reproduce overlay"}  # former commands -> what does it now
 MEANT = {  # words that people try -> the command that does it

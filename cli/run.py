@@ -37,6 +37,7 @@ class Arguments(argparse.Namespace):
     batch: str | None
     measure: bool
     world: str | None
+    virtual_time: bool
     seed: int | None
     seeds: str | None
     at_once: int | None
@@ -72,6 +73,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--world", metavar="W", help="world to run in (default: the scenario's): sim, netns, hwsim, mininet"
+    )
+    parser.add_argument(
+        "--virtual-time",
+        action="store_true",
+        help="run netns, hwsim or mininet in a guest kernel whose clock waits for the nodes (see `roamcast guest`); "
+        "automatic for hwsim and mininet if mac80211_hwsim cannot be loaded",
     )
     parser.add_argument("--seed", type=int, metavar="N", help="seed of all random streams (default: the scenario's)")
     parser.add_argument(
@@ -152,6 +159,7 @@ def _refuse_beside(
     args: Arguments,
     *more: str,
     only: tuple[str, ...] = (
+        "virtual_time",
         "journal",
         "no_capture",
         "capture_most",
@@ -210,7 +218,7 @@ def _seeds(args: Arguments) -> tuple[int, ...]:
 
     if args.seed is not None:
         raise UserError("--seeds: found together with --seed; use one of the two")
-    _refuse_beside("--seeds", args, only=("watch",))
+    _refuse_beside("--seeds", args, only=("watch", "virtual_time"))
     try:
         return seeds(args.seeds or "")
     except ValueError as error:
@@ -265,6 +273,8 @@ def _run(args: Arguments, file: Path) -> int:
     if not args.allow_commands and (told := commands(scenario)):
         cure = "read them, and add --allow-commands if you trust them; nothing was started"
         raise UserError("\n".join([*(f"{file}: {line}" for line in told), f"{file}: hosts.command: {cure}"]))
+    if scenario.run.world == "sim":
+        _refuse_beside("world sim", args, only=("virtual_time",))
     if args.watch and args.quiet:
         raise UserError("--watch: found together with -q, which hides progress; use one of the two")
     if args.watch and scenario.run.world == "sim":
@@ -277,7 +287,7 @@ def _run(args: Arguments, file: Path) -> int:
         analysis.prepare(args.master)
     screen = raw(sys.stderr)
     shown = watch.for_terminal(screen, scenario.names) if args.watch else progress.for_terminal(screen)
-    path, manifest = _record(scenario, args.out, shown)
+    path, manifest = _record(scenario, args.out, shown, args.virtual_time)
     print(_told(path, manifest))
     print(_judged(manifest), end="", file=sys.stderr, flush=True)
     if manifest["outcome"] == "disk_full" and shutil.disk_usage(path).free < ROOM:
@@ -344,7 +354,9 @@ def _as_whom() -> str:
     return f"as {user} on this machine"
 
 
-def _record(scenario: Scenario, out: Path | None, progress: AbstractContextManager[Report]) -> tuple[Path, Manifest]:
+def _record(
+    scenario: Scenario, out: Path | None, progress: AbstractContextManager[Report], virtual_time: bool
+) -> tuple[Path, Manifest]:
     from errno import ELOOP
 
     import mobility
@@ -352,9 +364,14 @@ def _record(scenario: Scenario, out: Path | None, progress: AbstractContextManag
     from emulation.rundir import RunDirError
     from emulation.world import WorldError
 
+    world = None
+    if scenario.run.world != "sim":  # the others need Linux
+        from emulation.guest.world import choose
+
+        world = choose(scenario.run.world, virtual_time)
     try:
         with progress as report:
-            path = runner.run(scenario, out, report, say)
+            path = runner.run(scenario, out, report, say, world)
     except (RunDirError, mobility.TraceError, WorldError) as error:
         raise UserError(str(error)) from None
     except OSError as error:

@@ -26,6 +26,7 @@ PROGRAMS = {  # what tests start besides Python (their marker `needs`), and Debi
     "babeld": "babeld",
     "iperf3": "iperf3",
 }
+WIFI_PROGRAMS = {"ip": "iproute2", "iw": "iw"}  # the same for --wifi
 # What --fast runs: no Spark, no real time, no program besides Python, no search for random examples, and not these
 # files, which take seconds each.
 FAST = ("tests/test_references.py", "tests/topologies", "tests/mobility", "tests/node", "tests/emulation")
@@ -36,13 +37,14 @@ FAST_WITHOUT = (
     ),
     "tests/topologies/test_hostile_scenarios.py",
 )
-FAST_MARKERS = "not slow and not hwsim and not real_time and not needs and not hypothesis"
+FAST_MARKERS = "not slow and not hwsim and not wifi and not real_time and not needs and not hypothesis"
 ADMINISTRATION = ("/usr/sbin", "/sbin")  # where Debian has babeld, and where a user's PATH does not look
 
 
 class Arguments(argparse.Namespace):
     fast: bool
     slow: bool
+    wifi: bool
     hwsim: bool
     mutants: bool
     sample: int | None
@@ -52,7 +54,7 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.usage = (
-        "roamcast test [--fast | --slow | --hwsim] [--seed N] [PYTEST ARGUMENTS]\n"
+        "roamcast test [--fast | --slow | --wifi | --hwsim] [--seed N] [PYTEST ARGUMENTS]\n"
         "       roamcast test --mutants [--sample N] [--seed N] [ROOM ...]"
     )
     which = parser.add_mutually_exclusive_group()
@@ -61,10 +63,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     which.add_argument("--slow", action="store_true", help="also run the long sweeps (marker slow)")
     which.add_argument(
+        "--wifi",
+        action="store_true",
+        help="run only the real 802.11 tests, in virtual time; builds the guest kernel if needed (marker wifi)",
+    )
+    which.add_argument(
         "--hwsim",
         action="store_true",
-        help="run only the real 802.11 tests, in a guest that is built first; takes minutes and needs root (marker "
-        "hwsim)",
+        help="run only the 802.11 test of the QEMU guest; builds that guest if needed (marker hwsim)",
     )
     which.add_argument(
         "--mutants",
@@ -102,8 +108,10 @@ def run(args: Arguments) -> int:
         seeded = [] if args.seed is None else ["--seed", str(args.seed)]
         os.execv(sys.executable, [sys.executable, "-m", "tests.mutants", *drawn, *seeded, *args.others])
     os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), *ADMINISTRATION])
-    if not args.fast:
-        _programs()
+    if args.wifi or args.hwsim:
+        _guest("uml" if args.wifi else "qemu")
+    elif not args.fast:
+        _programs(PROGRAMS)
     seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
     command = [sys.executable, "-m", "pytest", f"--randomly-seed={seed}", f"--hypothesis-seed={seed}", "-rfE"]
     if not any(argument.startswith(("-n", "--numprocesses", "--pdb")) for argument in args.others):
@@ -112,9 +120,9 @@ def run(args: Arguments) -> int:
     if args.fast:
         command += fast(args.others)
     if args.slow:
-        command += ["-m", "not hwsim"]
-    if args.hwsim:  # one guest at a time, and what was measured is shown
-        command += ["-m", "hwsim", "-s", "tests/hwsim"]
+        command += ["-m", "not hwsim and not wifi"]
+    if args.wifi or args.hwsim:
+        command += ["-m", "wifi" if args.wifi else "hwsim", "-o", "testpaths=tests/hwsim"]
     print(
         f"roamcast test: seed {seed}; `roamcast test --seed {seed}` repeats this order and these examples", flush=True
     )
@@ -128,11 +136,22 @@ def fast(others: Sequence[str]) -> list[str]:
     return ["-m", FAST_MARKERS, *(f"--ignore={path}" for path in FAST_WITHOUT), *paths]
 
 
-def _programs() -> None:
+def _guest(kind: str) -> None:
+    """Build that kind of guest if needed, and make the tests use it. Raises UserError."""
+    from cli import guest
+    from emulation.guest import cache
+
+    if kind == "uml":
+        _programs(WIFI_PROGRAMS)
+    guest.build(kind)
+    os.environ[cache.CHOICE] = kind
+
+
+def _programs(wanted: dict[str, str]) -> None:
     """Get the programs that tests start; as an ordinary user, say what to type instead."""
     from cli import debian
 
-    missing = {program: package for program, package in PROGRAMS.items() if shutil.which(program) is None}
+    missing = {program: package for program, package in wanted.items() if shutil.which(program) is None}
     if not missing:
         return
     packages = sorted(set(missing.values()))

@@ -22,7 +22,7 @@ from emulation.records import DiskFull, is_full
 from emulation.rundir import RunDirectory
 from emulation.workload import check_log, check_workload
 from emulation.workload import notes as workload_notes
-from emulation.world import Report, Run, Say, WorldError
+from emulation.world import Report, Run, Say, World, WorldError
 from mobility import outside
 from mobility.stages import stage
 from node import trial
@@ -51,17 +51,22 @@ def notes(scenario: Scenario) -> list[str]:
 
 
 def run(
-    scenario: Scenario, out: Path | None = None, progress: Report | None = None, say: Say = lambda sentence: None
+    scenario: Scenario,
+    out: Path | None = None,
+    progress: Report | None = None,
+    say: Say = lambda sentence: None,
+    world: World | None = None,
 ) -> Path:
     """Run a scenario to its end, Ctrl-C or a full disk; returns the run directory.
 
     `manifest.json` there says which of them it was. `progress` hears of every second of the run, `say`
     what a person should know before a run in real time begins. The records of a run that failed midway are kept,
     and the manifest says why it failed. Raises WorkloadError, mobility.TraceError and rundir.RunDirError before
-    anything has started, and WorldError for a run that did not even begin.
+    anything has started, and WorldError for a run that did not even begin. `world` replaces the one that the
+    scenario names, for example to run it in a guest.
     """
     check(scenario)
-    world = worlds.named(scenario.run.world)
+    world = world or worlds.named(scenario.run.world)
     world.check(scenario)
     with stage("compute the movement"):
         movement = scenario.movement()

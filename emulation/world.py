@@ -31,6 +31,10 @@ class WorldError(Exception):
     """The world cannot support this run, or failed during it; str() is one sentence."""
 
 
+class Refusal(WorldError):
+    """Bad input that shows only while the hosts are made. The sentence says it all, so no run directory is kept."""
+
+
 class Run(Protocol):
     """One run of a scenario, from start to finish."""
 

@@ -21,7 +21,11 @@ settings.register_profile("roamcast", deadline=None)
 settings.load_profile("roamcast")
 
 # by their marker
-ON_REQUEST = {"slow": "roamcast test --slow runs them too", "hwsim": "roamcast test --hwsim runs them"}
+ON_REQUEST = {
+    "slow": "roamcast test --slow runs them too",
+    "hwsim": "roamcast test --hwsim runs them",
+    "wifi": "roamcast test --wifi runs them",
+}
 LEFT_OUT = pytest.StashKey[Counter]()  # of these, how many were not asked for
 
 

@@ -30,6 +30,7 @@ MAY_IMPORT = {  # room -> the rooms that it may know
 }
 MAY_IMPORT_INSIDE = {  # folder of emulation/ -> the folders beside it that it may know; "": what lies in none
     "": {"worlds"},
+    "guest": {"", "linux", "realtime", "worlds"},
     "linux": {""},
     "realtime": {"", "linux"},
     "studies": {"", "worlds"},

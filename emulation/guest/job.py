@@ -20,7 +20,7 @@ from emulation.linux import kernel
 from emulation.realtime import virtual
 from emulation.realtime.caller import RealTimeWorld
 from emulation.records import DiskFull
-from emulation.world import Progress, Refused, WorldError
+from emulation.world import Progress, Refusal, WorldError
 from mobility import Movement
 from topologies import Scenario
 
@@ -47,7 +47,7 @@ def main() -> None:
     try:
         world.check(scenario)
     except WorldError as error:
-        news.send(Status(0.0, {}, Refused(str(error))))
+        news.send(Status(0.0, {}, Refusal(str(error))))
         return
 
     def report(progress: Progress) -> None:

@@ -32,7 +32,11 @@ MOST_CONNECTIONS = 256
 ADDR_NO_RANDOMIZE = 0x40000  # personality(2)
 # Waits until our end of its input closes, which also happens if we are killed. A parent-death signal would not do: it
 # reaches only the kernel's process, and each process in user-mode Linux is another one of ours.
-KEEPER = 'read -r group; read -r _; [ -z "$group" ] || kill -s KILL -- "-$group"; rm -rf "$1" || { sleep 1; rm -rf "$1"; }'
+KEEPER = """
+read -r group; read -r _
+[ -z "$group" ] || kill -s KILL -- "-$group"
+rm -rf "$1" || { sleep 1; rm -rf "$1"; }
+"""
 
 
 class Machine:

@@ -29,9 +29,9 @@ PACKAGES: tuple[packages.Package, ...] = (SOURCE,)
 TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "bc", "xz": "xz-utils"}
 ALTERNATIVE = "use `roamcast guest build --qemu`, which needs no compiler"
 ROOM = 1_300_000_000
-EFFORT = "several minutes of compiling"
+EFFORT = "about 10 minutes of processor time"
 UNUSED = ("*/drivers/gpu/*.[ch]", "*/drivers/net/ethernet/*.[ch]", "*/boot/dts")  # large, and never compiled
-OBJECTS = 950  # files that the compiler produces, roughly
+OBJECTS = 810  # files that the compiler produces, roughly
 # The kernel's only source of entropy becomes a constant, so that runs can be repeated.
 ENTROPY = "arch/um/os-Linux/util.c", "return getrandom(buf, len, flags);", "memset(buf, 0, len); return len;"
 # Everything else is off (`allnoconfig`). In particular, there is no driver that reaches the host's network.

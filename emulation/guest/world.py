@@ -15,7 +15,7 @@ from emulation.guest.cache import Kind
 from emulation.guest.relay import Mailbox
 from emulation.realtime import caller, virtual
 from emulation.rundir import RunDirectory
-from emulation.world import Progress, Refused, Report, Say, World, WorldError
+from emulation.world import Progress, Refusal, Report, Say, World, WorldError
 from emulation.worlds.hwsim import radio
 from emulation.worlds.sim.world import EPOCH
 from mobility import Movement
@@ -104,7 +104,7 @@ class GuestRun:
                 control = path / "control" / f"{host}.sock"
                 guest.listen(control, control)
         except OSError as error:
-            raise Refused(
+            raise Refusal(
                 f"{path}: cannot be shared with the guest ({error.strerror}); use --out with a folder on a local "
                 "Linux file system"
             ) from None

@@ -43,9 +43,9 @@ def unshare(flags: int) -> None:
     _call("unshare", flags)
 
 
-def mount(what: str, at: str, kind: str, flags: int = 0) -> None:
+def mount(what: str, at: str, kind: str, flags: int = 0, options: str = "") -> None:
     """Raises OSError."""
-    if _libc.mount(what.encode(), at.encode(), kind.encode(), ctypes.c_ulong(flags), None) != 0:
+    if _libc.mount(what.encode(), at.encode(), kind.encode(), ctypes.c_ulong(flags), options.encode() or None) != 0:
         error = ctypes.get_errno()
         raise OSError(error, os.strerror(error), at)
 

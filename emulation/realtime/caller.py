@@ -16,6 +16,7 @@ from typing import Any
 
 from emulation import addresses
 from emulation.linux import kernel, netlink, port
+from emulation.realtime import virtual
 from emulation.realtime.channel import Channel, release_all_but
 from emulation.realtime.forecast import Forecast, forecast
 from emulation.realtime.plan import Fabric, Plan
@@ -67,7 +68,8 @@ class RealTimeWorld:
 
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> RealTimeRun:
         expected = forecast(scenario, movement)
-        say(str(expected))
+        if virtual.guest() is None:  # in virtual time, the load only decides how long the run takes
+            say(str(expected))
         if warning := _crowded_tables(scenario):
             say(warning)
         return RealTimeRun(self.fabric, scenario, movement, expected, progress)
@@ -96,7 +98,7 @@ def _crowded_tables(scenario: Scenario) -> str:
     )
 
 
-def _tidy(path: Path) -> None:
+def tidy(path: Path) -> None:
     """Take away what has no meaning after a run."""
     (path / "live.json").unlink(missing_ok=True)
     shutil.rmtree(path / "control", ignore_errors=True)
@@ -139,14 +141,19 @@ class RealTimeRun:
             "epoch": self._epoch,
             "workload": self._workload,
             "limits": self._scenario.run.fidelity.model_dump(),
-            "fidelity": {**self._fidelity, "expected_processors": round(self._expected.processors, 2)},
+            "fidelity": virtual.marked(
+                {**self._fidelity, "expected_processors": round(self._expected.processors, 2)}, virtual.guest()
+            ),
         }
 
     def run(self, directory: RunDirectory) -> None:
-        path = directory.path
+        self.run_in(directory.path)
+
+    def run_in(self, path: Path) -> None:
+        """`run`, for a run directory that another process may have created."""
         try:
             for folder in FOLDERS:
-                (path / folder).mkdir()
+                (path / folder).mkdir(exist_ok=True)
             self._run(Plan(self._fabric, self._scenario, self._movement, path.resolve(), Path.cwd()))
             if self._disk_full is not None:
                 raise DiskFull(self._disk_full)
@@ -154,7 +161,7 @@ class RealTimeRun:
             self._fidelity = {"real_time": True, "valid": False, "invalid_because": [str(error)]}
             raise
         finally:
-            _tidy(path)
+            tidy(path)
 
     def _run(self, plan: Plan) -> None:
         if self._scenario.netns.neighbors == "permanent":

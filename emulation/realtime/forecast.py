@@ -50,7 +50,7 @@ def forecast(scenario: Scenario, movement: Movement, speed: float | None = None)
     nodes = sum(scenario.hosts.runs_node(host) for host in range(hosts))
     sent = nodes * (beacons + LEADER_SHARE / node.leader_interval + EVENT_SHARE * events(scenario, hosts))
     received = nodes * beacons * degree(scenario, movement) + (sent - nodes * beacons) * UNICAST_HEARD
-    slow = 1.0 / (_speed() if speed is None else speed)
+    slow = _slowness() if speed is None else 1.0 / speed
     medium = slow * (sent * MEDIUM_SENT + received * MEDIUM_RECEIVED)
     return Forecast(medium + slow * (sent * NODE_SENT + received * NODE_RECEIVED), len(os.sched_getaffinity(0)), medium)
 
@@ -73,8 +73,9 @@ def degree(scenario: Scenario, movement: Movement) -> float:
     return float(2.0 * spans.sum() / duration / len(movement))
 
 
-def _speed() -> float:
-    return REFERENCE / min(_loop() for _ in range(LOOPS))
+def _slowness() -> float:
+    """Relative to the reference machine; 0 where the clock stands still during computation."""
+    return min(_loop() for _ in range(LOOPS)) / REFERENCE
 
 
 def _loop() -> float:

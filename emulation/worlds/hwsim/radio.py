@@ -7,6 +7,7 @@ include/uapi/linux/nl80211.h of the kernel.
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -169,6 +170,14 @@ def check() -> None:
         if not _there():
             raise kernel.Unsupported(f"{MODULE} is loaded but does not answer; use --world netns")
     kernel.check_support(lambda: attach().close())
+
+
+def available() -> bool:
+    """Whether this kernel has the radios' driver; loads it where that is allowed."""
+    if not _there():
+        with contextlib.suppress(kernel.Unsupported):
+            _load()
+    return _there()
 
 
 def _there() -> bool:
