@@ -76,7 +76,7 @@ Vagrant.configure("2") do |config|
     finished=/opt/mininet-wifi/.installed-#{MININET_WIFI}-#{HWSIM_MGMT}
     if [ -e "$finished" ]; then exit 0; fi
     install='apt-get -q install -y --no-install-recommends'
-    $install git gcc libc6-dev make patch pkg-config help2man libnl-genl-3-dev
+    $install git gcc libc6-dev make patch pkg-config help2man libnl-genl-3-dev libevent-dev
     $install iw rfkill ethtool iproute2 net-tools psmisc
     $install python3-pip python3-setuptools python3-matplotlib python3-bitstring python3-requests python3-six
     python3 -m pip install -q --break-system-packages '#{FLIGHT_RADAR}'
