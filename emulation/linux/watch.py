@@ -118,6 +118,8 @@ class Watch:
         if family != socket.AF_UNSPEC:
             return None  # of a bridge's ports, told beside
         found = netlink.attributes(body, 16)
+        if netlink.IFLA_MTU not in found:
+            return None  # an event of the wireless extensions, such as joining a cell: it does not describe the link
         name = _text(found.get(netlink.IFLA_IFNAME, b""))
         if self.index == UNKNOWN and name == addresses.INTERFACE:
             self.index = index

@@ -100,7 +100,8 @@ class Supervisor:
         propagation = propagation_of(plan.scenario.radio, plan.movement, plan.scenario.run.seed)
         off = plan.late() | plan.ports.keys()  # what a real device hears nobody can ask
         expected = probe.reception(plan.movement, plan.scenario.radio, propagation, off, plan.fabric.edge)
-        asked = [host for host in hosts.all if host.channel is not None and host.number not in plan.ports]
+        mute = off if plan.fabric.switches else plan.ports.keys()  # an interface that is down refuses to send
+        asked = [host for host in hosts.all if host.channel is not None and host.number not in mute]
         heard: list[set[int]] = [set() for _ in range(plan.hosts)]
         for settle in probe.SETTLES:
             begins = time.monotonic() + PROBE_LEAD[0] + PROBE_LEAD[1] * plan.hosts
