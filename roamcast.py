@@ -8,17 +8,21 @@
 
 Client connects to a node on this host and needs only the standard library. RoamingClient runs its own device and has
 the same dependencies as a node, so it is loaded on demand. Once installed, this file is `roamcast/__init__.py`
-(setup.py).
+(setup.py). `from roamcast.mininet import attach` is for Mininet-WiFi scripts (docs/mininet.md).
 """
 
 from __future__ import annotations
 
+import sys
 from typing import TYPE_CHECKING
 
+from cli import attach as mininet
 from node import __version__
 from node.client import Client, ClientError, Received
 
-__all__ = ["Client", "ClientError", "NodeConfig", "Received", "RoamingClient", "__version__"]
+__all__ = ["Client", "ClientError", "NodeConfig", "Received", "RoamingClient", "__version__", "mininet"]
+
+sys.modules[f"{__name__}.mininet"] = mininet  # like os.path: in a checkout, this module is not a package
 
 if TYPE_CHECKING:
     from node.config import NodeConfig

@@ -114,6 +114,8 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         found = stored.records(context, run, folder)
     run = with_end(run, found.last)
     tables, end = found.tables, max(run.ended, found.last)
+    if run.links_unknown:  # any that were recorded have turned out to be wrong
+        tables = tables | {kind: tables[kind].head(0) for kind in ("radio_up", "radio_down")}
     cut = lives.cut_short(run, found)
     with stage("find lives, contacts and tree links"):
         spans = intervals.intervals(tables, end, cut)

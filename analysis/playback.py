@@ -57,7 +57,7 @@ def playback(whole: Findings) -> tuple[dict[str, object], list[str], str]:
             "leaders": _leaders(leaders),
             "shape": {name: whole.shape[name].astype(int).tolist() for name in shown},
             "ceiling": figures.ceiling(whole.shape[shown].max(axis=1).to_numpy(float)) if shown else None,
-            "range": run.scenario.get("radio", {}).get("range"),
+            "range": None if run.script else run.scenario.get("radio", {}).get("range"),
             "window": [int(round(t * 100)) for t in run.window],
             "treeless": run.treeless,
             **events,

@@ -115,7 +115,23 @@ class Run:
     def radio_known(self) -> bool:
         """Whether the world recorded which radio links existed."""
         world = self.path / "world.jsonl"
-        return world.is_file() and world.stat().st_size > 0
+        return world.is_file() and world.stat().st_size > 0 and self.links_unknown is None
+
+    @property
+    def links_unknown(self) -> str | None:
+        """Why the radio links of a user's Mininet-WiFi network are unknown; otherwise None."""
+        if "mininet" not in self.scenario:
+            return None
+        links = (self.manifest.get("fidelity") or {}).get("links")
+        if not isinstance(links, dict):
+            return "the run ended before they were checked"
+        return None if links.get("known") is True else str(links.get("reason"))[:200]
+
+    @property
+    def script(self) -> str | None:
+        """The user's Mininet-WiFi script that set up the radios in place of [radio], if there was one."""
+        table = self.scenario.get("mininet")
+        return table.get("topology") or table.get("attached") if isinstance(table, dict) else None
 
     @property
     def treeless(self) -> bool:
@@ -229,6 +245,8 @@ def _radio_notes(run: Run) -> list[str]:
         ]
     if run.radio_known:
         return []
+    if run.links_unknown:
+        return [f"the radio links of this network are unknown, so there is no physical bound: {run.links_unknown}"]
     return [
         f"world.jsonl is {'empty' if (run.path / 'world.jsonl').is_file() else 'missing'}: radio contacts are "
         "unknown, so there is no physical bound"
@@ -474,7 +492,9 @@ def _clocks(path: Path, manifest: dict[str, Any]) -> list[str]:
     late = _nodes(c for c in placed if c.get("by") == "one way")
     loose = _nodes(c for c in placed if c.get("by") != "one way" and c.get("wrong") is None)
     notes = []
-    if len(wrong) > 1:
+    if len(clocks) > 1 and all(clock.get("by") in ("reference", "machine") for clock in clocks):
+        notes.append("all nodes ran on one machine and share its clock")
+    elif len(wrong) > 1:
         notes.append(
             f"the nodes' clocks agree to {1000 * max(wrong):.1f} ms or better; latencies are only that accurate"
         )

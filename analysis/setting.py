@@ -45,6 +45,8 @@ def headline(run: Run) -> str:
     span = radio.get("range")
     if run.contacts_only:
         reach = "contacts without positions"
+    elif run.script:
+        reach = f"network of {run.script}"
     elif isinstance(span, int | float) and 0 < span <= LONGEST:
         reach += f", range {span:g} m"
     return " · ".join(filter(None, [hosts(run), lasted(run), f"seed {run.seed}", moves, reach]))

@@ -48,6 +48,7 @@ class Arguments(argparse.Namespace):
     allow_commands: bool
     out: Path | None
     watch: bool
+    cli: bool
     no_analysis: bool
     master: str | None
     quiet: bool
@@ -116,7 +117,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--allow-commands",
         action="store_true",
-        help="run the scenario's host commands with your privileges; `roamcast check` lists them",
+        help="run the scenario's host commands and topology script with your privileges; `roamcast check` lists them",
     )
     parser.add_argument(
         "--out",
@@ -126,6 +127,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "the run directories; with --batch, for the KEY.json files",
     )
     parser.add_argument("--watch", action="store_true", help="show a live line per host (in every world but sim)")
+    parser.add_argument("--cli", action="store_true", help="open Mininet-WiFi's prompt during the run (world mininet)")
     parser.add_argument("--no-analysis", action="store_true", help="record only; `roamcast analyse` does the rest")
     add_master(parser, " for the analysis")
     add_talk(parser)
@@ -165,6 +167,7 @@ def _refuse_beside(
         "capture_most",
         "allow_commands",
         "watch",
+        "cli",
         "no_analysis",
         "master",
         "quiet",
@@ -205,6 +208,7 @@ def _overrides(args: Arguments) -> dict[str, object]:
         "run.journal": args.journal or None,
         "run.capture": False if args.no_capture else None,
         "run.capture_most": args.capture_most,
+        "mininet.cli": args.cli or None,
     }
     found: dict[str, object] = {key: value for key, value in given.items() if value is not None}
     found = assignments(args.values, "node.reconcile=path", found)
@@ -264,15 +268,15 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
 
 
 def _run(args: Arguments, file: Path) -> int:
-    from cli import progress, watch
-    from emulation import runner
+    from emulation import rundir, runner
 
     if not args.no_analysis:
         check_analysis(args.master)
     scenario = load(file, _overrides(args))
     if not args.allow_commands and (told := commands(scenario)):
         cure = "read them, and add --allow-commands if you trust them; nothing was started"
-        raise UserError("\n".join([*(f"{file}: {line}" for line in told), f"{file}: hosts.command: {cure}"]))
+        keys = ", ".join(dict.fromkeys(line.partition(":")[0] for line in told))
+        raise UserError("\n".join(f"{file}: {line}" for line in [*told, f"{keys}: {cure}"]))
     if scenario.run.world == "sim":
         _refuse_beside("world sim", args, only=("virtual_time",))
     if args.watch and args.quiet:
@@ -285,9 +289,9 @@ def _run(args: Arguments, file: Path) -> int:
         import analysis
 
         analysis.prepare(args.master)
-    screen = raw(sys.stderr)
-    shown = watch.for_terminal(screen, scenario.names) if args.watch else progress.for_terminal(screen)
-    path, manifest = _record(scenario, args.out, shown, args.virtual_time)
+    out = args.out or rundir.default_path(scenario.run.name, scenario.run.seed)
+    shown = _display(args, scenario, out)
+    path, manifest = _record(scenario, out, shown, args.virtual_time)
     print(_told(path, manifest))
     print(_judged(manifest), end="", file=sys.stderr, flush=True)
     if manifest["outcome"] == "disk_full" and shutil.disk_usage(path).free < ROOM:
@@ -300,6 +304,17 @@ def _run(args: Arguments, file: Path) -> int:
     if manifest["outcome"] == "complete":
         return INVALID if manifest["fidelity"].get("valid") is False else 0
     return INTERRUPTED if manifest["outcome"] == "interrupted" else CUT_SHORT
+
+
+def _display(args: Arguments, scenario: Scenario, out: Path) -> AbstractContextManager[Report]:
+    """What the terminal shows during the run: Mininet-WiFi's prompt, a line per host, or the progress."""
+    from cli import progress, prompt, watch
+
+    if scenario.mininet and scenario.mininet.cli:
+        _refuse_beside("--cli", args, only=("watch",))
+        return prompt.for_run(out)
+    screen = raw(sys.stderr)
+    return watch.for_terminal(screen, scenario.names) if args.watch else progress.for_terminal(screen)
 
 
 def load(path: Path, overrides: dict[str, object]) -> Scenario:
@@ -329,6 +344,8 @@ def commands(scenario: Scenario) -> list[str]:
     from topologies.problems import one_line
 
     sentences = []
+    if scenario.topology is not None:
+        sentences.append(f"mininet.topology: this Python script would run, {_as_whom()}: {one_line(scenario.topology)}")
     for command, hosts in scenario.hosts.commands(len(scenario.names)).items():
         named = ", ".join(scenario.naming.who(host).removeprefix("host ") for host in hosts[:MOST_HOSTS])
         more = f" and {len(hosts) - MOST_HOSTS} more" if len(hosts) > MOST_HOSTS else ""

@@ -22,7 +22,7 @@ from emulation.records import DiskFull, is_full
 from emulation.rundir import RunDirectory
 from emulation.workload import check_log, check_workload
 from emulation.workload import notes as workload_notes
-from emulation.world import Report, Run, Say, World, WorldError
+from emulation.world import Refusal, Report, Run, Say, World, WorldError
 from mobility import outside
 from mobility.stages import stage
 from node import trial
@@ -30,6 +30,7 @@ from node.config import NodeConfig
 from node.schema import config
 from topologies import Scenario
 from topologies.churn import churn
+from topologies.mininet import TOPOLOGY
 from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
 from topologies.obstacles import FOOTPRINTS
 
@@ -75,13 +76,13 @@ def run(
     trace = MOVEMENTS if movement.links is None else CONTACTS
     directory = RunDirectory(
         path,
-        scenario.to_toml(trace, LOG, FOOTPRINTS),
+        scenario.to_toml(trace, LOG, FOOTPRINTS, TOPOLOGY),
         world=scenario.run.world,
         now=run.now,
         notes=notes(scenario),
         **_about(scenario, movement),
     )
-    outcome, reason = rundir.FAILED, None
+    outcome, reason, refused = rundir.FAILED, None, False
     watch = ExitStack()
     try:
         watch.enter_context(killed.watched(path))
@@ -91,13 +92,15 @@ def run(
             directory.copy(Path(scenario.workload.log), LOG)
         if scenario.obstacles is not None:
             directory.copy(Path(scenario.obstacles.file), FOOTPRINTS)
+        if scenario.topology is not None:
+            directory.copy(Path(scenario.topology), TOPOLOGY)
         with stage("run"), _stop_on_interrupt(run):
             run.run(directory)
         outcome = rundir.INTERRUPTED if run.stopping else rundir.COMPLETE
     except DiskFull as error:
         outcome, reason = rundir.DISK_FULL, str(error)
     except WorldError as error:
-        reason = str(error)
+        reason, refused = str(error), isinstance(error, Refusal)
         if not run.begun:
             raise
     except KeyboardInterrupt:
@@ -110,6 +113,8 @@ def run(
         with watch:
             truth = {"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL}
             directory.finish(outcome, run.now(), reason, **run.told(), truth=truth)
+        if refused:
+            directory.discard()
     return path
 
 

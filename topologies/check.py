@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import islice
@@ -14,7 +15,7 @@ from mobility.models import Model, ParameterError
 from mobility.trace import misplaced
 from node.schema import config
 from node.schema.outside import PARTS
-from topologies import amount
+from topologies import amount, mininet
 from topologies.faults import LinkFault
 from topologies.motion import Outside, Static, Trace
 from topologies.problems import line, nearest, show
@@ -454,6 +455,29 @@ def _mininet(scenario: Scenario) -> Iterator[Finding]:
             yield f"faults[{k}].action", f'"{fault.action}" of a link in world "mininet"', f"use {other}"
 
 
+def _own_network(scenario: Scenario) -> Iterator[Finding]:
+    """What does not go with the table [mininet]."""
+    table, path = scenario.mininet, scenario.topology
+    if table is None:
+        return
+    if scenario.run.world != "mininet":
+        yield "mininet", f'this table or --cli in world "{scenario.run.world}"', 'use the world "mininet"'
+    if path is not None:
+        if not os.path.isfile(path) or not os.access(path, os.R_OK):
+            yield "mininet.topology", f"{show(path)}, which is not a readable file", "give its path from the scenario"
+        elif os.path.getsize(path) > mininet.MOST_BYTES:
+            yield "mininet.topology", f"a file of more than {mininet.MOST_BYTES >> 20} MiB", "give a Python script"
+    if table.attached and (path or table.cli):
+        yield "mininet", "topology or cli in a scenario for attach", "leave them out, since the script has the network"
+    if len(scenario.names) > mininet.MOST_STATIONS:
+        yield "hosts", f"{len(scenario.names):,} hosts with [mininet]", f"use at most {mininet.MOST_STATIONS}"
+    if table.script and scenario.netns.neighbors == "permanent":
+        yield "netns.neighbors", '"permanent" in your own network', "call net.staticArp() in the script instead"
+    for host, own in scenario.hosts.each.items():
+        if table.script and own.interface is not None:
+            yield f"hosts.{host}.interface", "a real device in your own network", "leave out one of the two"
+
+
 def _twice(values: Sequence[T]) -> T:
     """The first of them that is there more than once."""
     times = Counter(values)
@@ -475,4 +499,5 @@ _CHECKS = (  # each with the tables that it looks at
     (_workload, {"workload", "hosts", "run", "node"}),
     (_faults, {"faults", "hosts", "run"}),
     (_mininet, {"faults", "radio", "run"}),
+    (_own_network, {"mininet", "hosts", "netns", "run"}),
 )

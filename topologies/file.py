@@ -136,7 +136,12 @@ def _below(above: Path, base: object) -> Path:
 def _anchor(tables: Tables, path: Path) -> None:
     radio = tables.get("radio")
     obstacles = radio.get("obstacles") if isinstance(radio, dict) else None
-    for table, key in ((tables.get("mobility"), "trace"), (tables.get("workload"), "log"), (obstacles, "file")):
+    for table, key in (
+        (tables.get("mobility"), "trace"),
+        (tables.get("workload"), "log"),
+        (obstacles, "file"),
+        (tables.get("mininet"), "topology"),
+    ):
         if isinstance(table, dict) and isinstance(table.get(key), str):
             table[key] = str(path.parent.absolute() / table[key])
 

@@ -43,7 +43,7 @@ def defaults(
     workload = _table(tables, "workload")
     workload.setdefault("kinds", 0 if any(workload.get(key) for key in ("subscribe", "publish", "log")) else 20)
     workload.setdefault("subscriptions", 0 if workload["kinds"] == 0 else 2)
-    for table, key in ((workload, "log"), (radio.get("obstacles"), "file")):
+    for table, key in ((workload, "log"), (radio.get("obstacles"), "file"), (tables.get("mininet"), "topology")):
         if isinstance(table, dict) and isinstance(table.get(key), str):
             # links in a circle, a zero byte: whoever reads it will say so
             with suppress(OSError, RuntimeError, ValueError):

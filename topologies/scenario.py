@@ -21,6 +21,7 @@ from mobility.models import RandomWaypoint
 from node.schema import config
 from topologies import check, file, fill
 from topologies.faults import Fault, Faults, HostFault, LinkFault
+from topologies.mininet import Mininet
 from topologies.motion import Mobility, Outside, Static, Trace, reader_options
 from topologies.naming import Naming
 from topologies.netns import Fidelity, Netns
@@ -73,6 +74,7 @@ class Scenario(Section):
     node: Node = Field(default_factory=Node, description="the table [node]")
     workload: Workload = Field(description="the table [workload]")
     netns: Netns = Field(default_factory=Netns, description="the table [netns]")
+    mininet: Mininet | None = Field(None, description="the table [mininet]")
     faults: Faults = Field((), description="the tables [[faults]]")
     parts: dict[str, str] = Field(
         {}, description="the table [parts]: SHA-256 of parts of the node from outside the checkout, by name"
@@ -93,6 +95,11 @@ class Scenario(Section):
         """The table [radio.obstacles], if there is one."""
         return self.radio.obstacles if isinstance(self.radio, LogDistanceRadio) else None
 
+    @property
+    def topology(self) -> str | None:
+        """The path in mininet.topology, if there is one."""
+        return self.mininet.topology if self.mininet else None
+
     def trace(self) -> Movement | None:
         """The whole trace that hosts follow, with all its hosts; None without a trace. Raises mobility.TraceError."""
         return _trace_of(self.mobility.model_dump()) if isinstance(self.mobility, Trace) else None
@@ -112,23 +119,31 @@ class Scenario(Section):
             return mobility.Movement(names, parts, duration)
         return motion.movement(len(names), duration, self.run.seed).first(len(names), names)
 
-    def to_toml(self, trace: str | None = None, log: str | None = None, footprints: str | None = None) -> str:
+    def to_toml(
+        self,
+        trace: str | None = None,
+        log: str | None = None,
+        footprints: str | None = None,
+        topology: str | None = None,
+    ) -> str:
         """The scenario with all its defaults, as TOML; loading it gives an equal scenario.
 
         It has the SHA-256 of parts from outside the checkout, so that only the same text runs again. `trace`: path of a
         copy of `movement()`, relative to where the text will be; a scenario that follows a trace, or has a
         model from outside, then names this copy instead. `log`: of a copy of workload.log, likewise.
-        `footprints`: of a copy of radio.obstacles.file, likewise.
+        `footprints`: of a copy of radio.obstacles.file, and `topology`: of mininet.topology, likewise.
         """
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
         tables["hosts"].update(tables["hosts"].pop("each"))
         tables["parts"] = {part.name: part.sha256 for part in config.from_outside(tables["node"]).values()}
         if not tables["parts"]:
             del tables["parts"]
-        if trace is not None and isinstance(self.mobility, Trace | Outside):
+        if trace is not None and (isinstance(self.mobility, Trace | Outside) or self.mininet and self.mininet.attached):
             tables["mobility"] = {"trace": trace, "start": 0.0, **_options_of_copy(self.movement())}
         if log is not None and self.workload.log is not None:
             tables["workload"]["log"] = log
+        if topology is not None and self.topology is not None:
+            tables["mininet"]["topology"] = topology
         if footprints is not None and self.obstacles is not None:  # the copy of the movement is in meters
             tables["radio"]["obstacles"] |= {
                 "file": footprints,

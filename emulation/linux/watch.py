@@ -49,7 +49,8 @@ def open_watch() -> int:
 class Watch:
     """A host's wlan0. `link` and `known` (its addresses, packed) are as of the change that was handed out last."""
 
-    def __init__(self, descriptor: int) -> None:
+    def __init__(self, descriptor: int, name: str = addresses.INTERFACE) -> None:
+        self._name = name
         self.socket = socket.socket(fileno=descriptor)
         self.index = UNKNOWN
         self.link: Link | None = None
@@ -121,7 +122,7 @@ class Watch:
         if netlink.IFLA_MTU not in found:
             return None  # an event of the wireless extensions, such as joining a cell: it does not describe the link
         name = _text(found.get(netlink.IFLA_IFNAME, b""))
-        if self.index == UNKNOWN and name == addresses.INTERFACE:
+        if self.index == UNKNOWN and name == self._name:
             self.index = index
         if index != self.index:
             return self._other(kind, index, name)

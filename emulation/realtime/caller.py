@@ -20,11 +20,11 @@ from emulation.realtime import virtual
 from emulation.realtime.channel import Channel, release_all_but
 from emulation.realtime.forecast import Forecast, forecast
 from emulation.realtime.plan import Fabric, Plan
-from emulation.realtime.processes import Failed
+from emulation.realtime.processes import Failed, Refused
 from emulation.realtime.supervisor import Supervisor
 from emulation.records import DiskFull
 from emulation.rundir import RunDirectory
-from emulation.world import Progress, Report, Say, WorldError
+from emulation.world import Progress, Refusal, Report, Say, WorldError
 from mobility import Movement
 from topologies import Scenario
 
@@ -188,7 +188,7 @@ class RealTimeRun:
             if message is None:
                 raise WorldError(f"the run's supervisor was killed at {self._now:.0f} s")
             if "failed" in message:
-                raise WorldError(message["failed"])
+                raise (Refusal if message.get("refused") else WorldError)(message["failed"])
             self._epoch = message.get("epoch", self._epoch)
             self._up = message.get("up", self._up)
             self._made = message.get("made", self._made)
@@ -283,7 +283,7 @@ def _supervise(plan: Plan, channel: Channel) -> None:
         release_all_but({channel.fileno(), plan.poll.fileno()})
         Supervisor(plan, channel).run()
     except Failed as error:
-        channel.send({"failed": str(error)})
+        channel.send({"failed": str(error), "refused": isinstance(error, Refused)})
     except BaseException as error:
         traceback.print_exc()
         channel.send({"failed": f"{type(error).__name__}: {error}"})

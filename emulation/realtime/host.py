@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import signal
 
-from emulation import addresses
 from emulation.linux import kernel, watch
 from emulation.realtime import node, probe
 from emulation.realtime.channel import Channel
@@ -49,8 +48,8 @@ def execute(plan: Plan, host: int, space: int, command: list[str], channel: Chan
     os.chdir(plan.cwd)
     names = {
         "ROAMCAST_HOST": str(host),
-        "ROAMCAST_INTERFACE": addresses.INTERFACE,
-        "ROAMCAST_ADDRESS": str(addresses.ipv4(host)),
+        "ROAMCAST_INTERFACE": plan.interface(host).name,
+        "ROAMCAST_ADDRESS": plan.interface(host).ip,
         "ROAMCAST_RUN": str(plan.path),
     }
     try:

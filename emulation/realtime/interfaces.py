@@ -52,7 +52,7 @@ class Interfaces:
     def begin(self, descriptors: dict[int, int]) -> dict[Watch, int]:
         """Watch from now on, by the sockets of `open_watch`, a host each; what is to be read, and of which host."""
         for host, descriptor in descriptors.items():
-            watch = self._watches[host] = Watch(descriptor)
+            watch = self._watches[host] = Watch(descriptor, self._plan.interface(host).name)
             planned = {addresses.ipv4(host).packed, *(address.packed for address in _ipv6(host))}
             self._stories[host] = _Story(planned & watch.known, watch.link)
             if not planned <= watch.known and not self._plan.fabric.switches:
@@ -257,7 +257,7 @@ class Interfaces:
             story.untold += sentence not in story.told
 
     def _name(self, host: int) -> str:
-        return f"host {host}'s {addresses.INTERFACE}"
+        return f"host {host}'s {self._plan.interface(host).name}"
 
     def _at(self) -> str:
         return f"{self._now():.1f} s"

@@ -30,6 +30,7 @@ class LiveRun:
         try:
             live = json.loads((path / "live.json").read_text())
             self._pid, self._start, self._spaces = live["pid"], live["start"], live["spaces"]
+            self._interfaces = live.get("interfaces", {})
         except (OSError, ValueError, KeyError, TypeError):
             manifest = path / "manifest.json"
             if not manifest.is_file():
@@ -82,6 +83,9 @@ class LiveRun:
         It ends with the run at the latest. Raises NotLive.
         """
         self.enter(host)
+        if str(host) in self._interfaces:  # of a user's own network
+            name, _, address = self._interfaces[str(host)]
+            variables = {**variables, "ROAMCAST_INTERFACE": name, "ROAMCAST_ADDRESS": address}
         try:
             child = os.fork()
         except OSError:  # no process begins where the first has ended

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import trio
 
-from emulation import addresses, chance, devices
+from emulation import chance, devices
 from emulation.clock import Clock
 from emulation.linux import kernel
 from emulation.realtime.channel import Channel
@@ -68,7 +68,7 @@ async def _live(plan: Plan, host: int, epoch: int, began: float | None, channel:
     control_at = Path("control", f"{host}.sock")
     settings = Settings(
         node=host,
-        interface=addresses.INTERFACE,
+        interface=plan.interface(host).name,
         control=control_at,
         journal=Path("journals", f"{host}.journal") if plan.scenario.run.journal else None,
         config=NodeConfig(**plan.scenario.node.model_dump()),

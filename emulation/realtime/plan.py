@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import select
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from emulation.neighborhood import Neighborhood
+from emulation import addresses
 from emulation.realtime.channel import Channel
 from emulation.realtime.clock import RealTime
 from emulation.realtime.fidelity import Tally, tallies
@@ -19,11 +19,25 @@ from topologies import Scenario
 from topologies.churn import Churn, churn
 
 
+class Interface(NamedTuple):
+    """The interface that a host's node uses."""
+
+    name: str
+    mac: str  # in hex, without colons
+    ip: str
+
+
+class InRange(Protocol):
+    of: list[tuple[int, ...]]  # by host: who is in its range
+
+
 class Air(Protocol):
     """What becomes of radios, as emulation.medium.Medium has it: who is in range of whom, and whose radio is on."""
 
-    neighborhood: Neighborhood
     receptions: int
+
+    @property
+    def neighborhood(self) -> InRange: ...
 
     def host_up(self, host: int) -> None: ...
     def host_leaves(self, host: int) -> None: ...
@@ -68,7 +82,7 @@ class Carrier(Protocol):
         """Frames that a host's device has dropped so far, in both directions; this process is in the host's namespace.
         Raises OSError."""
 
-    def told(self) -> dict[str, int]:
+    def told(self) -> Mapping[str, object]:
         """What the manifest's fidelity is to have besides."""
 
 
@@ -122,6 +136,8 @@ class Plan:
     neighbors: bytes = b""  # netlink messages: the addresses of all hosts, where they are permanent
     stations: list[int] = field(default_factory=list)  # by host: namespaces that there are before the hosts' processes
     network: Channel | None = None  # to the program that made them
+    interfaces: dict[int, Interface] = field(default_factory=dict)  # by host, where a user's script has chosen them
+    notes: list[str] = field(default_factory=list)  # from that program, for the manifest
     churn: Churn = field(init=False)
     nodes: list[Tally] = field(init=False)  # by host
     medium: Tally = field(init=False)
@@ -143,6 +159,10 @@ class Plan:
         """The hosts that are real devices, and the interface behind which each is."""
         hosts = self.scenario.hosts
         return {host: name for host in range(self.hosts) if (name := hosts.interface_of(host)) is not None}
+
+    def interface(self, host: int) -> Interface:
+        planned = Interface(addresses.INTERFACE, addresses.mac(host).hex(), str(addresses.ipv4(host)))
+        return self.interfaces.get(host, planned)
 
     def late(self) -> set[int]:
         """Hosts that are down when the run begins."""

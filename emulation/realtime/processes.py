@@ -28,6 +28,10 @@ class Failed(Exception):
     """The run cannot begin or go on; str() is one sentence."""
 
 
+class Refused(Failed):
+    """Bad input keeps the run from beginning; see emulation.world.Refusal."""
+
+
 def fork(job: Callable[[Channel], None], keep: Iterable[int] = ()) -> tuple[int, Channel]:
     """A process that does `job(channel)` and ends; its pid and the channel's other end.
 

@@ -80,7 +80,7 @@ class Supervisor:
         for tap in taps:
             os.close(tap)
         self._caller.send({"made": round(time.monotonic() - begun, 3)})
-        if self._plan.scenario.netns.self_check:
+        if self._plan.scenario.netns.self_check and not self._plan.interfaces:  # a user's network ignores [radio]
             self._self_check()
         self._begin(begun)
         self._end(self._supervise())
@@ -136,7 +136,12 @@ class Supervisor:
     def _write_live(self) -> None:
         """live.json: how `roamcast exec` finds the hosts of this run while it lasts."""
         pid = int(os.readlink("/proc/self"))  # as those outside of our pid namespace see it
-        live = {"pid": pid, "start": kernel.process_start(pid), "spaces": [host.space for host in self._hosts.all]}
+        live: dict[str, object] = {
+            "pid": pid,
+            "start": kernel.process_start(pid),
+            "spaces": [host.space for host in self._hosts.all],
+        }
+        live["interfaces"] = self._plan.interfaces
         scratch = self._plan.path / "live.json.new"
         scratch.write_text(json.dumps(live))
         scratch.replace(self._plan.path / "live.json")
@@ -232,6 +237,7 @@ class Supervisor:
             *self._lost_inside(report["socket_drops_of"]),
         ]
         because = fidelity.judge(measured, self._plan.scenario.run.fidelity, disturbances, self._parts())
+        notes = [*self._plan.notes, *report.get("notes", ()), *notes]
         notes = fidelity.few([*notes, *self._refused(), *_told(measured)], "incidents at hosts", MOST_NOTES)
         counts = [tally.words for tally in self._plan.nodes]
         self._caller.send(
@@ -289,7 +295,7 @@ class Supervisor:
         words = [tally.words for tally in plan.nodes]
         setting_up = sum(word[SETTING_UP] for word in words) * 1e-9
         hosts = self._hosts.processor() - report["whole_processor"] - setting_up
-        more = {name: report[name] for name in ("ports", "capture_drops", "without_monitor") if report.get(name)}
+        more = {name: report[name] for name in ("ports", "links", "capture_drops", "without_monitor") if report.get(name)}
         return {
             "real_time": True,
             **more,

@@ -24,6 +24,7 @@ from emulation import addresses, capture
 from emulation.linux import kernel
 from emulation.medium import propagation_of
 from emulation.realtime import probe
+from emulation.realtime.plan import Plan
 from emulation.realtime.processes import Failed
 from emulation.world import WorldError
 from emulation.worlds.mininet import loop, network, station, wmediumd
@@ -211,7 +212,8 @@ def test_a_station_that_never_joins_is_told(monkeypatch):
     def job() -> None:
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)  # down, as a radio without a network
         with open("/proc/self/ns/net") as space:
-            station.make(type("Plan", (), {"stations": [space.fileno()], "ports": {}}), 0)
+            scenario = topologies.load(runs.LIBRARY / "chain-5.toml")
+            station.make(Plan(WORLD.fabric, scenario, scenario.movement(), ROOT, ROOT, stations=[space.fileno()]), 0)
         os.close(tap)
 
     said = elsewhere(job)

@@ -12,7 +12,7 @@ from annotated_types import Ge, Gt, Le, Lt, MaxLen, MinLen
 from pydantic_core import PydanticUndefined
 
 from mobility.models import MODELS
-from topologies import faults, motion, netns, obstacles, radio, run, workload
+from topologies import faults, mininet, motion, netns, obstacles, radio, run, workload
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "scenario.md"
 
@@ -35,6 +35,7 @@ SECTIONS = {
     "[[workload.subscribe]]": (workload.Subscribe, {}),
     "[[workload.publish]]": (workload.Publish, {}),
     "[netns]": (netns.Netns, {}),
+    "[mininet]": (mininet.Mininet, {}),
     "[[faults]] of a host": (faults.HostFault, {}),
     "[[faults]] of a link": (faults.LinkFault, {}),
 }

@@ -19,7 +19,9 @@ __all__ = ["few", "notes"]
 
 def notes(scenario: Scenario) -> list[str]:
     """Sentences "key: what was found; what to do"; none of them stops the scenario from running."""
-    kinds = [kind(scenario) for about in (radio, run, places, workload, unlikely, node) for kind in about.KINDS]
+    unused = (radio, places) if scenario.mininet and scenario.mininet.script else ()  # they go by radio.range
+    topics = [topic for topic in (radio, run, places, workload, unlikely, node) if topic not in unused]
+    kinds = [kind(scenario) for topic in topics for kind in topic.KINDS]
     obstacles = scenario.obstacles.notes(scenario.movement()) if scenario.obstacles else ()
     return [
         *map(one_line, trace.remarks(scenario)),

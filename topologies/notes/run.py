@@ -120,4 +120,15 @@ def _plans(scenario: Scenario) -> bool:
     return workload.kinds > 0 or any(row.hosts is None for row in rows)
 
 
-KINDS = (_run, _hosts)
+def _own_network(scenario: Scenario) -> Iterator[str]:
+    if scenario.mininet is None:
+        return
+    if scenario.mininet.attached:
+        yield "mininet.attached: the script's stations replace the scenario's hosts, [mobility] and [radio]"
+    if scenario.topology:
+        yield "mininet.topology: the script sets up the radios, so [radio] and the self-check do not apply"
+    if scenario.faults:
+        yield "faults: with [mininet] or --cli, a fault stops a host's programs but leaves its radio on"
+
+
+KINDS = (_run, _hosts, _own_network)

@@ -32,6 +32,7 @@ from emulation.records import AppendOnly
 from emulation.scheduler import Scheduler
 from emulation.worlds.hwsim import radio
 from emulation.worlds.mininet import loop, station
+from emulation.worlds.mininet.custom import Observed
 from emulation.worlds.mininet.monitors import Monitors
 from emulation.worlds.mininet.wmediumd import Moves
 
@@ -85,9 +86,10 @@ class Network:
     """Mininet-WiFi's process, as it is asked: one order at a time is on its way, and what comes meanwhile is made up
     for."""
 
-    def __init__(self, plan: Plan, scheduler: RealTime) -> None:
+    def __init__(self, plan: Plan, scheduler: RealTime, observed: Observed | None) -> None:
         assert plan.network is not None  # made by network.begin
         self.channel: Channel = plan.network
+        self._observed = observed
         self._moves = Moves(plan.movement)
         self._moves.moved(0.0)  # where they were made
         self._scheduler, self._positions = scheduler, plan.positions
@@ -115,6 +117,8 @@ class Network:
         if answer["done"] is not None:
             host, on = answer["done"]
             return int(host) if on else None
+        if self._observed is not None:
+            self._observed.follow(answer["survey"], self._moves.told)
         self._done(self._asked)
         due, self._asked, self._missed = self._missed, [], []
         if due:
@@ -143,9 +147,10 @@ class Watcher:
         self.refused = 0
         self._home = os.open("/proc/self/ns/net", os.O_RDONLY)
         self._from = 0  # ns since 1970: the run's begin, before which nothing is captured
-        self._network = Network(plan, setting.scheduler)
         self._monitors = Monitors(plan, setting.spaces)
-        self.air = Truth(setting.scheduler, plan, setting.record, self._switch)
+        self._observed = Observed(plan, setting.scheduler.now, setting.record) if plan.scenario.mininet else None
+        self._network = Network(plan, setting.scheduler, self._observed)
+        self.air = self._observed or Truth(setting.scheduler, plan, setting.record, self._switch)
         self._captured: list[AppendOnly] = []
         if plan.scenario.run.capture:
             head = file_header(ETHERNET)
@@ -165,7 +170,10 @@ class Watcher:
             self._behind[opened] = host
         for descriptor in (*setting.ends, *self._behind, self._network.channel.fileno()):
             plan.poll.register(descriptor, select.EPOLLIN)
-        for host in plan.late():
+        for host, own in plan.interfaces.items():
+            self._stations.rename(host, own.name)
+            self._stations.give(host, bytes.fromhex(own.mac))
+        for host in () if self._observed else plan.late():
             self._network.switch(host, False)
 
     def probing(self, scheduler: RealTime) -> None:
@@ -199,6 +207,8 @@ class Watcher:
 
     def end(self) -> None:
         self._network.end()
+        if self._observed is not None:
+            self._observed.end()
         for host, interface in self._setting.plan.ports.items():
             kernel.setns(self._spaces[host], kernel.CLONE_NEWNET)
             loop.back(interface, self._home)
@@ -209,11 +219,12 @@ class Watcher:
     def dropped(self, host: int, interface: str) -> int:
         return device_drops(interface) + radio.dropped(interface)
 
-    def told(self) -> dict[str, int]:
-        """What the captures lack."""
+    def told(self) -> dict[str, object]:
+        """What the captures lack, and what is known about a user's network."""
         return {
             "capture_drops": sum(ring.dropped for ring in self._rings.values()) + self._monitors.dropped,
             "without_monitor": len(self._monitors.missing),
+            **(self._observed.told() if self._observed else {}),
         }
 
     def _switch(self, host: int, on: bool) -> None:
@@ -242,6 +253,8 @@ class Watcher:
                 continue
             if file is not None:
                 file.append(head + data)
+            if self._observed is not None:
+                self._observed.saw(host, data)
             if data[6:12] != own:
                 self.air.receptions += 1
                 if device is not None:

@@ -1,74 +1,242 @@
-"""Mininet-WiFi itself: makes the stations, and moves them on request.
+"""The calls into Mininet-WiFi: builds a network, describes it, and moves its stations on request.
 
-This file is run by the Python that Mininet-WiFi is installed for, which need not be ours (`network.py` starts it): from
-3.9 on, the standard library and Mininet-WiFi alone. It speaks over one socket, a JSON object a message, to it first
-{"stations", "ports", "exponent", "noise", "ssid", "cell", "beacons", "rate"}. For each station it sends
-{"station": number} with the descriptor of its namespace. Then {"at": [[number, x, y, z], ..]} moves stations, and
-{"radio": [number, on]} switches a radio. Each of these is answered when it is done, by {"done": ..}, or by
-{"failed": sentence}, which is the last.
+This file runs in the Python that has Mininet-WiFi, which need not be ours, so it uses only Mininet-WiFi and the
+standard library of Python 3.9. `network.py` starts it as a program; `cli/attach.py` loads it into a user's script.
+
+It exchanges JSON objects over one socket. It first receives the order (`network._order`), and sends {"station": number}
+with the descriptor of each station's namespace. Then {"at": [[number, x, y, z], ..]} moves stations, and
+{"radio": [number, on]} switches a radio. The answer is {"done": ..}, or {"failed": sentence}, which ends the exchange.
+In a user's network, each station comes with its "interface", and each answer with a "survey".
 """
 
 from __future__ import annotations
 
+import contextlib
+import ctypes
+import fcntl
 import json
 import logging
 import os
+import runpy
+import signal
 import socket
+import struct
 import sys
+import termios
+import threading
+import traceback
+from collections.abc import Iterator
 from typing import Any
 
 LONGEST = 1 << 18  # bytes of a message
 INTERFACE = "wlan0"
+SOCKET = "ROAMCAST_MININET"  # environment variable: where a script that called `attach` listens
+PIDFD_GETFD, SO_RCVBUFFORCE = 438, 33
+RECEIVE_BUFFER = 16 << 20  # bytes
+_turn = threading.RLock()  # the prompt and the run share one connection to wmediumd
 
 
 class Failed(Exception):
     """str() is one sentence."""
 
 
-def build(order: dict[str, Any]) -> list[tuple[Any, Any]]:
-    """The stations, joined or about to: [(station, its ad hoc link)]."""
+# ---- building ------------------------------------------------------------------------------------
+def load() -> None:
+    """Import Mininet-WiFi. Raises Failed."""
     logging.basicConfig(stream=sys.stderr, level=logging.WARNING)  # or Mininet-WiFi writes a file into /tmp
     try:
         from mininet.log import lg
-        from mn_wifi.link import adhoc, wmediumd
-        from mn_wifi.net import Mininet_wifi
-        from mn_wifi.wmediumdConnector import interference
+        from mn_wifi.net import Mac80211Hwsim
     except ImportError as error:
         raise Failed(
             f"Mininet-WiFi is installed but cannot be loaded ({error}); install what it lacks for "
-            f"{sys.executable} "
-            "(docs/worlds.md)"
+            f"{sys.executable} (docs/worlds.md)"
         ) from None
-    lg.propagate = False  # it says all on its own already
-    net = Mininet_wifi(link=wmediumd, wmediumd_mode=interference, noise_th=order["noise"], mode="g", channel=1)
+    lg.propagate = False  # it has its own handler
+    Mac80211Hwsim.externally_managed = True  # already loaded, or built into the kernel, where modprobe may fail
+
+
+def create(order: dict[str, Any], **options: Any) -> tuple[Any, list[Any]]:
+    """An unconfigured network with a station per host. `options` are those of Mininet_wifi."""
+    from mn_wifi.link import wmediumd
+    from mn_wifi.net import Mininet_wifi
+    from mn_wifi.wmediumdConnector import interference
+
+    net = Mininet_wifi(**{"link": wmediumd, "wmediumd_mode": interference, **options})
+    return net, [
+        net.addStation(f"sta{number}", mac=address, ip=ip, position=",".join(map(str, place)))
+        for number, (address, ip, place) in enumerate(order["stations"])
+    ]
+
+
+def build(order: dict[str, Any]) -> tuple[Any, list[Any]]:
+    """One ad hoc network with the scenario's range, and its stations, joined or about to."""
+    from mn_wifi.link import adhoc
+
+    net, stations = create(order, noise_th=order["noise"], mode="g", channel=1)
     net.setPropagationModel(model="logDistance", exp=order["exponent"])
-    stations = []
-    for number, (address, ip, place) in enumerate(order["stations"]):
-        station = net.addStation(f"sta{number}", mac=address, ip=ip, position=",".join(map(str, place)))
-        station.params["wlan"] = [INTERFACE]  # as the hosts of all worlds have it
-        stations.append(station)
+    for station in stations:
+        station.params["wlan"] = [INTERFACE]  # as in all worlds
     net.configureNodes()
     # its arguments are those of `iw dev wlan0 ibss join`, in that order
     cell = f"{order['cell']} beacon-interval {order['beacons']} mcast-rate {order['rate']:g}"
-    links = [
+    for station in stations:
         net.addLink(
             station, cls=adhoc, intf=INTERFACE, ssid=order["ssid"], mode="g", channel=1, ht_cap="fixed-freq", ibss=cell
         )
-        for station in stations
-    ]
+        station.intfs[0].ip = station.wintfs[0].ip  # for the prompt; a side effect of the automatic association
     net.autoAssociation = False  # which sleeps more than a second a station, and is for access points
     net.build()
     for number in order["ports"]:
         stations[number].cmd(f"ip addr flush dev {INTERFACE}")  # the device has them
-    return list(zip(stations, links))
+    return net, stations
 
 
-def move(stations: list[tuple[Any, Any]], places: list[tuple[int, float, float, float]]) -> None:
+def build_topology(order: dict[str, Any]) -> tuple[Any, list[Any]]:
+    """The network of the user's topology script, and the stations of the hosts. Raises Failed."""
+    from mininet.nodelib import LinuxBridge as Switch
+    from mn_wifi.nodelib import LinuxBridge as AccessPoint
+
+    path = order["topology"]
+    sys.path.insert(0, os.path.dirname(path))
+    sys.dont_write_bytecode = True  # as root, into the user's folder
+    with blamed(path):
+        script = runpy.run_path(path)
+        if not callable(script.get("topology")):
+            raise Failed(f"{path}: found no function topology(net, stations); define one (docs/mininet.md)")
+        # the machine's Open vSwitch, which is the usual default, cannot see into the run's namespaces
+        net, stations = create(order, **{"accessPoint": AccessPoint, "switch": Switch, **script.get("OPTIONS", {})})
+        script["topology"](net, list(stations))
+        if not all(station.wintfs for station in stations):
+            raise Failed(f"{path}: the stations have no radios; call net.configureNodes(), then add their links")
+        net.start()
+    return net, stations
+
+
+@contextlib.contextmanager
+def blamed(path: str) -> Iterator[None]:
+    """Turn what a script raises into Failed, with the script's line."""
+    try:
+        yield
+    except Failed:
+        raise
+    except (Exception, SystemExit) as error:
+        lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
+        if isinstance(error, SystemExit):  # Mininet prints its reason and exits, so the log is needed
+            raise RuntimeError(f"{path} exited" + (f" in line {lines[-1]}" if lines else "")) from error
+        where = f"{path}: line {lines[-1]}" if lines else path
+        what = " ".join(str(error).split())[:300]
+        raise Failed(f"{where}: raised {type(error).__name__} ({what}); correct the script") from None
+
+
+def widen(pid: int) -> None:
+    """Enlarge the receive buffers of a process's netlink sockets, with pidfd_getfd(2). Raises OSError."""
+    process = os.pidfd_open(pid)
+    try:
+        for name in os.listdir(f"/proc/{pid}/fd"):
+            if not os.readlink(f"/proc/{pid}/fd/{name}").startswith("socket:"):
+                continue
+            copy = ctypes.CDLL(None, use_errno=True).syscall(PIDFD_GETFD, process, int(name), 0)
+            if copy < 0:
+                raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+            with socket.socket(fileno=copy) as theirs:
+                if theirs.family == socket.AF_NETLINK:
+                    theirs.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER)
+    finally:
+        os.close(process)
+
+
+def widen_wmediumd() -> list[str]:
+    """Keep wmediumd from losing frames, as it does with 20 stations or more. Returns a note if that fails."""
+    from mn_wifi.wmediumdConnector import w_server
+
+    try:
+        if w_server.connected:
+            widen(struct.unpack("3i", w_server.sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
+    except OSError as error:
+        return [f"wmediumd may lose frames: its buffer could not be enlarged ({error.strerror}), which needs Linux 5.6"]
+    return []
+
+
+# ---- describing a user's network -----------------------------------------------------------------
+def interface(net: Any, station: Any) -> dict[str, Any]:
+    """The fields of emulation.realtime.plan.Interface for a station's node. Raises Failed."""
+    radios = {radio.name: type(radio).__name__ for radio in station.wintfs.values()}
+    linked = [name for name, mode in radios.items() if mode != "managed" or net.aps]
+    name = station.params.get("roamcast_interface") or next(iter(linked), None)
+    if name is None:
+        raise Failed(
+            f"station {station} has no ad hoc or mesh link, and there is no access point; add one, such as "
+            f"net.addLink({station}, cls=adhoc, intf='{station}-wlan0')"
+        )
+    shown = json.loads(station.pexec(["ip", "-json", "address", "show", "dev", name])[0] or "[{}]")[0]
+    ips = [one["local"] for one in shown.get("addr_info", ()) if one["family"] == "inet"]
+    if not ips:
+        raise Failed(
+            f"station {station} has no interface {name} with an IPv4 address; give it one, or name another interface "
+            "in the station's parameter roamcast_interface"
+        )
+    return {"name": name, "mac": shown.get("address", "").replace(":", ""), "ip": ips[0]}
+
+
+def position(station: Any) -> list[float] | None:
+    """[x, y, z] in m, or None for a station that has no position."""
+    place = getattr(station, "position", None)
+    return None if place is None else [*map(float, place), 0.0][:3]
+
+
+def survey(net: Any, stations: list[Any]) -> dict[str, Any]:
+    """Where the stations are, and either the medium's settings or why the radio links are "unknown" (links.py)."""
+    from mn_wifi.propagationModels import PropagationModel as model
+
+    found: dict[str, Any] = {"places": [position(station) for station in stations]}
+    if unknown := next(doubts(net, stations), None):
+        return {**found, "unknown": unknown}
+    radios = [station.wintfs[0] for station in stations]
+    found["cells"] = [f"{radio.freq} {radio.ssid}" for radio in radios]
+    if net.wmediumd_mode.__name__ == "error_prob":
+        number = {station: k for k, station in enumerate(stations)}
+        return {**found, "errors": [[number[a.node], number[b.node], float(p)] for a, b, p in net.wlinks]}
+    return {
+        **found,
+        "radios": [[int(radio.txpower), int(radio.antennaGain), float(radio.freq)] for radio in radios],
+        "noise": int(net.noise_th),
+        "exponent": round(model.exp, 1) if model.model == "logDistance" else 2.0,
+        "system_loss": 1 if model.model == "logDistance" else int(model.sL),
+    }
+
+
+def doubts(net: Any, stations: list[Any]) -> Iterator[str]:
+    """Reasons why the radio links between the hosts cannot be computed, or are not their only paths."""
+    from mn_wifi.propagationModels import PropagationModel as model
+    from mn_wifi.wmediumdConnector import w_server
+
+    for node in net.nameToNode.values():
+        if node not in stations and node not in net.controllers:
+            yield f"{node} may forward frames but runs no node"
+    for station in stations:
+        if [type(radio).__name__ for radio in station.wintfs.values()] != ["adhoc"] or len(station.intfs) > 1:
+            yield f"{station} has interfaces other than one ad hoc radio"
+        elif station.params.get("roamcast_interface") not in (None, station.wintfs[0].name):
+            yield f"the node of {station} does not use its radio directly"
+    mode = net.wmediumd_mode.__name__
+    if not w_server.connected or mode not in ("interference", "error_prob"):
+        yield "the network does not use wmediumd's mode interference or error_prob"
+    elif mode == "interference":
+        if model.model not in ("logDistance", "friis"):
+            yield f"the propagation model is {model.model}, not logDistance or friis"
+        if net.fading_cof:
+            yield "wmediumd draws random fading (fading_cof)"
+        yield from (f"{station} has no position" for station in stations if position(station) is None)
+
+
+# ---- during the run ------------------------------------------------------------------------------
+def move(stations: list[Any], places: list[tuple[int, float, float, float]]) -> None:
     """Tell wmediumd where stations are. Raises Failed."""
     from mn_wifi.wmediumdConnector import w_server
 
     try:
-        if not w_server.sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT):
+        if w_server.connected and not w_server.sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT):
             raise Failed("wmediumd has ended")
     except BlockingIOError:
         pass  # it has nothing to say, as it should be
@@ -76,54 +244,103 @@ def move(stations: list[tuple[Any, Any]], places: list[tuple[int, float, float, 
         raise Failed(f"wmediumd has ended ({error.strerror})") from None
     for number, x, y, z in places:
         try:
-            stations[number][0].setPosition(f"{x:.3f},{y:.3f},{z:.3f}")
+            stations[number].setPosition(f"{x:.3f},{y:.3f},{z:.3f}")
         except (OSError, ValueError) as error:
             raise Failed(f"wmediumd refused a position ({error})") from None
 
 
-def switch(stations: list[tuple[Any, Any]], number: int, on: bool) -> None:
+def switch(stations: list[Any], number: int, on: bool) -> None:
     """A station's radio on, joined again, or off."""
-    station, link = stations[number]
     if on:
-        link.configureAdhoc()
+        stations[number].wintfs[0].configureAdhoc()
     else:
-        station.cmd(f"ip link set {INTERFACE} down")
+        stations[number].cmd(f"ip link set {INTERFACE} down")
 
 
-def serve(channel: socket.socket) -> None:
-    stations = build(json.loads(channel.recv(LONGEST).decode()))
-    for number, (station, _) in enumerate(stations):
-        space = os.open(f"/proc/{station.pid}/ns/net", os.O_RDONLY)
-        socket.send_fds(channel, [json.dumps({"station": number}).encode()], [space])
-        os.close(space)
-    while True:
-        try:
-            message = channel.recv(LONGEST)
-        except ConnectionError:
-            return  # it ended with words of ours unread
-        if not message:
-            return
-        order = json.loads(message.decode())
-        if "at" in order:
-            move(stations, order["at"])
-        else:
-            switch(stations, *order["radio"])
-        channel.send(json.dumps({"done": order.get("radio")}).encode())
-
-
-def main(descriptor: int) -> None:
-    channel = socket.socket(fileno=descriptor)
-    channel.set_inheritable(False)
-    os.dup2(2, 1)  # what Mininet-WiFi prints goes to the log
+def receive(channel: socket.socket) -> dict[str, Any]:
+    """The next message; empty when the run has ended."""
     try:
-        serve(channel)
+        return dict(json.loads(channel.recv(LONGEST) or b"{}"))
+    except ConnectionError:
+        return {}
+
+
+@contextlib.contextmanager
+def reporting(channel: socket.socket) -> Iterator[None]:
+    """Send failures to the run. "refused" means that the sentence is all there is to know."""
+    try:
+        yield
     except Failed as error:
-        channel.send(json.dumps({"failed": str(error)}).encode())
-    except BaseException as error:
+        channel.send(json.dumps({"failed": str(error), "refused": True}).encode())
+    except (Exception, SystemExit) as error:
         said = f"Mininet-WiFi failed ({type(error).__name__}: {error}); its output is in hosts.log"
         channel.send(json.dumps({"failed": said}).encode())
         raise
 
 
+def serve(channel: socket.socket, net: Any, stations: list[Any], custom: bool) -> None:
+    """Hand the stations to the run, and answer it until it ends. `custom`: it is a user's network."""
+    with reporting(channel), contextlib.suppress(ConnectionError):
+        notes = widen_wmediumd()
+        for number, station in enumerate(stations):
+            message = {"station": number, "notes": notes, "interface": interface(net, station) if custom else None}
+            with open(f"/proc/{station.pid}/ns/net") as space:
+                socket.send_fds(channel, [json.dumps(message).encode()], [space.fileno()])
+        while order := receive(channel):
+            with _turn:
+                if "at" in order:
+                    move(stations, order["at"])
+                else:
+                    switch(stations, *order["radio"])
+                answer = {"done": order.get("radio"), "survey": survey(net, stations) if custom else None}
+            channel.send(json.dumps(answer).encode())
+
+
+def prompt(net: Any, listener: socket.socket) -> None:
+    """Run Mininet-WiFi's prompt on a new terminal, whose other end goes to the first client (prompt.py)."""
+    from mininet.log import setLogLevel
+    from mn_wifi.cli import CLI
+
+    class Prompt(CLI):  # type: ignore[misc]
+        def onecmd(self, line: str) -> Any:
+            try:
+                with _turn if self.parseline(line)[0] in ("py", "px") else contextlib.nullcontext():
+                    return super().onecmd(line)
+            except Exception as error:  # a mistyped command must not end the run
+                print(f"{type(error).__name__}: {error}", flush=True)
+
+    setLogLevel("output")
+    with listener, listener.accept()[0] as client:
+        log, (outer, inner) = os.dup(2), os.openpty()
+        os.setsid()
+        fcntl.ioctl(inner, termios.TIOCSCTTY, 0)  # Ctrl-C interrupts the command at the prompt, not the run
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        socket.send_fds(client, [b"terminal"], [outer])
+        for standard in (0, 1, 2):
+            os.dup2(inner, standard)
+        Prompt(net)
+        signal.signal(signal.SIGINT, signal.SIG_IGN)
+        print("The run continues to its end; Ctrl-C stops it early.", flush=True)
+        for standard in (1, 2):
+            os.dup2(log, standard)
+
+
+def main(*descriptors: int) -> None:
+    """`descriptors`: of the socket to the run and, if there is to be a prompt, the one that listens for its client."""
+    channel, *listeners = (socket.socket(fileno=descriptor) for descriptor in descriptors)
+    for opened in (channel, *listeners):
+        opened.set_inheritable(False)
+    os.dup2(2, 1)  # what Mininet-WiFi prints goes to the log
+    with reporting(channel):
+        order = receive(channel)
+        load()
+        net, stations = build_topology(order) if order["topology"] else build(order)
+        serving = threading.Thread(target=serve, args=(channel, net, stations, order["custom"]))
+        serving.start()
+        if listeners:
+            prompt(net, listeners[0])  # in the main thread, which gets the signals
+        serving.join()
+
+
 if __name__ == "__main__":
-    main(int(sys.argv[1]))
+    main(*map(int, sys.argv[1:]))

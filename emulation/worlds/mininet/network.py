@@ -11,6 +11,7 @@ import fcntl
 import importlib.util
 import os
 import shutil
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -18,10 +19,10 @@ from pathlib import Path
 from emulation import addresses
 from emulation.linux import kernel
 from emulation.realtime.channel import Channel
-from emulation.realtime.plan import Plan
-from emulation.realtime.processes import Failed, fork
+from emulation.realtime.plan import Interface, Plan
+from emulation.realtime.processes import Failed, Refused, fork
 from emulation.worlds.hwsim import radio
-from emulation.worlds.mininet import loop
+from emulation.worlds.mininet import driver, loop, prompt
 from emulation.worlds.mininet.wmediumd import Moves, broadcast_rate, path_loss
 from topologies.radio import UnitDiskRadio
 
@@ -43,6 +44,8 @@ SEARCHED = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin
 
 def check() -> None:
     """Whether Mininet-WiFi, what it needs, and radios can be had here. Raises kernel.Unsupported."""
+    if driver.SOCKET in os.environ:
+        return  # a script has built the network already
     python()
     if os.geteuid() != 0:
         raise kernel.Unsupported("Mininet-WiFi needs root; run this as root (sudo), or use --world netns")
@@ -72,12 +75,18 @@ def begin(plan: Plan) -> None:
     """Have the stations made: `plan.stations` are their namespaces, `plan.network` is the way to Mininet-WiFi. Raises
     Failed."""
     _alone()
-    interpreter = python()
-    _, plan.network = fork(lambda channel: _become(interpreter, channel))
-    plan.network.send(_order(plan))
+    custom = plan.scenario.mininet
+    if custom and custom.attached:
+        plan.network = _script(custom.attached)
+    else:
+        interpreter = python()
+        _, plan.network = fork(lambda channel: _become(interpreter, channel, bool(custom and custom.cli)))
+        plan.network.send(_order(plan))
     patience = PATIENCE + EACH * plan.hosts
     for host in range(plan.hosts):
         answer = plan.network.receive(patience)
+        if answer and answer.get("refused"):
+            raise Refused(answer["failed"])
         if not answer or "station" not in answer:
             raise Failed(
                 (answer or {}).get("failed")
@@ -88,8 +97,24 @@ def begin(plan: Plan) -> None:
                 )
             )
         plan.stations += plan.network.descriptors
+        plan.notes = answer.get("notes", [])
+        if custom and custom.script:
+            plan.interfaces[host] = Interface(**answer["interface"])
     for host, interface in plan.ports.items():
         loop.move(host, interface, plan.stations[host])
+
+
+def _script(name: str) -> Channel:
+    """The connection to the script that called `attach`. Raises Refused."""
+    end = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    try:
+        end.connect(os.environ[driver.SOCKET])
+    except (KeyError, OSError):
+        raise Refused(
+            f"mininet.attached: the network of this scenario belongs to {name}; run that script, or remove the table "
+            "[mininet] to replay only its movement"
+        ) from None
+    return Channel(end)
 
 
 def _alone() -> None:
@@ -99,7 +124,7 @@ def _alone() -> None:
     try:
         fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        raise Failed(
+        raise Refused(
             "another run in world mininet is active here, and Mininet-WiFi serves one at a time: wait "
             "until it ends, or use --world hwsim"
         ) from None
@@ -116,6 +141,8 @@ def _order(plan: Plan) -> dict[str, object]:
     ]
     return {
         "stations": stations,
+        "custom": plan.scenario.mininet is not None,
+        "topology": plan.scenario.topology,
         "ports": list(plan.ports),
         "exponent": exponent,
         "noise": noise,
@@ -126,14 +153,22 @@ def _order(plan: Plan) -> dict[str, object]:
     }
 
 
-def _become(interpreter: str, channel: Channel) -> None:
+def _become(interpreter: str, channel: Channel, cli: bool) -> None:
     """Be Mininet-WiFi's process, in namespaces of its own. Raises kernel.Unsupported and OSError."""
+    descriptors = [channel.fileno()]
+    if cli:
+        listener = socket.socket(socket.AF_UNIX)
+        listener.bind(prompt.SOCKET)
+        os.chmod(prompt.SOCKET, 0o600)  # the prompt runs commands as root
+        listener.listen(1)
+        descriptors.append(listener.detach())
     kernel.make_network()
     kernel.make_mounts()
     for kind, at in MOUNTS:
         kernel.mount(kind, at, kind)
     os.chdir("/run")
-    os.set_inheritable(channel.fileno(), True)
+    for descriptor in descriptors:
+        os.set_inheritable(descriptor, True)
     environment = {
         "PATH": os.pathsep.join(SEARCHED),
         "TMPDIR": "/run",
@@ -141,4 +176,4 @@ def _become(interpreter: str, channel: Channel) -> None:
         "LC_ALL": "C.UTF-8",
         "MPLBACKEND": "Agg",
     }
-    os.execve(interpreter, [interpreter, "-c", DRIVER.read_text(), str(channel.fileno())], environment)
+    os.execve(interpreter, [interpreter, "-c", DRIVER.read_text(), *map(str, descriptors)], environment)

@@ -8,7 +8,7 @@ from emulation import addresses
 from emulation.linux import kernel, netlink
 from emulation.linux.sniffer import open_ring
 from emulation.realtime.plan import Plan
-from emulation.worlds.hwsim.radio import PATIENCE, await_carrier
+from emulation.worlds.hwsim.radio import PATIENCE, NotJoined, await_carrier
 from emulation.worlds.mininet import loop, monitors
 
 BLOCKS = 8  # of 256 KiB, which a host's frames wait in
@@ -18,17 +18,25 @@ RETIRE, PORT_RETIRE = 50, 2  # ms that a frame waits there at most; where it has
 def make(plan: Plan, host: int) -> int:
     """Enter the station and give it its addresses; a ring that is filled with its frames from now on.
 
-    Raises NotJoined, SnifferError and OSError.
+    Raises NotJoined, kernel.Unsupported, SnifferError and OSError.
     """
     kernel.setns(plan.stations[host], kernel.CLONE_NEWNET)
-    await_carrier(addresses.INTERFACE, PATIENCE)
+    interface = plan.interface(host).name
+    try:
+        await_carrier(interface, PATIENCE)
+    except NotJoined:
+        if host not in plan.interfaces:
+            raise
+        raise kernel.Unsupported(
+            f"{interface} joined no network in {PATIENCE:g} s; check its link, or start it in range of an access point"
+        ) from None
     if host in plan.ports:
         loop.switch_on(plan.ports[host])
-    else:
+    elif host not in plan.interfaces:  # a user's network keeps its addresses
         address(plan, host)
     if plan.scenario.run.capture:
         monitors.add()
-    opened, _ = open_ring(addresses.INTERFACE, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
+    opened, _ = open_ring(interface, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
     opened.setblocking(False)
     return opened.detach()
 

@@ -28,15 +28,15 @@ class Moves:
 
     def __init__(self, movement: Movement) -> None:
         self._movement = movement
-        self._told = np.full((len(movement), 3), np.inf)
+        self.told = np.full((len(movement), 3), np.inf)
 
     def moved(self, t: float) -> list[tuple[int, float, float, float]]:
         """(host, x, y, z) in m at `t` s, of each host that is not where it was told to be."""
-        now = np.zeros_like(self._told)
+        now = np.zeros_like(self.told)
         at = places(self._movement, t)
         now[:, : at.shape[1]] = at
-        far = np.abs(now - self._told).max(axis=1) > MOVED
-        self._told[far] = now[far]
+        far = np.abs(now - self.told).max(axis=1) > MOVED
+        self.told[far] = now[far]
         return [(host, *now[host].tolist()) for host in np.flatnonzero(far).tolist()]
 
 

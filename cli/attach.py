@@ -1,0 +1,107 @@
+"""`roamcast.mininet`: runs a scenario in the stations of a user's Mininet-WiFi script (docs/mininet.md).
+
+The script's Python need not have Roamcast's dependencies. It only serves its network, with the driver of the world
+`mininet`, to a `roamcast run` in another process.
+"""
+
+from __future__ import annotations
+
+import importlib.util
+import json
+import os
+import select
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+__all__ = ["AttachError", "attach"]
+
+_ROOT = Path(__file__).resolve().parent.parent
+_REFUSED = 2  # exit code: nothing was started
+
+
+class AttachError(Exception):
+    """The run could not start or was cut short; str() gives the reason."""
+
+
+def attach(
+    net: Any, scenario: str | os.PathLike[str], out: str | os.PathLike[str] | None = None, allow_commands: bool = False
+) -> Path:
+    """Run a scenario with a node in each station of a built `Mininet_wifi`. Returns the run directory at the end.
+
+    The stations replace the scenario's hosts, movement and radio. `out` and `allow_commands` are the options of
+    `roamcast run`. Ctrl-C ends the run early and keeps its records. The network stays up. Raises AttachError.
+    """
+    if not net.built or not net.stations:
+        raise AttachError("found a network that is not built or has no stations; call attach after net.build()")
+    driver, stations = _driver(), list(net.stations)
+    path = Path(out or f"runs/{Path(scenario).stem}-attached-{time.strftime('%Y%m%d-%H%M%S')}").absolute()
+    names = [station.name for station in stations]
+    places = [driver.position(station) or [0.0, 0.0, 0.0] for station in stations]
+    options = [
+        f"--out={path}",
+        f"--set=hosts={{names={json.dumps(names)}}}",
+        f'--set=mobility={{model="static", positions={json.dumps(places)}}}',
+        f"--set=mininet.attached={json.dumps(Path(sys.argv[0]).name or 'script', ensure_ascii=False)}",
+        *(["--allow-commands"] if allow_commands else []),
+    ]
+    with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
+        listener.bind(f"{folder}/socket")
+        listener.listen(1)
+        run = subprocess.Popen(
+            [*_command(), "run", "--world=mininet", "--no-analysis", *options, "--", os.fspath(scenario)],
+            env={**os.environ, driver.SOCKET: listener.getsockname()},
+            stdin=subprocess.DEVNULL,
+            start_new_session=True,  # Ctrl-C reaches it once, through us
+        )
+        serving = threading.Thread(target=_serve, args=(driver, listener, run, net, stations), daemon=True)
+        serving.start()
+        try:
+            run.wait()
+        except KeyboardInterrupt:
+            run.send_signal(signal.SIGTERM)
+            run.wait()
+        serving.join()
+    _check(path, run.returncode)
+    return path
+
+
+def _driver() -> ModuleType:
+    """The driver, loaded by path because its packages import Roamcast's dependencies."""
+    spec = importlib.util.spec_from_file_location("driver", _ROOT / "emulation/worlds/mininet/driver.py")
+    assert spec is not None and spec.loader is not None
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+def _command() -> list[str]:
+    """The launcher of a checkout, or the installed package."""
+    launcher = _ROOT / "roamcast"
+    return [str(launcher)] if launcher.is_file() else [sys.executable, "-P", "-m", str(__package__)]
+
+
+def _serve(
+    driver: ModuleType, listener: socket.socket, run: subprocess.Popen[bytes], net: Any, stations: list[Any]
+) -> None:
+    while not select.select([listener], [], [], 0.2)[0]:
+        if run.returncode is not None:
+            return
+    with listener.accept()[0] as channel:
+        driver.serve(channel, net, stations, custom=True)
+
+
+def _check(path: Path, code: int) -> None:
+    """Raise AttachError unless the run ended in order."""
+    if code == _REFUSED or not (path / "manifest.json").exists():
+        raise AttachError("the run did not start; see the message above")
+    manifest = json.loads((path / "manifest.json").read_text())
+    if manifest["outcome"] not in ("complete", "interrupted"):
+        raise AttachError(f"{path}: the run was cut short: {manifest['reason'] or 'it was killed'}")

@@ -1,0 +1,40 @@
+"""`roamcast run --cli`: shows Mininet-WiFi's prompt instead of the run's progress."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import termios
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from emulation.world import Progress, Report
+from emulation.worlds.mininet import prompt
+
+
+@contextmanager
+def for_run(path: Path) -> Iterator[Report]:
+    """Open the prompt at the first progress report of the run in `path`. It closes with the run at the latest."""
+    session = threading.Thread(target=_session, args=(path.absolute(),))
+
+    def report(progress: Progress) -> None:
+        if session.ident is None:
+            session.start()
+
+    try:
+        yield report
+    finally:
+        if session.ident is not None:
+            session.join()
+
+
+def _session(path: Path) -> None:
+    python = [sys.executable, "-P"]
+    settings = termios.tcgetattr(0) if os.isatty(0) else None
+    subprocess.run([*python, "-m", str(__package__), "exec", str(path), "0", "--", *python, prompt.__file__])
+    if settings is not None:
+        termios.tcsetattr(0, termios.TCSAFLUSH, settings)
+    print()

@@ -1,0 +1,99 @@
+"""The radio links of a user's network: computed as wmediumd does, and checked against what the stations receive.
+
+A script can change a network in ways that Mininet-WiFi does not know about. If the frames contradict the computed
+links, the links count as unknown, and the run has no physical bound.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from emulation.propagation import LINK_EXISTS
+from emulation.worlds.mininet.wmediumd import FIRST, LEAST
+
+CHANNEL_1 = 2.412  # GHz
+LINGER = 1.0  # s after a link has ended in which its frames may still be read
+UNLIKELY = 1e-6  # a series of losses with this probability contradicts a link
+BEST = 0.75  # highest delivery probability assumed for that, because frames also interfere
+
+
+def delivery(survey: Mapping[str, Any]) -> np.ndarray:
+    """The probability that a broadcast of a host (row) reaches another (column), from a `driver.survey`."""
+    cells = np.array(survey["cells"])
+    if "errors" in survey:
+        found = np.zeros((len(cells), len(cells)))
+        for a, b, error in survey["errors"]:
+            found[a, b] = found[b, a] = round(1.0 - error, 6)
+    else:
+        places = np.array(survey["places"])
+        power, gain, frequency = np.array(survey["radios"]).T
+        distance = np.maximum(np.linalg.norm(places[:, None] - places, axis=2), 1e-3)
+        loss = FIRST + 20 * np.log10(frequency / CHANNEL_1) + 10 * np.log10(survey["system_loss"])
+        loss = np.trunc(loss + 10 * survey["exponent"] * np.log10(distance))
+        # wmediumd keeps one value per pair: the one for the power of the later station
+        later = np.tril((power + gain)[:, None] + gain - loss - survey["noise"] >= LEAST)
+        found = (later | later.T).astype(float)
+    found[cells[:, None] != cells] = 0.0
+    np.fill_diagonal(found, 0.0)
+    return found
+
+
+class Links:
+    """Records radio_up and radio_down like emulation.neighborhood.Neighborhood, but from surveys."""
+
+    def __init__(
+        self, names: Sequence[str], now: Callable[[], float], record: Callable[..., None], down: Iterable[int] = ()
+    ) -> None:
+        shape = len(names), len(names)
+        self.of: list[tuple[int, ...]] = [()] * len(names)
+        self.unknown: str | None = None  # why the recorded links cannot be trusted
+        self._names, self._now, self._record = names, now, record
+        self._down = set(down)
+        self._delivery = np.zeros(shape)
+        self._recorded = np.zeros(shape, dtype=bool)
+        self._last = np.zeros(shape)  # s: when frames could last get through
+        self._silence = np.ones(shape)  # the probability of losing all broadcasts since the last that arrived
+
+    def follow(self, survey: Mapping[str, Any]) -> None:
+        """The network is now as this `driver.survey` describes it."""
+        self.unknown = self.unknown or survey.get("unknown")
+        self._last[self._delivery > 0] = self._now()
+        self._delivery = np.zeros_like(self._delivery) if self.unknown else delivery(survey)
+        self._refresh()
+
+    def up(self, host: int) -> None:
+        self._down.discard(host)
+        self._refresh()
+
+    def down(self, host: int) -> None:
+        self._down.add(host)
+        self._refresh()
+
+    def sent(self, sender: int) -> None:
+        """A host has sent a broadcast."""
+        for receiver in np.flatnonzero(self._silence[sender] < UNLIKELY).tolist():
+            self._contradicted(receiver, "did not hear", sender)
+        self._silence[sender] *= 1.0 - np.minimum(self._delivery[sender], BEST) * self._recorded[sender]
+
+    def heard(self, sender: int, receiver: int) -> None:
+        """A host has received another's frame."""
+        self._silence[sender, receiver] = 1.0
+        if not self._delivery[sender, receiver] and self._now() - self._last[sender, receiver] > LINGER:
+            self._contradicted(receiver, "heard", sender)
+
+    def _contradicted(self, receiver: int, verb: str, sender: int) -> None:
+        self.unknown = self.unknown or (
+            f"host {self._names[receiver]} {verb} host {self._names[sender]} at {self._now():.1f} s, which "
+            "contradicts Mininet-WiFi's settings"
+        )
+
+    def _refresh(self) -> None:
+        exists, down = self._delivery >= LINK_EXISTS, list(self._down)
+        exists[down, :] = exists[:, down] = False
+        for sender, receiver in np.argwhere(exists != self._recorded).tolist():
+            self._record("radio_up" if exists[sender, receiver] else "radio_down", **{"from": sender, "to": receiver})
+            self.of[sender] = tuple(np.flatnonzero(exists[sender]).tolist())
+        self._recorded = exists
