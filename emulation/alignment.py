@@ -10,6 +10,8 @@ A record that is wrong makes a bound that contradicts the others. In each window
 contradicts the fewest (Marzullo's algorithm, which NTP uses to tell truechimers from falsetickers, RFC 5905, section
 11.2.1); the bounds that it contradicts are thrown out and named.
 
+Lives that ran side by side on one machine share its monotonic clock, and need no estimate (`_one_machine`).
+
 Lives that heard nobody are placed by their wall clocks, as far as those can be believed (`_placed`); the others are
 left out, and named.
 """
@@ -23,6 +25,7 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from itertools import combinations
 from typing import NamedTuple
 
 MINUTE = 60.0  # s of one estimate
@@ -32,7 +35,8 @@ SUPPORT = 1.0  # s within which the surest bound of one direction alone needs a 
 FEW = 8  # ... where there are at least so many
 APART = 1.0  # s by which the wall clock of two lives of a node may let them overlap
 BORN = 1_672_531_200.0  # unix time: the first day of 2023. No life of this software began before
-REFERENCE, DATAGRAMS, ONE_WAY, WALL = "reference", "datagrams", "one way", "wall clock"
+ROUNDING = 1e-3  # s by which a datagram may seem to arrive before it was sent, on one machine
+REFERENCE, MACHINE, DATAGRAMS, ONE_WAY, WALL = "reference", "machine", "datagrams", "one way", "wall clock"
 
 LifeId = tuple[int, int]  # node, boot epoch
 Bound = tuple[float, float]  # when, and of what the offset is at most, or at least
@@ -51,6 +55,8 @@ class Life:
     heard: dict[LifeId, list[tuple[int, float]]] = field(default_factory=lambda: defaultdict(list))  # counter, when
     followed: dict[LifeId, list[tuple[float, float]]] = field(default_factory=lambda: defaultdict(list))
     """Of events: when the other published it by its clock, when it came here."""
+    machine: str | None = None  # the id of its machine's monotonic clock
+    zero: float = 0.0  # s of that clock at own time 0
 
     @property
     def wall(self) -> float | None:
@@ -68,7 +74,7 @@ class Clock(NamedTuple):
 
     at: tuple[float, ...]
     offsets: tuple[float, ...]
-    by: str  # REFERENCE, DATAGRAMS, ONE_WAY or WALL
+    by: str  # REFERENCE, MACHINE, DATAGRAMS, ONE_WAY or WALL
     wrong: float  # s it may be off against the reference at most; nan when nothing tells
 
     def run_time(self, t: float) -> float:
@@ -317,8 +323,14 @@ def _spread(root: LifeId, clocks: dict[LifeId, Clock], edges: Mapping[LifeId, Ma
         if source is not None:
             edge = edges[name][source]  # of the source's clock against this one's
             other = clocks[source]
+            if edge.by == MACHINE:  # it drifts as the source does
+                edge = edge._replace(
+                    at=tuple(t - edge.offsets[0] for t in other.at), offsets=edge.offsets * len(other.at)
+                )
             offsets = tuple(o + other.offset(t + o) for t, o in zip(edge.at, edge.offsets, strict=True))
             by = WALL if root_by == WALL else ONE_WAY if ONE_WAY in (edge.by, other.by) else DATAGRAMS
+            if edge.by == MACHINE and other.by in (REFERENCE, MACHINE):
+                by = MACHINE
             clocks[name] = Clock(edge.at, offsets, by, math.nan if root_by == WALL else wrong)
         for neighbor, edge in edges[name].items():
             if neighbor not in done:
@@ -334,15 +346,30 @@ def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edg
         for other in (*life.heard, *life.followed)
         if other in lives and other != name
     }
-    for a, b in sorted(pairs):
+    shared = _one_machine(lives)
+    for a, b in sorted(pairs | shared.keys()):
         back = [(t, -difference) for t, difference in _delays(lives[b], b, lives[a], there=True)]
         highest, lowest, thrown = _agreeing(_delays(lives[a], a, lives[b]), back)
         if thrown:
             disagreeing[a, b] = len(thrown), max(thrown)
         edge = _estimate(highest, lowest)
+        top, floor = min((x for _, x in highest), default=math.inf), max((x for _, x in lowest), default=-math.inf)
+        # clones of a running virtual machine have the same id, so the datagrams have to agree
+        if (a, b) in shared and floor - ROUNDING <= shared[a, b] <= top + ROUNDING:
+            edge = _Edge((0.0,), (shared[a, b],), 0.0, MACHINE)
         if edge is not None:
             edges[a][b], edges[b][a] = edge, edge.turned()
     return edges, disagreeing
+
+
+def _one_machine(lives: Mapping[LifeId, Life]) -> dict[tuple[LifeId, LifeId], float]:
+    """The offset in s of each pair of lives that overlapped on one machine. Others may belong to different walks."""
+    return {
+        (a, b): one.zero - other.zero
+        for (a, one), (b, other) in combinations(sorted(item for item in lives.items() if item[1].machine), 2)
+        if one.machine == other.machine
+        and _meet((one.zero + one.first, one.zero + one.last), (other.zero + other.first, other.zero + other.last))
+    }
 
 
 def _delays(sender: Life, name: LifeId, hearer: Life, there: bool = False) -> list[Bound]:

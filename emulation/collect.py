@@ -261,6 +261,8 @@ class _Gathered:
                 life.walls.append(record["wall"] - t)
                 if len(life.walls) > 1 and (step := life.walls[-1] - life.walls[-2]) > STEP:
                     self.steps[name] = t, step
+            case "machine_clock":
+                life.machine, life.zero = record["machine"], record["zero"]
             case "datagram_sent":
                 life.sent[record["counter"]] = t
             case "datagram_heard":

@@ -24,7 +24,7 @@ from node.journal import JournaledBroker
 from node.roaming.device import Device
 from node.settings import MEGABYTE, Settings
 from node.shell import DaemonError, say
-from node.shell.epoch import default_state, next_epoch
+from node.shell.epoch import default_state, machine_clock, next_epoch
 from node.shell.locks import Held, Lock
 from node.shell.logs import FieldRecords, Journal, Records
 from node.shell.radio import Radio
@@ -221,7 +221,10 @@ class Port:
         await self.records.keep_often(FLUSH)
 
     async def watch_clock(self) -> None:
-        """Record what the wall clock says at this time of ours, now and then and when it was set."""
+        """Record the machine's monotonic clock once, and the wall clock now and then and whenever it is set."""
+        if (machine := machine_clock()) is not None:
+            zero = max(time.monotonic() - self.tick() for _ in range(5))  # the reading that was delayed least
+            self.record("machine_clock", machine=machine, zero=round(zero, 6))
         told = last = float("-inf")
         while True:
             now = self.tick()

@@ -41,7 +41,16 @@ from node.schema.outside import PARTS
 
 FORMAT = 1
 # record kinds that no input of a broker makes: the shell of a field node adds them (schema/records.toml)
-OF_THE_SHELL = {"clock", "interface", "datagram_sent", "datagram_heard", "continued", "records_lost", "slow_sync"}
+OF_THE_SHELL = {
+    "clock",
+    "machine_clock",
+    "interface",
+    "datagram_sent",
+    "datagram_heard",
+    "continued",
+    "records_lost",
+    "slow_sync",
+}
 # ... and so do `refused` of what begins with these
 OF_THE_SOCKET = ("control connections", "events waiting for client")
 LONGEST_LINE = 1 << 20  # bytes; the longest is that of an event with all its bounds used up

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import time
@@ -20,6 +21,17 @@ def default_state(node: NodeId) -> Path:
     else:
         folder = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state", "roamcast")
     return folder / f"node-{node}.json"
+
+
+def machine_clock() -> str | None:
+    """An id shared by all processes with this monotonic clock: same boot, same time namespace offsets. None if
+    unknown."""
+    offsets = Path("/proc/self/timens_offsets")
+    try:
+        boot = Path("/proc/sys/kernel/random/boot_id").read_bytes()
+        return hashlib.sha256(boot + (offsets.read_bytes() if offsets.exists() else b"")).hexdigest()[:16]
+    except OSError:
+        return None
 
 
 def next_epoch(path: Path, node: NodeId) -> Epoch:

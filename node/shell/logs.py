@@ -38,6 +38,7 @@ STANDING = {
     "tree_state": (),
     "interface": (),
     "clock": (),
+    "machine_clock": (),
 }
 ENDS = {"unsubscribed": "subscribed", "link_lost": "link_gained", "neighbor_down": "neighbor_up"}
 

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from emulation.alignment import DATAGRAMS, ONE_WAY, REFERENCE, WALL, Life, align
+from emulation.alignment import DATAGRAMS, MACHINE, ONE_WAY, REFERENCE, WALL, Life, align
 
 WALL_CLOCK = 1_700_000_000.0  # unix time at which the fields here begin
 
@@ -277,3 +277,41 @@ def test_no_wall_clock_puts_a_life_where_another_of_its_node_is():
         (0, 2): "it exchanged no datagram with the others, and its wall clock puts it at the "
         "time of another life of its node"
     }
+
+
+def on_one_machine(field: Field, *names) -> None:
+    for name in names:
+        start, rate = field.clocks[name]
+        field.lives[name].machine, field.lives[name].zero = "one", 5000.0 + start * rate
+
+
+def test_nodes_on_one_machine_share_its_clock_whatever_they_heard():
+    field = Field({(node, 1): (3.7 * node, 1.0) for node in range(4)}, until=60)
+    field.talk((0, 1), (1, 1))
+    on_one_machine(field, *field.lives)
+    clocks = align(field.lives).clocks
+    assert sorted((clock.by, clock.wrong) for clock in clocks.values()) == [(MACHINE, 0)] * 3 + [(REFERENCE, 0)]
+    assert max(field.errors(clocks).values()) < 1e-9
+
+
+def test_nodes_on_a_second_machine_drift_together():
+    field = Field({(0, 1): (0.0, 1.0), (1, 1): (30.0, 1 + 40e-6), (2, 1): (90.0, 1 + 40e-6)}, until=3600)
+    field.talk((0, 1), (1, 1))
+    field.talk((1, 1), (0, 1))
+    on_one_machine(field, (1, 1), (2, 1))
+    clocks = align(field.lives).clocks
+    assert clocks[2, 1].by == DATAGRAMS and max(field.errors(clocks).values()) < 0.02
+
+
+def test_a_shared_clock_that_the_datagrams_contradict_is_ignored():
+    field = Field({(0, 1): (0.0, 1.0), (1, 1): (3.0, 1.0)}, until=300)
+    field.talk((0, 1), (1, 1))
+    field.talk((1, 1), (0, 1))
+    on_one_machine(field, *field.lives)
+    field.lives[1, 1].zero += 2.0
+    assert align(field.lives).clocks[1, 1].by == DATAGRAMS
+
+
+def test_two_walks_on_one_machine_stay_apart():
+    lives = {(node, day): Life(0.0, 60.0, machine="one", zero=86400.0 * day) for node in (0, 1) for day in (1, 2)}
+    assert [walk.lives for walk in align(lives).walks] == [[(0, 1), (1, 1)], [(0, 2), (1, 2)]]

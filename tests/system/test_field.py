@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from emulation.alignment import DATAGRAMS, REFERENCE
+from emulation.alignment import DATAGRAMS, MACHINE, REFERENCE
 from emulation.collect import collect, lines
 from node.client import Client
 from node.config import NodeConfig
@@ -116,6 +116,11 @@ def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_p
         )
     cards = [tmp_path / f"card-{device.node}" / f"{device.node}.jsonl" for device in devices]
     assert all(pieces(card) for card in cards)
+    shared = collect(cards, tmp_path / "one machine", NodeConfig())
+    assert sorted(clock.by for clock in shared.clocks.values()) == [MACHINE, REFERENCE]
+    assert_aligned(shared, cards)
+    for piece in (cards[0], *pieces(cards[0])):  # as if it came from another machine
+        piece.write_bytes(piece.read_bytes().replace(b'"machine":"', b'"machine":"0'))
     found = collect(cards, tmp_path / "walk", NodeConfig())
     assert sorted(clock.by for clock in found.clocks.values()) == [DATAGRAMS, REFERENCE] and found.left_out == 0
     assert_aligned(found, cards)
