@@ -55,6 +55,8 @@ class Interfaces:
             watch = self._watches[host] = Watch(descriptor, self._plan.interface(host).name)
             planned = {addresses.ipv4(host).packed, *(address.packed for address in _ipv6(host))}
             self._stories[host] = _Story(planned & watch.known, watch.link)
+            if host in self._plan.interfaces and watch.link is not None and not watch.link.up:
+                self._say(host, f"{self._name(host)} had joined no network when the run began")
             if not planned <= watch.known and not self._plan.fabric.switches:
                 self._lacking = "hosts have no IPv6 addresses: this system has no IPv6, or it is switched off"
         return {watch: host for host, watch in self._watches.items()}

@@ -69,6 +69,7 @@ async def _live(plan: Plan, host: int, epoch: int, began: float | None, channel:
     settings = Settings(
         node=host,
         interface=plan.interface(host).name,
+        broadcast="255.255.255.255" if host in plan.interfaces else None,  # Mininet-WiFi sets no broadcast address
         control=control_at,
         journal=Path("journals", f"{host}.journal") if plan.scenario.run.journal else None,
         config=NodeConfig(**plan.scenario.node.model_dump()),

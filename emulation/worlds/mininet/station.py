@@ -18,18 +18,15 @@ RETIRE, PORT_RETIRE = 50, 2  # ms that a frame waits there at most; where it has
 def make(plan: Plan, host: int) -> int:
     """Enter the station and give it its addresses; a ring that is filled with its frames from now on.
 
-    Raises NotJoined, kernel.Unsupported, SnifferError and OSError.
+    Raises NotJoined, SnifferError and OSError.
     """
     kernel.setns(plan.stations[host], kernel.CLONE_NEWNET)
     interface = plan.interface(host).name
     try:
         await_carrier(interface, PATIENCE)
     except NotJoined:
-        if host not in plan.interfaces:
+        if host not in plan.interfaces:  # a user's station may reach its access point later
             raise
-        raise kernel.Unsupported(
-            f"{interface} joined no network in {PATIENCE:g} s; check its link, or start it in range of an access point"
-        ) from None
     if host in plan.ports:
         loop.switch_on(plan.ports[host])
     elif host not in plan.interfaces:  # a user's network keeps its addresses
