@@ -14,7 +14,6 @@ import struct
 import time
 from contextlib import suppress
 
-from emulation import addresses
 from emulation.capture import AIR, RADIOTAP, file_header
 from emulation.linux import kernel
 from emulation.linux.sniffer import Monitor, Ring, SnifferError, open_ring
@@ -30,17 +29,17 @@ FLOOR = -91  # dBm: wmediumd reports the signal-to-noise ratio plus this, whatev
 
 
 def path_loss(scenario: Scenario) -> PathLoss | None:
-    """The signals that wmediumd should report; None unless we fitted its model to the scenario's range."""
-    if not isinstance(scenario.radio, UnitDiskRadio):
+    """The signals that wmediumd should report; None if the user controls its model or the stations."""
+    if scenario.mininet or not isinstance(scenario.radio, UnitDiskRadio):
         return None
     exponent, noise = wmediumd.path_loss(scenario.radio.range)
     return PathLoss(wmediumd.TX_POWER + 2 * wmediumd.GAIN - wmediumd.FIRST - noise + FLOOR, 1.0, exponent)
 
 
-def add() -> None:
-    """Add the monitor to the radio of this namespace. If that fails, `Monitors.missing` lists the host."""
+def add(interface: str) -> None:
+    """Add the monitor to the radio of an interface. If that fails, `Monitors.missing` lists the host."""
     with suppress(SnifferError):
-        Monitor(addresses.INTERFACE, INTERFACE).add()
+        Monitor(interface, INTERFACE).add()
 
 
 class Monitors:
@@ -62,7 +61,7 @@ class Monitors:
             self._open(plan, host)
         kernel.setns(home, kernel.CLONE_NEWNET)
         os.close(home)
-        for host in plan.late():
+        for host in () if plan.scenario.mininet else plan.late():  # a user's radios stay on
             self.switch(host, False)
 
     def _open(self, plan: Plan, host: int) -> None:

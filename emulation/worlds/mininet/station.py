@@ -32,7 +32,7 @@ def make(plan: Plan, host: int) -> int:
     elif host not in plan.interfaces:  # a user's network keeps its addresses
         address(plan, host)
     if plan.scenario.run.capture:
-        monitors.add()
+        monitors.add(interface)
     opened, _ = open_ring(interface, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
     opened.setblocking(False)
     return opened.detach()
