@@ -295,7 +295,9 @@ class Supervisor:
         words = [tally.words for tally in plan.nodes]
         setting_up = sum(word[SETTING_UP] for word in words) * 1e-9
         hosts = self._hosts.processor() - report["whole_processor"] - setting_up
-        more = {name: report[name] for name in ("ports", "links", "capture_drops", "without_monitor") if report.get(name)}
+        more = {
+            name: report[name] for name in ("ports", "links", "capture_drops", "without_monitor") if report.get(name)
+        }
         return {
             "real_time": True,
             **more,

@@ -24,6 +24,7 @@ import struct
 import sys
 import termios
 import threading
+import time
 import traceback
 from collections.abc import Iterator
 from typing import Any
@@ -87,6 +88,9 @@ def build(order: dict[str, Any]) -> tuple[Any, list[Any]]:
         station.intfs[0].ip = station.wintfs[0].ip  # for the prompt; a side effect of the automatic association
     net.autoAssociation = False  # which sleeps more than a second a station, and is for access points
     net.build()
+    # wmediumd uses an uninitialized frequency for a station that has not sent yet, and recomputes only on a change
+    time.sleep(order["beacons"] * 1.2e-3)
+    stations[0].wintfs[0].setTXPowerWmediumd()
     for number in order["ports"]:
         stations[number].cmd(f"ip addr flush dev {INTERFACE}")  # the device has them
     return net, stations

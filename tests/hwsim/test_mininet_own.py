@@ -1,0 +1,187 @@
+"""Users' own networks with the real Mininet-WiFi, in the guest kernel: topology scripts, the prompt and `attach`."""
+
+from __future__ import annotations
+
+import math
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import topologies
+from analysis.findings import Findings, findings
+from analysis.local import Local
+from analysis.run import read
+from emulation.linux import kernel
+from emulation.worlds.mininet import driver, network
+from tests.system import runs
+
+pytestmark = pytest.mark.wifi
+ROAMCAST = str(runs.ROOT / "roamcast")
+SCENARIO = """
+run = { duration = 14, warm_up = 5, grace = 1, deadline = 1, world = "mininet" }
+mobility = { model = "static", positions = [[0, 0], [40, 0], [80, 0]] }
+node = { hello_interval = 0.3, leader_interval = 1 }
+workload.subscribe = [{ hosts = [0], filter = "n = 1" }]
+workload.publish = [{ hosts = [2], event = { n = 1 }, at = 2, every = 0.25 }]
+"""
+TOPOLOGY = """
+from mn_wifi.link import _4address, adhoc, mesh
+from mn_wifi.wmediumdConnector import error_prob
+OPTIONS = {options}
+def topology(net, stations):
+    def link(station, *other, cls=adhoc, **more):
+        net.addLink(station, *other, cls=cls, intf=station.name + "-wlan0", ssid="mine", **more)
+    a, b, c = stations
+    net.setPropagationModel(model="logDistance", exp=4)  # a range of 74 m
+    {body}
+"""
+CHAIN = {(0, 1), (1, 2)}
+
+
+@pytest.fixture(autouse=True)
+def python() -> str:
+    try:
+        return network.python()
+    except kernel.Unsupported:
+        pytest.skip("Mininet-WiFi is not installed")
+
+
+def start(folder: Path, *command: str, typed: str = "") -> subprocess.CompletedProcess:
+    environment = {**os.environ, "PYTHONPATH": str(runs.ROOT), "MPLBACKEND": "Agg"}
+    return subprocess.run(
+        command, cwd=folder, env=environment, input=typed, text=True, capture_output=True, timeout=600
+    )
+
+
+def run(folder: Path, *options: str, typed: str = "") -> subprocess.CompletedProcess:
+    scenario = str(runs.scenario_file(folder, SCENARIO))
+    return start(
+        folder, ROAMCAST, "run", scenario, "--virtual-time", "--no-analysis", "--out=run", *options, typed=typed
+    )
+
+
+def run_topology(folder: Path, body: str, options: str = "{}") -> subprocess.CompletedProcess:
+    (folder / "mine.py").write_text(TOPOLOGY.format(body=body, options=options))
+    return run(folder, "--set=mininet.topology=mine.py", "--allow-commands")
+
+
+def analysed(folder: Path, done: subprocess.CompletedProcess) -> Findings:
+    assert done.returncode == 0, done.stdout + done.stderr
+    found = findings(Local(), read(folder / "run"))
+    print(found.numbers["ratio"], found.numbers["bound"], found.notes)
+    assert not any(one.deliveries for one in found.violations) and not found.run.invalid_because
+    return found
+
+
+def contacts(found: Findings) -> set[tuple[int, int]]:
+    return set(zip(found.contacts["i"], found.contacts["j"], strict=True))
+
+
+KNOWN = {
+    "antenna": (
+        "a.params['antennaGain'] = 12; net.configureNodes(); link(a); link(b); link(c)",
+        "{}",
+        {*CHAIN, (0, 2)},
+    ),
+    "channels": ("net.configureNodes(); link(a, channel=6); link(b, channel=6); link(c)", "{}", {(0, 1)}),
+    "errors": (
+        "net.configureNodes(); link(a, c, error_prob=0.1); link(c, b, error_prob=0.1); link(b)",
+        "{'wmediumd_mode': error_prob}",
+        {(0, 2), (1, 2)},
+    ),
+}
+UNKNOWN = {
+    "mesh": ("net.configureNodes(); [link(s, cls=mesh) for s in stations]", "other than one ad hoc radio"),
+    "access_points": (
+        "aps = [net.addAccessPoint(f'ap{x}', ssid=f's{x}', position=f'{x},5,0') for x in (1, 95)]; "
+        "net.configureNodes(); net.addLink(*aps)",
+        "ap1 may forward frames",
+    ),
+    "hidden_change": (
+        "net.configureNodes(); link(a); link(b); link(c); a.wintfs[0].setGainWmediumd(20)",
+        "contradicts Mininet-WiFi's settings",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", KNOWN)
+def test_an_ad_hoc_topology_has_its_own_links_and_bound(tmp_path, name):
+    body, options, expected = KNOWN[name]
+    found = analysed(tmp_path, run_topology(tmp_path, body, options))
+    assert contacts(found) == expected
+    assert found.numbers["bound"] == ((0, 2) in expected) == pytest.approx(found.numbers["ratio"], abs=0.2)
+    copy = Path(topologies.load(tmp_path / "run" / "scenario.toml").topology)
+    assert copy.parent == tmp_path / "run" and body in copy.read_text()
+
+
+@pytest.mark.parametrize("name", UNKNOWN)
+def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name):
+    body, reason = UNKNOWN[name]
+    found = analysed(tmp_path, run_topology(tmp_path, body))
+    assert found.numbers["ratio"] > 0.8 and math.isnan(found.numbers["bound"]) and not contacts(found)
+    assert any("no physical bound" in note and reason in note for note in found.notes)
+
+
+@pytest.mark.parametrize(
+    ("body", "sign"),
+    [
+        ("net.configureNodes(); 1 / 0", "mine.py: line 10: raised ZeroDivisionError"),
+        ("net.configureNodes(); link(a); link(b)", "station sta2 has no ad hoc or mesh link"),
+    ],
+)
+def test_a_bad_topology_is_one_sentence_and_leaves_nothing(tmp_path, body, sign):
+    done = run_topology(tmp_path, body)
+    assert done.returncode == 2 and sign in done.stderr.splitlines()[-1] and "Traceback" not in done.stderr
+    assert not (tmp_path / "run").exists()
+
+
+def test_the_prompt_runs_commands_and_moves_stations(tmp_path):
+    done = run(
+        tmp_path,
+        "--cli",
+        "--set=run.duration=30",
+        typed='sh ss -am -f netlink\npy sta2.setPosition("900,0,0")\nsta0 ping -c 1 sta1\n',
+    )
+    found = analysed(tmp_path, done)
+    assert "bytes from 10.0.0.2" in done.stdout and found.numbers["bound"] < 1
+    assert f"rb{2 * driver.RECEIVE_BUFFER}" in done.stdout  # wmediumd's socket; the kernel doubles the size
+    assert any("moved a station" in note for note in found.notes)
+
+
+EXAMPLE = """
+import threading
+from mn_wifi.examples import adhoc
+from roamcast.mininet import AttachError, attach
+
+def meanwhile(net):
+    net["sta3"].setPosition("300,10,0")
+    try:
+        attach(net, "scenario-under-test.toml", "second")
+    except AttachError as error:
+        print("second:", error)
+
+def instead_of_the_prompt(net):
+    threading.Timer(17, meanwhile, [net]).start()
+    attach(net, "scenario-under-test.toml", "run")
+    print(net["sta1"].cmd("ping -c 1 10.0.0.2"))
+
+adhoc.CLI = instead_of_the_prompt
+adhoc.topology([])
+"""
+
+
+def test_nodes_attach_to_the_stock_ad_hoc_example_one_run_at_a_time(tmp_path, python):
+    runs.scenario_file(tmp_path, SCENARIO.replace("duration = 14", "duration = 24").replace("[2]", '["sta3"]'))
+    (tmp_path / "example.py").write_text(EXAMPLE)
+    done = start(tmp_path, ROAMCAST, "guest", "run", "--", python, "example.py")
+    found, said = analysed(tmp_path, done), done.stdout + done.stderr
+    assert contacts(found) == CHAIN and list(found.run.hosts.values()) == ["sta1", "sta2", "sta3"]
+    assert 0.1 < found.numbers["bound"] < 0.9
+    assert found.numbers["ratio"] == pytest.approx(found.numbers["bound"], abs=0.05)
+    movement = topologies.load(tmp_path / "run" / "scenario.toml").movement()
+    assert [movement.positions(t)[2][0] for t in (0, 23)] == [90, 300]
+    assert all((tmp_path / "run" / "captures" / f"{host}.pcap").stat().st_size > 1000 for host in range(3))
+    assert "another run in world mininet is active" in said and "second: the run did not start" in said
+    assert not (tmp_path / "second").exists() and "bytes from 10.0.0.2" in said
