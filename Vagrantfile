@@ -88,6 +88,9 @@ Vagrant.configure("2") do |config|
     cd /opt/mininet-wifi
     git checkout -q #{MININET_WIFI}
     PYTHON=python3 util/install.sh -l -n
+    # wmediumd allocates one byte too few for a file name, and Ubuntu's hardened build aborts on that at startup.
+    sed -i 's/strlen(file_name) + 2;/strlen(file_name) + 3;/' /opt/wmediumd/wmediumd/per.c
+    make -C /opt/wmediumd install
     cd /
     python3 -c 'import mn_wifi.net'
     touch "$finished"
