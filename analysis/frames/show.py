@@ -98,19 +98,21 @@ def _unread(path: Path) -> str | None:
 def places(out: Path | None, runs: Sequence[Run], captures: Sequence[Path]) -> list[str]:
     """Where in the folder `out` the tables of each run go, and those of the captures behind them. Raises AnalysisError
     where the folder cannot be made."""
+    if out is None:
+        return [""] * (len(runs) + bool(captures))
     found: dict[str, Path] = {}
     if len(runs) + bool(captures) == 1:
         found = {".": Path()}
     for run in runs if not found else ():
         name = run.path.resolve().name
-        if out is not None and name in found:
+        if name in found:
             raise AnalysisError(
                 f"{run.path} and {found[name]} have the same name, but --out stores their tables by name; rename one"
             )
         found[name] = run.path
-    if out is not None and (out.exists() or out.is_symlink()):
+    if out.exists() or out.is_symlink():
         raise AnalysisError(f"{out}: exists already; choose another folder with --out, or remove it")
-    if out is not None and not out.absolute().parent.is_dir():
+    if not out.absolute().parent.is_dir():
         raise AnalysisError(f"{out}: there is no folder {out.absolute().parent}; make it, or choose another with --out")
     return [*found, *(["captures"] if captures and runs else [])]
 
