@@ -26,6 +26,15 @@ def sent_header(rate: int, frequency: int, retries: int, failed: bool) -> bytes:
     return _header(rate, frequency, 1 << TX_FLAGS | 1 << RETRIES, _OUTCOME.pack(failed, min(retries, 255)))
 
 
+def is_beacon_copy(data: bytes) -> bool:
+    """Whether a monitor's frame is the copy that mac80211 makes of each beacon it builds, marked with one retry.
+
+    hwsim also reports the beacon once it is sent, so a monitor sees it twice (ieee80211_beacon_get_tim).
+    """
+    size, fields = int.from_bytes(data[2:4], "little"), int.from_bytes(data[4:8], "little")
+    return fields >> RETRIES == 1 and data[size - 1 : size + 1] == b"\x01\x80"  # its last field, then the frame's type
+
+
 def _header(rate: int, frequency: int, more: int, tail: bytes) -> bytes:
     fields = 1 << RATE | 1 << CHANNEL | more
     flags = OFDM | (GHZ_5 if frequency > 5000 else GHZ_2)

@@ -210,6 +210,8 @@ def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -
     form, subtype, flags = data[0] >> 2 & 3, data[0] >> 4, data[1]
     found.retry = bool(flags & 8)
     found.target = _mac(data[4:10])
+    if found.retries and data[4] & 1:  # frames to a group are never repeated, but Linux reports 1 for its beacons
+        found.retries = 0
     if form == 1:
         found.kind = CONTROL.get(subtype, "802.11 control")
         if subtype not in SHORT_CONTROL and len(data) >= 16:

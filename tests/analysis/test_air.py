@@ -11,7 +11,7 @@ import pytest
 import mobility
 from analysis import fades, signals, stored
 from analysis import run as runs
-from analysis.frames import capture, layers
+from analysis.frames import capture, layers, show
 from analysis.frames.layers import MORE, RESTART, VENDOR
 from analysis.local import Local
 from cli import dissecttext
@@ -44,7 +44,8 @@ def test_signals_are_found_in_any_namespace(name):
 
 @pytest.mark.needs("tshark")
 def test_tshark_reads_these_headers_the_same_way(tmp_path):
-    frames = [*(tapped(*one[:2]) for one in HEADERS.values()), radiotap.sent_header(6_000_000, 5180, 3, True) + FRAME]
+    failed = radiotap.sent_header(6_000_000, 5180, 3, True) + made.ieee802_11(1, made.hello(1, 1), 0)
+    frames = [*(tapped(*one[:2]) for one in HEADERS.values()), failed]
     (tmp_path / "x.pcap").write_bytes(made.pcap(frames, 127))
     fields = ["-eradiotap.dbm_antsignal", "-eradiotap.data_retries", "-eradiotap.txflags"]
     told = subprocess.check_output(["tshark", "-r", tmp_path / "x.pcap", "-Tfields", *fields], text=True)
@@ -101,3 +102,13 @@ def test_a_fade_is_the_signal_minus_the_path_loss(tmp_path):
 def test_a_damaged_path_loss_gets_a_note(tmp_path, path_loss):
     model, (note,) = fades.model(receding(tmp_path, path_loss))
     assert model is None and note.startswith("fades are unknown")
+
+
+def test_a_broadcast_has_no_retries_whatever_its_header_says():
+    frame = radiotap.sent_header(6_000_000, 5180, 1, False) + FRAME
+    assert layers.read(layers.RADIOTAP, len(frame), frame).retries == 0
+
+
+def test_several_runs_need_no_output_folder(tmp_path):
+    run = receding(tmp_path, None)
+    assert len(show.places(None, [run, run], [tmp_path / "x.pcap"])) == 3

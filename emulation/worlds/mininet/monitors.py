@@ -14,6 +14,7 @@ import struct
 import time
 from contextlib import suppress
 
+from emulation import radiotap
 from emulation.capture import AIR, RADIOTAP, file_header
 from emulation.linux import kernel
 from emulation.linux.sniffer import Monitor, Ring, SnifferError, open_ring
@@ -108,5 +109,5 @@ class Monitors:
         for head, data in ring.records():
             seconds, nanoseconds = struct.unpack_from("<II", head)
             at = seconds + nanoseconds * 1e-9
-            if at >= self._epoch and not since <= at < until:
+            if at >= self._epoch and not since <= at < until and not radiotap.is_beacon_copy(data):
                 self.files[host].append(head + data)

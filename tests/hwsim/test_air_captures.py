@@ -1,0 +1,154 @@
+"""802.11 captures of real radios, checked against the kernel, the medium, the records and the radio model."""
+
+from __future__ import annotations
+
+import json
+import math
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+import pandas as pd
+import pytest
+import tomli_w
+
+import mobility
+import topologies
+from analysis import run as analysed
+from analysis.findings import findings
+from analysis.frames import capture, table
+from analysis.local import Local
+from emulation import addresses
+from emulation.linux.kernel import Unsupported
+from emulation.medium import propagation_of
+from emulation.worlds.mininet import network
+from tests.system import runs
+from tests.system.test_presence import times
+
+pytestmark = pytest.mark.wifi
+ROOT = Path(__file__).resolve().parents[2]
+DURATION = 20  # s
+WAYS = [  # host 1 drives out of range, and host 2 comes late and takes a break
+    mobility.Trajectory([0], [[0, 0]]),
+    mobility.Trajectory([0, DURATION], [[60, 0], [260, 0]]),
+    mobility.Trajectory([0], [[0, 20]], [2, 8, 11, math.inf]),
+]
+
+
+def scenario(folder: Path, world: str, **run: object) -> Path:
+    mobility.write(mobility.Movement(["0", "1", "2"], WAYS, DURATION), folder / "t.movements")
+    tables = {
+        "run": {"world": world, "duration": DURATION, "warm_up": 2, "grace": 2, "deadline": 2} | run,
+        "mobility": {"trace": "t.movements"},
+        "radio": {"model": "log_distance"} if world == "hwsim" else {"range": 150},
+        "node": {"hello_interval": 0.5, "leader_interval": 2},
+        "workload": {
+            "publish": [{"hosts": [0], "at": 1, "every": 0.2, "event": {"a": 1}}],
+            "subscribe": [{"hosts": [1, 2], "filter": "a = 1"}],
+        },
+    }
+    if world == "hwsim":
+        monitor = f'exec "$0" -m cli capture wlan0 --monitor --seconds {DURATION - 1} --out "$ROAMCAST_RUN/kernel.pcap"'
+        tables["hosts"] = {"0": {"node": True, "command": ["sh", "-c", monitor, sys.executable]}}
+    (folder / "s.toml").write_text(tomli_w.dumps(tables))
+    return folder / "s.toml"
+
+
+def run_in(folder: Path, world: str, **run: object) -> Path:
+    if world == "mininet":
+        try:
+            network.python()
+        except Unsupported:
+            pytest.skip("needs Mininet-WiFi")
+    words = ["--virtual-time", "--allow-commands", "--no-analysis", "--out", folder / "run"]
+    subprocess.run([sys.executable, "-m", "cli", "run", scenario(folder, world, **run), *words], cwd=ROOT, check=True)
+    return folder / "run"
+
+
+@pytest.fixture(scope="module")
+def hwsim(tmp_path_factory):
+    return run_in(tmp_path_factory.mktemp("hwsim"), "hwsim")
+
+
+@pytest.fixture(scope="module")
+def mininet(tmp_path_factory):
+    return run_in(tmp_path_factory.mktemp("mininet"), "mininet")
+
+
+@pytest.fixture(params=["hwsim", "mininet"])
+def run(request):
+    return request.getfixturevalue(request.param)
+
+
+def frames(run: Path, name: str) -> pd.DataFrame:
+    found = pd.concat(batch.to_pandas() for batch in table.batches(capture.parts(run / name)[0], name))
+    assert found["malformed"].isna().all()
+    return found.assign(t=found["time"] / 1e9 - runs.manifest(run)["epoch"])
+
+
+def datagrams(found: pd.DataFrame, *more: str) -> Counter:
+    """Our datagrams, except at the start and end of the run, where captures may differ."""
+    ours = found[found["sender"].notna() & found["t"].between(1.1, DURATION - 1.5)]
+    return Counter(ours[["sender", "epoch", "counter", *more]].astype(str).itertuples(index=False))
+
+
+def signals(run: Path) -> pd.DataFrame:
+    found = findings(Local(), analysed.read(run))
+    rows = pd.read_parquet(run / "tables" / "signals.parquet")
+    assert len(rows) > 200 and found.numbers["fade_mean"] == pytest.approx(rows["fade"].mean())
+    return rows
+
+
+def test_both_captures_hold_what_a_host_sent(run):
+    air, ethernet = (frames(run, f"captures/0{ending}") for ending in (".air.pcap", ".pcap"))
+    assert set(air["link"]) == {"radiotap"} and set(ethernet["link"]) == {"ethernet"}
+    assert datagrams(air[air["sender"] == 0]) == datagrams(ethernet[ethernet["sender"] == 0]) != Counter()
+    assert air["rate"].notna().all() and (air["signal"].isna() == air["retries"].notna()).all()
+    beacons = air[(air["kind"] == "802.11 beacon") & air["signal"].isna()]
+    assert len(beacons) == pytest.approx(DURATION / 1.024, abs=1.5)
+
+
+def test_a_host_that_leaves_the_range_costs_retries(run):
+    air = frames(run, "captures/0.air.pcap")
+    failed = air[air["failed"].eq(True) & (air["target"] == addresses.mac(1).hex(":"))]
+    assert len(failed) and (failed["retries"] > 0).all()
+
+
+def test_a_host_that_is_absent_from_the_trace_goes_down_and_comes_back(run):
+    assert times(run, 2, "node_started", "node_stopped") == pytest.approx([2, 8, 11], abs=0.1)
+    own, other = frames(run, "captures/2.air.pcap"), frames(run, "captures/0.air.pcap")
+    heard = other[other["station"] == addresses.mac(2).hex(":")]
+    for t in (own["t"], heard["t"], pd.Series(times(run, 2, "delivered"))):
+        assert 1.99 < t.min() < 8 and t.max() > 11 and not t.between(8.5, 10.99).any()
+
+
+def test_hwsim_captures_what_a_monitor_in_the_kernel_sees(hwsim):
+    ours, kernel = (
+        datagrams(frames(hwsim, name), "signal", "rate", "retries", "failed")
+        for name in ("captures/0.air.pcap", "kernel.pcap")
+    )
+    assert len(ours) > 100 and ours == kernel
+    tries = map(json.loads, (hwsim / "captures" / "medium.jsonl").read_text().splitlines())
+    repeated = sum(one["from"] == 0 and one["try"] > 1 for one in tries)
+    assert frames(hwsim, "captures/0.air.pcap")["retries"].sum() == repeated > 0
+
+
+def test_the_fades_of_hwsim_are_the_shadowing_of_the_model(hwsim):
+    given, rows = topologies.load(hwsim / "scenario.toml"), signals(hwsim)
+    model = propagation_of(given.radio, given.movement(), given.run.seed)
+    shadowing = [model.shadowing(row.sender, row.receiver, row.t) for row in rows.itertuples()]
+    assert rows["fade"].std() > 1 and (rows["fade"] - shadowing).abs().max() < 0.51  # signals are whole dB
+
+
+def test_the_signals_of_wmediumd_follow_its_path_loss(mininet):
+    rows = signals(mininet)
+    # it rounds the loss down to whole dB, and its positions are up to 0.1 s old
+    assert rows["signal"].nunique() > 10 and rows["fade"].between(-0.1, 1.5).all()
+
+
+@pytest.mark.parametrize("world", ["hwsim", "mininet"])
+def test_the_cap_applies_to_both_captures(tmp_path, world):
+    run = run_in(tmp_path, world, duration=7, capture_most=1000)
+    sizes = [path.stat().st_size for path in run.glob("captures/*.pcap")]
+    assert runs.manifest(run)["captures_cut"] == len(sizes) == 6 and max(sizes) <= 1000
