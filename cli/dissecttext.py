@@ -6,10 +6,10 @@ import sys
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from analysis.frames import capture, layers
-from emulation import dissect
-from topologies.problems import one_line
+if TYPE_CHECKING:
+    from analysis.frames.capture import Packet
 
 
 def lines(path: Path) -> Iterator[str]:
@@ -19,6 +19,8 @@ def lines(path: Path) -> Iterator[str]:
     Raises OSError. Raises ValueError for a file that is not a capture, has no frames, or is cut or damaged, after
     yielding the frames before that point.
     """
+    from analysis.frames import capture
+
     whole = capture.parts(path, sys.maxsize)[0]
     if whole.form not in ("pcap", "pcapng"):
         raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run")
@@ -40,7 +42,11 @@ def lines(path: Path) -> Iterator[str]:
         raise ValueError(f"{path}: a capture without frames")
 
 
-def _line(packet: capture.Packet, link: int) -> str:
+def _line(packet: Packet, link: int) -> str:
+    from analysis.frames import layers
+    from emulation import dissect
+    from topologies.problems import one_line
+
     when = "(no time)"
     if packet.time is not None:
         when = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")

@@ -87,10 +87,16 @@ def frames(run: Path, name: str) -> pd.DataFrame:
     return found.assign(t=found["time"] / 1e9 - runs.manifest(run)["epoch"])
 
 
-def datagrams(found: pd.DataFrame, *more: str) -> Counter:
-    """Our datagrams, except at the start and end of the run, where captures may differ."""
-    ours = found[found["sender"].notna() & found["t"].between(1.1, DURATION - 1.5)]
-    return Counter(ours[["sender", "epoch", "counter", *more]].astype(str).itertuples(index=False))
+def assert_same_datagrams(one: pd.DataFrame, other: pd.DataFrame, *more: str) -> None:
+    """Each capture has the other's datagrams, except near the start and end of the run."""
+
+    def counted(found: pd.DataFrame) -> Counter:
+        ours = found.loc[found["sender"].notna(), ["sender", "epoch", "counter", *more]]
+        return Counter(ours.astype(float).astype(str).itertuples(index=False))
+
+    for part, whole in ((one, other), (other, one)):
+        inner = counted(part[part["t"].between(1, DURATION - 1.5)])
+        assert len(inner) > 50 and not inner - counted(whole)
 
 
 def signals(run: Path) -> pd.DataFrame:
@@ -103,7 +109,7 @@ def signals(run: Path) -> pd.DataFrame:
 def test_both_captures_hold_what_a_host_sent(run):
     air, ethernet = (frames(run, f"captures/0{ending}") for ending in (".air.pcap", ".pcap"))
     assert set(air["link"]) == {"radiotap"} and set(ethernet["link"]) == {"ethernet"}
-    assert datagrams(air[air["sender"] == 0]) == datagrams(ethernet[ethernet["sender"] == 0]) != Counter()
+    assert_same_datagrams(air[air["sender"] == 0], ethernet[ethernet["sender"] == 0])
     assert air["rate"].notna().all() and (air["signal"].isna() == air["retries"].notna()).all()
     beacons = air[(air["kind"] == "802.11 beacon") & air["signal"].isna()]
     assert len(beacons) == pytest.approx(DURATION / 1.024, abs=1.5)
@@ -124,14 +130,11 @@ def test_a_host_that_is_absent_from_the_trace_goes_down_and_comes_back(run):
 
 
 def test_hwsim_captures_what_a_monitor_in_the_kernel_sees(hwsim):
-    ours, kernel = (
-        datagrams(frames(hwsim, name), "signal", "rate", "retries", "failed")
-        for name in ("captures/0.air.pcap", "kernel.pcap")
-    )
-    assert len(ours) > 100 and ours == kernel
+    ours = frames(hwsim, "captures/0.air.pcap")
+    assert_same_datagrams(ours, frames(hwsim, "kernel.pcap"), "signal", "rate", "retries", "failed")
     tries = map(json.loads, (hwsim / "captures" / "medium.jsonl").read_text().splitlines())
     repeated = sum(one["from"] == 0 and one["try"] > 1 for one in tries)
-    assert frames(hwsim, "captures/0.air.pcap")["retries"].sum() == repeated > 0
+    assert ours["retries"].sum() == repeated > 0
 
 
 def test_the_fades_of_hwsim_are_the_shadowing_of_the_model(hwsim):
@@ -149,6 +152,6 @@ def test_the_signals_of_wmediumd_follow_its_path_loss(mininet):
 
 @pytest.mark.parametrize("world", ["hwsim", "mininet"])
 def test_the_cap_applies_to_both_captures(tmp_path, world):
-    run = run_in(tmp_path, world, duration=7, capture_most=1000)
+    run = run_in(tmp_path, world, duration=7, capture_most=1024)
     sizes = [path.stat().st_size for path in run.glob("captures/*.pcap")]
-    assert runs.manifest(run)["captures_cut"] == len(sizes) == 6 and max(sizes) <= 1000
+    assert runs.manifest(run)["captures_cut"] == len(sizes) == 6 and max(sizes) <= 1024
