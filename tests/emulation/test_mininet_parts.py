@@ -167,13 +167,14 @@ def test_an_ordinary_user_is_told(monkeypatch):
         network.check()
 
 
-@pytest.mark.skipif(not _missing(), reason="Mininet-WiFi is installed here")
 def test_a_mininet_wifi_that_cannot_be_loaded_is_told():
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with here, there:
         here.send(b"{}")
         subprocess.run(
-            [sys.executable, str(network.DRIVER), str(there.fileno())], pass_fds=[there.fileno()], timeout=PATIENCE
+            [sys.executable, "-S", str(network.DRIVER), str(there.fileno())],
+            pass_fds=[there.fileno()],
+            timeout=PATIENCE,
         )
         said = json.loads(here.recv(4096))["failed"]
     assert "installed but cannot be loaded (No module named 'mininet')" in said and "docs/worlds.md" in said

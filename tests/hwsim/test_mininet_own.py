@@ -7,6 +7,7 @@ import os
 import subprocess
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
 import topologies
@@ -122,6 +123,9 @@ def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name)
     found = analysed(tmp_path, run_topology(tmp_path, body))
     assert found.numbers["ratio"] > 0.8 and math.isnan(found.numbers["bound"]) and not contacts(found)
     assert any("no physical bound" in note and reason in note for note in found.notes)
+    signals = pd.read_parquet(found.run.tables / "signals.parquet")
+    assert signals.groupby(["sender", "receiver"])["signal"].nunique().eq(1).all()  # a relay's is not the source's
+    assert (abs(signals["sender"] - signals["receiver"]) == 2).any() == (name == "hidden_change")
 
 
 @pytest.mark.parametrize(

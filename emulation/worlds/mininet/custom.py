@@ -11,7 +11,6 @@ import numpy as np
 
 import mobility
 from emulation.realtime.plan import Plan
-from emulation.records import DiskFull
 from emulation.worlds.mininet.links import Links
 from emulation.worlds.mininet.wmediumd import MOVED
 from topologies.motion import MOVEMENTS
@@ -66,6 +65,9 @@ class Observed:
         self._tracks = Tracks(plan.hosts) if plan.scenario.mininet.attached else None
         self._hosts = {bytes.fromhex(plan.interface(host).mac): host for host in range(plan.hosts)}
         self._notes: list[str] = []
+        if self._tracks is not None:  # it has only the starting positions, which would mislead if the run is killed
+            for file in list(plan.path.glob("trace.*")):
+                file.unlink()
 
     def host_up(self, host: int) -> None:
         self.neighborhood.up(host)
@@ -99,18 +101,16 @@ class Observed:
             self.neighborhood.heard(sender, host)
 
     def end(self) -> None:
-        """Replace the starting positions of an attached run by the movement that was seen. Raises DiskFull."""
+        """Write the movement that was seen in an attached run."""
         if self._tracks is None:
             return
-        path = self._plan.path / MOVEMENTS
-        path.unlink(missing_ok=True)
         if (movement := self._tracks.movement(self._plan.scenario.run.duration)) is None:
             self._notes.append(f"the run has no trace and no map: {self._tracks.lacking or 'it ended at once'}")
             return
         try:
-            mobility.write(movement, path)
+            mobility.write(movement, self._plan.path / MOVEMENTS)
         except mobility.TraceError as error:
-            raise DiskFull(str(error)) from None
+            self._notes.append(f"the run has no trace and no map: {error}")
 
     def told(self) -> dict[str, object]:
         """For the manifest's fidelity."""
