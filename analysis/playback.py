@@ -15,6 +15,7 @@ from analysis import figures
 from analysis.findings import Findings
 from analysis.journeys import journeys, left_out
 from analysis.place import place
+from analysis.setting import script
 
 MAX_LINKS = 300_000  # intervals of one sort that the page holds
 MAX_WAYPOINTS = 1_000_000
@@ -57,7 +58,7 @@ def playback(whole: Findings) -> tuple[dict[str, object], list[str], str]:
             "leaders": _leaders(leaders),
             "shape": {name: whole.shape[name].astype(int).tolist() for name in shown},
             "ceiling": figures.ceiling(whole.shape[shown].max(axis=1).to_numpy(float)) if shown else None,
-            "range": None if run.script else run.scenario.get("radio", {}).get("range"),
+            "range": None if script(run) else run.scenario.get("radio", {}).get("range"),
             "window": [int(round(t * 100)) for t in run.window],
             "treeless": run.treeless,
             **events,

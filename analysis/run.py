@@ -128,12 +128,6 @@ class Run:
         return None if links.get("known") is True else str(links.get("reason"))[:200]
 
     @property
-    def script(self) -> str | None:
-        """The user's Mininet-WiFi script that set up the radios in place of [radio], if there was one."""
-        table = self.scenario.get("mininet")
-        return table.get("topology") or table.get("attached") if isinstance(table, dict) else None
-
-    @property
     def treeless(self) -> bool:
         """Whether events are broadcast and no tree is kept."""
         node = self.scenario.get("node", {})

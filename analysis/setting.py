@@ -35,6 +35,12 @@ def _trace(run: Run) -> str:
     return str(run.manifest.get("trace") or _table(run, "mobility")["trace"])
 
 
+def script(run: Run) -> str | None:
+    """The user's Mininet-WiFi script that set up the radios in place of [radio], if there was one."""
+    table = _table(run, "mininet")
+    return table.get("topology") or table.get("attached")
+
+
 def headline(run: Run) -> str:
     """Hosts, world, seed, movement and radio on one line."""
     mobility, radio = _table(run, "mobility"), _table(run, "radio")
@@ -45,8 +51,8 @@ def headline(run: Run) -> str:
     span = radio.get("range")
     if run.contacts_only:
         reach = "contacts without positions"
-    elif run.script:
-        reach = f"network of {run.script}"
+    elif script(run):
+        reach = f"network of {script(run)}"
     elif isinstance(span, int | float) and 0 < span <= LONGEST:
         reach += f", range {span:g} m"
     return " · ".join(filter(None, [hosts(run), lasted(run), f"seed {run.seed}", moves, reach]))

@@ -10,9 +10,10 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from emulation.world import Progress, Report
-from emulation.worlds.mininet import prompt
+if TYPE_CHECKING:
+    from emulation.world import Progress, Report
 
 
 @contextmanager
@@ -32,6 +33,8 @@ def for_run(path: Path) -> Iterator[Report]:
 
 
 def _session(path: Path) -> None:
+    from emulation.worlds.mininet import prompt
+
     python = [sys.executable, "-P"]
     settings = termios.tcgetattr(0) if os.isatty(0) else None
     subprocess.run([*python, "-m", str(__package__), "exec", str(path), "0", "--", *python, prompt.__file__])
