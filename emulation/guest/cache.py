@@ -64,7 +64,7 @@ def find() -> Kind:
         if os.path.isdir(folder(kind)):
             return kind
     option = " --qemu" if wanted == qemu.NAME else ""
-    raise GuestError(f"the guest kernel is not built yet; run `roamcast guest build{option}` once (it needs no root)")
+    raise GuestError(f"build the guest once with `roamcast guest build{option}` (no root needed)")
 
 
 def build(kind: Kind, say: Callable[[str], None], step: Step) -> None:

@@ -46,7 +46,7 @@ done
 /busybox mount -t devtmpfs dev /machine/dev
 /busybox mkdir /machine/dev/.shared
 /busybox mount -t 9p -o trans=virtio,msize=262144 shared /machine/dev/.shared
-exec /busybox switch_root /machine /bin/sh "$1"
+exec /busybox switch_root /machine /bin/sh "$script"
 """
 RECIPE = repr((KERNEL.sha256, BUSYBOX.sha256, MODULES, INIT))
 
@@ -98,5 +98,5 @@ def command(built: Path, scratch: Path, memory: int, date: int) -> list[str]:
         *("-nodefaults", "-nic", "none", "-no-reboot", "-display", "none", "-serial", "stdio"),
         *("-kernel", str(built / "kernel"), "-initrd", str(built / "initrd")),
         *("-virtfs", f"{export},mount_tag=root,readonly=on", "-virtfs", f"{export},mount_tag=shared"),
-        *("-append", f'console=ttyS0 quiet panic=-1 mitigations=off nokaslr cryptomgr.notests -- "{scratch}/init"'),
+        *("-append", f'console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests script="{scratch}/init"'),
     ]

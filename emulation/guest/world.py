@@ -6,6 +6,7 @@ The runner, the manifest and the analysis stay outside, so they work as for any 
 from __future__ import annotations
 
 import contextlib
+import shutil
 import sys
 from pathlib import Path
 
@@ -13,33 +14,37 @@ from emulation import worlds
 from emulation.guest import GuestError, cache, job, machine, session
 from emulation.guest.cache import Kind
 from emulation.guest.relay import Mailbox
+from emulation.linux import kernel
 from emulation.realtime import caller, virtual
+from emulation.records import DiskFull
 from emulation.rundir import RunDirectory
 from emulation.world import Progress, Refusal, Report, Say, World, WorldError
 from emulation.worlds.hwsim import radio
+from emulation.worlds.mininet import network
 from emulation.worlds.sim.world import EPOCH
 from mobility import Movement
 from topologies import Scenario
 
 NEED_RADIOS = ("hwsim", "mininet")
 MEMORY_PER_HOST = 32  # MiB
+FULL = 1 << 20  # bytes free
 
 
 def choose(name: str, virtual_time: bool) -> World:
     """The real-time world of that name: in a guest if `virtual_time`, or if this kernel cannot supply its radios."""
     if virtual.guest() is None:
         if virtual_time:
-            return GuestWorld("--virtual-time needs a guest")
-        if name in NEED_RADIOS and not radio.available():
-            return GuestWorld(f"{radio.MODULE} cannot be loaded here, so world {name} needs a guest")
+            return GuestWorld("--virtual-time needs a guest", "leave that option out")
+        if name in NEED_RADIOS and (reason := radio.missing()):
+            return GuestWorld(f"{reason}, so world {name} needs a guest", "use --world netns")
     return worlds.named(name)
 
 
 class GuestWorld:
-    """emulation.world.World. `reason` says why the guest is used, as the start of a sentence."""
+    """emulation.world.World. For messages, `reason` says why it is used and `instead` how to do without it."""
 
-    def __init__(self, reason: str) -> None:
-        self._reason = reason
+    def __init__(self, reason: str, instead: str) -> None:
+        self._reason, self._instead = reason, instead
 
     def check(self, scenario: Scenario) -> None:
         for host in range(len(scenario.names)):
@@ -49,15 +54,19 @@ class GuestWorld:
                     "--world netns in real time"
                 )
         try:
+            if scenario.run.world == "mininet":
+                network.python()  # the guest uses this machine's installation
             kind = cache.find()
+        except kernel.Unsupported as error:
+            raise WorldError(str(error)) from None
         except GuestError as error:
-            raise WorldError(f"{self._reason}, but {error}") from None
+            raise WorldError(f"{self._reason}; {error}, or {self._instead}") from None
         if kind.NAME == "qemu" and scenario.run.world == "mininet":
             raise WorldError(f"the QEMU guest does not support world mininet; {kind.ALTERNATIVE}")
 
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> GuestRun:
         worlds.named(scenario.run.world)  # the guest cannot cache bytecode itself
-        say(f"{self._reason}: starting it ...")
+        say("starting the guest, to run in virtual time ...")
         return GuestRun(cache.find(), scenario, movement, progress, say)
 
 
@@ -87,6 +96,8 @@ class GuestRun:
                 try:
                     self._follow(guest, path)
                 except GuestError as error:
+                    if shutil.disk_usage(guest.scratch).free < FULL:  # the guest could not even report it
+                        raise DiskFull(f"{guest.scratch.parent}: No space left on device") from None
                     with contextlib.suppress(OSError):
                         (path / "guest.log").write_text(guest.output())
                     self._status.told["fidelity"].update(valid=False, invalid_because=[str(error)])

@@ -324,7 +324,7 @@ def started(tmp_path: Path, modprobe: str | None) -> subprocess.CompletedProcess
         capture_output=True,
         text=True,
         timeout=PATIENCE,
-        env={**os.environ, "PYTHONPATH": str(Path(__file__).resolve().parents[2])},
+        env={**os.environ, "PYTHONPATH": str(Path(__file__).resolve().parents[2]), "XDG_CACHE_HOME": str(tmp_path)},
     )
 
 
@@ -348,3 +348,4 @@ def test_a_kernel_without_the_module_is_one_sentence_that_names_netns(tmp_path, 
         text for text in done.stderr.splitlines() if not text.startswith(("roamcast: note:", "roamcast: expected load"))
     ]
     assert len(said) == 1 and sign in said[0] and said[0].endswith("use --world netns")
+    assert "`roamcast guest build`" in said[0]

@@ -2,7 +2,7 @@
 their own.
 
 hwsim without a medium lets all of them hear each other. Each node is `roamcast node`, each radio set up by `roamcast
-radio`, in a fork of this process that has everything imported: starting programs is what this processor is worst at.
+radio`, in a fork of this process that has everything imported, because starting programs is slow in the guest.
 
     python field.py OUT    writes what was published and delivered in each phase to OUT, as JSON
 """
@@ -19,7 +19,8 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from cli.main import main as roamcast
-from emulation.linux import kernel
+from emulation.linux import genetlink, kernel
+from emulation.worlds.hwsim import radio
 from node import daemon  # noqa: F401 (imported before the forks)
 from node.client import Client, ClientError
 
@@ -34,6 +35,13 @@ CELL = "02:ca:fe:00:00:01"
 
 def command(*words: str) -> None:
     subprocess.run(words, check=True)
+
+
+def make_radios(count: int) -> None:
+    """wlan0, wlan1, ... in this namespace; the guest starts without radios."""
+    with genetlink.open_socket() as port:
+        for _ in range(count):
+            genetlink.ask(port, genetlink.family(port, radio.HWSIM), radio.NEW_RADIO)
 
 
 def fork(number: int, log: str, *words: str) -> int:
@@ -150,7 +158,7 @@ def phase(name: str) -> dict[str, object]:
 def main(out: str) -> None:
     FOLDER.mkdir()
     begun = time.monotonic()
-    command("modprobe", "mac80211_hwsim", f"radios={NODES}")
+    make_radios(NODES)
     for number in range(NODES):
         command("ip", "netns", "add", f"n{number}")
         command("iw", "phy", f"phy{number}", "set", "netns", "name", f"n{number}")

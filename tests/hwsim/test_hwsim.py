@@ -1,66 +1,64 @@
 """Real 802.11 in a guest: field nodes on radios of their own, and the world hwsim held against its radio model.
 
-Minutes; run by name: `roamcast test --hwsim`.
+Minutes; run by name: `roamcast test --wifi`.
 """
 
 from __future__ import annotations
 
 import json
-import os
-import shutil
+import shlex
+import sys
 from pathlib import Path
 
 import pytest
 
-from tests.hwsim import heard, install
+from tests.hwsim import heard
+from tests.hwsim.commands import CLI, roamcast
 
-SECONDS = 3600.0  # that a guest may take on a busy machine; its own clock does not notice
 HERE = Path(__file__).parent
-pytestmark = [pytest.mark.hwsim, pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to make the guest")]
+ROAMCAST = shlex.join(CLI)
+pytestmark = pytest.mark.wifi
 
 
+@pytest.mark.needs("ip", "iw")
 def test_ten_field_nodes_talk_over_ibss(tmp_path):
-    share = tmp_path / "share"
-    share.mkdir()
-    shutil.copy(HERE / "field.py", share)
-    code, said = install.do(share, f"{install.PYTHON} /host/field.py /host/field.json\n", SECONDS)
-    assert code == 0, said
-    found = json.loads((share / "field.json").read_text())
+    done = roamcast(tmp_path, "guest", "run", "--", sys.executable, HERE / "field.py", "field.json")
+    assert done.returncode == 0, done.stderr
+    found = json.loads((tmp_path / "field.json").read_text())
     print(json.dumps(found, indent=1))
     for name in ("all", "restarted", "interrupted"):
         assert found[name].get("due") == 500 and found[name]["delivered"] == 500, (name, found)
     assert found["exit"] == 0 and found["dead"] == []
 
 
+@pytest.mark.needs("ip", "iw")
 def test_a_capture_in_monitor_mode_knows_signals_and_leaves_no_interface(tmp_path):
-    share = tmp_path / "share"
-    code, said = install.do(
-        share,
-        f"""
-modprobe mac80211_hwsim radios=2
+    script = f"""
+{sys.executable} -c 'from tests.hwsim import field; field.make_radios(2)'
 sleep 2
-{install.ROAMCAST} radio up wlan0 --ibss manet --channel 1 --address 10.77.0.1/24
+{ROAMCAST} radio up wlan0 --ibss manet --channel 1 --address 10.77.0.1/24
 ip netns add other
 iw phy phy1 set netns name other
-ip netns exec other {install.ROAMCAST} radio up wlan1 --ibss manet --channel 1 --address 10.77.0.2/24
+ip netns exec other {ROAMCAST} radio up wlan1 --ibss manet --channel 1 --address 10.77.0.2/24
 sleep 5
-{install.ROAMCAST} capture wlan0 --monitor --seconds 5 --out air.pcap
-{install.ROAMCAST} dissect air.pcap > /host/frames
-iw dev > /host/left
-""",
-        SECONDS,
-    )
-    assert code == 0, said
-    frames = (share / "frames").read_text().splitlines()
+{ROAMCAST} capture wlan0 --monitor --seconds 5 --out air.pcap
+{ROAMCAST} dissect air.pcap > frames
+iw dev > left
+"""
+    done = roamcast(tmp_path, "guest", "run", "--", "sh", "-ec", script)
+    assert done.returncode == 0, done.stderr
+    frames = (tmp_path / "frames").read_text().splitlines()
     print("\n".join(frames[:2]))
     others = [frame for frame in frames if "Beacon 02:00:00:00:01:00" in frame]  # the radio's own have no signal
     assert others and all("manet" in frame and frame.endswith(" dBm") for frame in others)
-    left = (share / "left").read_text()
+    left = (tmp_path / "left").read_text()
     assert left.count("Interface") == 1 and "type monitor" not in left
 
 
 def test_who_heard_whom_is_what_the_radio_model_says(tmp_path):
-    run, said = install.run(HERE / "stations.toml", tmp_path / "share", SECONDS)
+    run = tmp_path / "run"
+    options = "--world", "hwsim", "--virtual-time", "--no-analysis", "--out", run
+    said = roamcast(tmp_path, "run", HERE / "stations.toml", *options).stderr
     manifest = json.loads((run / "manifest.json").read_text())
     fidelity = manifest["fidelity"]
     print(said, json.dumps(fidelity, indent=1))

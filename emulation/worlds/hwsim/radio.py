@@ -7,7 +7,6 @@ include/uapi/linux/nl80211.h of the kernel.
 
 from __future__ import annotations
 
-import contextlib
 import ctypes
 import errno
 import fcntl
@@ -17,7 +16,6 @@ import socket
 import struct
 import subprocess
 import time
-from pathlib import Path
 
 from emulation import addresses
 from emulation.linux import genetlink, kernel, netlink
@@ -165,19 +163,24 @@ def _ethtool(interface: str, command: bytearray) -> None:
 def check() -> None:
     """Whether this machine can make such radios; loads the kernel's module where that is allowed. Raises
     Unsupported."""
-    if not _there():
-        _load()
-        if not _there():
-            raise kernel.Unsupported(f"{MODULE} is loaded but does not answer; use --world netns")
+    if reason := missing():
+        raise kernel.Unsupported(f"{reason}; add --virtual-time, or use --world netns")
     kernel.check_support(lambda: attach().close())
 
 
-def available() -> bool:
-    """Whether this kernel has the radios' driver; loads it where that is allowed."""
-    if not _there():
-        with contextlib.suppress(kernel.Unsupported):
-            _load()
-    return _there()
+def missing() -> str | None:
+    """Why this kernel cannot make radios, or None if it can. Loads the module where that is allowed."""
+    if _there():
+        return None
+    if os.geteuid() != 0:
+        return f"{MODULE} is not loaded (root can try: modprobe {MODULE} radios=0)"
+    if (modprobe := shutil.which("modprobe", path=f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin")) is None:
+        return f"{MODULE} is not loaded (there is no modprobe; install kmod)"
+    done = subprocess.run([modprobe, MODULE, "radios=0"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    if done.returncode:
+        said = (done.stderr.strip().splitlines() or ["it said nothing"])[-1].removeprefix("modprobe: ")
+        return f"this kernel ({os.uname().release}) has no {MODULE} ({said})"
+    return None if _there() else f"{MODULE} is loaded but does not answer"
 
 
 def _there() -> bool:
@@ -187,26 +190,6 @@ def _there() -> bool:
     except OSError:
         return False
     return True
-
-
-def _load() -> None:
-    """Without radios of its own: each host makes one."""
-    release = os.uname().release
-    if os.geteuid() != 0:
-        raise kernel.Unsupported(
-            f"{MODULE} is not loaded; as root: modprobe {MODULE} radios=0; where the kernel "
-            f"({release}) has no such module, use --world netns"
-        )
-    if (modprobe := shutil.which("modprobe", path=f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin")) is None:
-        raise kernel.Unsupported(f"{MODULE} is not loaded and there is no modprobe; install kmod, or use --world netns")
-    done = subprocess.run([modprobe, MODULE, "radios=0"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
-    if done.returncode:
-        said = (done.stderr.strip().splitlines() or ["it said nothing"])[-1].removeprefix("modprobe: ")
-        where = "" if Path(f"/lib/modules/{release}").exists() else f"; there is no /lib/modules/{release}"
-        raise kernel.Unsupported(
-            f"this kernel ({release}) has no {MODULE} ({said}{where}): boot one that has it, such "
-            "as Debian's linux-image-amd64, or use --world netns"
-        )
 
 
 def _u32(kind: int, value: int) -> bytes:

@@ -1,0 +1,150 @@
+"""The guest without a kernel: downloads, failed builds, refusals and the relay. tests/hwsim boots real ones."""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import http.server
+import os
+import platform
+import socket
+import threading
+from pathlib import Path
+
+import pytest
+
+from cli.main import main
+from emulation.guest import GuestError, cache, packages, relay, uml
+from emulation.guest.relay import Mailbox
+
+CONTENT = bytes(range(251)) * 10_000
+PAIR = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0], [9, 0]]\n'
+x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest needs x86-64")
+
+
+@pytest.fixture(autouse=True)
+def empty_cache(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    monkeypatch.delenv(cache.CHOICE, raising=False)
+    monkeypatch.chdir(tmp_path)
+    Path("s.toml").write_text(PAIR)
+
+
+@pytest.fixture
+def refused(capsys):
+    def sentence(*words: str) -> str:
+        assert main(words) == 2
+        return capsys.readouterr().err.splitlines()[-1]
+
+    return sentence
+
+
+class Mirror(http.server.BaseHTTPRequestHandler):
+    """/half hangs up after half of CONTENT, and /plain ignores ranges."""
+
+    def do_GET(self) -> None:
+        start = int(self.headers.get("Range", "0").strip("bytes=-")) if self.path == "/half" else 0
+        self.send_response(404 if self.path == "/gone" else 206 if start else 200)
+        self.end_headers()
+        self.wfile.write({"/half": CONTENT[start:][: len(CONTENT) // 2], "/plain": CONTENT, "/gone": b""}[self.path])
+
+
+@pytest.fixture
+def download(tmp_path):
+    def fetch(*names: str, content: bytes = CONTENT) -> bytes:
+        urls = tuple(f"http://127.0.0.1:{server.server_port}/{name}" for name in names)
+        package = packages.Package(urls, len(content), hashlib.sha256(content).hexdigest())
+        packages.download(package, tmp_path, lambda what, share: None)
+        return Path(package.name).read_bytes()
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Mirror) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        yield fetch
+        server.shutdown()
+
+
+def test_a_download_continues_where_it_broke_off(download):
+    with pytest.raises(GuestError, match="closed early"):
+        download("half")
+    assert download("half") == CONTENT
+
+
+@pytest.mark.parametrize("first", ["gone", "half"])
+def test_a_download_falls_back_to_the_next_address(download, first):
+    assert download(first, "plain") == CONTENT
+
+
+def test_a_download_with_the_wrong_checksum_is_deleted(download):
+    with pytest.raises(GuestError, match="found SHA-256"):
+        download("plain", content=CONTENT[::-1])
+    assert not Path("plain").exists()
+
+
+@x86
+def test_a_build_without_a_compiler_suggests_qemu(refused, monkeypatch):
+    monkeypatch.setenv("PATH", "/nowhere")
+    said = refused("guest", "build")
+    assert "apt install gcc make" in said and "--qemu" in said and not cache.root().exists()
+
+
+@x86
+@pytest.mark.parametrize(("room", "sign"), [(10**18, "free some space"), (0, "check the network")])
+def test_a_build_without_room_or_network_leaves_nothing(refused, monkeypatch, room, sign):
+    monkeypatch.setattr(uml, "TOOLS", {})
+    monkeypatch.setattr(uml, "ROOM", room)
+    monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
+    assert sign in refused("guest", "build") and not any(cache.root().iterdir())
+
+
+@x86
+@pytest.mark.needs("make")
+def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monkeypatch):
+    """A makefile of a few lines takes the place of the kernel's source."""
+    for name, value in {"TOOLS": {}, "PACKAGES": (), "ROOM": 0}.items():
+        monkeypatch.setattr(uml, name, value)
+    tree = cache.folder(uml).with_suffix(".unfinished") / "source"
+    (tree / uml.ENTROPY[0]).parent.mkdir(parents=True)
+    (tree / uml.ENTROPY[0]).touch()
+    (tree / "Makefile").write_text("allnoconfig:\n\tcp wanted.config .config\nlinux: part\n\tcp part linux\n")
+    assert "No rule to make target 'part'" in refused("guest", "build")
+    assert "`roamcast guest build`" in refused("guest", "run", "true")
+    (tree / "part").touch()
+    other = os.open(tree.parent, os.O_RDONLY)
+    fcntl.flock(other, fcntl.LOCK_EX)
+    assert "wait for it to finish" in refused("guest", "build")
+    os.close(other)
+    assert main(["guest", "build"]) == 0 and list(cache.root().iterdir()) == [cache.folder(cache.find())]
+
+
+@pytest.mark.parametrize(
+    ("words", "sign"),
+    [((), "with world sim"), (("--seeds", "1-2"), "with --seeds"), (("--world", "netns"), "`roamcast guest build`")],
+)
+def test_virtual_time_is_refused_where_it_cannot_work(refused, words, sign):
+    assert sign in refused("run", "s.toml", "--virtual-time", "--no-analysis", *words) and not Path("runs").exists()
+
+
+def test_a_kernel_that_does_not_boot_is_one_sentence(refused):
+    cache.folder(uml).mkdir(parents=True)
+    (cache.folder(uml) / "linux").symlink_to("/bin/false")
+    said = refused("run", "s.toml", "--virtual-time", "--no-analysis", "--world", "netns")
+    assert "the guest stopped unexpectedly (exit code 1)" in said and "--qemu" in said
+
+
+def test_the_relay_carries_more_than_its_window_and_answers_after_a_half_close(tmp_path):
+    (client, near), (far, server) = socket.socketpair(), socket.socketpair()
+    threads = [threading.Thread(target=lambda: (client.sendall(CONTENT), client.shutdown(socket.SHUT_WR)))]
+    for end, names in ((near, "ab"), (far, "ba")):
+        boxes = [Mailbox(tmp_path, name) for name in names]
+        threads.append(threading.Thread(target=relay.carry, args=(end, *boxes, threading.Event())))
+    for thread in threads:
+        thread.start()
+    with server, server.makefile("rb") as request:
+        assert request.read() == CONTENT and len(CONTENT) > relay.CHUNK * relay.WINDOW
+        server.sendall(b"done")
+    with client, client.makefile("rb") as answer:
+        assert answer.read() == b"done"
+    for thread in threads:
+        thread.join()
+    assert os.listdir() == ["s.toml"]

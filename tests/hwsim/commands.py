@@ -1,0 +1,39 @@
+"""Starts `roamcast` for the tests and the benchmark of the guest."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+from emulation.guest import cache
+
+CLI = (sys.executable, "-P", "-m", "cli")
+ROOT = Path(__file__).resolve().parents[2]
+PATIENCE = 1800.0  # s; a busy machine slows a guest down without changing its results
+NOBODY = 65534
+
+
+def environment(**more: str) -> dict[str, str]:
+    return {**os.environ, "PYTHONPATH": str(ROOT), **more}
+
+
+def roamcast(folder: Path, *words: object, **options: Any) -> subprocess.CompletedProcess[str]:
+    """Run a command in `folder` to its end; `options` are those of subprocess.run."""
+    options = {"env": environment(), "input": "", "timeout": PATIENCE, **options}
+    return subprocess.run([*CLI, *map(str, words)], cwd=folder, capture_output=True, text=True, **options)
+
+
+def ordinary_user(folder: Path) -> dict[str, Any]:
+    """Options for `roamcast` that drop root's privileges, if we have them. That user gets `folder` and a guest."""
+    if os.geteuid() != 0:
+        return {}
+    built = cache.folder(cache.find())
+    shutil.copytree(built, folder / "roamcast/guest" / built.name, dirs_exist_ok=True)
+    for path in (folder, folder / "roamcast/guest"):
+        os.chown(path, NOBODY, NOBODY)
+    variables = environment(XDG_CACHE_HOME=str(folder), HOME=str(folder))
+    return {"user": NOBODY, "group": NOBODY, "extra_groups": [], "env": variables}

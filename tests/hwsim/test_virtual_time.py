@@ -1,0 +1,191 @@
+"""Runs in a real guest: repeatable, reachable while they last, and gone without a trace however they end."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+import pytest
+
+from analysis import run as runs
+from analysis.findings import findings
+from analysis.local import Local
+from tests.hwsim.commands import CLI, PATIENCE, environment, ordinary_user, roamcast
+
+SCENARIO = """
+[run]
+duration = 10
+warm_up = 3
+deadline = 2
+[hosts]
+count = 5
+[mobility]
+model = "random_waypoint"
+area = [250, 250]
+speed = [1, 5]
+pause = [0, 1]
+[radio]
+model = "log_distance"
+[workload]
+kinds = 2
+subscriptions = 1
+publish_interval = 1
+"""
+PAIR = '[run]\nduration = 3600\n[mobility]\nmodel = "static"\npositions = [[0, 0], [9, 0]]\n'
+RUN = ("run", "s.toml", "--virtual-time", "--no-analysis", "--out", "run")
+
+
+def manifest(folder: Path) -> dict:
+    return json.loads((folder / "run/manifest.json").read_text())
+
+
+def recorded(folder: Path, *words: str, **options) -> dict[str, bytes]:
+    """Run SCENARIO, which must be valid; the files of its run directory, except the manifest."""
+    (folder / "s.toml").write_text(SCENARIO)
+    done = roamcast(folder, *RUN, "--world", "hwsim", *words, **options)
+    assert done.returncode == 0 and "expected load" not in done.stderr, done.stderr
+    assert manifest(folder)["workload"]["delivered"] > manifest(folder)["workload"]["published"] > 20
+    files = [file for file in (folder / "run").rglob("*") if not file.is_dir() and file.name != "manifest.json"]
+    return {str(file.relative_to(folder)): file.read_bytes() for file in files}
+
+
+def until(condition) -> None:
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+
+
+def processes() -> list[tuple[int, int, int, str]]:
+    """The pid, parent, session and name of each living process."""
+    found = []
+    for file in Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):
+            name, _, rest = file.read_text().partition("(")[2].rpartition(")")
+            state, parent, _, session = rest.split()[:4]
+            if state != "Z":
+                found.append((int(file.parent.name), int(parent), int(session), name))
+    return found
+
+
+@contextlib.contextmanager
+def live(folder: Path, world: str):
+    """The process of a long run that has begun, and its kernel's pid. Afterwards, checks that the guest is gone."""
+    (folder / "s.toml").write_text(PAIR)
+    with (folder / "said").open("w") as said:
+        caller = subprocess.Popen([*CLI, *RUN, "--world", world, "--watch"], cwd=folder, env=environment(), stderr=said)
+    try:
+        until(lambda: "neighbors" in (folder / "said").read_text() or caller.poll() is not None)
+        assert caller.poll() is None, (folder / "said").read_text()
+        (kernel,) = (pid for pid, parent, _, name in processes() if parent == caller.pid and name == "linux")
+        scratch = Path(f"/proc/{kernel}/cwd").readlink()
+        assert sum(session == kernel for _, _, session, _ in processes()) > 5
+        yield caller, kernel
+    finally:
+        caller.kill()
+        caller.wait()
+    until(lambda: not scratch.exists() and all(session != kernel for _, _, session, _ in processes()))
+
+
+@pytest.mark.wifi
+def test_one_seed_gives_the_same_bytes_twice_and_needs_no_root(tmp_path):
+    first = recorded(tmp_path)
+    with tempfile.TemporaryDirectory(suffix=" a, b") as other:
+        second = recorded(Path(other), "--watch", **ordinary_user(Path(other)))
+    assert first.keys() == second.keys() >= {"run/nodes/4.jsonl", "run/captures/4.pcap", "run/world.jsonl"}
+    assert [name for name in first if first[name] != second[name]] == []
+    fidelity = manifest(tmp_path)["fidelity"]
+    assert (fidelity["virtual_time"], fidelity["real_time"]) == ("uml", False)
+    assert any("nothing can be late" in note for note in findings(Local(), runs.read(tmp_path / "run")).notes)
+
+
+@pytest.mark.hwsim
+def test_the_qemu_guest_runs_the_same_command_without_root():
+    with tempfile.TemporaryDirectory() as name:
+        assert recorded(Path(name), **ordinary_user(Path(name)))["run/captures/4.pcap"]
+        assert manifest(Path(name))["fidelity"]["virtual_time"] == "qemu"
+
+
+@pytest.mark.wifi
+def test_exec_pub_sub_and_ctrl_c_reach_a_live_run_and_a_stall_does_not(tmp_path):
+    with live(tmp_path, "hwsim") as (caller, kernel):
+        text = "".join(f"{number}\n" for number in range(300_000))
+        script = "cat; echo $ROAMCAST_ADDRESS >&2; cat /proc/net/dev >&2; exit 7"
+        done = roamcast(tmp_path, "exec", "run", 1, "--", "sh", "-c", script, input=text)
+        assert done.returncode == 7 and done.stdout == text
+        assert done.stderr.startswith("10.0.0.2\n") and "wlan0" in done.stderr
+        assert roamcast(tmp_path, "exec", "run", 1, "--", "no-such-program").returncode == 127
+
+        words = [*CLI, "sub", "--run", "run", "--host", "0", "-C", "1", 'word = "hello"']
+        sub = subprocess.Popen(words, cwd=tmp_path, env=environment(), stdout=subprocess.PIPE, text=True)
+        pub = "pub", "--run", "run", "--host", 1, "word=hello"
+        until(lambda: roamcast(tmp_path, *pub, check=True) and sub.poll() is not None)
+        assert "hello" in sub.communicate()[0]
+
+        for number, pause in ((signal.SIGSTOP, 2), (signal.SIGCONT, 1)):  # twice run.fidelity.stall
+            caller.send_signal(number)
+            os.kill(kernel, number)
+            time.sleep(pause)
+        caller.send_signal(signal.SIGINT)
+        assert caller.wait(PATIENCE) == 130
+    assert manifest(tmp_path)["outcome"] == "interrupted" and manifest(tmp_path)["fidelity"]["valid"]
+    assert not (tmp_path / "run/control").exists()
+    assert roamcast(tmp_path, "exec", "run", 1, "--", "true").returncode == 2
+
+
+@pytest.mark.wifi
+def test_killing_the_caller_ends_the_guest(tmp_path):
+    with live(tmp_path, "netns") as (caller, _):
+        caller.kill()
+    until(lambda: '"killed"' in (tmp_path / "run/manifest.json").read_text())
+
+
+@pytest.mark.wifi
+def test_killing_the_guest_fails_the_run_and_keeps_its_records(tmp_path):
+    with live(tmp_path, "netns") as (caller, kernel):
+        os.killpg(kernel, signal.SIGKILL)
+        assert caller.wait(PATIENCE) == 1
+    assert "the guest stopped unexpectedly (signal 9)" in manifest(tmp_path)["reason"]
+    assert manifest(tmp_path)["fidelity"]["valid"] is False and (tmp_path / "run/nodes/0.jsonl").stat().st_size
+
+
+@pytest.mark.wifi
+def test_a_run_that_the_guest_refuses_leaves_nothing(tmp_path):
+    (tmp_path / "s.toml").write_text(PAIR + '[hosts]\ncommand = ["no-such-program"]\n')
+    done = roamcast(tmp_path, *RUN, "--world", "netns", "--allow-commands")
+    assert done.returncode == 2 and "there is no such program" in done.stderr and not (tmp_path / "run").exists()
+
+
+@pytest.mark.wifi
+def test_a_command_has_no_route_out_and_changes_only_shared_folders(tmp_path):
+    (tmp_path / "here").mkdir()
+    script = "touch kept ../lost; test -w /etc && echo writable; tail -n +2 /proc/net/route; sleep 100; exit 5"
+    done = roamcast(tmp_path / "here", "guest", "run", "--", "sh", "-c", script)
+    assert (done.returncode, done.stdout) == (5, "")
+    assert (tmp_path / "here/kept").exists() and not (tmp_path / "lost").exists()
+
+
+@pytest.mark.wifi
+@pytest.mark.parametrize("terminal", [True, False])
+def test_ctrl_c_goes_to_the_command(tmp_path, terminal):
+    ours, theirs = os.openpty()
+    script = "trap 'test -t 0; exit 4$?' INT; touch ready; while :; do sleep 1; done"
+    streams = {"stdin": theirs if terminal else subprocess.DEVNULL, "stdout": theirs}
+    guest = subprocess.Popen([*CLI, "guest", "run", "sh", "-c", script], cwd=tmp_path, env=environment(), **streams)
+    try:
+        until(lambda: (tmp_path / "ready").exists() or guest.poll() is not None)
+        if terminal:
+            os.write(ours, b"\x03")
+        else:
+            guest.send_signal(signal.SIGINT)
+        assert guest.wait(PATIENCE) == (40 if terminal else 41)
+    finally:
+        guest.kill()
+        os.close(ours)
+        os.close(theirs)
