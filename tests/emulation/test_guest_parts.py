@@ -24,6 +24,8 @@ x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest needs
 
 @pytest.fixture(autouse=True)
 def empty_cache(tmp_path, monkeypatch):
+    """Nothing is built, and the kernel's source is out of reach."""
+    monkeypatch.setattr(uml, "PACKAGES", (uml.SOURCE._replace(urls=("http://127.0.0.1:1/source.deb",)),))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     monkeypatch.delenv(cache.CHOICE, raising=False)
@@ -93,7 +95,6 @@ def test_a_build_without_a_compiler_suggests_qemu(refused, monkeypatch):
 def test_a_build_without_room_or_network_leaves_nothing(refused, monkeypatch, room, sign):
     monkeypatch.setattr(uml, "TOOLS", {})
     monkeypatch.setattr(uml, "ROOM", room)
-    monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
     assert sign in refused("guest", "build") and not any(cache.root().iterdir())
 
 
