@@ -25,7 +25,7 @@ Vagrant.configure("2") do |config|
   config.vm.post_up_message = "To copy the machine's runs and reports into ./runs: #{FETCH}"
   config.vm.synced_folder ".", "/vagrant", disabled: true
   config.vm.synced_folder ".", "#{HOME}/roamcast", type: "rsync",
-                          rsync__exclude: [".venv*", ".guest", ".hypothesis", "runs", "/reproduction/", "/studies/"]
+                          rsync__exclude: [".venv*", ".hypothesis", "runs", "/reproduction/", "/studies/"]
 
   config.vm.provider "virtualbox" do |machine, override|
     machine.memory = 4096

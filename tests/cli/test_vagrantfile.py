@@ -104,11 +104,10 @@ def test_what_grows_in_a_checkout_is_not_copied():
     left_out = re.search(r"rsync__exclude: \[(.*?)\]", TEXT, re.DOTALL)[1]
     assert set(re.findall(r'"([^"]+)"', left_out)) == {
         ".venv*",
-        ".guest",
         ".hypothesis",
         "runs",
         "/reproduction/",
         "/studies/",
     }
     ignored = {line.strip("/") for line in (ROOT / ".gitignore").read_text().split()}
-    assert {".venv*", ".guest", ".hypothesis", "runs", ".vagrant"} <= ignored
+    assert {".venv*", ".hypothesis", "runs", ".vagrant"} <= ignored
