@@ -83,7 +83,7 @@ def build(kind: Kind, say: Callable[[str], None], step: Step) -> None:
                 "same command continues"
             )
             for package in kind.PACKAGES:
-                packages.download(package, work, step)
+                packages.download(package, packages.sources(package), work, step)
             (work / "out").mkdir(exist_ok=True)
             kind.build(work, work / "out", step)
             (work / "out").rename(built)

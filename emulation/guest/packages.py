@@ -1,10 +1,12 @@
-"""Pinned Debian packages, downloaded and unpacked without apt or root, so that any distribution will do (deb(5))."""
+"""Pinned Debian packages, downloaded and unpacked on any distribution and without root (deb(5))."""
 
 from __future__ import annotations
 
 import hashlib
 import http.client
 import os
+import shutil
+import subprocess
 import tarfile
 import urllib.request
 from collections.abc import Callable, Iterator
@@ -14,7 +16,6 @@ from typing import IO, NamedTuple
 from emulation.guest import GuestError
 from emulation.records import is_full
 
-MIRROR = "https://deb.debian.org/debian/pool/main"
 ARCHIVE = "https://snapshot.debian.org/file"  # keeps every package that the mirrors have dropped, by SHA-1
 TIMEOUT = 30.0  # s without data
 AR_MAGIC, AR_HEADER = 8, 60  # bytes
@@ -23,27 +24,33 @@ Step = Callable[[str, float], None]  # receives what is being done, and the shar
 
 
 class Package(NamedTuple):
-    """One file, and the places to try for it in order."""
+    """One file of Debian's."""
 
-    urls: tuple[str, ...]
+    path: str  # in a mirror's pool/main
     size: int  # bytes
+    sha1: str
     sha256: str
 
     @property
     def name(self) -> str:
-        return self.urls[0].rpartition("/")[2]
+        return self.path.rpartition("/")[2]
 
 
-def debian(path: str, size: int, sha1: str, sha256: str) -> Package:
-    """The package at `path` in Debian's pool."""
-    return Package((f"{MIRROR}/{path}", f"{ARCHIVE}/{sha1}"), size, sha256)
+def sources(package: Package) -> list[str]:
+    """Where to look for a package: the Debian mirrors in this machine's apt settings, if any, and then the archive."""
+    listed = []
+    if shutil.which("apt-get"):
+        ask = ["apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)"]
+        listed = subprocess.run(ask, capture_output=True, text=True).stdout.split()
+    mirrors = [url for url in dict.fromkeys(listed) if url.startswith("http") and url.endswith("/debian/")]
+    return [*(f"{mirror}pool/main/{package.path}" for mirror in mirrors), f"{ARCHIVE}/{package.sha1}"]
 
 
-def download(package: Package, folder: Path, step: Step) -> None:
+def download(package: Package, urls: list[str], folder: Path, step: Step) -> None:
     """Put the verified package into `folder`, continuing a partial download. Raises GuestError and OSError."""
     file = folder / package.name
     problems = []
-    for url in package.urls:
+    for url in urls:
         try:
             _append_rest(url, file, package.size, step)
             break
@@ -53,7 +60,7 @@ def download(package: Package, folder: Path, step: Step) -> None:
             problems.append(getattr(error, "reason", error))
     else:
         raise GuestError(
-            f"cannot download {package.urls[0]} ({problems[0]}); check the network and try again, or copy that file "
+            f"cannot download {package.name} ({problems[0]}); check the network and try again, or copy that file "
             f"into {folder}"
         )
     with file.open("rb") as content:

@@ -19,7 +19,7 @@ from emulation.guest import GuestError, packages
 from emulation.guest.packages import Step
 
 NAME = "uml"
-SOURCE = packages.debian(
+SOURCE = packages.Package(
     "l/linux/linux-source-6.1_6.1.176-1_all.deb",
     139_131_140,
     "88a9623d7b92776fbdae70dba1510eeca618a7fa",

@@ -13,9 +13,13 @@ from pathlib import Path
 
 import pytest
 
+import topologies
 from cli.main import main
 from emulation.guest import GuestError, cache, packages, relay, uml
 from emulation.guest.relay import Mailbox
+from emulation.guest.world import GuestRun
+from emulation.rundir import RunDirectory
+from emulation.world import Refusal
 
 CONTENT = bytes(range(251)) * 10_000
 PAIR = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0], [9, 0]]\n'
@@ -25,7 +29,7 @@ x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest needs
 @pytest.fixture(autouse=True)
 def empty_cache(tmp_path, monkeypatch):
     """Nothing is built, and the kernel's source is out of reach."""
-    monkeypatch.setattr(uml, "PACKAGES", (uml.SOURCE._replace(urls=("http://127.0.0.1:1/source.deb",)),))
+    monkeypatch.setattr(packages, "sources", lambda package: ["http://127.0.0.1:1/source.deb"])
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     monkeypatch.delenv(cache.CHOICE, raising=False)
@@ -56,8 +60,8 @@ class Mirror(http.server.BaseHTTPRequestHandler):
 def download(tmp_path):
     def fetch(*names: str, content: bytes = CONTENT) -> bytes:
         urls = tuple(f"http://127.0.0.1:{server.server_port}/{name}" for name in names)
-        package = packages.Package(urls, len(content), hashlib.sha256(content).hexdigest())
-        packages.download(package, tmp_path, lambda what, share: None)
+        package = packages.Package(names[0], len(content), "", hashlib.sha256(content).hexdigest())
+        packages.download(package, list(urls), tmp_path, lambda what, share: None)
         return Path(package.name).read_bytes()
 
     with http.server.HTTPServer(("127.0.0.1", 0), Mirror) as server:
@@ -131,6 +135,15 @@ def test_a_kernel_that_does_not_boot_is_one_sentence(refused):
     (cache.folder(uml) / "linux").symlink_to("/bin/false")
     said = refused("run", "s.toml", "--virtual-time", "--no-analysis", "--world", "netns")
     assert "the guest stopped unexpectedly (exit code 1)" in said and "--qemu" in said
+
+
+def test_a_folder_that_cannot_hold_the_sockets_is_refused(tmp_path):
+    scenario = topologies.load(Path("s.toml"), {"run.world": "netns"})
+    run = GuestRun(uml, scenario, scenario.movement(), None, print)
+    directory = RunDirectory(tmp_path / "run", "", world="netns", now=run.now)
+    (directory.path / "control").touch()
+    with pytest.raises(Refusal, match="cannot be shared with the guest .*--out"):
+        run.run(directory)
 
 
 def test_the_relay_carries_more_than_its_window_and_answers_after_a_half_close(tmp_path):
