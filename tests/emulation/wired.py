@@ -12,7 +12,7 @@ from emulation.realtime.caller import RealTimeWorld
 from emulation.worlds.hwsim import radio
 from emulation.worlds.mininet import network, world
 
-radio.available = lambda: True  # or the run would move into the guest
+radio.missing = lambda: ""  # or the run would move into the guest
 network.python = lambda: sys.executable
 network.DRIVER = Path(__file__).with_name("wired_stations.py")
 world.WORLD = RealTimeWorld(dataclasses.replace(world.FABRIC, check=lambda: None))
