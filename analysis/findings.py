@@ -17,6 +17,7 @@ from analysis import (
     correctness,
     events,
     evidence,
+    fades,
     healing,
     incidents,
     intervals,
@@ -43,6 +44,7 @@ from analysis.facts import (
     Breaches,
     Cost,
     Delivered,
+    Fades,
     Healing,
     Lost,
     Recovery,
@@ -62,7 +64,7 @@ from analysis.run import Run, some, with_end
 from mobility.stages import stage
 
 # kinds of facts that a run may lack; their metrics are nan then
-MAY_LACK = (Signals, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
+MAY_LACK = (Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
 
 
 @dataclass
@@ -116,6 +118,8 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         found = stored.records(context, run, folder)
     run = with_end(run, found.last)
     tables, end = found.tables, max(run.ended, found.last)
+    if run.links_unknown:  # any that were recorded have turned out to be wrong
+        tables = tables | {kind: tables[kind].head(0) for kind in ("radio_up", "radio_down")}
     cut = lives.cut_short(run, found)
     with stage("find lives, contacts and tree links"):
         spans = intervals.intervals(tables, end, cut)
@@ -254,8 +258,9 @@ def _signals(context: Context, run: Run, folder: Path) -> tuple[signals.Heard | 
     if not captures:
         return None, notes
     with stage("read signals from captures"):
-        found = signals.signals(context, run, captures, folder)
-    return found, [*notes, *signals.broken_off(found, run.ended)]
+        model, unread = fades.model(run)
+        found = signals.signals(context, run, captures, folder, model)
+    return found, [*notes, *unread, *signals.broken_off(found, run.ended)]
 
 
 def _standings(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
@@ -488,6 +493,7 @@ def _facts(whole: Findings) -> list[object]:
         ),
         whole.healed,
         signals.facts(whole.heard),
+        signals.fade_facts(whole.heard),
         roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
         recovery.facts(whole.recoveries, whole.sent),
     ]

@@ -24,6 +24,7 @@ from analysis.errors import AnalysisError
 from node.schema.once import Twice, once
 
 SECTIONS = ("run", "hosts", "mobility", "radio", "node", "workload")
+UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}  # by outcome
 LONGEST = 1e9  # s, or m: what a run can have at most, and more
 MOST_HOSTS = 100_000
 MOST_NAMED = 10  # in one note
@@ -114,7 +115,17 @@ class Run:
     def radio_known(self) -> bool:
         """Whether the world recorded which radio links existed."""
         world = self.path / "world.jsonl"
-        return world.is_file() and world.stat().st_size > 0
+        return world.is_file() and world.stat().st_size > 0 and self.links_unknown is None
+
+    @property
+    def links_unknown(self) -> str | None:
+        """Why the radio links of a user's Mininet-WiFi network are unknown; otherwise None."""
+        if "mininet" not in self.scenario:
+            return None
+        links = (self.manifest.get("fidelity") or {}).get("links")
+        if not isinstance(links, dict):
+            return "the run ended before they were checked"
+        return None if links.get("known") is True else str(links.get("reason"))[:200]
 
     @property
     def treeless(self) -> bool:
@@ -228,6 +239,8 @@ def _radio_notes(run: Run) -> list[str]:
         ]
     if run.radio_known:
         return []
+    if run.links_unknown:
+        return [f"the radio links of this network are unknown, so there is no physical bound: {run.links_unknown}"]
     return [
         f"world.jsonl is {'empty' if (run.path / 'world.jsonl').is_file() else 'missing'}: radio contacts are "
         "unknown, so there is no physical bound"
@@ -256,18 +269,15 @@ def _manifest_notes(run: Run) -> list[str]:
     manifest, notes = run.manifest, list[str]()
     outcome = manifest.get("outcome")
     if manifest and outcome not in ("complete", "interrupted"):
-        why = (
-            "the run is still in progress, or was killed"
-            if outcome in (None, "running")
-            else f"the run did not end cleanly ({outcome}: {str(manifest.get('reason'))[:200]})"
-        )
+        unclean = f"the run did not end cleanly ({outcome}: {str(manifest.get('reason'))[:200]})"
+        why = UNFINISHED.get(str(outcome or "running"), unclean)
         notes.append(f"according to manifest.json {why}: its last records may be missing")
     for said in (manifest.get("notes"), manifest.get("fidelity", {}).get("notes")):  # before the run, and in it
         if isinstance(said, list):
             notes += map(str, said)
         elif said is not None:
             notes.append("notes in manifest.json are not a list and were not read: open the file")
-    if manifest and outcome not in (None, "running"):
+    if manifest and outcome not in (None, *UNFINISHED):
         if math.isnan(run.ended):
             notes.append(
                 f"manifest.json says ended = {str(manifest.get('ended'))[:40]!r}, which is not a time: the "
@@ -476,7 +486,9 @@ def _clocks(path: Path, manifest: dict[str, Any]) -> list[str]:
     late = _nodes(c for c in placed if c.get("by") == "one way")
     loose = _nodes(c for c in placed if c.get("by") != "one way" and c.get("wrong") is None)
     notes = []
-    if len(wrong) > 1:
+    if len(clocks) > 1 and all(clock.get("by") in ("reference", "machine") for clock in clocks):
+        notes.append("all nodes ran on one machine and share its clock")
+    elif len(wrong) > 1:
         notes.append(
             f"the nodes' clocks agree to {1000 * max(wrong):.1f} ms or better; latencies are only that accurate"
         )
@@ -555,8 +567,8 @@ def _manifest(path: Path, notes: list[str]) -> dict[str, Any]:
 
 def _ended(manifest: dict[str, Any]) -> float:
     """The time that the run reached; nan when it did not write its last word."""
-    ended = manifest.get("ended")
-    if manifest.get("outcome", "running") == "running" or isinstance(ended, bool) or not isinstance(ended, int | float):
+    ended, outcome = manifest.get("ended"), str(manifest.get("outcome", "running"))
+    if outcome in UNFINISHED or isinstance(ended, bool) or not isinstance(ended, int | float):
         return math.nan
     return float(ended) if 0 <= ended <= LONGEST else math.nan
 

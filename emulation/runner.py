@@ -10,19 +10,19 @@ import json
 import signal
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
 import mobility
 import topologies
-from emulation import rundir, worlds
+from emulation import killed, rundir, worlds
 from emulation.propagation import LINK_EXISTS, TRUTH_INTERVAL
 from emulation.records import DiskFull, is_full
 from emulation.rundir import RunDirectory
 from emulation.workload import check_advertisements, check_log, check_workload
 from emulation.workload import notes as workload_notes
-from emulation.world import Report, Run, Say, WorldError
+from emulation.world import Refusal, Report, Run, Say, World, WorldError
 from mobility import outside
 from mobility.stages import stage
 from node import trial
@@ -30,6 +30,7 @@ from node.config import NodeConfig
 from node.schema import config
 from topologies import Scenario
 from topologies.churn import churn
+from topologies.mininet import TOPOLOGY
 from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
 from topologies.obstacles import FOOTPRINTS
 
@@ -52,17 +53,22 @@ def notes(scenario: Scenario) -> list[str]:
 
 
 def run(
-    scenario: Scenario, out: Path | None = None, progress: Report | None = None, say: Say = lambda sentence: None
+    scenario: Scenario,
+    out: Path | None = None,
+    progress: Report | None = None,
+    say: Say = lambda sentence: None,
+    world: World | None = None,
 ) -> Path:
     """Run a scenario to its end, Ctrl-C or a full disk; returns the run directory.
 
     `manifest.json` there says which of them it was. `progress` hears of every second of the run, `say`
     what a person should know before a run in real time begins. The records of a run that failed midway are kept,
     and the manifest says why it failed. Raises WorkloadError, mobility.TraceError and rundir.RunDirError before
-    anything has started, and WorldError for a run that did not even begin.
+    anything has started, and WorldError for a run that did not even begin. `world` replaces the one that the
+    scenario names, for example to run it in a guest.
     """
     check(scenario)
-    world = worlds.named(scenario.run.world)
+    world = world or worlds.named(scenario.run.world)
     world.check(scenario)
     with stage("compute the movement"):
         movement = scenario.movement()
@@ -71,27 +77,31 @@ def run(
     trace = MOVEMENTS if movement.links is None else CONTACTS
     directory = RunDirectory(
         path,
-        scenario.to_toml(trace, LOG, FOOTPRINTS),
+        scenario.to_toml(trace, LOG, FOOTPRINTS, TOPOLOGY),
         world=scenario.run.world,
         now=run.now,
         notes=notes(scenario),
         **_about(scenario, movement),
     )
-    outcome, reason = rundir.FAILED, None
+    outcome, reason, refused = rundir.FAILED, None, False
+    watch = ExitStack()
     try:
+        watch.enter_context(killed.watched(path))
         _keep_parts(scenario, directory)
         _write_trace(movement, path / trace)
         if scenario.workload.log is not None:
             directory.copy(Path(scenario.workload.log), LOG)
         if scenario.obstacles is not None:
             directory.copy(Path(scenario.obstacles.file), FOOTPRINTS)
+        if scenario.topology is not None:
+            directory.copy(Path(scenario.topology), TOPOLOGY)
         with stage("run"), _stop_on_interrupt(run):
             run.run(directory)
         outcome = rundir.INTERRUPTED if run.stopping else rundir.COMPLETE
     except DiskFull as error:
         outcome, reason = rundir.DISK_FULL, str(error)
     except WorldError as error:
-        reason = str(error)
+        reason, refused = str(error), isinstance(error, Refusal)
         if not run.begun:
             raise
     except KeyboardInterrupt:
@@ -101,9 +111,11 @@ def run(
         reason = f"{type(error).__name__}: {error}"
         raise
     finally:
-        directory.finish(
-            outcome, run.now(), reason, **run.told(), truth={"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL}
-        )
+        with watch:
+            truth = {"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL}
+            directory.finish(outcome, run.now(), reason, **run.told(), truth=truth)
+        if refused:
+            directory.discard()
     return path
 
 

@@ -33,6 +33,7 @@ TITLES = {
     "hearing": "Who heard whom (receiver: a capture or a node; said: beacons of the receiver that name the sender)",
     "airtime": "Airtime by message",
     "channels": "Retransmissions over channels",
+    "rates": "Rates and retries of the capturing radios",
     "hidden": "Hidden terminals: never heard each other, shared receivers",
     "events": "Events on the air",
     "malformed": "Malformed",
@@ -42,6 +43,7 @@ ORDER = {
     "hearing": ("receiver", "sender"),
     "airtime": ("-airtime", "type"),
     "channels": ("-again", "sender", "receiver"),
+    "rates": ("-retries", "capture", "target", "rate"),
     "hidden": ("a", "b"),
     "events": ("first", "event"),
     "malformed": ("capture", "-rows", "what"),
@@ -49,7 +51,15 @@ ORDER = {
 }
 SMALLEST = 100  # bytes of a capture for a frame, about, and rather too few
 Tables = dict[str, pa.Table]
-UNITS = {"signal_median": "dBm", "signal_weak": "dBm", "bytes": "B", "airtime": "s", "first": "s", "last": "s"}
+UNITS = {
+    "signal_median": "dBm",
+    "signal_weak": "dBm",
+    "bytes": "B",
+    "airtime": "s",
+    "first": "s",
+    "last": "s",
+    "rate": "bit/s",
+}
 
 
 def divided(paths: Sequence[Path]) -> tuple[list[Run], list[Path]]:
@@ -88,19 +98,21 @@ def _unread(path: Path) -> str | None:
 def places(out: Path | None, runs: Sequence[Run], captures: Sequence[Path]) -> list[str]:
     """Where in the folder `out` the tables of each run go, and those of the captures behind them. Raises AnalysisError
     where the folder cannot be made."""
+    if out is None:
+        return [""] * (len(runs) + bool(captures))
     found: dict[str, Path] = {}
     if len(runs) + bool(captures) == 1:
         found = {".": Path()}
     for run in runs if not found else ():
         name = run.path.resolve().name
-        if out is not None and name in found:
+        if name in found:
             raise AnalysisError(
                 f"{run.path} and {found[name]} have the same name, but --out stores their tables by name; rename one"
             )
         found[name] = run.path
-    if out is not None and (out.exists() or out.is_symlink()):
+    if out.exists() or out.is_symlink():
         raise AnalysisError(f"{out}: exists already; choose another folder with --out, or remove it")
-    if out is not None and not out.absolute().parent.is_dir():
+    if not out.absolute().parent.is_dir():
         raise AnalysisError(f"{out}: there is no folder {out.absolute().parent}; make it, or choose another with --out")
     return [*found, *(["captures"] if captures and runs else [])]
 
@@ -156,7 +168,8 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
         for note in (*notes(), *(stored.captures(run)[1] if run is not None else _numbered(captures)), *merged)
     )
     for name, table in tables.items():
-        yield _table(TITLES[name], ordered(name, table))
+        if name != "rates" or len(table):  # "none" would suggest that there were no retries
+            yield _table(TITLES[name], ordered(name, table))
 
 
 def ordered(name: str, table: pa.Table) -> pa.Table:
@@ -290,6 +303,8 @@ def _text(name: str, value: object) -> str:
         return "-"
     if isinstance(value, list):
         return ", ".join(map(str, value[:8])) + (" ..." if len(value) > 8 else "")
+    if name == "rate":
+        return f"{value:,.0f}"
     if isinstance(value, float):
         return f"{value:.1%}" if name in ("loss", "share") else f"{value:.3f}"
     return (

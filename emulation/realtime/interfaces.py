@@ -52,9 +52,11 @@ class Interfaces:
     def begin(self, descriptors: dict[int, int]) -> dict[Watch, int]:
         """Watch from now on, by the sockets of `open_watch`, a host each; what is to be read, and of which host."""
         for host, descriptor in descriptors.items():
-            watch = self._watches[host] = Watch(descriptor)
+            watch = self._watches[host] = Watch(descriptor, self._plan.interface(host).name)
             planned = {addresses.ipv4(host).packed, *(address.packed for address in _ipv6(host))}
             self._stories[host] = _Story(planned & watch.known, watch.link)
+            if host in self._plan.interfaces and watch.link is not None and not watch.link.up:
+                self._say(host, f"{self._name(host)} had joined no network when the run began")
             if not planned <= watch.known and not self._plan.fabric.switches:
                 self._lacking = "hosts have no IPv6 addresses: this system has no IPv6, or it is switched off"
         return {watch: host for host, watch in self._watches.items()}
@@ -257,7 +259,7 @@ class Interfaces:
             story.untold += sentence not in story.told
 
     def _name(self, host: int) -> str:
-        return f"host {host}'s {addresses.INTERFACE}"
+        return f"host {host}'s {self._plan.interface(host).name}"
 
     def _at(self) -> str:
         return f"{self._now():.1f} s"

@@ -80,7 +80,7 @@ class Supervisor:
         for tap in taps:
             os.close(tap)
         self._caller.send({"made": round(time.monotonic() - begun, 3)})
-        if self._plan.scenario.netns.self_check:
+        if self._plan.scenario.netns.self_check and not self._plan.interfaces:  # a user's network ignores [radio]
             self._self_check()
         self._begin(begun)
         self._end(self._supervise())
@@ -100,7 +100,8 @@ class Supervisor:
         propagation = propagation_of(plan.scenario.radio, plan.movement, plan.scenario.run.seed)
         off = plan.late() | plan.ports.keys()  # what a real device hears nobody can ask
         expected = probe.reception(plan.movement, plan.scenario.radio, propagation, off, plan.fabric.edge)
-        asked = [host for host in hosts.all if host.channel is not None and host.number not in plan.ports]
+        mute = off if plan.fabric.switches else plan.ports.keys()  # an interface that is down refuses to send
+        asked = [host for host in hosts.all if host.channel is not None and host.number not in mute]
         heard: list[set[int]] = [set() for _ in range(plan.hosts)]
         for settle in probe.SETTLES:
             begins = time.monotonic() + PROBE_LEAD[0] + PROBE_LEAD[1] * plan.hosts
@@ -135,7 +136,12 @@ class Supervisor:
     def _write_live(self) -> None:
         """live.json: how `roamcast exec` finds the hosts of this run while it lasts."""
         pid = int(os.readlink("/proc/self"))  # as those outside of our pid namespace see it
-        live = {"pid": pid, "start": kernel.process_start(pid), "spaces": [host.space for host in self._hosts.all]}
+        live: dict[str, object] = {
+            "pid": pid,
+            "start": kernel.process_start(pid),
+            "spaces": [host.space for host in self._hosts.all],
+        }
+        live["interfaces"] = self._plan.interfaces
         scratch = self._plan.path / "live.json.new"
         scratch.write_text(json.dumps(live))
         scratch.replace(self._plan.path / "live.json")
@@ -231,6 +237,7 @@ class Supervisor:
             *self._lost_inside(report["socket_drops_of"]),
         ]
         because = fidelity.judge(measured, self._plan.scenario.run.fidelity, disturbances, self._parts())
+        notes = [*self._plan.notes, *report.get("notes", ()), *notes]
         notes = fidelity.few([*notes, *self._refused(), *_told(measured)], "incidents at hosts", MOST_NOTES)
         counts = [tally.words for tally in self._plan.nodes]
         self._caller.send(
@@ -288,7 +295,9 @@ class Supervisor:
         words = [tally.words for tally in plan.nodes]
         setting_up = sum(word[SETTING_UP] for word in words) * 1e-9
         hosts = self._hosts.processor() - report["whole_processor"] - setting_up
-        more = {name: report[name] for name in ("ports", "capture_drops") if report.get(name)}
+        more = {
+            name: report[name] for name in ("ports", "links", "capture_drops", "without_monitor") if report.get(name)
+        }
         return {
             "real_time": True,
             **more,
@@ -339,5 +348,9 @@ def clocks_said(before: tuple[float, float], after: tuple[float, float], devices
 
 def _told(measured: dict[str, Any]) -> list[str]:
     """What is lacking without making the run invalid, in sentences."""
-    dropped = measured.get("capture_drops", 0)
-    return [f"the captures lack {dropped} frames that nobody read in time"] if dropped else []
+    said = []
+    if dropped := measured.get("capture_drops"):
+        said.append(f"the captures lack {dropped} frames that nobody read in time")
+    if hosts := measured.get("without_monitor"):
+        said.append(f"there is no 802.11 capture for {hosts} of the hosts, whose wlan0 does not support monitor mode")
+    return said

@@ -39,6 +39,7 @@ STANDING = {
     "tree_state": (),
     "interface": (),
     "clock": (),
+    "machine_clock": (),
 }
 ENDS = {
     "unsubscribed": "subscribed",

@@ -24,6 +24,7 @@ from emulation import addresses, capture
 from emulation.linux import kernel
 from emulation.medium import propagation_of
 from emulation.realtime import probe
+from emulation.realtime.plan import Plan
 from emulation.realtime.processes import Failed
 from emulation.world import WorldError
 from emulation.worlds.mininet import loop, network, station, wmediumd
@@ -166,13 +167,14 @@ def test_an_ordinary_user_is_told(monkeypatch):
         network.check()
 
 
-@pytest.mark.skipif(not _missing(), reason="Mininet-WiFi is installed here")
 def test_a_mininet_wifi_that_cannot_be_loaded_is_told():
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with here, there:
         here.send(b"{}")
         subprocess.run(
-            [sys.executable, str(network.DRIVER), str(there.fileno())], pass_fds=[there.fileno()], timeout=PATIENCE
+            [sys.executable, "-S", str(network.DRIVER), str(there.fileno())],
+            pass_fds=[there.fileno()],
+            timeout=PATIENCE,
         )
         said = json.loads(here.recv(4096))["failed"]
     assert "installed but cannot be loaded (No module named 'mininet')" in said and "docs/worlds.md" in said
@@ -211,7 +213,8 @@ def test_a_station_that_never_joins_is_told(monkeypatch):
     def job() -> None:
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)  # down, as a radio without a network
         with open("/proc/self/ns/net") as space:
-            station.make(type("Plan", (), {"stations": [space.fileno()], "ports": {}}), 0)
+            scenario = topologies.load(runs.LIBRARY / "chain-5.toml")
+            station.make(Plan(WORLD.fabric, scenario, scenario.movement(), ROOT, ROOT, stations=[space.fileno()]), 0)
         os.close(tap)
 
     said = elsewhere(job)
@@ -246,7 +249,8 @@ def test_a_run_moves_captures_and_strikes_its_faults(tmp_path):
     assert process.returncode == 0, said + log
     manifest = runs.manifest(out)
     fidelity = manifest["fidelity"]
-    assert fidelity["notes"] == []  # the scenario's own faults switch its radio
+    (note,) = fidelity["notes"]  # none about the radio, which the scenario's own faults switch
+    assert "no 802.11 capture for 3 of the hosts" in note
     assert manifest["world"] == "mininet" and fidelity["valid"] and fidelity["medium"]["samples"] == 0
     assert 0 < fidelity["positions"]["samples"] <= 46 and fidelity["receptions"] > 50
     assert {(r["from"], r["to"]) for r in runs.of_kind(out, "radio_down")} == {(0, 2), (2, 0), (1, 2), (2, 1)}

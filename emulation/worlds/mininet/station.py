@@ -8,8 +8,8 @@ from emulation import addresses
 from emulation.linux import kernel, netlink
 from emulation.linux.sniffer import open_ring
 from emulation.realtime.plan import Plan
-from emulation.worlds.hwsim.radio import PATIENCE, await_carrier
-from emulation.worlds.mininet import loop
+from emulation.worlds.hwsim.radio import PATIENCE, NotJoined, await_carrier
+from emulation.worlds.mininet import loop, monitors
 
 BLOCKS = 8  # of 256 KiB, which a host's frames wait in
 RETIRE, PORT_RETIRE = 50, 2  # ms that a frame waits there at most; where it has to go on to a device
@@ -21,12 +21,19 @@ def make(plan: Plan, host: int) -> int:
     Raises NotJoined, SnifferError and OSError.
     """
     kernel.setns(plan.stations[host], kernel.CLONE_NEWNET)
-    await_carrier(addresses.INTERFACE, PATIENCE)
+    interface = plan.interface(host).name
+    try:
+        await_carrier(interface, PATIENCE)
+    except NotJoined:
+        if host not in plan.interfaces:  # a user's station may reach its access point later
+            raise
     if host in plan.ports:
         loop.switch_on(plan.ports[host])
-    else:
+    elif host not in plan.interfaces:  # a user's network keeps its addresses
         address(plan, host)
-    opened, _ = open_ring(addresses.INTERFACE, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
+    if plan.scenario.run.capture:
+        monitors.add(interface)
+    opened, _ = open_ring(interface, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
     opened.setblocking(False)
     return opened.detach()
 
