@@ -42,6 +42,12 @@ def samples(runs: Sequence[Run]) -> tuple[list[Run], list[str]]:
             "the runs were made by different versions: "
             + ", ".join(f"{name} ({run.path.name})" for name, run in sorted(versions.items()))
         )
+    clocks = {_clock(run): run for run in kept.values()}
+    if len(clocks) > 1:
+        notes.append(
+            "the runs used different clocks, so their latencies do not measure the same thing: "
+            + ", ".join(f"{name} ({run.path.name})" for name, run in sorted(clocks.items()))
+        )
     if len(kept) < FEW and len(runs) > 1:
         notes.append(
             f"{len(kept)} {'runs are' if len(kept) > 1 else 'run is'} few for an interval, which assumes that "
@@ -57,6 +63,11 @@ def _must_agree(first: Run, run: Run) -> None:
         raise AnalysisError(
             f"{run.path / 'scenario.toml'}: {key}: found {found[:60]}, and {wanted[:60]} in {first.path}; {SEED_ALONE}"
         )
+
+
+def _clock(run: Run) -> str:
+    guest = (run.manifest.get("fidelity") or {}).get("virtual_time")
+    return f"virtual time in {str(guest)[:20]}" if guest else "real time"
 
 
 def _version(run: Run) -> str:

@@ -70,6 +70,12 @@ def test_one_seed_is_one_sample(tmp_path):
     assert notes[1].startswith("2 runs are few for an interval")
 
 
+def test_a_mean_over_real_and_virtual_time_gets_a_note(tmp_path):
+    runs = [made(tmp_path / "a", seed=1), made(tmp_path / "b", seed=2)]
+    runs[1].manifest["fidelity"] = {"virtual_time": "uml"}
+    assert samples(runs)[1][0].endswith("real time (a), virtual time in uml (b)")
+
+
 def test_other_versions_are_said(tmp_path):
     _, notes = samples([made(tmp_path / "a", seed=1), made(tmp_path / "b", "0.2.0", seed=2)])
     assert notes[0] == "the runs were made by different versions: 0.1.0 (a), 0.2.0 (b)"
