@@ -9,7 +9,6 @@ from cli.errors import UserError
 from cli.progress import say
 
 HELP = "build the kernel for 802.11 in virtual time, or run a command in it"
-NOT_SHARED = ("/", "/dev", "/proc", "/run", "/sys")  # the guest has its own
 
 
 class Arguments(argparse.Namespace):
@@ -46,12 +45,12 @@ def run(args: Arguments) -> int:
     if args.verb == "build":
         print(f"The guest is ready in {build('qemu' if args.qemu else 'uml')}")
         return 0
-    shares = [Path.cwd(), *args.share]
-    for share in shares:
-        if not share.is_dir() or str(share.resolve()) in NOT_SHARED:
-            raise UserError(f"{share}: cannot be shared with the guest; use an existing folder of your own")
     command = args.command[1:] if args.command[:1] == ["--"] else args.command
     try:
+        shares = [machine.current_folder(), *args.share]
+        for share in shares:
+            if not share.is_dir() or str(share.resolve()) in ("/", *machine.HIDDEN):
+                raise UserError(f"{share}: cannot be shared with the guest; use an existing folder of your own")
         return machine.execute(cache.find(), command or ["/bin/sh"], shares)
     except GuestError as error:
         raise UserError(str(error)) from None

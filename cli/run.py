@@ -269,6 +269,7 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
 
 def _run(args: Arguments, file: Path) -> int:
     from emulation import rundir, runner
+    from emulation.realtime import virtual
 
     if not args.no_analysis:
         check_analysis(args.master)
@@ -290,6 +291,8 @@ def _run(args: Arguments, file: Path) -> int:
 
         analysis.prepare(args.master)
     out = args.out or rundir.default_path(scenario.run.name, scenario.run.seed)
+    if virtual.discards(out):
+        raise UserError(f"{out}: would be lost when the guest ends; use the current folder, or `guest run --share DIR`")
     shown = _display(args, scenario, out)
     path, manifest = _record(scenario, out, shown, args.virtual_time)
     print(_told(path, manifest))

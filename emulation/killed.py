@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -14,12 +15,14 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
+WATCHER = 'trap "" HUP INT TERM; read -r line || exec "$@"'  # a logout or pkill signals it along with the run
+
 
 @contextmanager
 def watched(run: Path) -> Iterator[None]:
     """Mark the run directory as killed if this process dies inside the context."""
     watcher = subprocess.Popen(
-        ["/bin/sh", "-c", 'read -r line || exec "$@"', "sh", sys.executable, "-I", "-S", __file__, run.absolute()],
+        ["/bin/sh", "-c", WATCHER, "sh", sys.executable, "-I", "-S", __file__, run.absolute()],
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
@@ -42,6 +45,7 @@ def mark(run: Path) -> None:
         file.seek(0)  # in place, into the space that the run reserved: the disk may be full
         file.write(json.dumps(manifest, indent=1).encode().ljust(len(before)))
         file.flush()
+        shutil.rmtree(run / "control", ignore_errors=True)
         (run / "live.json").unlink(missing_ok=True)
 
 

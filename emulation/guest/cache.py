@@ -11,6 +11,7 @@ import fcntl
 import hashlib
 import os
 import platform
+import re
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -74,6 +75,8 @@ def build(kind: Kind, say: Callable[[str], None], step: Step) -> None:
         return
     _check_tools(kind)
     work = built.with_suffix(".unfinished")
+    if kind.NAME == uml.NAME and re.search(r"[\s:]", real := os.path.realpath(root())):
+        raise GuestError(f"{real}: Linux cannot be compiled in a path with spaces or colons; {ELSEWHERE}")
     try:
         with _locked(work):
             _check_room(kind, work)

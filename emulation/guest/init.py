@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import json
 import os
 import pickle
 import resource
@@ -53,16 +54,19 @@ class Setup(NamedTuple):
 
 def main(scratch: Path) -> None:
     setup: Setup = pickle.loads((scratch / "setup").read_bytes())
-    _mount(setup.kind, sorted([scratch, *setup.shares]))
+    _mount(setup.kind, sorted([scratch, *setup.shares]), scratch.stat().st_uid)
     log = os.open(scratch / "log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
-    for number, descriptor in enumerate((os.open(os.devnull, os.O_RDONLY), log, log)):
-        os.dup2(descriptor, number)
+    for number in (1, 2):
+        os.dup2(log, number)
     resource.setrlimit(resource.RLIMIT_NOFILE, (1024, FILES))
     socket.sethostname("guest")
     with socket.socket() as any_socket:
         fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
     path = f"{setup.environment.get('PATH', os.defpath)}:/usr/local/sbin:/usr/sbin:/sbin"
     overrides = {virtual.VARIABLE: setup.kind, "TMPDIR": "/tmp", "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
+    overrides[virtual.SHARES] = json.dumps(list(map(str, setup.shares)))
+    (scratch / "setup").unlink()  # it holds the user's environment
+    os.makedirs(setup.folder, exist_ok=True)  # it may be in /run or /dev/shm
     os.chdir(setup.folder)
     job = setup.job and _fork(partial(os.execve, setup.job[0], setup.job, setup.environment | overrides))
     clock, connections = os.open(scratch / "clock", os.O_WRONLY), Mailbox(scratch, "connect")
@@ -77,7 +81,7 @@ def main(scratch: Path) -> None:
         time.sleep(TICK)
 
 
-def _mount(kind: str, shares: list[Path]) -> None:
+def _mount(kind: str, shares: list[Path], user: int) -> None:
     for system, at in MOUNTS:
         os.makedirs(at, exist_ok=True)
         kernel.mount(system, at, system)
@@ -85,6 +89,10 @@ def _mount(kind: str, shares: list[Path]) -> None:
         os.symlink(f"/proc/self/{target}", f"/dev/{name}")
     for folder in ("/run/lock", "/run/tmp/upper", "/run/tmp/work"):
         os.makedirs(folder)
+    # As outside, nobody follows the links that other users have planted in /tmp.
+    os.chown("/run/tmp/upper", user, -1)
+    os.chmod("/run/tmp/upper", 0o1777)
+    Path("/proc/sys/fs/protected_symlinks").write_text("1")
     # Programs expect to write to /tmp, but the user's scenario may be there too.
     kernel.mount("tmp", "/tmp", "overlay", options="lowerdir=/tmp,upperdir=/run/tmp/upper,workdir=/run/tmp/work")
     for share in shares:

@@ -29,10 +29,13 @@ MEMORY = 2048  # MiB; only what the guest touches is allocated
 STUCK = 600.0  # s that the guest's clock may stand still
 LONGEST_HOLD = 0.5  # s that a guest is paused at a time
 MOST_CONNECTIONS = 256
+TEMPORARY = "/tmp"  # $TMPDIR may be hidden in the guest
+HIDDEN = ("/dev", "/proc", "/run", "/sys")  # the guest has its own
 ADDR_NO_RANDOMIZE = 0x40000  # personality(2)
-# Waits until our end of its input closes, which also happens if we are killed. A parent-death signal would not do: it
-# reaches only the kernel's process, and each process in user-mode Linux is another one of ours.
+# Waits until our end of its input closes, which also happens if we are killed. It kills the whole group, because each
+# process in user-mode Linux is another one of ours.
 KEEPER = """
+trap "" HUP INT TERM
 read -r group; read -r _
 [ -z "$group" ] || kill -s KILL -- "-$group"
 rm -rf "$1" || { sleep 1; rm -rf "$1"; }
@@ -54,19 +57,27 @@ class Machine:
         self._clock = self._ahead = self._still = 0.0  # s
         self._looked = time.monotonic()
 
+    @property
+    def booted(self) -> bool:
+        return self._clock > 0
+
     def boot(self, shares: Sequence[Path], job: list[str] | None, memory: int, date: int) -> None:
         """Start the guest with these writable folders; `memory` and `date` as in cache.Kind. Raises GuestError."""
-        scratch = self.scratch
+        scratch, folder = self.scratch, str(current_folder())
+        check_visible(__file__, sys.prefix, sys.executable)
         modules = os.pathsep.join(os.path.abspath(entry) for entry in sys.path)
         environment = {**os.environ, "PYTHONPATH": modules}
-        setup = init.Setup(self._kind.NAME, [share.resolve() for share in shares], job, environment, os.getcwd())
+        setup = init.Setup(self._kind.NAME, [share.resolve() for share in shares], job, environment, folder)
         first = ["/usr/bin/env", f"PYTHONPATH={modules}", sys.executable, "-PB", "-m", init.__name__, str(scratch)]
         mask = os.umask(0)
         os.umask(mask)
         try:
             (scratch / "setup").write_bytes(pickle.dumps(setup))
-            (scratch / "init").write_text(f"umask {mask:o}\nexec {shlex.join(first)} 2>/dev/kmsg\n")
+            (scratch / "init").write_text(f"umask {mask:o}\nexec {shlex.join(first)} </dev/null >/dev/kmsg 2>&1\n")
             (scratch / "clock").write_bytes(init.CLOCK.pack(0.0))
+        except OSError as error:
+            raise _no_scratch(error) from None
+        try:
             with (scratch / "console").open("ab") as console:
                 self._process = subprocess.Popen(
                     self._kind.command(cache.folder(self._kind), scratch, memory, date),
@@ -79,13 +90,14 @@ class Machine:
                     preexec_fn=self._prepare_process,
                 )
         except OSError as error:
-            raise GuestError(f"cannot start the guest ({error}); fix that, or {self._kind.ALTERNATIVE}") from None
+            raise GuestError(f"cannot start the guest ({error}); {self._cure()}") from None
 
     def _prepare_process(self) -> None:
         assert self._keeper.stdin is not None
         os.write(self._keeper.stdin.fileno(), b"%d\n" % os.getpid())
         kernel.allow_files(init.FILES)  # each file that is open in the guest is open here too
         libc = ctypes.CDLL(None)
+        libc.prctl(kernel.PR_SET_PDEATHSIG, signal.SIGTERM, 0, 0, 0)  # in case the keeper is killed along with us
         libc.personality(ADDR_NO_RANDOMIZE)  # the kernel's addresses end up in its random numbers
         # Only one of its processes runs at a time, and they switch much faster on a single core.
         os.sched_setaffinity(0, {libc.sched_getcpu()})
@@ -118,8 +130,9 @@ class Machine:
             listener, target = key.data
             self.connect(listener.accept()[0], target)
         if self._process.poll() is not None:
-            cure = "try again" if self._clock else self._kind.ALTERNATIVE
-            raise GuestError(f"the guest stopped unexpectedly ({self._last_words(self._process.returncode)}); {cure}")
+            raise GuestError(
+                f"the guest stopped unexpectedly ({self.last_words(self._process.returncode)}); {self._cure()}"
+            )
         (clock,), now = init.CLOCK.unpack((self.scratch / "clock").read_bytes()), time.monotonic()
         virtual, real = clock - self._clock, now - self._looked
         self._clock, self._looked = clock, now
@@ -139,9 +152,14 @@ class Machine:
         files = [file for file in (self.scratch / "console", self.scratch / "log") if file.exists()]
         return "".join(file.read_text(errors="replace")[-relay.CHUNK :] for file in files)
 
-    def _last_words(self, code: int) -> str:
+    def _cure(self) -> str:
+        rebuild = f"if {cache.folder(self._kind)} is damaged, delete it and build the guest again"
+        return "try again" if self.booted else f"{rebuild}, or {self._kind.ALTERNATIVE}"
+
+    def last_words(self, code: int) -> str:
+        """The most telling line of `output`, or else this exit code in words."""
         lines = self.output().splitlines()
-        telling = [line for sign in ("Error", "panic", "failed") for line in lines if sign in line]
+        telling = [line for sign in ("Error: ", "panic", "failed") for line in lines if sign in line]
         return telling[0].strip()[:200] if telling else f"signal {-code}" if code < 0 else f"exit code {code}"
 
     def end(self) -> None:
@@ -163,8 +181,11 @@ class Machine:
 
 @contextlib.contextmanager
 def created(kind: Kind) -> Iterator[Machine]:
-    """A machine that leaves no process or file behind, however this process ends."""
-    scratch = Path(tempfile.mkdtemp(prefix="roamcast-guest-", dir="/tmp")).resolve()  # $TMPDIR may be hidden inside
+    """A machine that leaves no process or file behind, however this process ends. Raises GuestError."""
+    try:
+        scratch = Path(tempfile.mkdtemp(prefix="roamcast-guest-", dir=TEMPORARY)).resolve()
+    except OSError as error:
+        raise _no_scratch(error) from None
     with subprocess.Popen(
         ["/bin/sh", "-c", KEEPER, "keeper", scratch],
         env={"PATH": os.defpath},
@@ -178,6 +199,26 @@ def created(kind: Kind) -> Iterator[Machine]:
             yield machine
         finally:
             machine.end()
+
+
+def _no_scratch(error: OSError) -> GuestError:
+    return GuestError(f"{TEMPORARY}: cannot write the guest's files ({error.strerror}); fix that and try again")
+
+
+def current_folder() -> Path:
+    """The folder in which the guest's programs start. Raises GuestError."""
+    try:
+        os.stat(f"{Path.cwd()}/.")
+    except OSError as error:
+        raise GuestError(f"the guest cannot enter the current folder ({error.strerror}); change to another") from None
+    return Path.cwd()
+
+
+def check_visible(*paths: str | None) -> None:
+    """Raise GuestError unless the guest can see all of these files."""
+    for path in filter(None, paths):
+        for hidden in filter(Path(path).resolve().is_relative_to, HIDDEN):
+            raise GuestError(f"{path}: the guest cannot see it, because it has its own {hidden}; move it elsewhere")
 
 
 def _memory_folder(memory: int) -> str:

@@ -11,6 +11,7 @@ import os
 import select
 import signal
 import socket
+import struct
 import termios
 import threading
 import tty
@@ -51,7 +52,11 @@ def connect(run: Path) -> socket.socket | None:
 def attach(
     end: socket.socket, command: list[str], variables: dict[str, str], host: tuple[Path, int] | None = None
 ) -> int:
-    """Run a command over a connection to the guest; returns its exit code as a shell would."""
+    """Run a command over a connection to the guest; returns its exit code as a shell would. Raises NotLive."""
+    _, owner, _ = struct.unpack("3I", end.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+    if owner != os.geteuid():  # even for root: the peer gets our environment, and we unpickle its answers
+        end.close()
+        raise NotLive(f"this guest belongs to user {owner}; run this as the user who started the run")
     interactive = os.isatty(0) and os.isatty(1) and _in_foreground()
     guest = Connection(end.detach())
     size = termios.tcgetwinsize(0) if interactive else None

@@ -54,6 +54,12 @@ class GuestWorld:
                     "--world netns in real time"
                 )
         try:
+            machine.current_folder()
+            obstacles = scenario.obstacles.file if scenario.obstacles else None
+            machine.check_visible(scenario.topology, scenario.workload.log, obstacles)
+        except GuestError as error:
+            raise WorldError(str(error)) from None
+        try:
             if scenario.run.world == "mininet":
                 network.python()  # the guest uses this machine's installation
             kind = cache.find()
@@ -95,17 +101,27 @@ class GuestRun:
                 self._listen(guest, path)
                 try:
                     self._follow(guest, path)
-                except GuestError as error:
-                    if shutil.disk_usage(guest.scratch).free < FULL:  # the guest could not even report it
-                        raise DiskFull(f"{guest.scratch.parent}: No space left on device") from None
-                    with contextlib.suppress(OSError):
-                        (path / "guest.log").write_text(guest.output())
-                    self._status.told["fidelity"].update(valid=False, invalid_because=[str(error)])
-                    raise WorldError(str(error)) from None
+                except (GuestError, OSError) as error:
+                    raise self._failure(guest, path, error) from None
+        except GuestError as error:
+            raise Refusal(str(error)) from None
         finally:
             caller.tidy(path)
         if self._status.error is not None:
             raise self._status.error
+
+    def _failure(self, guest: machine.Machine, path: Path, error: GuestError | OSError) -> Exception:
+        """What to raise for a guest that ended without a last word. Its output is kept if it got past the boot."""
+        if isinstance(error, BrokenPipeError):  # of our own output
+            return error
+        full = shutil.disk_usage(guest.scratch).free < FULL  # the guest could not even report it
+        reason = f"{machine.TEMPORARY}: No space left on device" if full else str(error)
+        if not guest.booted:
+            return Refusal(f"{reason}; free some space" if full else reason)
+        with contextlib.suppress(OSError):
+            (path / "guest.log").write_text(guest.output())
+        self._status.told["fidelity"].update(valid=False, invalid_because=[reason])
+        return DiskFull(reason) if full else WorldError(reason)
 
     def _listen(self, guest: machine.Machine, path: Path) -> None:
         try:
@@ -136,7 +152,7 @@ class GuestRun:
             for message in news.received():
                 self._take(message)
         if code:
-            raise GuestError(f"the run crashed in the guest with exit code {code}; see {path / 'guest.log'}")
+            raise GuestError(f"the run crashed in the guest ({guest.last_words(code)}); see {path / 'guest.log'}")
 
     def _take(self, message: str | Progress | job.Status) -> None:
         if isinstance(message, str):

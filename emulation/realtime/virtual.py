@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import os
+from pathlib import Path
 from typing import Any
 
 VARIABLE = "ROAMCAST_INSIDE_GUEST"  # set by the guest's first process
+SHARES = "ROAMCAST_GUEST_SHARES"  # likewise: a JSON list of the folders that it shares with the machine
 MEANING = {
     "uml": "this run used virtual time (user-mode Linux): computing takes no time, so nothing can be late, and the "
     "results do not show what the load would do to a real machine",
@@ -18,6 +21,12 @@ def guest() -> str | None:
     """The kind of guest that this process runs in, if any."""
     kind = os.environ.get(VARIABLE)
     return kind if kind in MEANING else None
+
+
+def discards(path: Path) -> bool:
+    """Whether this process runs in a guest, and what it writes to `path` disappears with that guest."""
+    shares = json.loads(os.environ.get(SHARES, "[]"))
+    return guest() is not None and not any(map(Path(os.path.realpath(path)).is_relative_to, shares))
 
 
 def marked(fidelity: dict[str, Any], kind: str | None) -> dict[str, Any]:

@@ -8,6 +8,8 @@ import http.server
 import os
 import platform
 import socket
+import subprocess
+import sys
 import threading
 from pathlib import Path
 
@@ -15,14 +17,17 @@ import pytest
 
 import topologies
 from cli.main import main
-from emulation.guest import GuestError, cache, packages, relay, uml
+from emulation.guest import GuestError, cache, machine, packages, relay, session, uml
 from emulation.guest.relay import Mailbox
 from emulation.guest.world import GuestRun
+from emulation.realtime.live import NotLive
 from emulation.rundir import RunDirectory
 from emulation.world import Refusal
 
 CONTENT = bytes(range(251)) * 10_000
 PAIR = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0], [9, 0]]\n'
+RUN = ("run", "s.toml", "--virtual-time", "--no-analysis", "--out", "run", "--world", "netns")
+COMMAND = ("guest", "run", "true")
 x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest needs x86-64")
 
 
@@ -130,11 +135,58 @@ def test_virtual_time_is_refused_where_it_cannot_work(refused, words, sign):
     assert sign in refused("run", "s.toml", "--virtual-time", "--no-analysis", *words) and not Path("runs").exists()
 
 
-def test_a_kernel_that_does_not_boot_is_one_sentence(refused):
+@x86
+@pytest.mark.parametrize("name", ["a b", "a:b"])
+def test_a_cache_that_make_cannot_use_is_refused_before_the_download(refused, monkeypatch, name):
+    monkeypatch.setattr(uml, "TOOLS", {})
+    Path(name).mkdir()
+    Path("roamcast").symlink_to(name)
+    assert "spaces or colons" in refused("guest", "build") and not os.listdir(name)
+
+
+@pytest.mark.parametrize("words", [RUN, COMMAND])
+@pytest.mark.parametrize(
+    ("kernel", "sign"), [("/bin/false", "(exit code 1)"), ("/dev/null", "Permission denied"), ("gone", "No such file")]
+)
+def test_a_damaged_guest_is_named_and_leaves_nothing(refused, words, kernel, sign):
     cache.folder(uml).mkdir(parents=True)
-    (cache.folder(uml) / "linux").symlink_to("/bin/false")
-    said = refused("run", "s.toml", "--virtual-time", "--no-analysis", "--world", "netns")
-    assert "the guest stopped unexpectedly (exit code 1)" in said and "--qemu" in said
+    (cache.folder(uml) / "linux").symlink_to(kernel)
+    said = refused(*words)
+    assert sign in said and f"{cache.folder(uml)} is damaged" in said and "--qemu" in said and not Path("run").exists()
+
+
+@pytest.mark.parametrize("words", [RUN, COMMAND])
+def test_an_unusable_temporary_folder_is_refused(refused, monkeypatch, words):
+    cache.folder(uml).mkdir(parents=True)
+    monkeypatch.setattr(machine, "TEMPORARY", "/proc")
+    assert "/proc: cannot write the guest's files" in refused(*words) and not Path("run").exists()
+
+
+def test_a_current_folder_that_is_gone_is_refused(refused):
+    os.mkdir("gone")
+    os.chdir("gone")
+    os.rmdir("../gone")
+    assert "cannot enter the current folder" in refused(*COMMAND)
+
+
+def test_a_file_that_the_guest_cannot_see_is_refused(refused):
+    Path("s.toml").write_text(PAIR + '[mininet]\ntopology = "/proc/version"\n')
+    assert "/proc/version: the guest cannot see it" in refused(*RUN[:-1], "mininet", "--allow-commands")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as two users")
+def test_exec_tells_another_users_guest_nothing():
+    os.mkdir("control")
+    with socket.socket(socket.AF_UNIX) as door:
+        door.bind(session.DOOR)
+        listen = "import os, socket; os.setuid(65534); socket.socket(fileno=0).listen()"
+        subprocess.run([sys.executable, "-S", "-c", listen], stdin=door, check=True)
+        end = session.connect(Path())
+        with door.accept()[0] as stranger:
+            stranger.shutdown(socket.SHUT_WR)
+            with pytest.raises(NotLive, match="belongs to user 65534"):
+                session.attach(end, ["true"], {})
+            assert stranger.recv(1) == b""
 
 
 def test_a_folder_that_cannot_hold_the_sockets_is_refused(tmp_path):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -16,7 +17,12 @@ import pytest
 from analysis import run as runs
 from analysis.findings import findings
 from analysis.local import Local
-from tests.hwsim.commands import CLI, PATIENCE, environment, ordinary_user, roamcast
+from cli.main import main
+from emulation.guest import GuestError, cache, machine
+from emulation.guest.relay import Mailbox
+from emulation.linux.kernel import Unsupported
+from emulation.worlds.mininet import network
+from tests.hwsim.commands import CLI, NOBODY, PATIENCE, environment, ordinary_user, roamcast
 
 SCENARIO = """
 [run]
@@ -45,10 +51,10 @@ def manifest(folder: Path) -> dict:
     return json.loads((folder / "run/manifest.json").read_text())
 
 
-def recorded(folder: Path, *words: str, **options) -> dict[str, bytes]:
+def recorded(folder: Path, world: str, *words: str, **options) -> dict[str, bytes]:
     """Run SCENARIO, which must be valid; the files of its run directory, except the manifest."""
-    (folder / "s.toml").write_text(SCENARIO)
-    done = roamcast(folder, *RUN, "--world", "hwsim", *words, **options)
+    (folder / "s.toml").write_text(SCENARIO.replace("log_distance", "unit_disk") if world == "mininet" else SCENARIO)
+    done = roamcast(folder, *RUN, "--world", world, *words, **options)
     assert done.returncode == 0 and "expected load" not in done.stderr, done.stderr
     assert manifest(folder)["workload"]["delivered"] > manifest(folder)["workload"]["published"] > 20
     files = [file for file in (folder / "run").rglob("*") if not file.is_dir() and file.name != "manifest.json"]
@@ -74,6 +80,13 @@ def processes() -> list[tuple[int, int, int, str]]:
     return found
 
 
+def signal_watchers(caller: subprocess.Popen, number: int) -> None:
+    watchers = [pid for pid, parent, _, name in processes() if parent == caller.pid and name == "sh"]
+    assert len(watchers) == 2
+    for pid in watchers:
+        os.kill(pid, number)
+
+
 @contextlib.contextmanager
 def live(folder: Path, world: str):
     """The process of a long run that has begun, and its kernel's pid. Afterwards, checks that the guest is gone."""
@@ -94,10 +107,16 @@ def live(folder: Path, world: str):
 
 
 @pytest.mark.wifi
-def test_one_seed_gives_the_same_bytes_twice_and_needs_no_root(tmp_path):
-    first = recorded(tmp_path)
-    with tempfile.TemporaryDirectory(suffix=" a, b") as other:
-        second = recorded(Path(other), "--watch", **ordinary_user(Path(other)))
+@pytest.mark.parametrize("world", ["netns", "hwsim", "mininet"])
+def test_one_seed_gives_the_same_bytes_twice_and_needs_no_root(tmp_path, world):
+    if world == "mininet":
+        try:
+            network.python()
+        except Unsupported:
+            pytest.skip("Mininet-WiFi is not installed")
+    first = recorded(tmp_path, world)
+    with tempfile.TemporaryDirectory(suffix=" ä, b:c") as other:
+        second = recorded(Path(other), world, "--watch", **ordinary_user(Path(other)))
     assert first.keys() == second.keys() >= {"run/nodes/4.jsonl", "run/captures/4.pcap", "run/world.jsonl"}
     assert [name for name in first if first[name] != second[name]] == []
     fidelity = manifest(tmp_path)["fidelity"]
@@ -108,7 +127,7 @@ def test_one_seed_gives_the_same_bytes_twice_and_needs_no_root(tmp_path):
 @pytest.mark.hwsim
 def test_the_qemu_guest_runs_the_same_command_without_root():
     with tempfile.TemporaryDirectory() as name:
-        assert recorded(Path(name), **ordinary_user(Path(name)))["run/captures/4.pcap"]
+        assert recorded(Path(name), "hwsim", **ordinary_user(Path(name)))["run/captures/4.pcap"]
         assert manifest(Path(name))["fidelity"]["virtual_time"] == "qemu"
 
 
@@ -140,10 +159,26 @@ def test_exec_pub_sub_and_ctrl_c_reach_a_live_run_and_a_stall_does_not(tmp_path)
 
 
 @pytest.mark.wifi
-def test_killing_the_caller_ends_the_guest(tmp_path):
+def test_killing_the_caller_ends_the_guest_even_if_its_watchers_are_told_to_stop(tmp_path):
     with live(tmp_path, "netns") as (caller, _):
+        signal_watchers(caller, signal.SIGTERM)
         caller.kill()
-    until(lambda: '"killed"' in (tmp_path / "run/manifest.json").read_text())
+    until(lambda: not (tmp_path / "run/live.json").exists())
+    assert manifest(tmp_path)["outcome"] == "killed" and not (tmp_path / "run/control").exists()
+
+
+@pytest.mark.wifi
+def test_a_guest_without_its_watchers_is_still_told_to_end(tmp_path):
+    with live(tmp_path, "netns") as (caller, kernel):
+        scratch = Path(f"/proc/{kernel}/cwd").readlink()
+        signal_watchers(caller, signal.SIGKILL)
+        caller.kill()
+        caller.wait()
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(kernel, signal.SIGCONT)  # it may have been held back
+        until(lambda: all(session != kernel for _, _, session, _ in processes()))
+        assert not (scratch / "setup").exists()  # with the user's environment
+        shutil.rmtree(scratch)
 
 
 @pytest.mark.wifi
@@ -189,3 +224,55 @@ def test_ctrl_c_goes_to_the_command(tmp_path, terminal):
         guest.kill()
         os.close(ours)
         os.close(theirs)
+
+
+@pytest.mark.wifi
+def test_the_output_of_a_job_that_crashes_is_kept():
+    with machine.created(cache.find()) as guest:
+        guest.boot([], [CLI[0], "-S", "-c", "print('before'); 1 / 0"], machine.MEMORY, 0)
+        until(lambda: guest.attend() or any(Mailbox(guest.scratch, "exit").received()))
+        assert "before" in guest.output() and guest.last_words(1) == "ZeroDivisionError: division by zero"
+
+
+@pytest.mark.wifi
+def test_a_program_that_never_waits_ends_the_guest(monkeypatch):
+    with machine.created(cache.find()) as guest:
+        guest.boot([], ["/bin/sh", "-c", "echo spinning; while :; do :; done"], machine.MEMORY, 0)
+        until(lambda: guest.attend() or "spinning" in guest.output())
+        monkeypatch.setattr(machine, "STUCK", 1.0)
+        with pytest.raises(GuestError, match="clock stood still for 1 s"):
+            until(guest.attend)
+
+
+@pytest.mark.wifi
+def test_a_run_directory_that_would_vanish_with_the_guest_is_refused(tmp_path):
+    (tmp_path / "s.toml").write_text(PAIR)
+    done = roamcast(tmp_path, "guest", "run", "--", *CLI, "run", "s.toml", "--no-analysis", "--out", "/tmp/lost")
+    assert done.returncode == 2 and "/tmp/lost: would be lost when the guest ends" in done.stderr
+
+
+@pytest.mark.wifi
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as two users")
+def test_another_users_link_in_tmp_is_not_followed():
+    with tempfile.TemporaryDirectory(dir="/tmp") as name, contextlib.ExitStack() as links:
+        for target, owner in (("mine", NOBODY), ("theirs", NOBODY - 1)):
+            os.symlink(f"{name}/{target}", link := f"{name}-{target}")
+            links.callback(os.unlink, link)
+            os.lchown(link, owner, owner)
+        roamcast(Path(name), "guest", "run", "touch", f"{name}-mine", f"{name}-theirs", **ordinary_user(Path(name)))
+        assert {"mine", "theirs"} & set(os.listdir(name)) == {"mine"}
+
+
+@pytest.mark.wifi
+def test_a_disk_that_fills_up_under_the_run_and_the_guest_keeps_the_records(tmp_path, monkeypatch, capsys):
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=120k", "tmpfs", tmp_path], capture_output=True).returncode:
+        pytest.skip("mounting a file system needs root")
+    try:
+        monkeypatch.setattr(machine, "TEMPORARY", str(tmp_path))
+        monkeypatch.chdir(tmp_path)
+        Path("s.toml").write_text(PAIR + "[workload]\nkinds = 1\nsubscriptions = 1\npublish_interval = 0.05\n")
+        assert main([*RUN, "--world", "netns"]) == 1 and "The disk is full" in capsys.readouterr().out
+        assert manifest(tmp_path)["outcome"] == "disk_full" and "valid" in manifest(tmp_path)["fidelity"]
+        assert Path("run/nodes/0.jsonl").stat().st_size and sorted(os.listdir()) == ["run", "s.toml"]
+    finally:
+        subprocess.run(["umount", "--lazy", tmp_path], check=True)
