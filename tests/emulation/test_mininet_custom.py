@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import runpy
 import socket
@@ -57,11 +58,22 @@ def test_what_does_not_go_with_a_script_is_refused(scenario, key, value, sign):
         topologies.load(scenario, {key: value})
 
 
-@pytest.mark.parametrize("text", ["import json\njson.loads('x')", "\ndef (", "\nraise ValueError('a\\nb')"])
+@pytest.mark.parametrize(
+    "text", ["import json\njson.loads('x')", "\ndef (", "\nraise ValueError('a\\nb')", "\nraise SystemExit('no')"]
+)
 def test_an_error_in_a_script_is_one_sentence_with_its_line(tmp_path, text):
     (path := tmp_path / "mine.py").write_text(text)
     with pytest.raises(driver.Failed, match=r"^\S+mine.py: .*line 2.*script$"), driver.blamed(str(path)):
         runpy.run_path(str(path))
+
+
+def test_a_traceback_is_logged_before_the_run_hears_of_the_failure():
+    here, there = socket.socketpair()
+    with here, there:
+        with there.makefile("w") as log, contextlib.redirect_stderr(log), driver.reporting(there):
+            log.reconfigure(line_buffering=True)
+            raise SystemExit(3)
+        assert b'SystemExit: 3\n{"failed"' in here.recv(1 << 16)
 
 
 def test_attach_needs_only_the_standard_library():

@@ -126,7 +126,8 @@ def blamed(path: str) -> Iterator[None]:
         raise
     except (Exception, SystemExit) as error:
         lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
-        if isinstance(error, SystemExit):  # Mininet prints its reason and exits, so the log is needed
+        # Mininet prints its reason and exits with a number, so the log is needed
+        if isinstance(error, SystemExit) and not isinstance(error.code, str):
             raise RuntimeError(f"{path} exited" + (f" in line {lines[-1]}" if lines else "")) from error
         where = f"{path}: line {lines[-1]}" if lines else path
         what = " ".join(str(error).split())[:300]
@@ -278,8 +279,9 @@ def reporting(channel: socket.socket) -> Iterator[None]:
         channel.send(json.dumps({"failed": str(error), "refused": True}).encode())
     except (Exception, SystemExit) as error:
         said = f"Mininet-WiFi failed ({type(error).__name__}: {error}); its output is in hosts.log"
+        with contextlib.suppress(OSError):
+            traceback.print_exc()  # first, because the run kills this process once it has the message
         channel.send(json.dumps({"failed": said}).encode())
-        raise
 
 
 def serve(channel: socket.socket, net: Any, stations: list[Any], custom: bool) -> None:
