@@ -129,6 +129,30 @@ def test_other_topologies_deliver_and_say_why_they_have_no_bound(tmp_path, name)
 
 
 @pytest.mark.parametrize(
+    ("body", "options"),
+    [
+        pytest.param(
+            "net.configureNodes(); [link(s, proto='batman_adv') for s in stations]; "
+            "[s.params.update(roamcast_interface='bat0') for s in stations]",
+            "{}",
+            marks=pytest.mark.needs("batctl"),
+            id="batman-adv",
+        ),
+        pytest.param(
+            "aps = [net.addAccessPoint(f'ap{x}', ssid=f's{x}', position=f'{x},5,0') for x in (5, 76)]; "
+            "net.configureNodes(); net.addLink(*aps, cls=_4address)",
+            "{'config4addr': True}",
+            id="4-address",
+        ),
+    ],
+)
+def test_a_network_that_relays_frames_makes_distant_stations_neighbors(tmp_path, body, options):
+    found = analysed(tmp_path, run_topology(tmp_path, body, options))
+    assert found.numbers["ratio"] > 0.8
+    assert 2 in set(pd.read_parquet(found.run.tables / "neighbor_up.parquet").query("node == 0")["neighbor"])
+
+
+@pytest.mark.parametrize(
     ("body", "sign"),
     [
         ("net.configureNodes(); 1 / 0", "mine.py: line 10: raised ZeroDivisionError"),
