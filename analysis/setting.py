@@ -20,9 +20,15 @@ MOST_LINES = 500  # of the scenario that the page holds
 LONGEST_VALUE = 200  # characters
 
 
+def _world(run: Run) -> str:
+    if (run.manifest.get("fidelity") or {}).get("virtual_time"):
+        return f"in virtual time ({run.world})"
+    return WORLDS.get(run.world, f"in the world {run.world}")
+
+
 def lasted(run: Run) -> str:
     """How long it ran and in which world: "120 s, simulated (sim)"."""
-    return f"{round(run.ended, 1):g} s, {WORLDS.get(run.world, f'in the world {run.world}')}"
+    return f"{round(run.ended, 1):g} s, {_world(run)}"
 
 
 def hosts(run: Run) -> str:
@@ -71,7 +77,7 @@ def facts(run: Run) -> list[tuple[str, str]]:
     copy = CONTACTS if run.contacts_only else MOVEMENTS
     lines = [
         ("version", version),
-        ("world", WORLDS.get(run.world, run.world)),
+        ("world", _world(run)),
         ("seed", str(run.seed)),
         ("movement", f"{made}; as it was replayed: {copy}" if mobility else "not recorded"),
         ("started", str(manifest.get("started") or "")),

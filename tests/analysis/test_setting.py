@@ -29,6 +29,16 @@ def test_one_line_says_what_was_run(tmp_path):
     assert setting.headline(other).endswith("seed 1 · trace walk.movements · radio log_distance")
 
 
+def test_a_run_in_the_guest_is_not_called_real_time(tmp_path):
+    log = Log(2, 60.0)
+    log.scenario["run"]["world"] = log.manifest["world"] = "hwsim"
+    found = run.with_end(run.read(log.write(tmp_path / "a")), 60.0)
+    assert setting.lasted(found) == "60 s, in real time (hwsim)"
+    found.manifest["fidelity"] = {"virtual_time": "uml"}
+    assert setting.lasted(found) == "60 s, in virtual time (hwsim)"
+    assert dict(setting.facts(found))["world"] == "in virtual time (hwsim)"
+
+
 def test_versions_and_movement_are_said(tmp_path):
     facts = dict(setting.facts(made(tmp_path / "a")))
     assert facts["version"] == "0.1.0, commit " + "a" * 40 and facts["packages"] == "numpy 2.4.6"
