@@ -87,6 +87,7 @@ FLAT = {
     # `sender` opened the channel of which `node` has all below `expected`
     "acknowledged": pa.schema([("sender", _WHOLE), ("node", _WHOLE), ("nonce", _WHOLE), ("expected", _WHOLE)]),
 }
+_OTHERS = pa.schema([("capture", _WHOLE), ("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE), ("airtime", _REAL)])
 SUMS = {
     "counts": pa.schema([("frames", _WHOLE), ("ours", _WHOLE), ("malformed", _WHOLE), ("unrated", _WHOLE)]),
     "malformed": pa.schema(
@@ -99,9 +100,9 @@ SUMS = {
             ("example", _TEXT),
         ]
     ),
-    "others": pa.schema(
-        [("capture", _WHOLE), ("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE), ("airtime", _REAL)]
-    ),
+    "others": _OTHERS,
+    # the part of "others" that a host's radio reports as sent by itself
+    "others_sent": _OTHERS,
     "signals": pa.schema(
         [
             ("capture", _WHOLE),
@@ -153,6 +154,9 @@ def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iter
     others = pc.invert(theirs)
     if pc.any(others).as_py():
         yield "others", _others(good.filter(others), air[others.to_numpy(zero_copy_only=False)], capture)
+    sent = pc.and_(others, pc.is_valid(good["retries"]))
+    if asked.hosts[capture] is not None and pc.any(sent).as_py():
+        yield "others_sent", _others(good.filter(sent), air[sent.to_numpy(zero_copy_only=False)], capture)
     kept = theirs.to_numpy(zero_copy_only=False)
     if kept.any():
         numbers = first + np.flatnonzero(pc.is_null(frames["malformed"]).to_numpy(zero_copy_only=False))
@@ -228,6 +232,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
         "counts": ([], "sum"),
         "malformed": (["capture", "what"], "sum"),
         "others": (["capture", "type"], "sum"),
+        "others_sent": (["capture", "type"], "sum"),
         "signals": (["capture", "sender", "signal"], "sum"),
         "rates": (["capture", "target", "rate"], "sum"),
         "captures": (["capture"], "max"),

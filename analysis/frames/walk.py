@@ -146,8 +146,12 @@ def doubled(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, i
 
 
 def _airtime(told: Mapping[str, pa.Table]) -> pa.Table:
-    others = _grouped(told["others"], ["type"], {"messages": "max", "bytes": "max", "airtime": "max"})
-    ours = _grouped(told["airtime"], ["type"], {"messages": "sum", "bytes": "sum", "airtime": "sum"})
+    """Foreign frames cannot be matched across captures, so the larger of two lower bounds counts: what all hosts
+    report as sent, and what the fullest capture holds."""
+    sums = dict.fromkeys(("messages", "bytes", "airtime"), "sum")
+    bounds = [_grouped(told["others_sent"], ["type"], sums), told["others"].select(["type", *sums])]
+    others = _grouped(pa.concat_tables(bounds), ["type"], dict.fromkeys(sums, "max"))
+    ours = _grouped(told["airtime"], ["type"], sums)
     found = pa.concat_tables([ours, others])
     families = {table.name: table.family for table in schema.messages().values()}
     family = pa.array([families.get(name) for name in found["type"].to_pylist()], pa.string())
@@ -191,7 +195,9 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
         [
             pa.array([a for a, _ in pairs], pa.int64()),
             pa.array([b for _, b in pairs], pa.int64()),
-            pa.array([sorted(shared[pair]) for pair in pairs], pa.list_(pa.string())),
+            pa.array(
+                [sorted(shared[pair], key=lambda name: (len(name), name)) for pair in pairs], pa.list_(pa.string())
+            ),
         ],
         names=["a", "b", "receivers"],
     )

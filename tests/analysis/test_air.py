@@ -18,7 +18,7 @@ from cli import dissecttext
 from emulation import airtime, radiotap
 from tests.analysis import captures as made
 from tests.analysis.rundirs import Log
-from tests.analysis.test_frames import rows
+from tests.analysis.test_frames import of_hosts, rows
 
 FRAME = made.ieee802_11(1, made.hello(1, 1))
 SIGNAL, ANTENNA, VHT, NEXT = 1 << 5, 1 << 11, 1 << 21, RESTART | MORE
@@ -112,3 +112,13 @@ def test_a_broadcast_has_no_retries_whatever_its_header_says():
 def test_several_runs_need_no_output_folder(tmp_path):
     run = receding(tmp_path, None)
     assert len(show.places(None, [run, run], [tmp_path / "x.pcap"])) == 3
+
+
+def test_the_beacons_of_all_hosts_count_once_each(spark, tmp_path):
+    def beacon(host: int) -> bytes:
+        return b"\x80" + made.ieee802_11(host, b"")[1:]
+
+    sent, heard = radiotap.sent_header(6_000_000, 5180, 0, False), radiotap.header(6_000_000, 5180, -50)
+    captures = {host: made.pcap([sent + beacon(host), heard + beacon((host + 1) % 3)], 127) for host in range(3)}
+    (row,) = of_hosts(spark, captures, tmp_path).airtime.to_pylist()
+    assert (row["type"], row["messages"]) == ("802.11 beacon", 3)
