@@ -40,6 +40,7 @@ class Frame:
     """One datagram on its way through the medium."""
 
     __slots__ = ("acknowledged", "arrived", "destination", "ethernet", "payload", "sender", "tries")
+    defers = False  # whether it backs off even on an idle channel
 
     def __init__(self, sender: int, destination: int | None, payload: bytes) -> None:
         self.sender = sender
@@ -219,11 +220,13 @@ class Medium:
 
     # ---- access to the channel -----------------------------------------------------------------
     def _contend(self, radio: _Radio, frame: Frame) -> None:
-        """Send at once when the channel has been idle for DIFS, else back off."""
+        """Send at once when the channel has been idle for DIFS and the frame does not defer, else back off."""
         radio.frame = frame
         now = self._now()
         idle_from = self._busy_until(radio.host, now) + DIFS
-        if now >= idle_from:
+        if frame.defers:
+            self._back_off(radio, frame, max(now, idle_from))
+        elif now >= idle_from:
             self._send(radio, frame, now)
         else:
             self._back_off(radio, frame, idle_from)

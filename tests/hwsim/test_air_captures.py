@@ -115,6 +115,14 @@ def test_both_captures_hold_what_a_host_sent(run):
     assert len(beacons) == pytest.approx(DURATION / 1.024, abs=1.5)
 
 
+def test_neighbors_hear_most_of_each_others_beacons(hwsim):
+    def beacons(host: int) -> int:
+        air = frames(hwsim, f"captures/{host}.air.pcap")
+        return ((air["kind"] == "802.11 beacon") & (air["station"] == addresses.mac(2).hex(":"))).sum()
+
+    assert beacons(0) > beacons(2) / 2 > 5
+
+
 def test_a_host_that_leaves_the_range_costs_retries(run):
     air = frames(run, "captures/0.air.pcap")
     failed = air[air["failed"].eq(True) & (air["target"] == addresses.mac(1).hex(":"))]

@@ -45,6 +45,13 @@ class RadioFrame(Frame):
         return found
 
 
+class Beacon(RadioFrame):
+    """All radios' beacons are due at the same instant, so they would collide without a random delay."""
+
+    __slots__ = ()
+    defers = True
+
+
 class RadioCaptures:
     """emulation.realtime.carrier.FrameCaptures: N.air.pcap and N.pcap for each radio."""
 
@@ -161,7 +168,8 @@ class Radios:
 
     def _queued(self, host: int, data: bytes, sent: frames.Sent | None = None) -> RadioFrame:
         to = self._stations.owner(data[4:10])
-        return RadioFrame(host, to, data, self._rates[to is None], sent)
+        kind = Beacon if data[0] == frames.BEACON_FRAME else RadioFrame
+        return kind(host, to, data, self._rates[to is None], sent)
 
     def _write(self, host: int, message: bytes) -> None:
         try:

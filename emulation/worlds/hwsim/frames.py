@@ -21,6 +21,7 @@ FREQUENCY = 5180  # MHz: the timing of emulation/airtime.py is that of 5 GHz
 RATES = tuple(int(rate) for rate in OFDM)  # bit/s, as indexed
 CELL = bytes.fromhex("02726f616d63")  # the BSSID of all; where it is given nobody searches, and all join at once
 DATA_FRAME, HEADER_BYTES = 0x08, 24  # first byte of a plain data frame in ad hoc mode; bytes of its header
+BEACON_FRAME = 0x80  # first byte of a beacon
 SNAP = bytes.fromhex("aaaa03000000")  # LLC and SNAP in front of what Ethernet names by a type
 CHECK_BYTES = 4  # of the frame check sequence, which is on the air and not in the data
 SHORTEST = 10  # bytes: up to the end of the first address
