@@ -80,16 +80,18 @@ def build(kind: Kind, say: Callable[[str], None], step: Step) -> None:
     try:
         with _locked(work):
             _check_room(kind, work)
+            opening = "resuming; the whole build needs" if any(work.iterdir()) else "the build needs"
             say(
-                f"this takes a download of {sum(package.size for package in kind.PACKAGES) / 1e6:.0f} MB, "
-                f"{kind.ROOM / 1e9:.1f} GB in {root()} until it is done, and {kind.EFFORT}; if you interrupt it, the "
-                "same command continues"
+                f"{opening} a {sum(package.size for package in kind.PACKAGES) / 1e6:.0f} MB download, "
+                f"{kind.ROOM / 1e9:.1f} GB of temporary space in {root()}, and {kind.EFFORT}; if you interrupt it, "
+                "run the same command to continue"
             )
             for package in kind.PACKAGES:
                 packages.download(package, packages.sources(package), work, step)
             (work / "out").mkdir(exist_ok=True)
             kind.build(work, work / "out", step)
             (work / "out").rename(built)
+            step("removing the build files", 0.0)
             shutil.rmtree(work)
     except OSError as error:
         raise GuestError(f"cannot build the guest in {root()} ({error.strerror}); fix that, or {ELSEWHERE}") from None

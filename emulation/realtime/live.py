@@ -35,7 +35,9 @@ class LiveRun:
             manifest = path / "manifest.json"
             if not manifest.is_file():
                 raise NotLive(f"{path}: not a run directory; give the one that `roamcast run` made") from None
-            raise NotLive(f"{path}: no live run in a real-time world; hosts exist only while a run lasts") from None
+            raise NotLive(
+                f"{path}: the run is still starting, is over, or is simulated; hosts exist only while a run lasts"
+            ) from None
         self._check()
 
     def _check(self) -> None:
