@@ -90,8 +90,10 @@ class CoveringRenewals(Renewals):
         super().__init__(link, told, leases, env)
         self._cautious = config.variant == 1
         self._summary = Summary(config.forwarding == "merging")
+        self._before = self._summary.constituents  # before the latest change
 
     def changed(self, keys: Collection[FilterHash]) -> None:
+        self._before = self._summary.constituents
         self._summary.update({key: self._leases.wanted(self._link, key) for key in keys})
 
     def renewed(self, wanted: Filter, since: float | None) -> None:
@@ -108,7 +110,9 @@ class CoveringRenewals(Renewals):
         obsolete = self._obsolete()
         for key, wanted in self._summary.filters.items():
             # What an obsolete filter stood for may have expired at the far end, although it was told once.
-            if obsolete or key not in self._told.filters:
+            # So may a merger whose former constituents were wrong entries, because nobody renewed those.
+            regrouped = self._before.get(wanted) != self._summary.constituents[wanted]
+            if obsolete or regrouped or key not in self._told.filters:
                 self._offer(wanted)
         for key in obsolete:
             self._withdraw(key)

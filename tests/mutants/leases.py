@@ -41,7 +41,8 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("variant 2 is variant 1", "config.variant == 1", "True"),
         ("a stand-in is not renewed", "self._offer(merger if fresh else wanted)", "fresh or self._offer(wanted)"),
         ("one constituent sets a merger's flag", "fresh = all(", "fresh = any("),
-        ("an uncovered filter waits for its renewal", "if obsolete or key not in", "if key not in"),
+        ("an uncovered filter waits for its renewal", "if obsolete or regrouped", "if regrouped"),
+        ("a regrouped merger waits for its renewal", "obsolete or regrouped or", "obsolete or"),
         ("nothing is merged", 'config.forwarding == "merging"', "False"),
     ],
     "routing/summary": [

@@ -305,3 +305,20 @@ def test_the_oracle_notices_a_bound_that_lacks_a_term(field, factor):
     with pytest.raises(AssertionError):
         for seed in range(2000):
             healing.history(seed, Hasty)
+
+
+@pytest.mark.parametrize("wrong", [["x in [1, 2, 3, 4]"], ["x in [1, 2]", "x in [3, 4]"]])
+def test_a_merger_outlives_the_wrong_entries_that_stood_in_for_its_constituents(wrong):
+    for seed in range(60):
+        world = chain(2, seed, forwarding="merging")
+        for x in (1, 2, 3, 4):
+            world.cores[1].subscribe("a", parse(f"x = {x}"))
+        world.run(2 * REFRESH)
+        for text in wrong:
+            world.cores[1].inject("ghost", parse(text))
+        world.run(world.bound + EPSILON)
+        world.stays_right(world.config.lease)
+
+
+def test_the_history_in_which_a_forged_entry_equals_a_merger():
+    healing.history(4354, forwarding="merging", variant=1)
