@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
     from analysis.intervals import Intervals
 
+# Tables can look right while a change's last messages are still in transit, or not yet sampled.
+IN_TRANSIT = 2 * TABLE_POLL  # s
 Step = tuple[float, bool, Callable[[], None]]  # when (s), whether a fault did it, and the change
 
 
@@ -118,6 +120,7 @@ class _Network:
         self._outdated = True  # whether `_right` must be recomputed
         self._touched: set[Place] = set()
         self._settling = -1  # probes for which the tables have not caught up with an ordinary change; at first all
+        self._settled: list[tuple[float, int]] = []  # when (s) they seemed to catch up, and for which probes
         self._open: dict[Place, list[Flaw]] = {}
         self._closed: list[Flaw] = []
 
@@ -159,9 +162,14 @@ class _Network:
                 old, new = before.get(place, Right()), self._right.get(place, Right())
                 self._settling |= (old.needed ^ new.needed) | (old.allowed ^ new.allowed)
                 self._touched.add(place)
+        self._settled = [(when, probes) for when, probes in self._settled if at - when <= IN_TRANSIT]
+        excused = self._settling | _union(probes for _, probes in self._settled)
         while self._touched:
-            self._compare(self._touched.pop(), at, 0 if injected else self._settling)
-        self._settling = _union(flaw.probes for own in self._open.values() for flaw in own if not flaw.blamed)
+            self._compare(self._touched.pop(), at, 0 if injected else excused)
+        still = _union(flaw.probes for own in self._open.values() for flaw in own if not flaw.blamed)
+        if settled := self._settling & ~still:
+            self._settled.append((at, settled))
+        self._settling = still
 
     def flaws(self) -> list[Flaw]:
         return [*self._closed, *(flaw for own in self._open.values() for flaw in own)]

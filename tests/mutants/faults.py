@@ -30,7 +30,9 @@ _BY_FILE = {
     "analysis/flaws": [
         ("missing entries go unnoticed", "right.needed & ~held", "0"),
         ("extra entries go unnoticed", "held & ~right.allowed", "0"),
-        ("ordinary changes are blamed", "0 if injected else self._settling", "0"),
+        ("ordinary changes are blamed", "0 if injected else excused", "0"),
+        ("messages in transit are blamed", "at - when <= IN_TRANSIT", "False"),
+        ("an ordinary change excuses all later flaws", "at - when <= IN_TRANSIT", "True"),
         ("advertisements outlive their broker", "self.count(self.routing.sources, source, -1)", "pass"),
     ],
     "analysis/healing": [

@@ -9,10 +9,11 @@ import pandas as pd
 import pytest
 
 import topologies
-from analysis import report, run
+from analysis import flaws, report, run
 from analysis.findings import findings
 from analysis.healing import HARMLESS, HEALED, LATE, NEVER, UNJUDGED
 from analysis.local import Local
+from analysis.routing import Place, Routing
 from analysis.summary import Summary
 from emulation import records, runner
 from node import journal
@@ -272,3 +273,18 @@ def test_a_restart_without_effect_says_why(tmp_path):
     alone = [{"at": 9.2, "link": [1, other], "action": "cut"} for other in (0, 2)]
     [one] = studied(chain(LEASED, [*RESTART, *alone], GONE), tmp_path).episodes
     assert one.verdict == HARMLESS and "did not rejoin" in one.says
+
+
+@pytest.mark.parametrize(("later", "blamed"), [(0.01, False), (0.1, False), (1.0, True)])
+def test_a_withdrawal_still_in_transit_after_a_repair_is_not_blamed_on_a_fault(later, blamed):
+    routing = Routing(config.defaults(), {"f": 1})
+    network, link, client = flaws._Network(routing), Place(0, "0-1.1"), Place(1, client="app")
+    network.count(routing.subscriptions, (client, "f"), 1)
+    for place in (link, client):
+        network.edit(place, ["f"], [])
+    network.judge(0.0, injected=False)
+    network.count(routing.links, (link.link, 0, 1), 1)
+    network.judge(10.0, injected=False)  # all tables look right
+    network.edit(link, [], ["f"])
+    network.judge(10.0 + later, injected=False)
+    assert [flaw.blamed for flaw in network.flaws() if flaw.missing] == [blamed]
