@@ -14,6 +14,7 @@ from node import wire
 
 # Where a message's patterns stand in it, and which of them the paper sends one by one.
 PATTERNS = {wire.Sub: 0, wire.Unsub: 0, wire.SubFlush: 0, wire.Snapshot: 2, wire.Rec: 1, wire.InformedActivate: 3}
+PATTERNS |= {wire.Adv: 0, wire.Unadv: 0, wire.AdvSnapshot: 2}
 SINGLE = frozenset((wire.Sub, wire.Unsub))
 
 
