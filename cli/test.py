@@ -59,7 +59,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     which = parser.add_mutually_exclusive_group()
     which.add_argument(
-        "--fast", action="store_true", help="run only the pre-commit tests, in under a minute; give a path to run fewer"
+        "--fast",
+        action="store_true",
+        help="run only the pre-commit tests, in a minute or two; give a path to run fewer",
     )
     which.add_argument("--slow", action="store_true", help="also run the long sweeps (marker slow)")
     which.add_argument(
