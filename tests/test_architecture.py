@@ -460,7 +460,7 @@ def committed() -> list[Path]:
 def test_no_file_names_a_machine_or_a_registry():
     # in two parts each, so that this file is no finding
     signs = ["/wo" "rk/", "/ro" "ot/", "pypi" ".org",
-             "python" "hosted", "deb.deb" "ian.org", "npmjs" ".org"]  # fmt: skip
+             "python" "hosted", "deb.deb" "ian.org", "snapshot.deb" "ian.org", "npmjs" ".org"]  # fmt: skip
     found = re.compile("|".join(re.escape(sign) for sign in signs))
     wrong = []
     for path in committed():

@@ -16,7 +16,6 @@ from typing import IO, NamedTuple
 from emulation.guest import GuestError
 from emulation.records import is_full
 
-ARCHIVE = "https://snapshot.debian.org/file"  # keeps every package that the mirrors have dropped, by SHA-1
 TIMEOUT = 30.0  # s without data
 AR_MAGIC, AR_HEADER = 8, 60  # bytes
 
@@ -28,7 +27,6 @@ class Package(NamedTuple):
 
     path: str  # in a mirror's pool/main
     size: int  # bytes
-    sha1: str
     sha256: str
 
     @property
@@ -37,13 +35,13 @@ class Package(NamedTuple):
 
 
 def sources(package: Package) -> list[str]:
-    """Where to look for a package: the Debian mirrors in this machine's apt settings, if any, and then the archive."""
+    """Where to look for a package: the Debian mirrors in this machine's apt settings, if any."""
     listed = []
     if shutil.which("apt-get"):
         ask = ["apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)"]
         listed = subprocess.run(ask, capture_output=True, text=True).stdout.split()
     mirrors = [url for url in dict.fromkeys(listed) if url.startswith("http") and url.endswith("/debian/")]
-    return [*(f"{mirror}pool/main/{package.path}" for mirror in mirrors), f"{ARCHIVE}/{package.sha1}"]
+    return [f"{mirror}pool/main/{package.path}" for mirror in mirrors]
 
 
 def download(package: Package, urls: list[str], folder: Path, step: Step) -> None:
@@ -58,10 +56,11 @@ def download(package: Package, urls: list[str], folder: Path, step: Step) -> Non
             if isinstance(error, OSError) and is_full(error):
                 raise
             problems.append(getattr(error, "reason", error))
-    else:
+    if not file.exists() or file.stat().st_size < package.size:
+        why = f"({problems[0]}); check the network and try again, or" if problems else "(apt has no Debian mirror);"
         raise GuestError(
-            f"cannot download {package.name} ({problems[0]}); check the network and try again, or copy that file "
-            f"into {folder}"
+            f"cannot download {package.name} {why} get that file from Debian's snapshot archive, create the folder "
+            f"{folder} and copy the file there"
         )
     with file.open("rb") as content:
         found = hashlib.file_digest(content, "sha256").hexdigest()

@@ -21,13 +21,11 @@ NAME = "qemu"
 KERNEL = packages.Package(
     "l/linux/linux-image-6.1.0-50-amd64-unsigned_6.1.176-1_amd64.deb",
     70_302_080,
-    "deeacc5af624650aab763ec7cb65f51639704842",
     "439422e41d2dbb840b60b81e3bf5e5955bfa56b7a8c268aec83c9ff882d421e6",
 )
 BUSYBOX = packages.Package(
     "b/busybox/busybox-static_1.35.0-4+deb12u1+b1_amd64.deb",
     928_188,
-    "388095e72f44cefd025b869d917e45108d124655",
     "3d3fdbe91d4660c873e14b092c213fe81c1da6362daa236eb25d0171eb108744",
 )
 PACKAGES: tuple[packages.Package, ...] = (KERNEL, BUSYBOX)

@@ -22,7 +22,6 @@ NAME = "uml"
 SOURCE = packages.Package(
     "l/linux/linux-source-6.1_6.1.176-1_all.deb",
     139_131_140,
-    "88a9623d7b92776fbdae70dba1510eeca618a7fa",
     "9305d1a151b8e83dcb88aa11361e7b9513f0c252bdf7f5647e4542762d99c094",
 )
 PACKAGES: tuple[packages.Package, ...] = (SOURCE,)

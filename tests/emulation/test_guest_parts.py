@@ -65,7 +65,7 @@ class Mirror(http.server.BaseHTTPRequestHandler):
 def download(tmp_path):
     def fetch(*names: str, content: bytes = CONTENT) -> bytes:
         urls = tuple(f"http://127.0.0.1:{server.server_port}/{name}" for name in names)
-        package = packages.Package(names[0], len(content), "", hashlib.sha256(content).hexdigest())
+        package = packages.Package(names[0], len(content), hashlib.sha256(content).hexdigest())
         packages.download(package, list(urls), tmp_path, lambda what, share: None)
         return Path(package.name).read_bytes()
 
@@ -214,3 +214,18 @@ def test_the_relay_carries_more_than_its_window_and_answers_after_a_half_close(t
     for thread in threads:
         thread.join()
     assert os.listdir() == ["s.toml"]
+
+
+def test_without_a_mirror_the_user_supplies_the_package_and_it_is_verified(tmp_path):
+    package = packages.Package("p/source.deb", 4, hashlib.sha256(b"good").hexdigest())
+
+    def download() -> None:
+        packages.download(package, [], tmp_path, lambda what, share: None)
+
+    with pytest.raises(GuestError, match=r"no Debian mirror.*snapshot archive"):
+        download()
+    (tmp_path / "source.deb").write_bytes(b"evil")
+    with pytest.raises(GuestError, match="found SHA-256"):
+        download()
+    (tmp_path / "source.deb").write_bytes(b"good")
+    download()
