@@ -130,3 +130,9 @@ def _reason(report: pytest.TestReport | pytest.CollectReport) -> str:
     """Why a test was skipped, as it says."""
     text = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
     return " ".join(text.removeprefix("Skipped: ").split())
+
+
+@pytest.fixture
+def no_bytecode(monkeypatch):
+    """For children under a file size limit. Python would cache truncated bytecode, which breaks every later import."""
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")

@@ -219,6 +219,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path, small_dis
             list(capture.read(file))
 
 
+@pytest.mark.usefixtures("no_bytecode")
 def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
     import resource
 
@@ -237,6 +238,7 @@ def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
 
 
 @pytest.mark.parametrize("limit", [1_000, 16_384])
+@pytest.mark.usefixtures("no_bytecode")
 def test_no_room_for_the_run_directory_leaves_nothing(tmp_path, limit):
     import resource
 

@@ -78,6 +78,7 @@ def test_files_are_not_held_open(tmp_path):
     assert len(os.listdir("/proc/self/fd")) == before
 
 
+@pytest.mark.usefixtures("no_bytecode")
 def test_a_full_disk_keeps_what_fits_and_says_so_once(tmp_path):
     """The limit is a process's largest file, which ends in the same way as a full disk."""
     program = textwrap.dedent("""

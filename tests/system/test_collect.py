@@ -297,6 +297,7 @@ def test_folders_in_a_folder_of_records_are_named_and_not_what_comes_out(tmp_pat
     ]
 
 
+@pytest.mark.usefixtures("no_bytecode")
 def test_what_finds_no_room_leaves_nothing_that_looks_like_a_run(tmp_path):
     cards = write(tmp_path / "in", n0=a_life(0, 1)[:-1], n1=a_life(1, 0))
     longest = 24_000  # bytes of a file: the manifest fits, what follows does not

@@ -475,6 +475,7 @@ def test_an_overloaded_run_says_so(tmp_path):
     assert not fidelity["valid"] and 0.3 < fidelity["medium"]["p99"] <= fidelity["medium"]["worst"]
 
 
+@pytest.mark.usefixtures("no_bytecode")
 def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 60"))
     out = tmp_path / "run"
