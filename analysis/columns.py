@@ -137,6 +137,18 @@ DERIVED = {
             Column("duplicates", "int64", "", "events that arrived more than once"),
         ),
     ),
+    "misordered": Table(
+        "one row per delivery that breaks `node.order`; only in runs that ask for an order",
+        (
+            Column("t", "double", "s", "time of the delivery"),
+            Column("node", "int64", "", "the subscriber's host"),
+            Column("client", "string", "", "the subscriber's client name on that host"),
+            Column("event", "string", "", "the event that came too late"),
+            Column("after", "string", "", "an event that the client already had, and that should have followed it"),
+            Column("order", "string", "", "`fifo` if both have the same publisher, else `causal`"),
+            Column("recovered", "bool", "", "replay or recovery brought the event"),
+        ),
+    ),
     "signals": Table(
         "one row per frame that a radio received from a known sender other than its own host; "
         "only where captures have radiotap headers (worlds `hwsim` and `mininet`; "

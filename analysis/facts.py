@@ -49,6 +49,14 @@ class Breaches(NamedTuple):
     unsubscribed: int
 
 
+class Ordered(NamedTuple):
+    """Deliveries judged by the order that the scenario asks for (order.py)."""
+
+    checked: int
+    misordered: int
+    recovered: int  # of the misordered
+
+
 class Sent(NamedTuple):
     """The traffic that nodes sent, of all types or of one; nan if it was not recorded."""
 

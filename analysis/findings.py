@@ -23,6 +23,7 @@ from analysis import (
     intervals,
     lives,
     metrics,
+    order,
     outages,
     overhead,
     portion,
@@ -47,6 +48,7 @@ from analysis.facts import (
     Fades,
     Healing,
     Lost,
+    Ordered,
     Recovery,
     Repairs,
     Roaming,
@@ -64,7 +66,7 @@ from analysis.run import Run, some, with_end
 from mobility.stages import stage
 
 # kinds of facts that a run may lack; their metrics are nan then
-MAY_LACK = (Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
+MAY_LACK = (Ordered, Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
 
 
 @dataclass
@@ -75,6 +77,7 @@ class Findings:
     ingest: Ingest
     parts: Breakdown
     violations: list[correctness.Violation]
+    order: order.Order | None  # None where the scenario asks for none
     sent: pd.DataFrame  # overhead.by_type, and `cost`: overhead.normalized
     misrouted: dict[str, int]  # messages of events over tree links: sent, misrouted
     drops: pd.DataFrame  # overhead.drops
@@ -134,6 +137,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         judging = pool.submit(events.judge, context, known, found.counts, folder)
         shape = tree.over_time(living, contacts, spans.tree_links, run.ended, hosts)
         waits = outages.outages(spans.tree_links, contacts, living, end)
+        ordered = None if run.order is None else order.check(run.order, order.steps(folder))
         judged, counted = judging.result()
     sums, named, came = events.added(judged)
     sent = overhead.by_type(found.sums)
@@ -146,6 +150,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         ingest=found,
         parts=counted,
         violations=correctness.violations(one.breaches for one in judged),
+        order=ordered,
         sent=sent,
         misrouted={"sent": sums["sent"], "misrouted": sums["misrouted"]},
         drops=overhead.drops(found.sums),
@@ -173,8 +178,11 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
     _keep(whole.outages, folder, "outages")
     if moves is not None:
         _keep(moves, folder, "moves")
+    if ordered is not None:
+        _keep(ordered.violations, folder, "misordered")
     whole.notes = [
         *run.notes,
+        *(ordered.notes() if ordered else ()),
         *lives.notes(run, cut),
         *lives.unheard(run, found, spans.lives, cut),
         *unrecorded.notes(whole.unrecorded, run.hosts),
@@ -491,6 +499,7 @@ def _facts(whole: Findings) -> list[object]:
             whole.traffic["airtime"],
             run.ended,
         ),
+        whole.order.facts if whole.order else None,
         whole.healed,
         signals.facts(whole.heard),
         signals.fade_facts(whole.heard),

@@ -24,6 +24,7 @@ from analysis.facts import (
     Families,
     Healing,
     Lost,
+    Ordered,
     Recovery,
     Repairs,
     Roaming,
@@ -202,6 +203,13 @@ METRICS: list[Metric] = [
     Metric("unsubscribed", "Correctness", "not subscribed", "count", LOWER,
            of(Breaches, lambda f: f.unsubscribed),
            "deliveries to a client that had not subscribed to the event", plain=True),
+
+    Metric("order_checked", "Order", "deliveries checked", "count", NEITHER, of(Ordered, lambda f: f.checked),
+           "against node.order, in the whole run", shown="known"),
+    Metric("misordered", "Order", "out of order", "count", LOWER, of(Ordered, lambda f: f.misordered),
+           "deliveries after an event that should have followed them", shown="known", compared=True),
+    Metric("misordered_recovered", "Order", "out of order after a loss", "count", LOWER,
+           of(Ordered, lambda f: f.recovered), "those of them that replay or recovery brought late", shown="some"),
 
     Metric("messages_per_delivery", "Overhead", "messages per delivery", "number", LOWER,
            of(Sent, _messages_per_delivery),

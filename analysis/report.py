@@ -51,6 +51,7 @@ def write(whole: Findings, summary: Summary) -> Path:
         outcome=_outcome(whole),
         fidelity=_flat(whole.run.manifest.get("fidelity")),
         violations=whole.violations,
+        order=whole.order,
         episodes=whole.episodes,
         losses=_losses(whole),
         sent=_sent(whole),

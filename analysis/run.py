@@ -29,6 +29,7 @@ LONGEST = 1e9  # s, or m: what a run can have at most, and more
 MOST_HOSTS = 100_000
 MOST_NAMED = 10  # in one note
 WORLDS = ("sim", "netns", "hwsim", "mininet", "field")
+ORDERS = ("fifo", "causal")
 KNOWN = {
     "tree": ("maodv", "none"),
     "strategy": ("subscription", "hierarchical", "event", "flood", "leased", "wrapped"),
@@ -137,6 +138,12 @@ class Run:
     def retransmits(self) -> bool:
         """Whether events are sent over tree links until they are acknowledged."""
         return self.scenario.get("node", {}).get("retransmission") is not False
+
+    @property
+    def order(self) -> str | None:
+        """The order of events that the scenario asks for, if any."""
+        asked = self.scenario.get("node", {}).get("order")
+        return asked if asked in ORDERS else None
 
     @property
     def roaming(self) -> tuple[int, ...]:
@@ -464,6 +471,8 @@ def _doubts(scenario: dict[str, Any], manifest: dict[str, Any]) -> list[str]:
             f"scenario.toml has unknown values in node.{', node.'.join(odd)}: losses are explained as with a "
             "tree whose links retransmit"
         )
+    if node.get("order", "none") not in ("none", *ORDERS):
+        notes.append(f"scenario.toml has the unknown node.order {str(node['order'])[:40]!r}: no order is checked")
     if missing := [key for key in KNOWN if key not in node]:
         notes.append(
             f"scenario.toml has no node.{', node.'.join(missing)}: losses are explained as with a tree whose "

@@ -84,6 +84,8 @@ class Summary(Mapping[str, float]):
             lines.append(f"{head:<12} {name:<{label}}  {shown:>{value}}  {note}".rstrip())
         verdict = "holds" if self.correct else "VIOLATED, see the report"
         lines.append(f"{'Verdict':<12} safety (nothing twice, unpublished, unsubscribed) {verdict}")
+        if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
+            lines.append(f"{'':<12} order (node.order) {'VIOLATED, see the notes' if any(misordered) else 'holds'}")
         lines += [
             f"{head:<12} NOT VALID, the numbers reflect the machine: {reason}"
             for head, reason in zip(["Validity", *[""] * len(self.invalid)], self.invalid, strict=False)
