@@ -79,6 +79,8 @@ __all__ = [
     "Stop",
     "Handed",
     "Fetch",
+    "CostBroadcast",
+    "CostRequest",
 ]
 
 class Message(tuple[Any, ...]):
@@ -644,3 +646,21 @@ class _Fetch(NamedTuple):
 
 class Fetch(_Fetch, Message):
     """The new broker has all events below `serial` and requests the rest. A `serial` past the last event completes the handoff, and the former broker forgets the device."""
+
+class _CostBroadcast(NamedTuple):
+    path: tuple[NodeId, ...]  # the brokers so far, the origin first
+    processing: tuple[float, ...]  # the processing cost of each
+    links: tuple[float, ...]  # the cost of each link between them
+    bloom: bytes  # Bloom filter of the events that the origin's clients published or received; empty if there are none
+
+class CostBroadcast(_CostBroadcast, Message):
+    """A broker's costs and interests, for the optimizers of the brokers within a few tree hops."""
+
+class _CostRequest(NamedTuple):
+    cycle: tuple[NodeId, ...]  # the path, the proposing broker first
+    processing: tuple[float, ...]  # the processing cost of each broker
+    links: tuple[float, ...]  # the cost of each edge; the proposed link is the last
+    estimates: tuple[float, ...]  # for each edge, the cost of the cycle without it, summed over the brokers so far
+
+class CostRequest(_CostRequest, Message):
+    """Proposes a link between the ends of a tree path, and collects each broker's estimates of which edge to remove for it."""

@@ -126,6 +126,11 @@ class Placed(Protocol):
         """This node, its parent in the tree and so on, as far as is known."""
 
 
+class Exchanger(Protocol):
+    def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
+        """Link the ends of the tree path `cycle`, which starts here, and remove the link after cycle[old]."""
+
+
 class Router(Protocol):
     """The routing, as clients see it; `client` names a local client or a device's session."""
 

@@ -61,6 +61,7 @@ PARTS = (
     "routing/",
     "reconcile/",
     "recovery/",
+    "optimize/",
     "roaming/",
 )
 CORES = {"node/broker.py", "node/roaming/device.py", "node/roaming/client.py"}

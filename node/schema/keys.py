@@ -14,6 +14,7 @@ class Keys:
     forwarding: str = "identity"  # which subscriptions are forwarded
     advertisements: str = "off"  # whether subscriptions are routed by what publishers advertise
     recovery: str = "none"  # how lost events are recovered
+    optimize: str = "none"  # how the tree improves while it runs
     secret: str = ""  # shared key for authenticating datagrams; empty: no authentication
     hello_interval: float = 0.5  # s: beacon interval, +-10%
     hello_losses: int = 3  # consecutive missed beacons before a neighbor is dropped
@@ -59,6 +60,12 @@ class Keys:
     diameter: int = 0  # hops on the longest path that the tree will ever have; 0: one less than the scenario's brokers
     hop_delay_min: float = 0.0  # s: shortest time that a message takes over one tree link
     hop_delay_max: float = 0.25  # s: longest time that a message takes over one tree link; a slower message counts as a fault
+    optimize_interval: float = 5.0  # s: interval at which a broker tells its neighborhood about its costs and interests
+    optimize_hops: int = 3  # eta: tree hops within which a broker looks for a better link
+    optimize_lifetime: float = 6.0  # s: how long another broker's Bloom filter counts
+    optimize_history: int = 6  # intervals for which the id of a consumed event stays in the cache
+    optimize_cache: int = 512  # maximum number of event ids in that cache
+    optimize_filter: int = 768  # bytes: size of the cache's Bloom filter, the same on all nodes; 1.5 bytes per id give about 0.3% false positives
     client_buffer: int = 131072  # bytes: size of the event buffer for each roaming client; the oldest events are dropped first
     client_age: float = 60.0  # s: how long a broker keeps a roaming client's events, and its session while it is away
     handoff_wait: float = 2.0  # s: how long a new broker waits for former brokers to hand over a roaming client's events

@@ -1,0 +1,126 @@
+"""The cache of consumed events, and the Bloom filters by which brokers compare their caches.
+
+jaeger-self-managing-thesis, sections 5.5.1 (algorithm 16) and 5.5.4. A filter is divided into blocks of at most 256
+bytes, and the seven bits of one id lie in one block. This hardly changes the rate of false positives, and lets
+`bytes.translate` look up a whole cache at once instead of one bit at a time.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections import deque
+from collections.abc import Iterable
+from functools import lru_cache
+from hashlib import blake2s
+from itertools import islice
+
+from node.ids import EventId
+
+HASHES = 7
+TABLE = 256  # bytes that `bytes.translate` can address
+
+# An id's block, its bits in the block as one number, and for each hash the index of a byte and the bit in that byte.
+Hashed = tuple[int, int, bytes]
+
+_ID = struct.Struct("!IIQ")
+_DIGEST = struct.Struct(f"!{1 + HASHES}I")
+_INVERTED = bytes(range(255, -1, -1))
+
+
+def _blocks(size: int) -> tuple[int, int]:
+    """The number of blocks in a filter of `size` bytes, and the bytes of each."""
+    count = -(-size // TABLE)
+    return count, size // count
+
+
+@lru_cache(maxsize=4096)  # brokers in one process hash an event once
+def _hashed(event: EventId, size: int) -> Hashed:
+    count, width = _blocks(size)
+    block, *hashes = _DIGEST.unpack(blake2s(_ID.pack(*event)).digest())
+    pattern, where = 0, []
+    for value in hashes:
+        bit = value % (8 * width)
+        pattern |= 1 << bit
+        where += bit >> 3, 1 << (bit & 7)
+    return block % count, pattern, bytes(where)
+
+
+@lru_cache(maxsize=256)
+def _ones(bloom: bytes) -> int:
+    return int.from_bytes(bloom, "little").bit_count()
+
+
+@lru_cache(maxsize=256)
+def _gaps(bloom: bytes) -> list[bytes]:
+    """For each block, the bits that are not set, as a table for `bytes.translate`."""
+    count, width = _blocks(len(bloom))
+    inverted = bloom.translate(_INVERTED) + bytes(TABLE)
+    return [inverted[block * width : block * width + TABLE] for block in range(count)]
+
+
+class Sample:
+    """Some ids, laid out to be looked up in filters of `size` bytes. Each has a lane of HASHES bytes in a number."""
+
+    def __init__(self, ids: Iterable[Hashed], size: int) -> None:
+        by_block: list[list[bytes]] = [[] for _ in range(_blocks(size)[0])]
+        for block, _, where in ids:
+            by_block[block].append(where)
+        blocks = [b"".join(places) for places in by_block]
+        bits = b"".join(blocks)[1::2]
+        self._indexes = [block[::2] for block in blocks]
+        self._bits = int.from_bytes(bits, "little")
+        self._top = int.from_bytes((bytes(HASHES - 1) + b"\x80") * (len(bits) // HASHES), "little")  # of each lane
+        self._rest = self._top - (self._top >> 8 * HASHES - 1)
+
+    def found_in(self, bloom: bytes) -> int:
+        """The ids that pass a filter, as a number with one bit set for each. `bit_count` counts them, and `&` gives the
+        ids that pass two filters, as if the filters had been ANDed."""
+        if not bloom:
+            return 0
+        missing = int.from_bytes(b"".join(map(bytes.translate, self._indexes, _gaps(bloom))), "little") & self._bits
+        # The sum carries into the top bit of each lane that lacks a bit.
+        return ((missing & self._rest) + self._rest | missing) & self._top ^ self._top
+
+
+class Cache:
+    """A ring buffer of at most `most` event ids from the last `periods` periods, for filters of `size` bytes."""
+
+    def __init__(self, most: int, periods: int, size: int) -> None:
+        self._most, self._size = most, size
+        self._ids: deque[Hashed] = deque(maxlen=most)
+        self._counts = deque([0] * periods, maxlen=periods)  # of the ids added in each past period
+        self._added = 0  # in this period
+        self._last: EventId | None = None
+
+    def add(self, event: EventId) -> None:
+        """Enter an id, unless it is the one entered last."""
+        if event != self._last:
+            self._last = event
+            self._added += 1
+            self._ids.append(_hashed(event, self._size))
+
+    def end_period(self) -> tuple[bytes, Sample]:
+        """Forget what is too old. Returns the filter of the rest (no bytes if there is none), and the ids to look up in
+        the filters of others during the next period."""
+        self._counts.append(self._added)
+        self._added, young = 0, sum(self._counts)
+        for _ in range(len(self._ids) - young):
+            self._ids.popleft()
+        sample: Iterable[Hashed] = self._ids
+        if young <= self._most:
+            # Brokers broadcast at different moments, so their filters may lack the newest period, or the oldest.
+            sample = islice(self._ids, self._counts[0], young - self._counts[-1])
+        return self._bloom(), Sample(sample, self._size)
+
+    def could_make(self, bloom: bytes) -> bool:
+        """Whether a cache like this one can have such a filter: the size is right, and not too many bits are set."""
+        return not bloom or len(bloom) == self._size and _ones(bloom) <= HASHES * self._most
+
+    def _bloom(self) -> bytes:
+        if not self._ids:
+            return b""
+        count, width = _blocks(self._size)
+        blocks = [0] * count
+        for block, pattern, _ in self._ids:
+            blocks[block] |= pattern
+        return b"".join([block.to_bytes(width, "little") for block in blocks]).ljust(self._size, b"\0")

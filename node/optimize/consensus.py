@@ -1,0 +1,176 @@
+"""The protocol that the heuristics share: brokers tell their neighborhood about themselves, and agree on an exchange.
+
+jaeger-self-managing-thesis, section 5.5.4, algorithms 17 and 18:
+
+    every interval   COST_BROADCAST with the filter of the cache goes `optimize_hops` hops along the tree
+    evaluation       a receiver that wants a direct link to the sender starts COST_REQUEST back along that path
+    consensus        each broker of the cycle adds, for each edge, what the cycle would cost it without that edge
+    reconfiguration  the last one picks the cheapest, and asks for the exchange unless that is the proposed link
+
+A request leaves no state behind, so one that is lost or dropped needs no timer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from node import wire
+from node.bucket import Bucket
+from node.ids import EventId, LinkId, NodeId
+from node.optimize import Surroundings
+from node.optimize.bloom import Cache, Sample
+from node.optimize.cycle import Cycle, Heuristic
+from node.optimize.environment import BROKERS, Environment
+from node.rhythm import Periodic
+from node.routes import Route, has_come, place
+from node.seams import LinkMessages
+
+DEAREST = 1e12  # of a link or a broker, so that no sum overflows
+DEAREST_ESTIMATE = 1e30
+TIE = 1e-9  # a relative gain below this is a rounding error
+
+
+def _within(costs: Sequence[float], count: int, most: float = DEAREST) -> bool:
+    """Whether these are `count` costs from 0 to `most`. NaN fails the comparison."""
+    for cost in costs:
+        if not 0 <= cost <= most:
+            return False
+    return len(costs) == count
+
+
+def edge_to_remove(estimates: Sequence[float]) -> int | None:
+    """Equation 5.14; None for the proposed link, which is the last. It wins ties, or trees would change for nothing."""
+    cheapest = min(estimates)
+    return estimates.index(cheapest) if cheapest < estimates[-1] * (1 - TIE) else None
+
+
+class Consensus:
+    """An `Optimizer` that decides by a heuristic."""
+
+    def __init__(self, around: Surroundings, heuristic: Heuristic) -> None:
+        self._station, self._channels, self._links, self._exchanger, self._costs, _ = around
+        self._me, self._env = around.station.me.node, around.station.env
+        self._config = config = around.station.config
+        self._heuristic = heuristic
+        self._cache = Cache(config.optimize_cache, config.optimize_history, config.optimize_filter)
+        self.environment = Environment(Sample((), config.optimize_filter), config.optimize_lifetime)
+        self._allowed = Bucket(2 * BROKERS, BROKERS / config.optimize_interval, self._env.now())  # broadcasts
+        self.link_messages: LinkMessages = {
+            wire.CostBroadcast: self._broadcast_received,
+            wire.CostRequest: self._request_received,
+        }
+
+    def start(self) -> None:
+        Periodic(self._env, self._config.optimize_interval, self._broadcast).set(self._env.random.random())
+
+    def consumed(self, event: EventId) -> None:
+        if self._heuristic.compares_interests:
+            self._cache.add(event)
+
+    def subscriptions_changed(self) -> None:
+        """Only events count here."""
+
+    # ---- algorithm 17 ---------------------------------------------------------------------------
+    def _broadcast(self) -> None:
+        bloom, sample = self._cache.end_period()
+        self.environment.renew(sample, self._env.now())
+        self._spread((), (), (), bloom)
+
+    def _spread(self, path: Route, processing: tuple[float, ...], links: tuple[float, ...], bloom: bytes) -> None:
+        onward = [link for link in self._links if link.far_end(self._me) not in path]
+        if onward and (own := self._processing_cost()) is not None:
+            self._channels.send(onward, wire.CostBroadcast((*path, self._me), (*processing, own), links, bloom))
+
+    def _broadcast_received(self, link: LinkId, message: wire.CostBroadcast) -> None:
+        path, processing, links, bloom = message.path, message.processing, message.links, message.bloom
+        sender = link.far_end(self._me)
+        if len(path) > self._config.optimize_hops or not has_come(path, self._me, sender):
+            self._station.dropped("bad_path")
+        elif not (_within(processing, len(path)) and _within(links, len(path) - 1)):
+            self._station.dropped("bad_cost")
+        elif not self._cache.could_make(bloom):
+            self._station.dropped("bad_bloom")
+        elif not self._allowed.take(1, self._env.now()):
+            self._station.dropped("many_broadcasts")
+        elif (arrival := self._link_cost(sender)) is not None:
+            links = (*links, arrival)
+            self.environment.heard(path[0], bloom, self._env.now())
+            if len(path) > 1:
+                self._evaluate(path, processing, links)
+            if len(path) < self._config.optimize_hops:
+                self._spread(path, processing, links, bloom)
+
+    def _evaluate(self, path: Route, processing: tuple[float, ...], links: tuple[float, ...]) -> None:
+        direct, own = self._link_cost(path[0]), self._processing_cost()
+        if direct is None or own is None:
+            return
+        cycle = Cycle((self._me, *path[::-1]), (own, *processing[::-1]), (*links[::-1], direct))
+        if self._knows(cycle.brokers) and self._heuristic.proposes(cycle, self.environment):
+            self._add_estimates(cycle, 0, (0.0,) * len(cycle.brokers))
+
+    # ---- algorithm 18 ---------------------------------------------------------------------------
+    def _request_received(self, link: LinkId, message: wire.CostRequest) -> None:
+        size = len(message.cycle)
+        at = place(message.cycle, self._me, link.far_end(self._me))
+        if not at or not 3 <= size <= self._config.optimize_hops + 1:
+            self._station.dropped("bad_path")
+        elif not (
+            _within(message.processing, size)
+            and _within(message.links, size)
+            and _within(message.estimates, size, DEAREST_ESTIMATE)
+        ):
+            self._station.dropped("bad_cost")
+        elif self._knows(message.cycle):
+            self._add_estimates(Cycle(message.cycle, message.processing, message.links), at, message.estimates)
+
+    def _add_estimates(self, cycle: Cycle, at: int, so_far: Sequence[float]) -> None:
+        brokers = cycle.brokers
+        following = brokers[(at + 1) % len(brokers)]
+        # Over radio the two ends of a link may rate it differently. Each judges its own links by its own measure.
+        back, ahead = self._link_cost(brokers[at - 1]), self._link_cost(following)
+        if back is None or ahead is None:
+            return
+        links = list(cycle.links)
+        links[at - 1], links[at] = back, ahead
+        own = self._heuristic.estimates(Cycle(brokers, cycle.processing, links), at, self.environment)
+        estimates = tuple([theirs + ours for theirs, ours in zip(so_far, own)])
+        if at == len(brokers) - 1:
+            self._decide(brokers, estimates)
+        elif (link := self._link_to(following)) is not None:  # otherwise the tree has changed meanwhile
+            self._channels.send([link], wire.CostRequest(brokers, cycle.processing, cycle.links, estimates))
+
+    def _decide(self, brokers: Route, estimates: Sequence[float]) -> None:
+        edge = edge_to_remove(estimates)
+        if edge is None:
+            self._env.record("optimize_declined", cycle=list(brokers), cost=estimates[-1])
+            return
+        removed = list(brokers[edge : edge + 2])
+        self._env.record(
+            "optimize_agreed", cycle=list(brokers), removed=removed, cost=estimates[-1], expected=estimates[edge]
+        )
+        self._exchanger.exchange(brokers[::-1], len(brokers) - 2 - edge)
+
+    # ---- what this broker knows -----------------------------------------------------------------
+    def _knows(self, brokers: Route) -> bool:
+        """A broker that lacks a filter cannot judge, and waits for the next broadcast."""
+        if self._heuristic.compares_interests:
+            now = self._env.now()
+            for node in brokers:
+                if node != self._me and not self.environment.knows(node, now):
+                    return False
+        return True
+
+    def _link_to(self, node: NodeId) -> LinkId | None:
+        return next((link for link in self._links if node == link.low or node == link.high), None)
+
+    def _link_cost(self, other: NodeId) -> float | None:
+        return self._checked(self._costs.link_cost(other))
+
+    def _processing_cost(self) -> float | None:
+        return self._checked(self._costs.processing_cost())
+
+    def _checked(self, cost: float | None) -> float | None:
+        if cost is None or 0 <= cost <= DEAREST:
+            return cost
+        self._station.dropped("bad_cost")
+        return None

@@ -1,0 +1,30 @@
+"""The local maximum interest tree heuristic (lMIT): replace the link whose ends share least, whatever it costs.
+
+jaeger-self-managing-thesis, sections 5.4.2 and 5.6.
+"""
+
+from __future__ import annotations
+
+from node.optimize import Optimizer, Surroundings
+from node.optimize.consensus import Consensus
+from node.optimize.cycle import Cycle, Interests
+
+
+class MaximumInterestTree:
+    compares_interests = True
+
+    def proposes(self, cycle: Cycle, interests: Interests) -> bool:
+        """A broker behind a neighbor shares more events with this one than the neighbor does."""
+        return interests.shared(cycle.brokers[-1]) > interests.shared(cycle.brokers[1])
+
+    def estimates(self, cycle: Cycle, at: int, interests: Interests) -> list[float]:
+        """The common traffic that would lose its direct link to this broker."""
+        size = len(cycle.brokers)
+        lost = [0.0] * size
+        lost[at - 1] = interests.shared(cycle.brokers[at - 1])
+        lost[at] = interests.shared(cycle.brokers[(at + 1) % size])
+        return lost
+
+
+def optimizer(around: Surroundings) -> Optimizer:
+    return Consensus(around, MaximumInterestTree())
