@@ -81,6 +81,14 @@ __all__ = [
     "Fetch",
     "CostBroadcast",
     "CostRequest",
+    "Lock",
+    "Begin",
+    "Relayed",
+    "Separator",
+    "End",
+    "Unlock",
+    "Abort",
+    "Gray",
 ]
 
 class Message(tuple[Any, ...]):
@@ -664,3 +672,59 @@ class _CostRequest(NamedTuple):
 
 class CostRequest(_CostRequest, Message):
     """Proposes a link between the ends of a tree path, and collects each broker's estimates of which edge to remove for it."""
+
+class _Lock(NamedTuple):
+    nonce: int  # nonce of the new link, which joins the first and the last broker
+    cycle: tuple[NodeId, ...]  # the tree path between the ends of the new link, the initiator first
+    old: int  # the old link joins cycle[old] and the next broker
+
+class Lock(_Lock, Message):
+    """Locks each broker of the cycle for one exchange. Returns to the initiator over the new link."""
+
+class _Begin(NamedTuple):
+    nonce: int  # as in LOCK
+
+class Begin(_Begin, Message):
+    """The cycle is locked. Travels from the initiator to both ends of the old link."""
+
+class _Relayed(NamedTuple):
+    nonce: int  # as in LOCK
+    message: Message  # SUB, UNSUB, SNAPSHOT, OWNED, or the side's first SEPARATOR
+
+class Relayed(_Relayed, Message):
+    """From an end of the old link to the end of the new link on its side, which handles it as if it had come over the new link."""
+
+class _Separator(NamedTuple):
+    nonce: int  # as in LOCK
+    left: bool  # it belongs to the initiator's side
+
+class Separator(_Separator, Message):
+    """Turns the brokers of one side gray, from the new link to the old one. From there it follows that side's last black events to both ends of the new link."""
+
+class _End(NamedTuple):
+    nonce: int  # as in LOCK
+    held: tuple[bytes, ...]  # over the new link: hashes of the filters that the sender holds for it; otherwise empty
+
+class End(_End, Message):
+    """Nothing more is relayed on this side. Travels from the old link to the new one, and over it."""
+
+class _Unlock(NamedTuple):
+    nonce: int  # as in LOCK
+
+class Unlock(_Unlock, Message):
+    """The sender has committed the exchange. Travels from each end of the old link over that link, and along its side over the new link."""
+
+class _Abort(NamedTuple):
+    nonce: int  # as in LOCK
+    reason: str  # busy, no_path, refused, link_lost, timeout, overflow
+    begun: bool  # false if LOCK was refused, so that there is nothing to undo
+
+class Abort(_Abort, Message):
+    """The exchange was refused or has failed. Travels both ways round the cycle."""
+
+class _Gray(NamedTuple):
+    nonce: int  # as in LOCK
+    message: Message  # EVENT
+
+class Gray(_Gray, Message):
+    """An event that may cross the new link but not the old one, on a link of the cycle that still carries black events."""

@@ -107,6 +107,13 @@ class AcknowledgedChannels(Channels, Protocol):
     def acknowledged_position(self, link: LinkId) -> int: ...
 
 
+class OpeningChannels(Channels, Protocol):
+    """Adds channels that are not tree links yet, or not any more."""
+
+    def open(self, link: LinkId) -> None: ...
+    def close(self, link: LinkId) -> None: ...
+
+
 class DeviceChannels(AcknowledgedChannels, Protocol):
     """Adds the channels to devices, which are not tree links."""
 
@@ -126,17 +133,28 @@ class Placed(Protocol):
         """This node, its parent in the tree and so on, as far as is known."""
 
 
-class Exchanger(Protocol):
-    def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
-        """Link the ends of the tree path `cycle`, which starts here, and remove the link after cycle[old]."""
-
-
 class Router(Protocol):
     """The routing, as clients see it; `client` names a local client or a device's session."""
 
     def subscribe(self, client: str, wanted: Filter) -> None: ...
     def unsubscribe(self, client: str, key: bytes) -> None: ...
     def publish(self, event: wire.Event) -> None: ...
+
+
+class Exchanger(Protocol):
+    """The planned exchange of one tree link by another (node/exchange/)."""
+
+    @property
+    def busy(self) -> bool:
+        """Whether this node is locked for an exchange, or waits to try one of its own again."""
+
+    def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
+        """Link this node, `cycle[0]`, to `cycle[-1]`, and remove the link between `cycle[old]` and `cycle[old + 1]`.
+
+        `cycle` is the tree path, of 3 to 128 nodes. `done` is called once, and never from within this call, with one
+        of: done; busy (other exchanges held the cycle at every attempt); no_path (`cycle` is no path of the tree);
+        refused (by the tree); link_lost, timeout or overflow (the exchange fell back).
+        """
 
 
 PUBLISHERS = "publishers"  # the hop of all local clients in the advertisement table
@@ -223,6 +241,20 @@ class LinkNotices(Protocol):
 class CourierNotices(Protocol):
     def routed_message(self, route: Route, message: wire.Message) -> None:
         """A message relayed along `route` has reached this node, its destination."""
+
+
+class ExchangeNotices(Protocol):
+    """An exchange issues these instead of the tree's `lost` and `gained`. It has updated channels and routing itself,
+    so no reconciler hears of them."""
+
+    def retired(self, link: LinkId) -> None:
+        """The old link is no tree link any more."""
+
+    def adopted(self, link: LinkId) -> None:
+        """The new link has become a tree link."""
+
+    def link_message(self, link: LinkId, message: wire.Message) -> None:
+        """Handle a message of the tree that came over the new link before it was adopted here."""
 
 
 class TreeNotices(Protocol):

@@ -256,6 +256,13 @@ def mismatches(values: Mapping[str, Any]) -> Iterator[Finding]:
             yield _finding(name, choice, supply, by, chosen)
     if values["advertisements"] == "on" and values["strategy"] == "wrapped" and values["hierarchical"]:
         yield "hierarchical", 'true with node.advertisements = "on"', "use only one of the two"
+    if "exchanges" in supplied(values) and not values["retransmission"]:
+        yield "retransmission", "false with a choice that exchanges links on purpose", "an exchange needs true"
+
+
+def supplied(values: Mapping[str, Any]) -> set[str]:
+    """What the choices of a configuration supply."""
+    return {supply for name, key in keys().items() if key.choices for supply in key.choices[values[name]].supplies}
 
 
 def _amiss(name: str, choice: Choice, chosen: Mapping[str, Choice]) -> Iterator[tuple[str, str]]:
@@ -298,14 +305,14 @@ def _finding(name: str, choice: Choice, supply: str, by: str, chosen: Mapping[st
 
 def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
     """(keys, what it would take) of keys that nothing looks at in this configuration."""
-    supplied = {supply for name, key in keys().items() if key.choices for supply in key.choices[values[name]].supplies}
+    present = supplied(values)
     without: dict[str, list[str]] = {}
     for name in keys():
         users = _users(name)
         at_work = [
             by
             for by, choices in users.items()
-            if values[by] in choices and (not keys()[by].needs or keys()[by].needs in supplied)
+            if values[by] in choices and (not keys()[by].needs or keys()[by].needs in present)
         ]
         if users and not at_work:
             missing = {keys()[by].needs for by, choices in users.items() if values[by] in choices}
@@ -314,9 +321,9 @@ def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
             without.setdefault(cure, []).append(name)
     for cure, names in without.items():
         yield tuple(names), cure
-    if "renewals" in supplied:
+    if "renewals" in present:
         yield ("digest", "reconcile"), 'node.strategy = "subscription"'
-    if "leases" in supplied and "covered" not in supplied:
+    if "leases" in present and "covered" not in present:
         yield ("variant",), 'node.forwarding = "covering" or "merging"'
     if values["forwarding"] == "flooding":
         yield ("hierarchical", "replay_window", "hop_delay_min"), "subscriptions that are forwarded"

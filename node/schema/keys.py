@@ -44,6 +44,8 @@ class Keys:
     activate_wait: float = 0.5  # s: how long a new link's endpoint waits for ACTIVATE from the old endpoint
     path_wait: float = 3.0  # s: how long a broker on a reconfiguration path waits for the next message
     flush: str = "broadcast"  # how FLUSH spreads: to all brokers, piggybacked on subscriptions, or along the path
+    order: str = "none"  # the order of events that a planned exchange of links keeps
+    exchange_wait: float = 3.0  # s: how long a broker that is locked for an exchange waits for the next step before it falls back
     gossip_interval: float = 1.0  # s: interval between gossip rounds, +-10%
     gossip_adaptive: bool = False  # idle rounds lengthen the interval, by a factor of up to 16
     gossip_forward: float = 0.9  # P_forward: probability that a broker forwards gossip

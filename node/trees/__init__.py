@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import NamedTuple, Protocol
 
 from node import wire
-from node.ids import LinkId, Peer
+from node.ids import LinkId, NodeId, Peer
 from node.routes import Route
 from node.seams import Channels, HopMessages, LinkMessages, Neighborhood, OneHop, Radio, TreeNotices
 from node.seams import TreeStatus as TreeStatus
@@ -66,3 +66,77 @@ class Tree(Protocol):
 
     def link_heard(self, link: LinkId) -> None:
         """A message arrived over a pending link. The tree issues the notice `gained` before the message is handled."""
+
+
+class Plan(NamedTuple):
+    """A planned exchange (node/exchange/), as one broker of its cycle sees it.
+
+    The old link cuts the cycle into two sides. On each, *inward* leads to the old link and *outward* to the new one.
+    """
+
+    new: LinkId  # joins cycle[0], the initiator, and cycle[-1]
+    cycle: Route  # the path between them in the tree as it was
+    old: int  # the old link joins cycle[old] and cycle[old + 1]
+    at: int  # this broker is cycle[at]
+
+    @property
+    def left(self) -> bool:
+        """Whether this broker is on the initiator's side."""
+        return self.at <= self.old
+
+    @property
+    def is_old_end(self) -> bool:
+        return self.at in (self.old, self.old + 1)
+
+    @property
+    def is_new_end(self) -> bool:
+        return self.at in (0, len(self.cycle) - 1)
+
+    @property
+    def inward(self) -> NodeId:
+        """The next broker towards the old link; at an old end, the other old end."""
+        return self.cycle[self.at + 1 if self.left else self.at - 1]
+
+    @property
+    def outward(self) -> NodeId:
+        """The next broker towards the new link; at a new end, the other new end."""
+        return self.cycle[self.at - 1 if self.left else (self.at + 1) % len(self.cycle)]
+
+
+class Exchanging(Protocol):
+    """What a planned exchange asks of a tree. A broker holds one plan at a time.
+
+    The exchange opens the new link's channel itself. The link is no tree link before `commit`, and a side commits only
+    after its old end has given up the old link. So the two are never tree links together, and a fault can at worst
+    leave neither, which the tree repairs like any break. The tree issues `lost` for a link of the cycle as always; the
+    exchange then falls back.
+    """
+
+    def link_to(self, node: NodeId) -> LinkId | None:
+        """The open tree link to this node."""
+
+    def may_link(self, node: NodeId) -> bool:
+        """Whether a new link to this node can be made."""
+
+    def hold(self, plan: Plan) -> bool:
+        """LOCK has come, from the initiator on; False refuses it. Until `release`, the tree must allow nothing else
+        that would make the new link close a cycle."""
+
+    def commit(self, plan: Plan) -> bool:
+        """Change the tree here. On each side this happens at the old end first, and then broker by broker outward.
+
+        An old end forgets the old link, and a new end adopts the new one, both without `lost` or `gained`. Where the
+        parent is `plan.inward` on the side that hung from the old link, it becomes `plan.outward`. The two sides commit
+        independently; the tree's messages over the new link wait until its far end has committed too. False: nothing
+        was changed, and the exchange falls back.
+        """
+
+    def release(self, plan: Plan) -> None:
+        """The lock ends, with or without a commit. Called once for each `hold` that was granted."""
+
+    def missed(self, plan: Plan) -> None:
+        """After a `release` without commit: `plan.inward` turns out to have committed. At an old end, the old link is
+        therefore gone; elsewhere, that neighbor may now take this broker for its parent."""
+
+    def link_failed(self, link: LinkId, reason: str) -> None:
+        """As in `Tree`. Called for a new link that was adopted here but not at its far end."""
