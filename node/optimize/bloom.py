@@ -88,7 +88,7 @@ class Cache:
     def __init__(self, most: int, periods: int, size: int) -> None:
         self._most, self._size = most, size
         self._ids: deque[Hashed] = deque(maxlen=most)
-        self._counts = deque([0] * periods, maxlen=periods)  # of the ids added in each past period
+        self._past = deque([(0, 0)] * periods, maxlen=periods)  # how many ids each period added, and their filter
         self._added = 0  # in this period
         self._last: EventId | None = None
 
@@ -102,14 +102,14 @@ class Cache:
     def end_period(self) -> tuple[bytes, Sample]:
         """Forget what is too old. Returns the filter of the rest (no bytes if there is none), and the ids to look up in
         the filters of others during the next period."""
-        self._counts.append(self._added)
-        self._added, young = 0, sum(self._counts)
+        self._past.append((self._added, self._bits(islice(reversed(self._ids), self._added))))
+        self._added, young = 0, sum(added for added, _ in self._past)
         for _ in range(len(self._ids) - young):
             self._ids.popleft()
         sample: Iterable[Hashed] = self._ids
         if young <= self._most:
             # Brokers broadcast at different moments, so their filters may lack the newest period, or the oldest.
-            sample = islice(self._ids, self._counts[0], young - self._counts[-1])
+            sample = islice(self._ids, self._past[0][0], young - self._past[-1][0])
         return self._bloom(), Sample(sample, self._size)
 
     def could_make(self, bloom: bytes) -> bool:
@@ -117,10 +117,21 @@ class Cache:
         return not bloom or len(bloom) == self._size and _ones(bloom) <= HASHES * self._most
 
     def _bloom(self) -> bytes:
+        """Only a period that the ring has partly overwritten needs its filter made again."""
         if not self._ids:
             return b""
+        bits, left = 0, len(self._ids)
+        for added, theirs in reversed(self._past):
+            if added > left:
+                bits |= self._bits(islice(self._ids, left))
+                break
+            if added:
+                bits, left = bits | theirs, left - added
+        return bits.to_bytes(self._size, "little")
+
+    def _bits(self, ids: Iterable[Hashed]) -> int:
         count, width = _blocks(self._size)
         blocks = [0] * count
-        for block, pattern, _ in self._ids:
+        for block, pattern, _ in ids:
             blocks[block] |= pattern
-        return b"".join([block.to_bytes(width, "little") for block in blocks]).ljust(self._size, b"\0")
+        return int.from_bytes(b"".join([block.to_bytes(width, "little") for block in blocks]), "little")

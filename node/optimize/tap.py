@@ -1,0 +1,32 @@
+"""Shows an optimizer what the clients of its broker do: jaeger-self-managing-thesis, figure 5.5."""
+
+from __future__ import annotations
+
+from node import wire
+from node.event import id_of
+from node.filters import Filter
+from node.ids import LinkId
+from node.optimize import Optimizer
+from node.seams import FencedRouter
+
+
+class Tap:
+    """Stands between the routing and the local clients and sessions."""
+
+    def __init__(self, routing: FencedRouter, optimizer: Optimizer) -> None:
+        self._routing, self._optimizer = routing, optimizer
+
+    def subscribe(self, client: str, wanted: Filter) -> None:
+        self._routing.subscribe(client, wanted)
+        self._optimizer.subscriptions_changed()
+
+    def unsubscribe(self, client: str, key: bytes) -> None:
+        self._routing.unsubscribe(client, key)
+        self._optimizer.subscriptions_changed()
+
+    def publish(self, event: wire.Event) -> None:
+        self._optimizer.consumed(id_of(event))
+        self._routing.publish(event)
+
+    def told_links(self) -> list[LinkId]:
+        return self._routing.told_links()

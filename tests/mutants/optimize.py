@@ -1,0 +1,62 @@
+"""Mutants of the heuristics ci, mst and mit in node/optimize: at least one for each decision rule."""
+
+from __future__ import annotations
+
+from tests.mutants import listed
+
+MUTANTS = listed(
+    {
+        "ci": [
+            ("ci proposes without common traffic", "shared > 0 and ", ""),
+            ("ci proposes dearer links", "cycle.links[-1] < indirect", "cycle.links[-1] > indirect"),
+            ("ci ignores processing", "(cost + processing[k])", "cost"),
+            ("ci takes the wrong processing", "processing[k]", "processing[j]"),
+            ("ci ignores what the broker between wants", "cost = only_passing * ", "cost = 1 * "),
+            ("ci passes a stranger for free", "if shared else 1.0", "if shared else 0.0"),
+            ("ci takes the wrong link backwards", "links[k if step > 0 else j]", "links[k]"),
+            ("ci does not weigh by interest", "+ shared * cost", "+ cost"),
+            ("ci cuts the cycle elsewhere", "(at - edge - 1) % size", "(at - edge) % size"),
+        ],
+        "mst": [
+            ("mst compares with the cheapest link", "max(cycle.links[:-1])", "min(cycle.links[:-1])"),
+            ("mst removes the cheapest link", "kept != edge", "kept == edge"),
+            ("mst believes one end of a link", "own = (at - 1) % size, at", "own = (at,)"),
+        ],
+        "mit": [
+            ("mit proposes strangers", "[-1]) > interests", "[-1]) < interests"),
+            ("mit proposes equals", "[-1]) > interests", "[-1]) >= interests"),
+            ("mit counts the wrong neighbor", "cycle.brokers[(at + 1) % size]", "cycle.brokers[at - 1]"),
+        ],
+        "consensus": [
+            ("the dearest cycle wins", "cheapest = min(estimates)", "cheapest = max(estimates)"),
+            ("a tie exchanges", "cheapest < estimates[-1] * (1 - TIE)", "cheapest <= estimates[-1]"),
+            ("a rounding error exchanges", " * (1 - TIE)", ""),
+            ("the last broker decides alone", "theirs + ours for", "ours for"),
+            ("no evaluation", " and self._heuristic.proposes(cycle, self.environment)", ""),
+            ("the mirrored edge is removed", "len(brokers) - 2 - edge", "edge"),
+            ("the path's links are mirrored", "(*links[::-1], direct)", "(*links, direct)"),
+            ("the path's brokers are mirrored", "(own, *processing[::-1])", "(own, *processing)"),
+            ("others rate a broker's links", "links[at - 1], links[at] = back, ahead", "pass"),
+            ("a hop too far", "len(path) < self._config", "len(path) <= self._config"),
+            ("broadcasts go back", " if link.far_end(self._me) not in path]", "]"),
+            ("requests need no filters", "elif self._knows(message.cycle):", "else:"),
+            ("any filter", "not self._cache.could_make(bloom)", "False"),
+            ("negative costs", "if not 0 <= cost <= most:", "if not cost <= most:"),
+            ("costs that are no numbers", "if not 0 <= cost <= most:", "if cost < 0 or cost > most:"),
+            ("any own cost", "if cost is None or 0 <= cost <= DEAREST:", "if True:"),
+            ("any number of broadcasts", "not self._allowed.take(1, self._env.now())", "False"),
+        ],
+        "environment": [
+            ("filters never expire", " and now - heard.at <= self._lifetime", ""),
+            ("either instead of both", ".found & self", ".found | self"),
+            ("an old comparison", "if heard.own is not self._own:", "if heard.own is None:"),
+        ],
+        "bloom": [
+            ("all ones", " and _ones(bloom) <= HASHES * self._most", ""),
+            ("an event counts per client", "if event != self._last:", "if True:"),
+            ("ids never age", "range(len(self._ids) - young)", "range(0)"),
+            ("the newest period is compared", "young - self._past[-1][0]", "young"),
+        ],
+    },
+    "node/optimize/",
+)
