@@ -92,6 +92,10 @@ class Neighbors:
         entry.heard_at = self._env.now()
         return True
 
+    def loss(self, node: NodeId) -> float:
+        """The share of a two-way neighbor's beacons that get lost, on a long average."""
+        return self._table[node].loss
+
     def channel_failed(self, node: NodeId) -> None:
         """The reliable channel to this neighbor gave up: it has to earn its place again."""
         entry = self._table.get(node)

@@ -78,6 +78,11 @@ class Neighborhood(Protocol):
         """The two-way radio neighbors: a live view."""
 
 
+class LossyNeighborhood(Neighborhood, Protocol):
+    def loss(self, node: NodeId) -> float:
+        """The share of a two-way neighbor's beacons that get lost, on a long average."""
+
+
 class OneHop(Protocol):
     def send(
         self,

@@ -20,6 +20,7 @@ FILES = {
     "wrapper": "node/routing/wrapped.py",
     "forwardings": "node/filters/merging.py",
     "faults": "analysis/flaws.py",
+    "optimize": "node/optimize/[bcem]*.py",
     "trees": "node/trees/*.py",
     "roaming": "node/roaming/*.py",
     "recovery": "node/recovery/*.py",

@@ -133,11 +133,17 @@ def test_only_links_that_can_exist_are_made(heuristic):
     assert world.steps and all(step.after <= links.keys() for step in world.steps)
 
 
-def test_ends_that_rate_a_link_differently_do_not_swap_it_back_and_forth():
-    world = World("mst", Problem([0] * 3, {}, []), {(0, 1), (1, 2)})
-    for node, member in enumerate(world.members):
-        member.link_cost = lambda other, node=node: 1.0 if other == (node + 1) % 3 else 2.0
-    assert not world.run(5).steps and world.sent["COST_REQUEST"]
+def test_where_the_ends_of_a_link_rate_it_differently_the_sum_of_both_ratings_falls():
+    """Otherwise they could swap two links back and forth."""
+    chance, (problem, tree) = random.Random(1), random_problem(1)
+    ratings = [[chance.uniform(0, 10) for _ in range(12)] for _ in range(12)]
+    world = World("mst", problem, tree)
+    for member, own in zip(world.members, ratings):
+        member.link_cost = own.__getitem__
+    both = problem._replace(links={(a, b): ratings[a][b] + ratings[b][a] for a, b in problem.links})
+    assert len(world.run(8).steps) > 5
+    for cycle, before, after in world.steps:
+        assert both.own_cost("mst", after, cycle) < both.own_cost("mst", before, cycle)
 
 
 def test_a_broadcast_goes_as_far_as_it_should_and_never_back():
