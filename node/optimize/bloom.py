@@ -68,7 +68,7 @@ class Sample:
         blocks = [b"".join(places) for places in by_block]
         bits = b"".join(blocks)[1::2]
         self._indexes = [block[::2] for block in blocks]
-        self._bits = int.from_bytes(bits, "little")
+        self._bits, self._length = int.from_bytes(bits, "little"), len(bits)
         self._top = int.from_bytes((bytes(HASHES - 1) + b"\x80") * (len(bits) // HASHES), "little")  # of each lane
         self._rest = self._top - (self._top >> 8 * HASHES - 1)
 
@@ -79,7 +79,8 @@ class Sample:
             return 0
         missing = int.from_bytes(b"".join(map(bytes.translate, self._indexes, _gaps(bloom))), "little") & self._bits
         # The sum carries into the top bit of each lane that lacks a bit.
-        return ((missing & self._rest) + self._rest | missing) & self._top ^ self._top
+        found = ((missing & self._rest) + self._rest | missing) & self._top ^ self._top
+        return int.from_bytes(found.to_bytes(self._length, "little")[HASHES - 1 :: HASHES], "little")
 
 
 class Cache:

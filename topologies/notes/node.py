@@ -29,6 +29,7 @@ _NEVER = {  # what does not come to pass where a timer of [node] is as long as t
     "path_wait": "an interrupted reconfiguration is never given up",
     "handoff_wait": "a new broker waits for old ones until the end",
     "roam_dwell": "no client moves to a broker that it hears better",
+    "optimize_interval": "the tree never improves",
     "lease": "a wrong routing entry never expires",
     "traffic_interval": "traffic is counted once, at the end",
 }
