@@ -22,7 +22,7 @@ PASSED_ON = 64  # a burst of messages that are passed on unchanged
 FILTERS_A_MESSAGE = 64  # a larger one counts as several
 PAUSE = 60.0  # s between two records about one neighbor
 
-_PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader, wire.Switch})
+_PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader, wire.Switch, wire.Lock})
 _FILTERS = frozenset(
     {
         wire.Sub,
@@ -35,6 +35,7 @@ _FILTERS = frozenset(
         wire.AdvSnapshot,
         wire.ForTable,
         wire.Rec,
+        wire.Relayed,
     }
 )
 SPREADING = _PASSED_ON | _FILTERS

@@ -8,16 +8,19 @@ at a time, so nothing called back from here may come in again.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict
 from typing import cast
 
-from node import reconcile, recovery, trees, wire
+from node import exchange, reconcile, recovery, trees, wire
 from node.agreement import Agreement
 from node.clients import Clients, Deliver
 from node.config import NodeConfig, parts
 from node.courier import Courier
 from node.environment import Environment
 from node.event import AnyEvent, plain
+from node.exchange.coordinated import Exchange
+from node.exchange.gate import Gate
 from node.filters import Filter
 from node.ids import Epoch, EventId, LinkId, NodeId, Peer
 from node.injection import Injection, Injector
@@ -34,7 +37,7 @@ from node.routing.advertised import AdvertisedForwarding
 from node.routing.duplicates import SeenEvents
 from node.routing.strategy import Strategy, Surroundings
 from node.routing.table import SubscriptionTable
-from node.schema.config import keys
+from node.schema.config import keys, supplied
 from node.seams import Digest, TreeStatus
 from node.station import Decode, Station
 from node.trees import Tree
@@ -80,7 +83,11 @@ class Broker:
         strategy = (
             AdvertisedForwarding if advertised and config.strategy == "subscription" else STRATEGIES[config.strategy]
         )
-        self.routing = strategy(Surroundings(self.station, self.links, self.tree, self, table, seen, self.recovery))
+        gate = Gate(self.links) if "exchanges" in supplied(asdict(config)) else None
+        self.routing = strategy(
+            Surroundings(self.station, gate or self.links, self.tree, self, table, seen, self.recovery)
+        )
+        self.exchange = None if gate is None else self._exchange(gate)
         self.reconciler = self._reconciler()
         self.clients = Clients(self.station, self.routing, self.routing if advertised else None)
         self.sessions = Sessions(self.station, self.neighbors, self.links, self.routing, self.tree)
@@ -103,6 +110,11 @@ class Broker:
         }
         if self.recovery is not None:
             self._link |= self.recovery.link_messages
+
+    def _exchange(self, gate: Gate) -> Exchange:
+        """config.toml lets a choice exchange links only with a tree and a strategy that can."""
+        tree, routing = cast(trees.Exchanging, self.tree), cast(exchange.Routing, self.routing)
+        return Exchange(exchange.Surroundings(self.station, self.links, gate, tree, routing, self.routing.table, self))
 
     def _reconciler(self) -> Reconciler:
         """Only a strategy with tables, such as subscription forwarding, tells its neighbors what there is to
@@ -200,18 +212,23 @@ class Broker:
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.tree.hello_received(peer, hello)
         if self.config.digest:
-            self.routing.digests_received(peer.node, hello.digests)
+            self.routing.digests_received(peer.node, self._comparable(hello.digests))
 
     def tree_status(self) -> TreeStatus:
         return self.tree.status()
 
     def digests(self) -> list[Digest]:
-        return self.routing.digests() if self.config.digest else []
+        return list(self._comparable(self.routing.digests())) if self.config.digest else []
+
+    def _comparable(self, digests: Sequence[Digest]) -> Sequence[Digest]:
+        return digests if self.exchange is None else self.exchange.comparable(digests)
 
     # ---- notices of the channels, and of the courier ------------------------------------------------
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """A message came out of a channel, in order and once."""
         handlers = self.sessions.device_messages if link in self.sessions.links else self._link
+        if self.exchange is not None and handlers is self._link and self.exchange.received(link, message):
+            return
         handler = handlers.get(type(message))
         if handler is None:
             self.station.dropped("misplaced")
@@ -226,7 +243,8 @@ class Broker:
             return
         if reason == "channel":  # first, so that a repair does not turn to the neighbor that does not answer
             self.neighbors.channel_failed(link.far_end(self.me.node))
-        self.tree.link_failed(link, reason)
+        if self.exchange is None or not self.exchange.link_failed(link):
+            self.tree.link_failed(link, reason)
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
         if link not in self.sessions.links:
@@ -261,6 +279,8 @@ class Broker:
         self.env.record("link_lost", link=str(link), neighbor=link.far_end(self.me.node), reason=reason)
         self.links.close(link)
         self.reconciler.lost(link)
+        if self.exchange is not None:
+            self.exchange.lost(link)
 
     def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
         self.env.record(
@@ -289,6 +309,16 @@ class Broker:
         if 0 < self._longest_path < hops:
             self._longest_path = hops
             self.env.record("diameter_exceeded", hops=hops)
+
+    # ---- notices of the exchange ----------------------------------------------------------------------
+    def retired(self, link: LinkId) -> None:
+        self.env.record("link_lost", link=str(link), neighbor=link.far_end(self.me.node), reason="exchanged")
+
+    def adopted(self, link: LinkId) -> None:
+        self.env.record("link_gained", link=str(link), neighbor=link.far_end(self.me.node))
+        self._agreement.gained(link)
+        if self._injector is not None:
+            self._injector.gained(link)
 
     # ---- what the routing and a recovery deliver ---------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:

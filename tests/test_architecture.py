@@ -63,6 +63,7 @@ PARTS = (
     "recovery/",
     "optimize/",
     "roaming/",
+    "exchange/",
 )
 CORES = {"node/broker.py", "node/roaming/device.py", "node/roaming/client.py"}
 NOUNS = {

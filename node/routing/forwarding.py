@@ -14,7 +14,7 @@ Simple forwarding (simple.py) builds on identity, and merging (merged.py) on cov
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from node import wire
 from node.config import NodeConfig
@@ -26,7 +26,7 @@ from node.routing.holding import Holding
 from node.routing.merged import MergedTold
 from node.routing.replaying import Replaying
 from node.routing.resync import Resync
-from node.routing.simple import Owners
+from node.routing.simple import Owners, owned
 from node.routing.strategy import Surroundings
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, digest_of, parts
 from node.routing.told import Told
@@ -197,6 +197,27 @@ class SubscriptionForwarding(Replaying):
     def is_fenced(self, link: LinkId) -> bool:
         """Whether the far end does not know yet what was assumed of it."""
         return link in self.holding.assumed
+
+    # ---- the steps of a planned exchange (node/exchange/course.py) --------------------------------------
+    def add_planned_link(self, link: LinkId) -> None:
+        """Like `add_link`, for a link whose far end has missed nothing."""
+        state = self.links[link] = self._new_told(None)
+        for key, wanted in self.table:
+            self.more_wanted(link, state, key, wanted)
+        self.flush()
+
+    def restated(self, link: LinkId) -> list[wire.Message]:
+        """The SUBs that would give a link the entries of this one."""
+        subs = [wire.Sub(part, None) for part in parts(self.table.filters_of(link).values())]
+        return [owned(sub) if self._owners else sub for sub in subs]
+
+    def retell(self, link: LinkId, held: Collection[FilterHash], missed: bool) -> None:
+        """The far end holds these filters, whatever it was told: send the difference. If it may have `missed` events,
+        tell it all filters and ask for a replay."""
+        state = self.links[link]
+        state.retell(held, missed, self._missed_since(link) if missed else None)
+        self.unsent[link] = state
+        self.flush()
 
     # ---- a FLUSH that rides on subscriptions (node/reconcile/flush.py) ----------------------------------
     def begin_ride(self, rid: LinkId) -> None:

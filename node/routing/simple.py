@@ -52,11 +52,7 @@ class Owners(Rewriting):
         return _hash(ascii((self._station.me.node, client)).encode())
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
-        if isinstance(message, (wire.Sub, wire.Snapshot)):
-            owners = tuple(one.owner if isinstance(one, Subscription) else b"" for one in message.filters)
-            plain = tuple(Filter(one.constraints) for one in message.filters)
-            message = wire.Owned(owners, message._replace(filters=plain))
-        self._channels.send(links, message)
+        self._channels.send(links, owned(message) if isinstance(message, (wire.Sub, wire.Snapshot)) else message)
 
     def received(self, link: LinkId, owned: wire.Owned) -> None:
         message = owned.message
@@ -69,6 +65,13 @@ class Owners(Rewriting):
             return
         filters = tuple(Subscription(one, owner) if owner else one for one, owner in zip(message.filters, owned.owners))
         self._handlers[type(message)](link, message._replace(filters=filters))
+
+
+def owned(message: wire.Sub | wire.Snapshot) -> wire.Owned:
+    """The message with plain filters, and their owners beside them."""
+    owners = tuple(one.owner if isinstance(one, Subscription) else b"" for one in message.filters)
+    plain = tuple(Filter(one.constraints) for one in message.filters)
+    return wire.Owned(owners, message._replace(filters=plain))
 
 
 def _hash(data: bytes) -> bytes:

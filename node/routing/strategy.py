@@ -53,6 +53,7 @@ class Strategy:
         self._seen = around.seen
         self._quiet = around.quiet
         self._recent: Recent | None = None  # where links may ask for what they missed
+        self.barred: LinkId | None = None  # the link that events may not cross right now (node/exchange/colors.py)
         self.table = around.table
         self.links: dict[LinkId, Told] = {}  # what was told over each: nothing, by most strategies
         self.link_messages: LinkMessages = {
@@ -182,6 +183,8 @@ class Strategy:
         links, clients = self.next_hops(event, arrival)
         if arrival in links:
             links.remove(arrival)
+        if self.barred is not None and born is None and self.barred in links:
+            links.remove(self.barred)
         if self._recovery is not None:
             event, clients = self._recovery.passing(event, arrival, clients, born)
         if self._recent is not None:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from node.filters import Filter
 from node.routing.table import FilterHash, digest_of
@@ -77,6 +77,14 @@ class Told:
             del self.to_sub[key]
         else:
             self.to_unsub[key] = None
+
+    def retell(self, held: Collection[FilterHash], whole: bool, since: float | None) -> None:
+        """The far end holds these: the difference is still to be sent, or with `whole` every filter."""
+        self.to_sub = {key: wanted for key, wanted in self.filters.items() if whole or key not in held}
+        self.to_unsub = dict.fromkeys(sorted(key for key in held if key not in self.filters))
+        if since is not None:
+            self.asked = dict.fromkeys(self.filters, since)
+            self._ask(since)
 
     def take_subscriptions(self) -> tuple[dict[FilterHash, Filter], float | None]:
         """What is to be told, and since when events are asked for with it; from here on it is told."""

@@ -10,10 +10,12 @@ replacing link is not said; `choices` are all that the degree allows.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from itertools import pairwise
 from typing import Any
 
 from node.ids import LinkId, NodeId
 from node.seams import TreeNotices, TreeStatus
+from node.trees import Plan
 from node.trees.still import Still
 
 Edge = tuple[NodeId, NodeId]
@@ -29,12 +31,13 @@ class Script:
     """
 
     def __init__(self, nodes: int, notify: Notify, rooted: bool = False) -> None:
-        self._notify = notify
+        self.notify = notify
         self._rooted = rooted
         self._incarnations = 0
         self.neighbors: list[dict[NodeId, LinkId]] = [{} for _ in range(nodes)]
         self.links: dict[LinkId, None] = {}  # those that exist, oldest first
         self._parents: list[NodeId | None] | None = None
+        self.planned: set[LinkId] = set()  # new links of exchanges that have neither committed nor fallen back
 
     # ---- what happens -----------------------------------------------------------------------
     def join(self, a: NodeId, b: NodeId) -> LinkId:
@@ -43,7 +46,7 @@ class Script:
         link = self._open(a, b)
         self._tell_parents(before)
         for node in (a, b):
-            self._notify(node, "gained", (link,))
+            self.notify(node, "gained", (link,))
         return link
 
     def cut(self, link: LinkId) -> None:
@@ -54,7 +57,7 @@ class Script:
         for node, far in (link[:2], link[1::-1]):
             del self.neighbors[node][far]
         for node in link[:2]:
-            self._notify(node, "lost", (link, "scripted"))
+            self.notify(node, "lost", (link, "scripted"))
         self._tell_parents(before)
 
     def replace(self, rid: LinkId, near: Edge, far: Edge, name_path: bool = True) -> LinkId:
@@ -69,21 +72,38 @@ class Script:
         self._tell_parents(before)
         for node, role in ((near[0], "old_near"), (far[0], "old_far"), (near[1], "new_near"), (far[1], "new_far")):
             if name_path or role != "old_far":
-                self._notify(node, "replaced", (rid, rid, new, told, role))
+                self.notify(node, "replaced", (rid, rid, new, told, role))
         for node in new[:2]:
-            self._notify(node, "gained", (new,))
+            self.notify(node, "gained", (new,))
         return new
 
     def abandon(self, rid: LinkId, ends: Iterable[NodeId]) -> None:
         """The link will not be replaced."""
         for node in ends:
-            self._notify(node, "abandoned", (rid,))
+            self.notify(node, "abandoned", (rid,))
+
+    def exchange(self, plan: Plan) -> bool:
+        """Swap the links of a planned exchange in one step, without `lost` or `gained`; whether its new link is there.
+
+        The first broker to commit makes the swap, unless another has fallen back or the cycle has broken.
+        """
+        if plan.new in self.planned and all(b in self.neighbors[a] for a, b in pairwise(plan.cycle)):
+            self.planned.remove(plan.new)
+            before = self._standing()
+            a, b = plan.cycle[plan.old : plan.old + 2]
+            del self.links[self.neighbors[a].pop(b)], self.neighbors[b][a]
+            self._add(plan.new)
+            self._tell_parents(before)
+        return plan.new in self.links
 
     def _open(self, a: NodeId, b: NodeId) -> LinkId:
         if b in self.component(a):
             raise ValueError(f"a link between {a} and {b} closes a cycle")
         self._incarnations += 1
-        link = LinkId.between(a, b, self._incarnations)
+        return self._add(LinkId.between(a, b, self._incarnations))
+
+    def _add(self, link: LinkId) -> LinkId:
+        a, b = link[:2]
         self.links[link] = None
         self.neighbors[a][b] = self.neighbors[b][a] = link
         self._parents = None
@@ -95,7 +115,7 @@ class Script:
     def _tell_parents(self, before: list[NodeId | None]) -> None:
         for node, (old, new) in enumerate(zip(before, self._standing())):
             if old != new:
-                self._notify(node, "tree_changed", ())
+                self.notify(node, "tree_changed", ())
 
     # ---- what there is ------------------------------------------------------------------------
     def component(self, node: NodeId) -> list[NodeId]:
@@ -163,6 +183,8 @@ class Scripted(Still):
         self._me = me
         self._script = script
         self._notices = notices
+        self._old: LinkId | None = None  # of the exchange that this node is held for, at an old end
+        self._committed = False
 
     def status(self) -> TreeStatus:
         path = [self._me]
@@ -173,3 +195,38 @@ class Scripted(Still):
     def notice(self, name: str, arguments: tuple[Any, ...]) -> None:
         """A notice of the script: lost, gained, replaced, abandoned or tree_changed."""
         getattr(self._notices, name)(*arguments)
+
+    # ---- a planned exchange (`node.trees.Exchanging`): any node can link to any ---------------------------
+    def link_to(self, node: NodeId) -> LinkId | None:
+        return self._script.neighbors[self._me].get(node)
+
+    def may_link(self, node: NodeId) -> bool:
+        return node < len(self._script.neighbors)
+
+    def hold(self, plan: Plan) -> bool:
+        if plan.at == 0:
+            self._script.planned.add(plan.new)
+        self._old = self.link_to(plan.inward) if plan.is_old_end else None
+        self._committed = False
+        return True
+
+    def commit(self, plan: Plan) -> bool:
+        self._committed = self._script.exchange(plan)
+        return self._committed
+
+    def release(self, plan: Plan) -> None:
+        """After a swap, a node that falls back loses the old link, and takes the new one with it."""
+        if self._committed:
+            return
+        self._script.planned.discard(plan.new)
+        if self._old is not None and self._old not in self._script.links:
+            self._script.notify(self._me, "lost", (self._old, "scripted"))
+        if plan.is_new_end:
+            self.link_failed(plan.new, "exchange")
+
+    def missed(self, plan: Plan) -> None:
+        """`release` has seen that already."""
+
+    def link_failed(self, link: LinkId, reason: str) -> None:
+        if link in self._script.links:
+            self._script.cut(link)

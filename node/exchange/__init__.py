@@ -1,0 +1,52 @@
+"""The planned exchange of one tree link by another, and what it may call.
+
+jaeger-self-managing-thesis, section 4.4.2 (advanced coordinated reconfiguration).
+
+    coordinated  the part that a core builds: locks, takes its messages, and lets channels run out
+    course       one broker's part in one exchange, from LOCK to UNLOCK or the fallback
+    colors       which of the two links an event may cross, and the events that wait for their order
+    gate         between the routing and the channels
+    attempts     the initiator's request, and its random pauses
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import NamedTuple, Protocol
+
+from node import wire
+from node.exchange.gate import Gate
+from node.ids import LinkId
+from node.routing.table import FilterHash, SubscriptionTable
+from node.seams import ExchangeNotices, Host, LinkMessages, OpeningChannels
+from node.trees import Exchanging
+
+
+class Routing(Protocol):
+    """What an exchange asks of subscription forwarding; see node/routing/forwarding.py."""
+
+    barred: LinkId | None
+    link_messages: LinkMessages
+
+    @property
+    def links(self) -> Mapping[LinkId, object]: ...
+    def add_planned_link(self, link: LinkId) -> None: ...
+    def remove_link(self, link: LinkId) -> None: ...
+    def restated(self, link: LinkId) -> list[wire.Message]: ...
+    def erase(self, link: LinkId, keys: Iterable[FilterHash]) -> None: ...
+    def flush(self) -> None: ...
+    def retell(self, link: LinkId, held: Collection[FilterHash], missed: bool) -> None: ...
+    def send_snapshot(self, link: LinkId) -> None: ...
+    def publish(self, event: wire.Event) -> None: ...
+
+
+class Surroundings(NamedTuple):
+    """The collaborators that an exchange may call. The routing owns the table; an exchange only reads it."""
+
+    station: Host
+    channels: OpeningChannels
+    gate: Gate  # the routing's channels
+    tree: Exchanging
+    routing: Routing
+    table: SubscriptionTable
+    notices: ExchangeNotices
