@@ -89,6 +89,10 @@ __all__ = [
     "Unlock",
     "Abort",
     "Gray",
+    "Zone",
+    "Dreq",
+    "Prep",
+    "Nrep",
 ]
 
 class Message(tuple[Any, ...]):
@@ -728,3 +732,37 @@ class _Gray(NamedTuple):
 
 class Gray(_Gray, Message):
     """An event that may cross the new link but not the old one, on a link of the cycle that still carries black events."""
+
+class _Zone(NamedTuple):
+    filters: tuple[Filter, ...]  # they replace those sent before
+
+class Zone(_Zone, Message):
+    """The sender's zone of interest: the filters of its own clients. Sent over a new link and after each change."""
+
+class _Dreq(NamedTuple):
+    number: int  # identifies the request among the initiator's
+    route: tuple[NodeId, ...]  # brokers so far, the initiator first
+    zone: tuple[Filter, ...]  # the initiator's zone of interest
+    known: tuple[Filter, ...]  # zones of its other neighbors, which the metric `share` does not count again
+    threshold: float  # its associativity with the neighbor that it asked
+    missed: bool  # a broker on the way exceeded the threshold but cannot link to the initiator
+
+class Dreq(_Dreq, Message):
+    """Discovery request: looks for the first broker whose associativity with the initiator exceeds the threshold."""
+
+class _Prep(NamedTuple):
+    number: int  # number of the DREQ
+    route: tuple[NodeId, ...]  # the initiator first, the new neighbor last
+    zone: tuple[Filter, ...]  # the new neighbor's zone of interest
+    shared: tuple[float, ...]  # associativity of each link from the sender to the new neighbor
+
+class Prep(_Prep, Message):
+    """Positive reply to DREQ, sent back along its route: the last broker offers itself as the new neighbor."""
+
+class _Nrep(NamedTuple):
+    number: int  # number of the DREQ
+    initiator: NodeId  # the broker that sent the DREQ
+    again: bool  # another try may succeed: the request was blocked, or it missed a broker
+
+class Nrep(_Nrep, Message):
+    """Negative reply to DREQ, sent back along its route."""

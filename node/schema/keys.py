@@ -68,6 +68,8 @@ class Keys:
     optimize_history: int = 6  # intervals for which the id of a consumed event stays in the cache
     optimize_cache: int = 512  # maximum number of event ids in that cache
     optimize_filter: int = 768  # bytes: size of the cache's Bloom filter, the same on all nodes; 1.5 bytes per id give about 0.3% false positives
+    associativity_metric: str = "intersection"  # what a broker tries to raise
+    associativity_drop: str = "weakest"  # which link gives way to a new one
     client_buffer: int = 131072  # bytes: size of the event buffer for each roaming client; the oldest events are dropped first
     client_age: float = 60.0  # s: how long a broker keeps a roaming client's events, and its session while it is away
     handoff_wait: float = 2.0  # s: how long a new broker waits for former brokers to hand over a roaming client's events

@@ -1,0 +1,310 @@
+"""Associativity: a broker links to a broker whose subscriptions overlap its own more than a neighbor's do.
+
+virgillito-event-routing-reconfiguration, sections 4.2 to 5.2. A DREQ follows the routing tables to the first better
+neighbor. PREP or NREP comes back the same way, and the planned exchange does the rest. We depart from the print in
+three ways (docs/exchange.md):
+
+- The threshold is the associativity with the present neighbor, as the prose of 4.5 says. The printed formula,
+  AS(X, Z_k) - a_sk, finds nobody when a_sk is 0, which is the case in the paper's own example.
+- A routing table does not show a neighbor's own zone, so neighbors tell each other (ZONE).
+- The new link must have more associativity than the dropped one. The sum over the tree thus rises with each exchange,
+  and exchanges end when subscriptions stop changing.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, NamedTuple
+
+from node import wire
+from node.bucket import Bucket
+from node.filters import Filter, overlaps
+from node.filters.zones import NOWHERE, Zone, ZoneError, common
+from node.ids import EventId, LinkId, NodeId
+from node.optimize import Surroundings
+from node.rhythm import Periodic
+from node.routes import Route, has_come
+from node.seams import LinkMessages
+
+MAX_ZONE = 64  # filters of a zone in a message (schema/messages.toml)
+MAX_ZONE_BYTES = 8192
+MAX_ROUTE = 64  # brokers, likewise
+TRIES = 6  # requests over one link after a trigger; the pauses between them double
+PATIENCE = 10.0  # s that a request blocks a link if no reply comes
+BURST, A_SECOND = 16, 4.0  # requests that one link may bring; each costs measurements
+ROUNDING = 1e-9  # sizes that differ by less than this share are equal
+
+
+class Request(NamedTuple):
+    """A DREQ that has passed this broker and awaits its reply. It blocks both its links."""
+
+    number: int
+    route: Route  # from the initiator to this broker
+    back: LinkId | None  # None at the initiator
+    onward: LinkId
+    until: float  # s
+
+
+@dataclass
+class Search:
+    """The requests that are still to be made over one link."""
+
+    tries: int = 0  # made so far
+    pause: int = 0  # periods to let pass before the next
+
+
+def exceeds(one: float, other: float) -> bool:
+    return one > other * (1 + ROUNDING)
+
+
+def bounded(filters: Iterable[Filter]) -> Zone:
+    """As many of these filters as a message carries, the shortest first."""
+    kept, size = [], 0
+    for one in sorted(set(filters), key=lambda one: (len(one.key), one.key))[:MAX_ZONE]:
+        size += len(one.key)
+        if size <= MAX_ZONE_BYTES:
+            kept.append(one)
+    return frozenset(kept)
+
+
+def listed(zone: Zone) -> tuple[Filter, ...]:
+    return tuple(sorted(zone, key=lambda one: one.key))
+
+
+class Associativity:
+    def __init__(self, around: Surroundings) -> None:
+        self._around = around
+        self._host, self._env, self._me = around.station, around.station.env, around.station.me.node
+        self._by_share = around.station.config.associativity_metric == "share"
+        self._drop_weakest = around.station.config.associativity_drop == "weakest"
+        self._zone = NOWHERE
+        self._stale = True  # the clients may have changed their subscriptions
+        self._links: dict[LinkId, Bucket] = {}  # those that know this broker's zone, and the requests each may bring
+        self._zones: dict[LinkId, Zone] = {}  # of the neighbors that have told theirs
+        self._searches: dict[LinkId, Search] = {}
+        self._blocked: dict[LinkId, Request] = {}
+        self._number = 0  # of this broker's last request
+        self.link_messages: LinkMessages = {
+            wire.Zone: partial(self._receive, self._on_zone),
+            wire.Dreq: partial(self._receive, self._on_dreq),
+            wire.Prep: partial(self._receive, self._on_prep),
+            wire.Nrep: partial(self._receive, self._on_nrep),
+        }
+
+    def start(self) -> None:
+        Periodic(self._env, self._host.config.optimize_interval, self._tick).set(self._env.random.random())
+
+    def consumed(self, event: EventId) -> None:
+        """Only subscriptions count."""
+
+    def subscriptions_changed(self) -> None:
+        self._stale = True
+
+    def _receive(self, handler: Callable[[LinkId, Any], None], link: LinkId, message: wire.Message) -> None:
+        self._catch_up()
+        if link in self._links and (link in self._zones or type(message) is wire.Zone):
+            handler(link, message)
+        else:
+            self._host.dropped("misplaced")
+
+    def _catch_up(self) -> None:
+        """Follow the clients and the tree. On every link, ZONE thus goes before any request or reply."""
+        for link in [link for link in self._links if link not in self._around.links]:
+            for of_links in (self._links, self._zones, self._searches, self._blocked):
+                of_links.pop(link, None)
+        changed = self._stale and self._look_at_clients()
+        new = [link for link in self._around.links if link not in self._links]
+        self._links |= {link: Bucket(BURST, A_SECOND, self._env.now()) for link in new}
+        if untold := list(self._links) if changed else new:
+            self._around.channels.send(untold, wire.Zone(listed(self._zone)))
+
+    # ---- starting the reconfiguration (4.4, 4.5) ------------------------------------------------------------
+    def _trigger(self) -> None:
+        self._searches = {link: Search() for link in self._zones}
+
+    def _tick(self) -> None:
+        self._catch_up()
+        for link, search in list(self._searches.items()):
+            if search.pause:
+                search.pause -= 1
+                continue
+            search.tries += 1
+            search.pause = self._env.random.randrange(2**search.tries)  # at random, so that two that crossed part
+            if not self._ask(link) or search.tries == TRIES:
+                self._searches.pop(link, None)
+
+    def _look_at_clients(self) -> bool:
+        """Whether this broker's filters have changed. Only a zone that grows triggers a search here."""
+        self._stale = False
+        table = self._around.table.by_hop()
+        subscribed = {one for hop, filters in table.items() if type(hop) is str for one in filters.values()}
+        before, self._zone = self._zone, bounded(subscribed)
+        if self._zone != subscribed:
+            self._env.record("zone_cut", filters=len(subscribed), kept=len(self._zone))
+        if self._size(self._zone, self._zone, before):
+            self._trigger()
+        return self._zone != before
+
+    def _on_zone(self, link: LinkId, message: wire.Zone) -> None:
+        """A neighbor whose zone shrinks triggers a search (4.4), and so does a new neighbor."""
+        zone, before = frozenset(message.filters), self._zones.get(link)
+        if zone != bounded(zone):
+            self._host.dropped("bad_zone")
+            return
+        self._zones[link] = zone
+        if before is None or not zone >= before:
+            self._trigger()
+
+    def _ask(self, link: LinkId) -> bool:
+        """Send a DREQ unless the link is blocked. False if the table shows no better neighbor behind the link."""
+        known = NOWHERE
+        if self._by_share:  # each zone is counted only once (5.2)
+            others = (one for other, zone in self._zones.items() if other != link for one in zone)
+            known = bounded(one for one in others if any(overlaps(one, own) for own in self._zone))
+        threshold = self._size(self._zone, self._zones[link], known)
+        if not exceeds(self._size(self._zone, self._behind(link), known), threshold):
+            return False
+        if self._blocking(link) is None:
+            self._number = (self._number + 1) % 2**32
+            self._pass_on(None, link, wire.Dreq(self._number, (), listed(self._zone), listed(known), threshold, False))
+        return True
+
+    # ---- discovery (4.5) ------------------------------------------------------------------------------------
+    def _on_dreq(self, link: LinkId, message: wire.Dreq) -> None:
+        route, zone, known = message.route, frozenset(message.zone), frozenset(message.known)
+        if not (
+            has_come(route, self._me, link.far_end(self._me))
+            and len(route) < MAX_ROUTE
+            and 0 <= message.threshold <= 1
+            and (zone, known) == (bounded(zone), bounded(known))
+        ):
+            self._host.dropped("bad_discovery")
+            return
+        refuse = partial(self._refuse, link, route[0], message.number)
+        if not self._links[link].take(1, self._env.now()):
+            self._host.dropped("many_discoveries")
+            return refuse(again=True)
+        if self._blocking(link) is not None:
+            return refuse(again=True)
+        if len(route) > 1 and exceeds(self._size(zone, self._zone, known), message.threshold):
+            if self._may_link(route[0]):
+                reply = wire.Prep(message.number, (*route, self._me), listed(self._zone), ())
+                return self._around.channels.send([link], reply)
+            message = message._replace(missed=True)
+        onward = self._best_link(link, zone, known, message.threshold) if len(route) + 1 < MAX_ROUTE else None
+        if onward is None:
+            refuse(again=message.missed)
+        elif self._blocking(onward) is not None:
+            refuse(again=True)
+        else:
+            self._pass_on(link, onward, message)
+
+    def _best_link(self, back: LinkId, zone: Zone, known: Zone, threshold: float) -> LinkId | None:
+        """The link with the most associativity above the threshold; one of several equals at random."""
+        sizes = {link: self._size(zone, self._behind(link), known) for link in self._links if link != back}
+        most = max(sizes.values(), default=0.0)
+        if not exceeds(most, threshold):
+            return None
+        return self._env.random.choice([link for link, size in sizes.items() if not exceeds(most, size)])
+
+    def _pass_on(self, back: LinkId | None, onward: LinkId, message: wire.Dreq) -> None:
+        route = (*message.route, self._me)
+        request = Request(message.number, route, back, onward, self._env.now() + PATIENCE)
+        self._blocked |= {link: request for link in (back, onward) if link is not None}
+        self._around.channels.send([onward], message._replace(route=route))
+
+    def _refuse(self, back: LinkId | None, initiator: int, number: int, again: bool) -> None:
+        """A request never waits for another, so none can deadlock."""
+        if back in self._links:
+            self._around.channels.send([back], wire.Nrep(number, initiator, again))
+
+    def _blocking(self, link: LinkId) -> Request | None:
+        request = self._blocked.get(link)
+        return request if request is not None and self._env.now() < request.until else None
+
+    def _release(self, request: Request) -> None:
+        self._blocked = {link: other for link, other in self._blocked.items() if other is not request}
+
+    def _answered(self, link: LinkId, initiator: int, number: int) -> Request | None:
+        """The request that a reply over this link belongs to, if it is still open."""
+        request = self._blocking(link)
+        if request is None or (request.onward, request.route[0], request.number) != (link, initiator, number):
+            return None
+        return request
+
+    def _on_nrep(self, link: LinkId, message: wire.Nrep) -> None:
+        request = self._answered(link, message.initiator, message.number)
+        if request is None:
+            self._host.dropped("late")
+            return
+        self._release(request)
+        self._refuse(request.back, message.initiator, message.number, message.again)
+        search = self._searches.get(link)
+        if request.back is None and not message.again and search is not None and search.tries:  # else triggered since
+            del self._searches[link]
+
+    def _on_prep(self, link: LinkId, message: wire.Prep) -> None:
+        cycle, zone = message.route, frozenset(message.zone)
+        request = self._answered(link, cycle[0], message.number) if cycle else None
+        if request is None:
+            self._host.dropped("late")
+            return
+        if not (
+            len(cycle) > 2
+            and cycle[: len(request.route) + 1] == (*request.route, link.far_end(self._me))
+            and len(set(cycle)) == len(cycle) == len(request.route) + 1 + len(message.shared)
+            and all(0 <= size <= 1 for size in message.shared)
+            and zone == bounded(zone)
+        ):
+            self._host.dropped("bad_discovery")
+            return
+        self._release(request)
+        shared = (self._size(self._zone, self._zones[link]), *message.shared)
+        if request.back is None:
+            self._rearrange(link, cycle, zone, shared)
+        elif request.back in self._links:
+            self._around.channels.send([request.back], message._replace(shared=shared))
+
+    # ---- rearrangement (4.5, 5.1) ---------------------------------------------------------------------------
+    def _rearrange(self, first: LinkId, cycle: Route, zone: Zone, shared: Sequence[float]) -> None:
+        """Link to the last of `cycle`, whose zone is `zone`. `shared`: the associativity of each link on the way."""
+        if self._by_share and len(self._zones) < len(self._links):
+            return  # AS' is not known until a new neighbor has told its zone
+        weakest = next(at for at, size in enumerate(shared) if not exceeds(size, min(shared)))
+        before, new = self._overall(list(self._zones.values())), self._size(self._zone, zone)
+        for old in (weakest, 0) if self._drop_weakest else (0,):
+            after = self._overall([zone, *(kept for link, kept in self._zones.items() if old or link != first)])
+            if exceeds(new, shared[old]) and exceeds(after, before) and self._may_link(cycle[-1]):
+                ends = list(cycle[old : old + 2])
+                self._env.record("associativity_proposed", cycle=list(cycle), removed=ends, before=before, after=after)
+                # If it is refused, the search goes on. If it succeeds, the new link triggers the next.
+                self._around.exchanger.exchange(cycle, old)
+                return
+
+    def _overall(self, neighbors: Sequence[Zone]) -> float:
+        """AS of 4.2, or AS' of 5.2, of this broker with these neighbors; both as shares of its own zone."""
+        whole = self._size(self._zone, self._zone)
+        if not whole:
+            return 0.0
+        if self._by_share:
+            return self._size(self._zone, NOWHERE.union(*neighbors)) / whole / len(neighbors)
+        return math.fsum(self._size(self._zone, zone) for zone in neighbors) / whole
+
+    def _may_link(self, other: NodeId) -> bool:
+        return self._around.costs.link_cost(other) is not None
+
+    # ---- zones ------------------------------------------------------------------------------------------------
+    def _behind(self, link: LinkId) -> Zone:
+        """The zone that a link covers (3.3)."""
+        return frozenset(self._around.table.filters_of(link).values())
+
+    def _size(self, x: Zone, y: Zone, without: Zone = NOWHERE) -> float:
+        """Zones that cannot be measured are counted, and taken to share nothing."""
+        try:
+            return common(x, y, without)
+        except ZoneError:
+            self._host.dropped("intricate_zone")
+            return 0.0
