@@ -2,11 +2,12 @@
 
 virgillito-event-routing-reconfiguration, sections 4.2 to 5.2. A DREQ follows the routing tables to the first better
 neighbor. PREP or NREP comes back the same way, and the planned exchange does the rest. We depart from the print in
-three ways (docs/exchange.md):
+four ways (docs/exchange.md):
 
 - The threshold is the associativity with the present neighbor, as the prose of 4.5 says. The printed formula,
   AS(X, Z_k) - a_sk, finds nobody when a_sk is 0, which is the case in the paper's own example.
 - A routing table does not show a neighbor's own zone, so neighbors tell each other (ZONE).
+- The tree changes for other reasons too, so a new neighbor and more associativity behind a link also start a search.
 - The new link must have more associativity than the dropped one. The sum over the tree thus rises with each exchange,
   and exchanges end when subscriptions stop changing.
 """
@@ -84,6 +85,7 @@ class Associativity:
         self._stale = True  # the clients may have changed their subscriptions
         self._links: dict[LinkId, Bucket] = {}  # those that know this broker's zone, and the requests each may bring
         self._zones: dict[LinkId, Zone] = {}  # of the neighbors that have told theirs
+        self._covered: dict[LinkId, tuple[int, float]] = {}  # digest and associativity of each link's zone
         self._searches: dict[LinkId, Search] = {}
         self._blocked: dict[LinkId, Request] = {}
         self._number = 0  # of this broker's last request
@@ -113,7 +115,7 @@ class Associativity:
     def _catch_up(self) -> None:
         """Follow the clients and the tree. On every link, ZONE thus goes before any request or reply."""
         for link in [link for link in self._links if link not in self._around.links]:
-            for of_links in (self._links, self._zones, self._searches, self._blocked):
+            for of_links in (self._links, self._zones, self._covered, self._searches, self._blocked):
                 of_links.pop(link, None)
         changed = self._stale and self._look_at_clients()
         new = [link for link in self._around.links if link not in self._links]
@@ -127,6 +129,7 @@ class Associativity:
 
     def _tick(self) -> None:
         self._catch_up()
+        self._look_behind_links()
         for link, search in list(self._searches.items()):
             if search.pause:
                 search.pause -= 1
@@ -147,6 +150,14 @@ class Associativity:
         if self._size(self._zone, self._zone, before):
             self._trigger()
         return self._zone != before
+
+    def _look_behind_links(self) -> None:
+        for link in self._zones:
+            digest, size = self._covered.get(link, (0, 0.0))
+            if digest != self._around.table.digest(link):
+                self._covered[link] = self._around.table.digest(link), self._size(self._zone, self._behind(link))
+                if exceeds(self._covered[link][1], size):
+                    self._searches[link] = Search()
 
     def _on_zone(self, link: LinkId, message: wire.Zone) -> None:
         """A neighbor whose zone shrinks triggers a search (4.4), and so does a new neighbor."""
@@ -271,13 +282,15 @@ class Associativity:
     # ---- rearrangement (4.5, 5.1) ---------------------------------------------------------------------------
     def _rearrange(self, first: LinkId, cycle: Route, zone: Zone, shared: Sequence[float]) -> None:
         """Link to the last of `cycle`, whose zone is `zone`. `shared`: the associativity of each link on the way."""
+        if self._around.exchanger.busy or not self._may_link(cycle[-1]):
+            return
         if self._by_share and len(self._zones) < len(self._links):
             return  # AS' is not known until a new neighbor has told its zone
         weakest = next(at for at, size in enumerate(shared) if not exceeds(size, min(shared)))
         before, new = self._overall(list(self._zones.values())), self._size(self._zone, zone)
         for old in (weakest, 0) if self._drop_weakest else (0,):
             after = self._overall([zone, *(kept for link, kept in self._zones.items() if old or link != first)])
-            if exceeds(new, shared[old]) and exceeds(after, before) and self._may_link(cycle[-1]):
+            if exceeds(new, shared[old]) and exceeds(after, before):
                 ends = list(cycle[old : old + 2])
                 self._env.record("associativity_proposed", cycle=list(cycle), removed=ends, before=before, after=after)
                 # If it is refused, the search goes on. If it succeeds, the new link triggers the next.

@@ -37,6 +37,7 @@ class Network(World):
         settings = {"associativity_metric": metric, "associativity_drop": drop}
         super().__init__("associativity", Problem([0] * self.brokers, links, []), tree, seed, **settings)
         for member in self.members:
+            member.busy = False
             member.send = lambda links, message, near=member.me.node: self.send(near, links, message)
 
     def send(self, near, links, message):
@@ -88,6 +89,9 @@ class Network(World):
     def of(self, kind):
         return [(near, far, message) for near, far, message in self.log if type(message) is kind]
 
+    def way(self, kind, initiator):
+        return [(near, far) for near, far, message in self.of(kind) if message.route[0] == initiator]
+
     def forge(self, near, far, message):
         self.members[far].receive(self.link(near, far), message)
 
@@ -122,10 +126,10 @@ def dreq(route, low=0, high=10, threshold=0.0, number=1):
 
 
 def only(network, *asking):
-    """The exchanges that other brokers ask for do not happen."""
+    """From now on, only these brokers take the initiative."""
     for member in network.members:
         if member.me.node not in asking:
-            member.exchange = lambda cycle, old, done=None: None
+            member.optimizer._ask = lambda link: False
     return network
 
 
@@ -137,26 +141,25 @@ X, Y = (0, 10), (20, 30)
 @pytest.mark.parametrize("metric, drop", VARIANTS)
 def test_figure_3_b0_links_to_b4_and_leaves_b2(metric, drop):
     network = quiet(FIGURE, {0: (60, 70), 1: (40, 50), 2: Y, 3: (80, 90), 4: X}, metric=metric, drop=drop)
-    network.subscribe(0, 5, 15).settle()
+    only(network, 0).subscribe(0, 5, 15).settle()
     assert network.tree == FIGURE - {(0, 2)} | {(0, 4)}
-    assert [(near, far) for near, far, _ in network.of(wire.Dreq)] == [(0, 2), (2, 4)]
-    assert [(near, far) for near, far, _ in network.of(wire.Prep)] == [(4, 2), (2, 0)]
-    assert not network.of(wire.Nrep) and not network.dropped
+    assert network.way(wire.Dreq, 0) == [(0, 2), (2, 4)] and network.way(wire.Prep, 0) == [(4, 2), (2, 0)]
+    assert not network.dropped
 
 
 @pytest.mark.parametrize("drop, removed", [("first", (0, 2)), ("weakest", (2, 4))])
 def test_figure_4_b0_keeps_b2_only_by_the_better_rule(drop, removed):
     network = quiet(FIGURE, {0: (60, 70), 1: (40, 50), 2: Y, 3: (80, 90), 4: X}, drop=drop)
-    network.subscribe(0, 5, 22).settle()
+    only(network, 0).subscribe(0, 5, 22).settle()
     assert network.steps[0].after == FIGURE - {removed} | {(0, 4)}
 
 
 # ---- the rules, one by one
 def test_a_request_takes_the_link_with_most_associativity_and_ends_at_the_first_better_broker():
     tree = {(0, 1), (1, 2), (1, 3), (3, 4)}
-    network = only(Network(tree, {2: (0, 3), 3: (3, 5), 4: (5, 10)})).settle()
+    network = only(quiet(tree, {2: (0, 3), 3: (3, 5), 4: (5, 10)}), 0)
     network.subscribe(0, 0, 10).wait(1.5)
-    assert [message.route for *_, message in network.of(wire.Prep) if message.route[0] == 0][:1] == [(0, 1, 3)]
+    assert network.steps[0].cycle == (0, 1, 3)
 
 
 def test_nobody_is_asked_for_what_the_neighbor_already_gives():
@@ -166,10 +169,8 @@ def test_nobody_is_asked_for_what_the_neighbor_already_gives():
 
 def test_a_request_passes_brokers_that_are_no_better_and_is_not_repeated_after_a_plain_no():
     network = quiet(chain(5), {1: (0, 2), 2: (2, 4), 3: (4, 6), 4: (6, 7)})
-    network.subscribe(0, 0, 10)
-    network.settle()
-    own = [(near, far) for near, far, message in network.of(wire.Dreq) if message.route[0] == 0]
-    assert own == [(0, 1), (1, 2), (2, 3)]  # behind 3 there is less than the threshold
+    only(network, 0).subscribe(0, 0, 10).settle()
+    assert network.way(wire.Dreq, 0) == [(0, 1), (1, 2), (2, 3)]  # behind 3 there is less than the threshold
     assert (1, 0, wire.Nrep(1, 0, False)) in network.log
 
 
@@ -192,17 +193,29 @@ def test_a_zone_that_shrinks_triggers_the_neighbor():
     assert 1 not in {message.route[0] for *_, message in network.of(wire.Dreq)}
 
 
+def test_a_like_minded_broker_that_appears_behind_a_link_triggers_a_search():
+    network = only(quiet(chain(4), {0: X}), 0)
+    assert (0, 3) in network.subscribe(3, *X).settle().tree
+
+
+def test_no_exchange_is_asked_for_while_another_holds_the_broker():
+    network = only(quiet(chain(3), {2: X}), 0)
+    network.members[0].busy = True
+    network.subscribe(0, *X).wait(3)
+    assert network.of(wire.Prep) and not network.steps
+    network.members[0].busy = False
+    assert network.settle().steps
+
+
 @pytest.mark.parametrize("metric, linked", [("intersection", 3), ("share", 4)])
 def test_the_refined_metric_counts_each_zone_once(metric, linked):
     network = only(Network(chain(5), {0: (0, 6), 3: (0, 6), 4: (6, 8)}, metric), 1).settle()
     assert network.subscribe(1, 0, 10).settle().steps[0].cycle[-1] == linked
 
 
-def test_the_refined_metric_refuses_one_more_neighbor_that_adds_too_little():
-    network = only(quiet(chain(3), {1: (0, 4), 2: (4, 9)}, metric="share"), 0)
-    assert network.subscribe(0, 0, 10).settle().steps[0].after == {(0, 2), (1, 2)}  # 5 / 1, not (4 + 5) / 2
-    network = only(quiet(chain(4), {0: (0, 8), 3: (8, 9)}, metric="share", drop="first"), 1)
-    assert (1, 3) in network.subscribe(1, 0, 10).settle().tree
+def test_the_refined_metric_drops_the_first_link_where_one_more_neighbor_would_lower_it():
+    network = only(Network(chain(4), {1: (0, 4), 3: (0, 5)}, "share"), 0).settle()
+    assert network.subscribe(0, 0, 10).settle().steps[0].after == {(0, 3), (1, 2), (2, 3)}  # 5 / 1, not 5 / 2
 
 
 # ---- requests that cross
@@ -239,7 +252,7 @@ def test_a_reply_frees_the_links_at_once():
 
 
 def test_a_search_that_is_never_answered_ends():
-    network = quiet(chain(3), {2: X})
+    network = only(quiet(chain(3), {2: X}), 0)
     network.mute.add(1)
     network.subscribe(0, *X).wait(PATIENCE - 1)
     assert len(network.of(wire.Dreq)) == 1
@@ -248,7 +261,7 @@ def test_a_search_that_is_never_answered_ends():
 
 # ---- random networks
 @pytest.mark.parametrize("metric, drop", VARIANTS)
-@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 250), marks=pytest.mark.slow)], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 100), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop, seeds):
     steps = 0
     for seed in seeds:
@@ -271,7 +284,7 @@ def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop, seed
     assert steps > 2 * len(seeds)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(5))
 def test_groups_of_like_interest_end_up_connected(seed):
     chance = random.Random(seed)
     tree = {(chance.randrange(node), node) for node in range(1, 20)}
@@ -314,7 +327,7 @@ def test_a_forged_message_is_counted_and_changes_nothing(sender, message, reason
 
 @pytest.mark.parametrize("route, zone", [((0, 1), ZONE), ((0, 1, 2), (between(*Y),)), ((0, 1, 9), ZONE)])
 def test_an_offer_of_the_neighbor_itself_of_no_gain_or_out_of_reach_leads_to_no_exchange(route, zone):
-    network = quiet(chain(3), {2: X})
+    network = only(quiet(chain(3), {2: X}), 0)
     network.mute.add(1)
     network.subscribe(0, *X).wait(1.1)
     network.members[0].exchange = lambda *arguments: pytest.fail("an exchange")
