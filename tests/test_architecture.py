@@ -79,6 +79,7 @@ NOUNS = {
     "node.environment",
     "node.event",
     "node.filters",
+    "node.filters.zones",
     "node.ids",
     "node.memory",
     "node.neighbor",

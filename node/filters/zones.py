@@ -60,7 +60,7 @@ def common(x: Zone, y: Zone, without: Zone = NOWHERE) -> float:
                 if left & in_x and left & in_y:
                     cut[left] += size * width
         cells = cut
-    return math.fsum(size for matching, size in cells.items() if not matching & ~(in_x | in_y))
+    return min(math.fsum(size for matching, size in cells.items() if not matching & ~(in_x | in_y)), 1.0)
 
 
 def _spend(steps: int, more: int) -> int:

@@ -45,6 +45,7 @@ def rooms() -> dict[str, list[Mutant]]:
     """The mutants of each room, by its name."""
     from tests.mutants import (
         advertisements,
+        associativity,
         channel,
         faults,
         leases,
@@ -66,6 +67,7 @@ def rooms() -> dict[str, list[Mutant]]:
         "forwardings": wrapper.FORWARDING_MUTANTS,
         "faults": faults.MUTANTS,
         "optimize": optimize.MUTANTS,
+        "associativity": associativity.MUTANTS,
         "trees": trees.MUTANTS,
         "roaming": roaming.MUTANTS,
         "recovery": recovery.MUTANTS,

@@ -20,6 +20,7 @@ FILES = {
     "wrapper": "node/routing/wrapped.py",
     "forwardings": "node/filters/merging.py",
     "faults": "analysis/flaws.py",
+    "associativity": "node/optimize/associativity.py",
     "optimize": "node/optimize/[bcem]*.py",
     "trees": "node/trees/*.py",
     "roaming": "node/roaming/*.py",

@@ -105,7 +105,8 @@ class Member:
     def __init__(self, world, node):
         self.world, self.me, self.config, self.env = world, Peer(node, 1), world.config, Env(world, node, 1)
         self.links = {}
-        around = Surroundings(self, self, self.links, self, self, SubscriptionTable())
+        self.table = SubscriptionTable()
+        around = Surroundings(self, self, self.links, self, self, self.table)
         self.optimizer = parts("optimize")[world.config.optimize](around)
 
     def dropped(self, reason):
