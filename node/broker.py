@@ -12,13 +12,13 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict
 from typing import cast
 
-from node import exchange, reconcile, recovery, trees, wire
+from node import exchange, optimize, reconcile, recovery, trees, wire
 from node.agreement import Agreement
 from node.clients import Clients, Deliver
 from node.config import NodeConfig, parts
 from node.courier import Courier
 from node.environment import Environment
-from node.event import AnyEvent, plain
+from node.event import AnyEvent, id_of, plain
 from node.exchange.coordinated import Exchange
 from node.exchange.gate import Gate
 from node.filters import Filter
@@ -26,6 +26,9 @@ from node.ids import Epoch, EventId, LinkId, NodeId, Peer
 from node.injection import Injection, Injector
 from node.links import Links
 from node.neighbors import Neighbors
+from node.optimize import Optimizer
+from node.optimize.radio import RadioCosts
+from node.optimize.tap import Tap
 from node.reconcile import Reconciler, Routing
 from node.reconcile.strawman import Strawman
 from node.recovery import Recovery
@@ -38,7 +41,7 @@ from node.routing.duplicates import SeenEvents
 from node.routing.strategy import Strategy, Surroundings
 from node.routing.table import SubscriptionTable
 from node.schema.config import keys, supplied
-from node.seams import Digest, TreeStatus
+from node.seams import Digest, FencedRouter, TreeStatus
 from node.station import Decode, Station
 from node.trees import Tree
 
@@ -47,6 +50,7 @@ TREES: dict[str, Callable[[trees.Surroundings], Tree]] = parts("tree")
 STRATEGIES: dict[str, Callable[[Surroundings], Strategy]] = parts("strategy")
 RECONCILERS: dict[str, Callable[[reconcile.Surroundings[Routing]], Reconciler]] = parts("reconcile")
 RECOVERIES: dict[str, Callable[[recovery.Surroundings], Recovery]] = parts("recovery")  # besides "none"
+OPTIMIZERS: dict[str, Callable[[optimize.Surroundings], Optimizer]] = parts("optimize")  # besides "none"
 
 
 class Broker:
@@ -89,8 +93,10 @@ class Broker:
         )
         self.exchange = None if gate is None else self._exchange(gate)
         self.reconciler = self._reconciler()
-        self.clients = Clients(self.station, self.routing, self.routing if advertised else None)
-        self.sessions = Sessions(self.station, self.neighbors, self.links, self.routing, self.tree)
+        self.optimizer = self._optimizer()
+        router: FencedRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
+        self.clients = Clients(self.station, router, self.routing if advertised else None)
+        self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree)
         self._agreement = Agreement(self.station, self.links)
         self._injector: Injector | None = None
         self._hop = {
@@ -110,11 +116,20 @@ class Broker:
         }
         if self.recovery is not None:
             self._link |= self.recovery.link_messages
+        if self.optimizer is not None:
+            self._link |= self.optimizer.link_messages
 
     def _exchange(self, gate: Gate) -> Exchange:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""
         tree, routing = cast(trees.Exchanging, self.tree), cast(exchange.Routing, self.routing)
         return Exchange(exchange.Surroundings(self.station, self.links, gate, tree, routing, self.routing.table, self))
+
+    def _optimizer(self) -> Optimizer | None:
+        if self.exchange is None or self.config.optimize == "none":
+            return None
+        costs, routing = RadioCosts(self.station, self.neighbors), self.routing
+        around = optimize.Surroundings(self.station, self.links, routing.links, self.exchange, costs, routing.table)
+        return OPTIMIZERS[self.config.optimize](around)
 
     def _reconciler(self) -> Reconciler:
         """Only a strategy with tables, such as subscription forwarding, tells its neighbors what there is to
@@ -135,6 +150,8 @@ class Broker:
         self.station.traffic.start()
         if self.recovery is not None:
             self.recovery.start()
+        if self.optimizer is not None:
+            self.optimizer.start()
         if self._renews:
             Periodic(self.env, self.config.refresh, self._refresh).set(self.env.random.random())
 
@@ -324,6 +341,8 @@ class Broker:
     def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
         if born is None:  # a late event may have crossed several trees
             self._path_seen(event.hops)
+        if self.optimizer is not None:
+            self.optimizer.consumed(id_of(event))
         session = self.sessions.hops.get(client)
         if session is not None:
             return session.deliver(plain(event), born)
