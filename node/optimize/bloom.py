@@ -37,7 +37,8 @@ def _blocks(size: int) -> tuple[int, int]:
 def _hashed(event: EventId, size: int) -> Hashed:
     count, width = _blocks(size)
     block, *hashes = _DIGEST.unpack(blake2s(_ID.pack(*event)).digest())
-    pattern, where = 0, []
+    pattern = 0
+    where: list[int] = []
     for value in hashes:
         bit = value % (8 * width)
         pattern |= 1 << bit

@@ -132,7 +132,7 @@ class Consensus:
             return
         links = list(cycle.links)
         links[at - 1], links[at] = back, ahead
-        own = self._heuristic.estimates(Cycle(brokers, cycle.processing, links), at, self.environment)
+        own = self._heuristic.estimates(Cycle(brokers, cycle.processing, tuple(links)), at, self.environment)
         estimates = tuple([theirs + ours for theirs, ours in zip(so_far, own)])
         if at == len(brokers) - 1:
             self._decide(brokers, estimates)

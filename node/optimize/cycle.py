@@ -6,7 +6,6 @@ last edge is the proposed link, from the last broker back to the first.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import NamedTuple, Protocol
 
 from node.ids import NodeId
@@ -15,8 +14,8 @@ from node.routes import Route
 
 class Cycle(NamedTuple):
     brokers: Route  # the one that proposes comes first
-    processing: Sequence[float]  # p, by broker
-    links: Sequence[float]  # c, by edge
+    processing: tuple[float, ...]  # p, by broker
+    links: tuple[float, ...]  # c, by edge
 
 
 class Interests(Protocol):
