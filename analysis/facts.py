@@ -57,6 +57,17 @@ class Ordered(NamedTuple):
     recovered: int  # of the misordered
 
 
+class Exchanges(NamedTuple):
+    """Planned exchanges of tree links, each attempt as its initiator saw it."""
+
+    done: int
+    refused: int  # before anything had changed
+    fell_back: int
+    seconds: float  # of those that were done, added together
+    queued: int  # events that waited at any broker
+    queued_seconds: float  # their waits, added together
+
+
 class Sent(NamedTuple):
     """The traffic that nodes sent, of all types or of one; nan if it was not recorded."""
 

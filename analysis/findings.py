@@ -45,6 +45,7 @@ from analysis.facts import (
     Breaches,
     Cost,
     Delivered,
+    Exchanges,
     Fades,
     Healing,
     Lost,
@@ -66,7 +67,7 @@ from analysis.run import Run, some, with_end
 from mobility.stages import stage
 
 # kinds of facts that a run may lack; their metrics are nan then
-MAY_LACK = (Ordered, Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
+MAY_LACK = (Exchanges, Ordered, Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)
 
 
 @dataclass
@@ -492,7 +493,7 @@ def _facts(whole: Findings) -> list[object]:
         Sent(whole.deliveries["remote"], messages, octets, _host_seconds(whole)),
         Cost(
             overhead.cost(whole.sent, run.treeless),
-            sum(whole.links.lost.values()),
+            whole.links.broken,
             whole.misrouted["sent"],
             whole.misrouted["misrouted"],
             whole.deliveries["duplicates"],
@@ -500,6 +501,7 @@ def _facts(whole: Findings) -> list[object]:
             run.ended,
         ),
         whole.order.facts if whole.order else None,
+        tree.exchanges(whole.ingest.sums["exchange_ended"]),
         whole.healed,
         signals.facts(whole.heard),
         signals.fade_facts(whole.heard),

@@ -72,6 +72,11 @@ def _abandoned(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return f"the tree gave up replacing a lost link {_times(table['n'].sum())} at {_names(table['node'], hosts)}"
 
 
+def _disorder(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+    told = [f"{reason} ({n})" for reason, n in table.groupby("reason")["n"].sum().items()]
+    return f"{_names(table['node'], hosts)} gave up the order of events during a planned exchange: {_some(told)}"
+
+
 def _interfaces(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
     told = [
         f"{state} {_times(rows['n'].sum())} at {_names(rows['node'], hosts)}"
@@ -100,6 +105,7 @@ _TELL = {
     "settings_differ": _settings,
     "diameter_exceeded": _diameter,
     "link_abandoned": _abandoned,
+    "order_given_up": _disorder,
     "interface": _interfaces,
     "records_lost": _unwritten,
     "slow_sync": _slow_disks,

@@ -63,6 +63,8 @@ COUNTED = {
     "settings_differ": (["setting"], [], []),
     "diameter_exceeded": ([], [], ["hops"]),
     "link_abandoned": ([], [], []),
+    "exchange_ended": (["initiator", "outcome"], ["seconds", "queued", "queued_seconds"], []),
+    "order_given_up": (["reason"], [], []),
     "interface": (["state"], [], []),
     "records_lost": ([], ["records"], []),
     "slow_sync": ([], [], ["seconds"]),

@@ -13,13 +13,14 @@ import math
 import os
 import re
 import tomllib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from analysis import clocks
 from analysis.errors import AnalysisError
 from node.schema.once import Twice, once
 
@@ -242,7 +243,7 @@ def _radio_notes(run: Run) -> list[str]:
     if run.world == "field":
         return [
             "a field run: radio links were not recorded, so there is no physical bound",
-            *_clocks(run.path, run.manifest),
+            *clocks.notes(run.path, run.manifest),
         ]
     if run.radio_known:
         return []
@@ -479,40 +480,6 @@ def _doubts(scenario: dict[str, Any], manifest: dict[str, Any]) -> list[str]:
             "links retransmit"
         )
     return notes
-
-
-def _clocks(path: Path, manifest: dict[str, Any]) -> list[str]:
-    """How far the clocks of field nodes may be apart, of which latencies are wrong by as much. Raises AnalysisError."""
-    found = manifest.get("clocks")
-    clocks = [clock for clock in found if isinstance(clock, dict)] if isinstance(found, list) else []
-    if not clocks:
-        raise AnalysisError(
-            f"{path / 'manifest.json'}: says nothing about clocks, and every field node writes its "
-            f"records by its own clock; align them: roamcast collect {path / 'nodes'} --out DIR"
-        )
-    wrong = [c["wrong"] for c in clocks if isinstance(c.get("wrong"), int | float) and c.get("by") != "one way"]
-    placed = [c for c in clocks if type(c.get("node")) is int]
-    late = _nodes(c for c in placed if c.get("by") == "one way")
-    loose = _nodes(c for c in placed if c.get("by") != "one way" and c.get("wrong") is None)
-    notes = []
-    if len(clocks) > 1 and all(clock.get("by") in ("reference", "machine") for clock in clocks):
-        notes.append("all nodes ran on one machine and share its clock")
-    elif len(wrong) > 1:
-        notes.append(
-            f"the nodes' clocks agree to {1000 * max(wrong):.1f} ms or better; latencies are only that accurate"
-        )
-    if late:
-        notes.append(
-            f"the clocks of nodes {late} were aligned by one-way traffic only: they are late by its "
-            "shortest delay, which is unknown, and times between them and others are off by as much"
-        )
-    if loose:
-        notes.append(f"the clocks of nodes {loose} could not be aligned: times that involve them mean little")
-    return notes
-
-
-def _nodes(clocks: Iterable[dict[str, Any]]) -> str:
-    return ", ".join(map(str, sorted({clock["node"] for clock in clocks})))
 
 
 def with_end(run: Run, last: float) -> Run:

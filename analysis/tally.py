@@ -24,6 +24,7 @@ from analysis.constraints import matches
 from analysis.facts import Breaches, Cost, Delivered, Repairs, Sent
 from analysis.intervals import Intervals, put_together
 from analysis.routes import SLICE
+from analysis.tree import EXCHANGED
 
 if TYPE_CHECKING:
     from topologies.scenario import Scenario
@@ -242,10 +243,10 @@ class Tally:
         messages, octets = int(sent["messages"].sum()), int(sent["bytes"].sum())
         over, wasted = self._misrouted(since, spans)
         cost = overhead.cost(sent.assign(cost=overhead.normalized(sent, wasted)), self.treeless)
-        lost: dict[str, float] = {}
+        lost: dict[str, tuple[float, str]] = {}
         for t, _, fields in self._of["link_lost"]:
-            lost.setdefault(fields["link"], t)
-        losses = sum(t > since for t in lost.values())
+            lost.setdefault(fields["link"], (t, fields["reason"]))
+        losses = sum(t > since and reason != EXCHANGED for t, reason in lost.values())
         remote = len(
             {
                 (node, fields["client"], fields["event"])

@@ -13,7 +13,11 @@ import pandas as pd
 from scipy.sparse import coo_array
 from scipy.sparse.csgraph import connected_components
 
+from analysis.facts import Exchanges
+
 MAX_SAMPLES = 1200
+EXCHANGED = "exchanged"  # the reason of a link that closed on purpose, and so was not lost
+_REFUSED = ["busy", "no_path", "refused"]  # outcomes of an exchange that changed nothing
 _SAMPLE = ["t", "hosts", "partitions", "fragments", "cycles", "radio_pairs", "tree_pairs"]
 
 
@@ -47,6 +51,10 @@ class LinkChanges(NamedTuple):
     lost: dict[str, int]  # links by the reason that the first of their ends gave, most first
     elections: int
 
+    @property
+    def broken(self) -> int:
+        return sum(n for reason, n in self.lost.items() if reason != EXCHANGED)
+
 
 def link_changes(tables: dict[str, pd.DataFrame]) -> LinkChanges:
     first = tables["link_lost"].sort_values(["t", "line"]).drop_duplicates("link")
@@ -55,6 +63,20 @@ def link_changes(tables: dict[str, pd.DataFrame]) -> LinkChanges:
         tables["link_gained"]["link"].nunique(),
         {reason: int(n) for reason, n in lost.items()},
         int((tables["repair_ended"]["outcome"] == "elected").sum()),
+    )
+
+
+def exchanges(ended: pd.DataFrame) -> Exchanges | None:
+    """From the counted records `exchange_ended` (portion.COUNTED); None for a run without any."""
+    if ended.empty:
+        return None
+    own = ended[ended["initiator"]]
+    done, refused = own["outcome"] == "done", own["outcome"].isin(_REFUSED)
+    return Exchanges(
+        *(int(own.loc[which, "n"].sum()) for which in (done, refused, ~done & ~refused)),
+        float(own.loc[done, "seconds"].sum()),
+        int(ended["queued"].sum()),
+        float(ended["queued_seconds"].sum()),
     )
 
 

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import math
 import random
+from pathlib import Path
 
 import pandas as pd
 import pytest
 
+import topologies
 from analysis import report
 from analysis import run as runs
 from analysis.findings import findings
@@ -118,3 +120,9 @@ def test_no_verdict_without_a_check(tmp_path, order):
     whole, table, page = answer_before_question(tmp_path, order)
     assert math.isnan(whole.numbers["misordered"]) and "order (node.order)" not in table and 'id="order"' not in page
     assert ("no order is checked" in table) == (order == "total")
+
+
+def test_check_says_how_far_the_promise_goes(tmp_path):
+    path = tmp_path / "ordered.toml"
+    path.write_text(f'base = "{Path(topologies.__file__).with_name("park-12.toml")}"\n[node]\norder = "fifo"\n')
+    assert any(note.startswith("node.order") for note in topologies.notes(topologies.load(path)))

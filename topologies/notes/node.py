@@ -106,6 +106,14 @@ def _recovery(scenario: Scenario) -> Iterator[str]:
         yield "node.gossip_forward: 0, so gossip ends at the first broker"
 
 
+def _order(scenario: Scenario) -> Iterator[str]:
+    if scenario.node.order != "none":
+        yield (
+            f'node.order: "{scenario.node.order}" is kept while links are exchanged on purpose; when a link breaks, '
+            "replayed or recovered events may come out of order, and the analysis names each one"
+        )
+
+
 def _faults(scenario: Scenario) -> Iterator[str]:
     if late := joining_late(scenario.faults):
         yield (
@@ -135,4 +143,4 @@ def _faults(scenario: Scenario) -> Iterator[str]:
             )
 
 
-KINDS = (_node, _recovery, _faults, corruption.notes, leases.notes)
+KINDS = (_node, _recovery, _order, _faults, corruption.notes, leases.notes)
