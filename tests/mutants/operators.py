@@ -22,6 +22,7 @@ FILES = {
     "faults": "analysis/flaws.py",
     "associativity": "node/optimize/associativity.py",
     "optimize": "node/optimize/[bcem]*.py",
+    "exchange": "node/exchange/*.py",
     "trees": "node/trees/*.py",
     "roaming": "node/roaming/*.py",
     "recovery": "node/recovery/*.py",
