@@ -144,6 +144,7 @@ class Course:
     # ---- LOCK (algorithm 2) and BEGIN (algorithm 3) -----------------------------------------------------
     def pass_lock(self) -> None:
         plan, place = self.plan, self.place
+        self._routing.redirected(place.outward)
         if place.is_new_end:
             self._channels.open(plan.new)
             if not plan.left:
@@ -294,6 +295,7 @@ class Course:
             self._inward(wire.Unlock(self._nonce))
             self._routing.remove_link(place.inward)
             self._notices.retired(place.inward)
+        self._routing.redirected(place.outward)
         if self._held is not None:
             self._routing.retell(place.new, self._held, self._replay_withheld)
         self._outward(wire.Unlock(self._nonce))

@@ -206,6 +206,12 @@ class SubscriptionForwarding(Replaying):
             self.more_wanted(link, state, key, wanted)
         self.flush()
 
+    def redirected(self, link: LinkId) -> None:
+        """Other publishers come to lie behind this link. Having told it a filter long ago no longer means that their
+        events came here, so a request for replay must be passed on."""
+        if (state := self.links.get(link)) is not None:
+            state.asked = dict.fromkeys(state.filters, self._env.now())
+
     def restated(self, link: LinkId) -> list[wire.Message]:
         """The SUBs that would give a link the entries of this one."""
         subs = [wire.Sub(part, None) for part in parts(self.table.filters_of(link).values())]

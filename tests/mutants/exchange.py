@@ -44,6 +44,11 @@ _FILES = {  # file -> (what is wrong, old text, new text)
         ("rule 5: withheld filters are never sent", "self._routing.retell(place.new,", "(place.new,"),
         ("the old link's filters are not relayed", "self._routing.restated(self.place.inward)", "()"),
         ("the old link's filters stay", "list(self._table.filters_of(old))", "()"),
+        (
+            "a replay stops short of the new link",
+            "place = self.plan, self.place\n        self._routing.redirected(",
+            "place = self.plan, self.place\n        self._routing.redirected = id\n        (",
+        ),
         ("no timer", 'self.abort("timeout", begun=True)', "pass"),
         ("the fallback asks for no replay", "routing.retell(place.inward, (), missed=True)", "pass"),
         ("the fallback leaves stale filters", "routing.send_snapshot(place.inward)", "pass"),

@@ -63,10 +63,8 @@ def test_an_exchange_takes_the_messages_of_its_course_and_no_others():
     assert outcome == [] and world.cores[0].exchange.busy
     world.settle()
     assert outcome == ["done"] and world.edges() == AFTER and world.is_idle() and not world.drops
-    assert Counter(message.name for *_, message in world.sent) == {
-        **{"LOCK": 6, "BEGIN": 3, "RELAYED": 8, "SEPARATOR": 14, "END": 6, "UNLOCK": 8},
-        **{"SUB": 4, "UNSUB": 4},
-    }
+    steps = {"LOCK": 6, "BEGIN": 3, "RELAYED": 8, "SEPARATOR": 14, "END": 6, "UNLOCK": 8, "SUB": 4, "UNSUB": 4}
+    assert Counter(message.name for *_, message in world.sent) == steps
     assert all({sender, receiver} <= set(CYCLE) for sender, receiver, _ in world.sent)
     (started,), ended = world.of_kind("exchange_started"), world.of_kind("exchange_ended")
     assert (started["cycle"], started["old"], started["attempt"]) == (list(CYCLE), OLD, 1)
