@@ -30,6 +30,10 @@ PAPERS = {  # name -> what it is, its figures
         "the reconciliation protocols on a tree repaired over radio, compared with flooding",
         "hosts, speed, rate, interest",
     ),
+    "planned": (
+        "the planned exchange of links compared with the strawman: jaeger-self-managing-thesis, section 4.4.3",
+        "4.14, 4.15, 4.16",
+    ),
     "self-stabilizing": (
         "leased routing compared with flooding: jaeger-self-managing-thesis, chapter 3",
         "3.2, 3.3, 3.9 to 3.12, 3.14 to 3.18",
@@ -49,16 +53,23 @@ READINGS = {  # option -> the evaluations that leave it open, its choices, its h
         "whether dispatchers remember the subscriptions sent to neighbors: none, as in the paper's figures, or told, "
         "as our nodes do (default: none)",
     ),
+    "events": (
+        ("planned",),
+        ("sample", "all"),
+        "publish a sample of one event in 50 and scale the losses, or all of the thesis's events, which takes about "
+        "25 times as long (default: sample)",
+    ),
 }
 
 
 class Arguments(argparse.Namespace):
     what: str
     out: Path | None
-    figure: list[str]  # of an evaluation, as the next three
+    figure: list[str]  # of an evaluation, as the next four
     seeds: int
     replacement: str | None
     memory: str | None
+    events: str | None
     parameters: list[str]  # of overlay, as the next two
     json: bool
     batch: str | None
@@ -101,8 +112,12 @@ def run(args: Arguments) -> int:
             "leave it out."
         )
     if args.replacement and args.what not in READINGS["replacement"][0]:
-        why = "radios decide which link comes next" if args.what == "mobile" else "the tree never changes"
+        why = {"mobile": "radios decide which link comes next", "self-stabilizing": "the tree never changes"}.get(
+            args.what, "no link breaks"
+        )
         raise UserError(f"--replacement {args.replacement}: in {args.what} {why}; leave it out.")
+    if args.events and args.what != "planned":
+        raise UserError(f"--events {args.events}: in {args.what} the number of events is fixed; leave it out.")
     readings = {key: value for key in READINGS if (value := getattr(args, key))}
     return _repeat(args.what, args.out or Path("reproduction") / args.what, args.figure, args.seeds, readings)
 
@@ -131,6 +146,10 @@ def _evaluation(paper: str) -> Evaluation:
         from emulation.studies.epidemic import EPIDEMIC
 
         return EPIDEMIC
+    if paper == "planned":
+        from emulation.studies.planned import PLANNED
+
+        return PLANNED
     if paper == "self-stabilizing":
         from emulation.studies.self_stabilizing import SELF_STABILIZING
 

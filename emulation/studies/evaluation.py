@@ -57,6 +57,7 @@ class Panel(NamedTuple):
     seed: str = "seed"  # the parameter; "run.seed" where the runs are scenarios
     formulas: tuple[Formula, ...] = ()
     top: float | None = None  # where the y axis of a chart with formulas ends
+    over: str = "time"  # what x is, for a quantity over time
 
     def computed(self, formula: Formula) -> list[tuple[float, float]]:
         """(x, y) of a formula, in even steps over the swept range."""

@@ -27,6 +27,10 @@ MEMORIES = {
     "none": "subscriptions sent to neighbors are not remembered, as in the paper's figures",
     "told": "subscriptions sent to neighbors are remembered, and only differences are sent",
 }
+EVENTS = {
+    "sample": "one in 50 of the thesis's events is published, and losses and duplicates per exchange are scaled up",
+    "all": "events are published at the thesis's rate",
+}
 
 
 def write(
@@ -44,6 +48,8 @@ def write(
     read = [f"a link is replaced by {RULES[readings['replacement']]}"] if simulated else []
     if simulated and "memory" in readings:
         read.append(MEMORIES[readings["memory"]])
+    if "events" in readings:
+        read.append(EVENTS[readings["events"]])
     drawn = [panel for panel in panels if panel.name in drawings]
     numbers = list(dict.fromkeys(panel.figure for panel in drawn))
     figures = [

@@ -23,6 +23,7 @@ ASKED_BY = {
     "scenario": "analyse",  # the tables of a scenario
     "run.seed": "measure",  # a dotted key of one
     "seed": "overlay",  # of the papers' evaluation
+    "exchanges.seed": "exchanges",  # of section 4.4.3 of the thesis
     "hierarchy.seed": "hierarchy",  # of the thesis's evaluation
 }
 
@@ -58,6 +59,11 @@ def simulator(name: str) -> Simulator:
         from emulation.studies import overlay
 
         return Simulator(lambda given: overlay.run(overlay.Parameters.of(given)), code(node, overlay))
+    if name == "exchanges":
+        from emulation.studies import overlay
+        from emulation.studies.overlay import exchanges
+
+        return Simulator(exchanges.run, code(node, overlay))
     if name == "hierarchy":
         from emulation.studies import overlay
         from emulation.studies.overlay import hierarchy

@@ -16,7 +16,7 @@ Report = Callable[[int, int, int], None]  # runs that ended, of how many, failed
 def parameters(panel: Panel, series: Series, x: Swept, seed: int, common: Given) -> Given:
     """What a run of this curve is given; the same run in two figures is the same dictionary."""
     return (
-        (common if panel.seed == "seed" else {})
+        (common if panel.seed != "run.seed" else {})
         | panel.base
         | {panel.sweep[0]: x}
         | series.overrides

@@ -158,7 +158,7 @@ def write(evaluation: Evaluation, panel: Panel, tables: Tables, path: Path) -> N
     with path.open("w", newline="", encoding="utf-8") as file:
         out = csv.writer(file, lineterminator="\n")
         over_time = panel.quantity in evaluation.quantities.over_time
-        out.writerow(["series", "time" if over_time else panel.sweep[0], "mean", "low", "high", "runs"])
+        out.writerow(["series", panel.over if over_time else panel.sweep[0], "mean", "low", "high", "runs"])
         for (name, series, x), point in tables.points.items():
             if name == panel.name:
                 out.writerow([series, x, *(f"{value:.6g}" for value in point[:3]), point.runs])

@@ -22,6 +22,7 @@ WORDS = {
     "reproduce dynamic-topology": [],
     "reproduce epidemic": [],
     "reproduce mobile": [],
+    "reproduce planned": [],
     "reproduce self-stabilizing": [],
     "collect": ["x.jsonl", "--out", "x"],
     "node": [],
@@ -48,6 +49,7 @@ BELOW = {
     ("reproduce dynamic-topology", "--seeds"),
     ("reproduce epidemic", "--seeds"),
     ("reproduce mobile", "--seeds"),
+    ("reproduce planned", "--seeds"),
     ("reproduce self-stabilizing", "--seeds"),
     *(
         (f"trace {action}", option)
