@@ -32,8 +32,8 @@ MOST_NAMED = 10  # in one note
 WORLDS = ("sim", "netns", "hwsim", "mininet", "field")
 ORDERS = ("fifo", "causal")
 KNOWN = {
-    "tree": ("maodv", "none"),
-    "strategy": ("subscription", "hierarchical", "event", "flood", "leased", "wrapped"),
+    "tree": ("maodv", "colored", "none"),
+    "strategy": ("subscription", "hierarchical", "event", "flood", "leased", "wrapped", "colored"),
     "retransmission": (True, False),
 }
 _RECORDS = re.compile(r"(0|[1-9]\d{0,5})\.jsonl", re.ASCII)

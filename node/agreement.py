@@ -22,6 +22,8 @@ def shared(config: NodeConfig) -> dict[str, str]:
     if config.strategy in ("leased", "wrapped"):
         values |= {key: f"{getattr(config, key):g}" for key in ("lease", "refresh")}
         values["hierarchical"] = str(config.hierarchical).lower()
+    if config.strategy == "colored":
+        values |= {key: f"{getattr(config, key):.10g}" for key in ("lease", "refresh", "root")}
     return {key: _printable(value) for key, value in values.items()}
 
 

@@ -23,6 +23,7 @@ FILTERS_A_MESSAGE = 64  # a larger one counts as several
 PAUSE = 60.0  # s between two records about one neighbor
 
 _PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader, wire.Switch, wire.Lock})
+_PASSED_ON |= {wire.Recolor, wire.Propose, wire.Proposed}
 _FILTERS = frozenset(
     {
         wire.Sub,

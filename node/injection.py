@@ -22,6 +22,7 @@ from node.schema.bounds import TABLE_POLL
 from node.seams import Host, Source
 
 REJOIN = 10.0  # s after a restart during which a link to a former neighbor inherits that neighbor's old entries
+CARRYING_EVENTS = (*wire.EVENTS, wire.Late, wire.InColor)
 ORDERS = ("tables", "clients", "flags", "clocks", "messages", "restart", "watch")
 
 # Filters as text, by "neighbor ID" or "client NAME". Links do not survive a restart, so they cannot be the keys.
@@ -87,7 +88,7 @@ class Injector:
     def arrived(self, link: LinkId, message: wire.Message, handle: Callable[[LinkId, Any], None]) -> None:
         """Hand a message to its handler. A routing control message may be lost, duplicated or garbled on the way."""
         self._garbling = [one for one in self._garbling if self._env.now() < one[0]]
-        control = type(message) in self._routing.link_messages and type(message) not in (*wire.EVENTS, wire.Late)
+        control = type(message) in self._routing.link_messages and type(message) not in CARRYING_EVENTS
         for _, fault, damage in self._garbling:
             if control and damage.hits():
                 self._record_table()

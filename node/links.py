@@ -33,7 +33,7 @@ ADDRESSEE = 16  # bytes at most of one addressee
 ACK = 27  # bytes at most of an ACK
 ADDRESSEES = 16  # of one DATA
 # What nobody may count on: it is dropped where the queue is full, and without retransmission sent once only.
-LOOSE = wire.EVENTS | {wire.Late, wire.Gray, wire.PushGossip, wire.SubscriberPull}
+LOOSE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
 CONTROL_RESERVE = 65536  # bytes of queue that events may not use, over `channel_queue`
 RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
@@ -152,7 +152,7 @@ class Links:
     @staticmethod
     def _parcels(message: wire.Message) -> list[Parcel]:
         inner = message.event if type(message) is wire.Late else message
-        if type(message) is wire.Gray:
+        if type(message) is wire.Gray or type(message) is wire.InColor:
             inner = message.message
         event = str(id_of(inner)) if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
         encoded = wire.encode_message(message)

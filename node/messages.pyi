@@ -25,6 +25,14 @@ __all__ = [
     "Owned",
     "Switch",
     "ForTable",
+    "Recolor",
+    "Recolored",
+    "AskPlace",
+    "Pointer",
+    "Placed",
+    "Propose",
+    "Proposed",
+    "InColor",
     "Settings",
     "Adv",
     "Unadv",
@@ -229,14 +237,75 @@ class Switch(_Switch, Message):
     """From the root down the tree: discard the older of the two routing tables and rebuild it."""
 
 class _ForTable(NamedTuple):
-    tag: int  # as in SWITCH; 0 and 1 name the older and the newer table at the time the link opened
+    tag: int  # as in SWITCH; 0 and 1 name the older and the newer table at the time the link opened; or the color
     message: Message  # a message of the inner strategy
 
 class ForTable(_ForTable, Message):
-    """A control message for one of the wrapper's two routing tables."""
+    """A control message for one of the wrapper's two routing tables, or for the table of one color."""
+
+class _Recolor(NamedTuple):
+    color: int  # of the new tree: 0, 1 or 2
+    depth: int  # of the receiver
+    exchanges: tuple[tuple[int, bool], ...]  # to apply to the new tree: nonce and first_below, as in PROPOSED
+
+class Recolor(_Recolor, Message):
+    """From the root down the colored tree, once per lease: move on by one color. The thesis calls it REC."""
+
+class _Recolored(NamedTuple):
+    pass
+
+class Recolored(_Recolored, Message):
+    """A child acknowledges RECOLOR. The thesis calls it ACK."""
+
+class _AskPlace(NamedTuple):
+    nonce: int  # of the link, if it is granted
+
+class AskPlace(_AskPlace, Message):
+    """The sender is not in the colored tree and asks to become the receiver's child. The answer is PLACED or POINTER."""
+
+class _Pointer(NamedTuple):
+    nonce: int  # as in ASK_PLACE
+    child: NodeId | None  # whom to ask next; null if the sender is too deep, or not in the tree
+
+class Pointer(_Pointer, Message):
+    """The sender has no room for another child."""
+
+class _Placed(NamedTuple):
+    color: int  # of the new tree
+    depth: int  # of the receiver
+    exchanged: bool  # the last RECOLOR announced an exchange
+
+class Placed(_Placed, Message):
+    """Over a new link: the receiver is now the sender's child in the trees of all three colors."""
+
+class _Propose(NamedTuple):
+    color: int  # of the new tree
+    cycle: tuple[NodeId, ...]  # the path, from the initiator
+    old: int  # the link to remove joins cycle[old] and cycle[old + 1]
+    nonce: int  # of the new link
+    first_below: bool  # cycle[old] is the child of cycle[old + 1]; set by cycle[old]
+
+class Propose(_Propose, Message):
+    """Along a path of the new colored tree: link its two ends, and remove one of its links."""
+
+class _Proposed(NamedTuple):
+    color: int  # of the new tree
+    nonce: int  # as in PROPOSE
+    first_below: bool  # as in PROPOSE
+    hops: int  # links crossed so far
+
+class Proposed(_Proposed, Message):
+    """Up the new colored tree to the root: all brokers of a cycle have accepted a PROPOSE."""
+
+class _InColor(NamedTuple):
+    color: int  # the current color at its publisher
+    message: Message  # EVENT
+
+class InColor(_InColor, Message):
+    """An event that follows the tree and the tables of one color."""
 
 class _Settings(NamedTuple):
-    values: tuple[str, ...]  # strategy, forwarding, advertisements; with leases also lease, refresh, hierarchical
+    values: tuple[str, ...]  # strategy, forwarding, advertisements; with leases also lease, refresh, and hierarchical or root
 
 class Settings(_Settings, Message):
     """The sender's routing settings, once per link, so that the receiver can report a difference."""

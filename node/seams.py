@@ -15,6 +15,7 @@ tests/test_architecture.py checks:
 
 from __future__ import annotations
 
+import random
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
@@ -130,6 +131,29 @@ class DeviceChannels(AcknowledgedChannels, Protocol):
 # ---- the tree and the routing --------------------------------------------------------------------------
 class Rooted(Protocol):
     def status(self) -> TreeStatus: ...
+
+
+COLORS = 3
+
+
+class Coloring(NamedTuple):
+    """The three trees of node/trees/colored.py at one broker."""
+
+    turn: int  # grows by one at each RECOLOR, and by COLORS when all three trees begin anew
+    color: int  # of the new tree
+    links: Sequence[Sequence[LinkId]]  # of the old, the current and the new tree
+    exchanged: bool  # somewhere, the current tree differs from the old one
+
+
+class Colored(Protocol):
+    """The colored tree, as its routing sees it. It issues the notice `tree_changed` after each change."""
+
+    def coloring(self) -> Coloring: ...
+    def corrupt_clock(self, chance: random.Random) -> None:
+        """For an injected fault: set the timer to a random phase."""
+
+    def corrupt_pointers(self, chance: random.Random, share: float) -> int:
+        """For an injected fault: damage each color, pointer and flag with probability `share`; returns how many."""
 
 
 class Placed(Protocol):

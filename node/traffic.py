@@ -15,7 +15,7 @@ from node.rhythm import Rhythm
 
 Counters = dict[type[wire.Message], list[int]]  # type -> [messages, bytes], and filters for those of _FILTERS
 
-_ENVELOPES = (wire.Data, wire.Once, wire.Relay, wire.Routed, wire.Owned, wire.ForTable, wire.Gray)
+_ENVELOPES = (wire.Data, wire.Once, wire.Relay, wire.Routed, wire.Owned, wire.ForTable, wire.Gray, wire.InColor)
 # Messages that carry filters or their hashes, and the fields that do: the papers weigh them by their number.
 _FILTERS = {
     wire.Sub: ("filters",),

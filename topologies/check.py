@@ -354,6 +354,9 @@ def _roaming(scenario: Scenario) -> Iterator[Finding]:
             'hosts that roam with node.tree = "none"',
             'use node.tree = "maodv", because a handoff goes through the tree',
         )
+    if roam and scenario.node.tree == "colored":
+        found = 'hosts that roam with node.tree = "colored"'
+        yield "workload.roam", found, 'use node.tree = "maodv", because a handoff needs one tree, not three'
 
 
 def _amount(scenario: Scenario) -> Iterator[Finding]:

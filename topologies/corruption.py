@@ -22,13 +22,13 @@ def floods(node: Mapping[str, Any]) -> bool:
 
 def corruptible(node: Mapping[str, Any]) -> list[str]:
     """The kinds of state that brokers have under this complete configuration."""
-    timed = node["strategy"] in ("leased", "wrapped")
+    timed = node["strategy"] in ("leased", "wrapped", "colored")
     return ["clients", *(() if floods(node) else ("tables", "messages")), *(("flags", "clocks") if timed else ())]
 
 
 def unjudged(node: Mapping[str, Any]) -> str | None:
     """Why the analysis cannot tell what the right tables are; None if it can."""
-    if node["strategy"] not in ("subscription", "hierarchical", "leased", "wrapped", "event", "flood"):
+    if node["strategy"] not in ("subscription", "hierarchical", "leased", "wrapped", "colored", "event", "flood"):
         return f'the analysis does not know the right tables for strategy "{node["strategy"]}"'
     return None
 

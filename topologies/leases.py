@@ -29,6 +29,9 @@ def problems(scenario: Scenario) -> Iterator[config.Finding]:
         return
     for key, found, cure in stabilization.too_short(values, count):
         yield f"node.{key}", found, cure
+    root = scenario.node.root
+    if scenario.node.tree == "colored" and not (root < len(scenario.names) and scenario.hosts.runs_node(root)):
+        yield "node.root", f"{root}, which runs no broker", "give the id of a host that does"
     stated = scenario.node.diameter
     if stated and stated < (least := _least_diameter(scenario)):
         yield (
@@ -81,11 +84,14 @@ def promise(scenario: Scenario) -> Iterator[str]:
         f"this assumes a diameter of at most {times.diameter} ({origin}) and {times.hop_delay_min:g} to "
         f"{times.hop_delay_max:g} s per hop (node.hop_delay_min, node.hop_delay_max)"
     )
+    if node.tree == "colored":
+        yield f"only brokers that can reach the root, host {node.root}, are in the tree (node.root)"
     if node.strategy == "leased":
         yield from _all_bounds(times)
     else:
         rebuild = stabilization.rebuild_time(times, node.advertisements == "on")
-        yield f"a table is rebuilt within {rebuild.seconds:g} s (theorem 1); the lease is {times.lease:g} s"
+        source = "equation 4.2" if node.strategy == "colored" else "theorem 1"
+        yield f"a table is rebuilt within {rebuild.seconds:g} s ({source}); the lease is {times.lease:g} s"
 
 
 def _all_bounds(times: stabilization.Timing) -> Iterator[str]:

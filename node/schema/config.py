@@ -296,7 +296,9 @@ def _finding(name: str, choice: Choice, supply: str, by: str, chosen: Mapping[st
     others = [
         other.name
         for other in keys()[by].choices.values()
-        if (supply in other.supplies) == lacking and set(other.supplies).isdisjoint(choice.excludes)
+        if (supply in other.supplies) == lacking
+        and set(other.supplies).isdisjoint(choice.excludes)
+        and all(need in choice.supplies for need in other.needs if _supplier(need) == name)
     ]
     own = [other.name for other in keys()[name].choices.values() if not list(_amiss(name, other, chosen))]
     cures = [f"node.{key} = {_or(names)}" for key, names in ((by, others), (name, own)) if names]

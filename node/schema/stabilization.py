@@ -1,4 +1,4 @@
-"""How long a lease must be, and how long healing takes (jaeger-self-managing-thesis, sections 3.3 and 3.4).
+"""How long a lease must be, and how long healing takes (jaeger-self-managing-thesis, sections 3.3, 3.4 and 4.5).
 
 Pure functions, shared by the node, the scenario checks and the analysis. Times are in seconds. `values` is a complete
 node configuration by key. docs/stabilization.md lists what the bounds assume.
@@ -77,10 +77,17 @@ def wrapped_bound(times: Timing, advertised: bool = False) -> Bound:
     return Bound(2 * layer, "3.11") if advertised else Bound(layer, "3.10")
 
 
+def colored_bound(times: Timing) -> Bound:
+    """The stabilization time of the colored tree and its routing. The lease is xi, and the diameter bounds h."""
+    return Bound(4 * times.lease + times.diameter * (2 * times.hop_delay_max - times.hop_delay_min), "4.3")
+
+
 def bound(values: Mapping[str, Any], brokers: int) -> Bound | None:
     """The stabilization time of so many brokers with this configuration; None if its strategy promises none."""
     if values["strategy"] == "wrapped":
         return wrapped_bound(timing(values, brokers), values["advertisements"] == "on")
+    if values["strategy"] == "colored":
+        return colored_bound(timing(values, brokers))
     if values["strategy"] != "leased":
         return None
     return leased_bound(timing(values, brokers), values["forwarding"], values["variant"])
@@ -94,6 +101,12 @@ def too_short(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[str
     gap, risk = renewal_gap(times), "expire between two renewals"
     if values["strategy"] == "wrapped":
         gap, risk = rebuild_time(times, values["advertisements"] == "on"), "end before a table is rebuilt"
+    if values["strategy"] == "colored":
+        if not values["diameter"]:
+            cure = "give the number of brokers minus one, or a smaller number that no path in the tree will exceed"
+            yield "diameter", '0 with node.strategy = "colored", whose timers depend on it', cure
+            return
+        gap, risk = rebuild_time(times)._replace(equation="4.2"), "end before a table is rebuilt"
     if times.lease > round(gap.seconds, 9):
         return
     least = (math.floor(round(gap.seconds * 1000, 6)) + 1) / 1000
@@ -115,7 +128,7 @@ def doubts(values: Mapping[str, Any], brokers: int) -> Iterator[tuple[str, str]]
     if bound(values, brokers) is None or values["forwarding"] == "flooding":
         return
     key, least = "refresh", (brokers - 1) / FILTERS_A_SECOND  # a leaf hears each other broker's renewals separately
-    if values["strategy"] == "wrapped":
+    if values["strategy"] in ("wrapped", "colored"):
         layers = 2 if values["advertisements"] == "on" else 1
         key, least = "lease", max(layers * least, 1 / PASSED_ON_A_SECOND)
     if values[key] < least:

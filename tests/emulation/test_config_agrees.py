@@ -115,14 +115,16 @@ def test_both_judge_a_table_alike(table, tmp_path):
 
 
 def sound(
-    tree: str, reconcile: str, strategy: str, forwarding: str, recovery: str, advertisements: str, **_: str
+    tree: str, reconcile: str, strategy: str, forwarding: str, recovery: str, advertisements: str, **others: str
 ) -> bool:
     """Whether these go together, as the design has it."""
     tables = strategy == "subscription"
     return (
         (tree == "none") == (strategy == "flood")
+        and (tree == "colored") == (strategy == "colored")
+        and (strategy != "colored" or bool(others.get("diameter")))
         and (tables or reconcile not in ("notified", "informed", "path"))
-        and (forwarding == "identity" or strategy in ("subscription", "hierarchical", "leased", "wrapped"))
+        and (forwarding == "identity" or strategy in ("subscription", "hierarchical", "leased", "wrapped", "colored"))
         and (forwarding != "flooding" or strategy == "leased")
         and (forwarding in ("identity", "covering") or recovery == "none" and reconcile in ("strawman", "timed"))
         and (tables or recovery == "none")
@@ -134,7 +136,7 @@ def sound(
 
 def test_every_combination_is_judged_as_the_design_has_it():
     for names in product(*CHOICES.values()):
-        chosen = dict(zip(CHOICES, names))
+        chosen = dict(zip(CHOICES, names), diameter=4)
         assert (list(NodeConfig(**chosen).mismatches()) == []) == sound(**chosen), chosen
 
 

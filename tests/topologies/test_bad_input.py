@@ -283,7 +283,8 @@ ONE_PROBLEM = [
     (
         {"node": 'strategy = "event"\nforwarding = "covering"'},
         'node.forwarding: found "covering" with node.strategy = "event", which does not forward subscriptions; '
-        'use node.strategy = "subscription", "hierarchical", "leased" or "wrapped", or node.forwarding = "identity"',
+        'use node.strategy = "subscription", "hierarchical", "leased", "wrapped" or "colored", or '
+        'node.forwarding = "identity"',
     ),
     (
         {"node": "hello_up = 5\nhello_window = 4"},

@@ -1,0 +1,23 @@
+"""Layered self-stabilization with colored trees: jaeger-self-managing-thesis, section 4.5.
+
+The section has no evaluation, so the figures are ours. They put its claims to the test in the overlay (runs.py).
+"""
+
+from __future__ import annotations
+
+from emulation.studies.evaluation import Evaluation, Quantities
+from emulation.studies.layered.claims import CLAIMS, RULE
+from emulation.studies.layered.figures import PANELS, scalar
+
+LAYERED = Evaluation(
+    name="layered",
+    title="Layered self-stabilization with colored trees",
+    place="the evaluation",
+    panels=PANELS,
+    quantities=Quantities(scalar, ()),
+    claims=CLAIMS,
+    looks={},
+    expense=lambda given: 1.0,  # all runs are short
+    readings={},
+    rule=RULE,
+)

@@ -1,0 +1,202 @@
+"""Routing on the colored tree: one table per color, each built from nothing while its tree is the new one.
+
+jaeger-self-managing-thesis, sections 4.5.3 ("Integration of Self-Stabilizing Routing") and 4.5.4. Renewals fill the new
+table. An event takes the current color of its publisher and follows the tables of that color to the end, so it never
+changes trees. As section 4.5.5 suggests, a new subscription also enters the current table, and so takes effect at once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import cast
+
+from node import wire
+from node.config import NodeConfig
+from node.event import AnyEvent, id_of, size_of
+from node.filters import Filter
+from node.ids import LinkId
+from node.routing.damage import Damage, Entries
+from node.routing.forwarding import SubscriptionForwarding
+from node.routing.rewriting import Rewriting
+from node.routing.strategy import Strategy, Surroundings
+from node.routing.table import FilterHash, Hop, SubscriptionTable
+from node.routing.waiting import Waiting
+from node.seams import COLORS, Colored
+
+CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
+EARLY = 1024  # control messages that may wait for the next RECOLOR
+
+
+class Table(Rewriting):
+    """The forwarding of one color. It also serves as that forwarding's channels, and colors what it sends."""
+
+    def __init__(self, around: Surroundings, config: NodeConfig) -> None:
+        super().__init__(around.channels)
+        self.color = 0
+        self.retired = False  # the old table sends nothing, because its color may be the new one on arrival
+        self.inner = SubscriptionForwarding(around._replace(channels=self, table=SubscriptionTable()), config)
+
+    def follow(self, links: Sequence[LinkId]) -> None:
+        for link in [link for link in self.inner.links if link not in links]:
+            self.inner.remove_link(link)
+        for link in links:
+            self.inner.add_link(link)
+
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
+        if not self.retired:
+            self._channels.send(links, wire.ForTable(self.color, message))
+
+
+class Brush(Rewriting):
+    """Colors the events that are sent through it."""
+
+    color = 0
+
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
+        self._channels.send(links, wire.InColor(self.color, message))
+
+
+class ColoredRouting(Strategy):
+    """Needs the colored tree. The core must renew subscriptions once per refresh period."""
+
+    def __init__(self, around: Surroundings) -> None:
+        self._brush = Brush(around.channels)
+        super().__init__(around._replace(channels=self._brush))
+        self._config = config = around.station.config
+        self._tree = cast(Colored, around.tree)  # config.toml refuses any other tree
+        self._empty = partial(Table, around, replace(config, replay_window=0.0))
+        self.old, self.current, self.new = self._empty(), self._empty(), self._empty()
+        self._turn = 0
+        self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
+        self._early: list[tuple[LinkId, wire.ForTable]] = []
+        # s after RECOLOR until no event of the previous color is left: RECOLOR crosses the tree, then the last event
+        self.drain = 2 * config.diameter * config.hop_delay_max
+        self._waiting: dict[LinkId | None, Waiting] = {}  # None: at the publisher
+        self.link_messages = {wire.InColor: self._colored_received, wire.ForTable: self._control_received}
+
+    @property
+    def tables(self) -> tuple[Table, Table, Table]:
+        return self.old, self.current, self.new
+
+    def _table(self, color: int, link: LinkId) -> Table | None:
+        """The table of this color, if its tree has the link."""
+        return next((table for table in self.tables if table.color == color and link in table.inner.links), None)
+
+    # ---- the tree -------------------------------------------------------------------------------
+    def tree_changed(self) -> None:
+        coloring = self._tree.coloring()
+        turns, self._turn = min(coloring.turn - self._turn, COLORS), coloring.turn
+        for _ in range(turns):
+            self.old, self.current, self.new = self.current, self.new, self._empty()
+        self.old.retired = True
+        for age, table, links in zip((2, 1, 0), self.tables, coloring.links):
+            table.color = (coloring.color - age) % COLORS
+            table.follow(links)
+            if turns == COLORS:
+                table.inner.refresh((client, wanted) for (client, _), wanted in self._renewed.items())
+        if turns:
+            self._begin_waiting(coloring.exchanged)
+            early, self._early = self._early, []
+            for link, message in early:
+                self._apply(link, message)
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        super().remove_link(link)
+        for table in self.tables:
+            table.inner.remove_link(link)
+
+    def _begin_waiting(self, exchanged: bool) -> None:
+        """The thesis waits for a whole period. Then an event that crosses two new links outlives its color."""
+        for waiting in self._waiting.values():
+            waiting.release()  # over by now, unless RECOLOR came early
+        places: Iterable[LinkId | None] = ()
+        if self._config.order == "causal" and exchanged:
+            places = [None]
+        elif self._config.order == "fifo":
+            places = [link for link in self.current.inner.links if link not in self.old.inner.links]
+        self._waiting = {place: Waiting(self._env, self.drain, self._config.channel_queue) for place in places}
+
+    # ---- subscriptions --------------------------------------------------------------------------
+    def subscribe(self, client: str, wanted: Filter) -> None:
+        self._renewed[client, wanted.hash] = wanted
+        for table in (self.current, self.new):
+            table.inner.subscribe(client, wanted)
+
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        subscriptions = list(subscriptions)
+        self._renewed = {(client, wanted.hash): wanted for client, wanted in subscriptions}
+        self.new.inner.refresh(subscriptions)
+
+    def unsubscribe(self, client: str, key: FilterHash) -> None:
+        self._renewed.pop((client, key), None)
+        for table in self.tables:
+            table.inner.unsubscribe(client, key)
+
+    def _control_received(self, link: LinkId, message: wire.ForTable) -> None:
+        """RECOLOR does not travel over a link that it announces, so the far end may have moved on first."""
+        in_a_tree = any(link in table.inner.links for table in self.tables)
+        if not in_a_tree and link in self.links and len(self._early) < EARLY:
+            self._early.append((link, message))
+        else:
+            self._apply(link, message)
+
+    def _apply(self, link: LinkId, message: wire.ForTable) -> None:
+        table, kind = self._table(message.tag, link), type(message.message)
+        if table is None:
+            self._station.dropped("unknown_table")
+        elif kind not in CONTROL or kind not in table.inner.link_messages:
+            self._station.dropped("misplaced")
+        else:
+            table.inner.link_messages[kind](link, message.message)
+
+    # ---- events ---------------------------------------------------------------------------------
+    def publish(self, event: wire.Event) -> None:
+        if not self._seen.first_time(event.source, event.epoch, event.sequence):
+            return
+        if None in self._waiting:
+            self._waiting[None].add(size_of(event), partial(self._route_by, self.current, event, None))
+        else:
+            self._route_by(self.current, event, None)
+
+    def _colored_received(self, link: LinkId, message: wire.InColor) -> None:
+        table, event = self._table(message.color, link), message.message
+        if not isinstance(event, wire.Event):
+            self._station.dropped("misplaced")
+        elif table is None:
+            self._station.dropped("unknown_table")
+        elif self._seen.first_time(event.source, event.epoch, event.sequence):
+            self._route_by(table, event, link)
+        else:
+            self._env.record("duplicate", event=str(id_of(event)), link=str(link))
+
+    def _route_by(self, table: Table, event: AnyEvent, arrival: LinkId | None) -> None:
+        links, clients = table.inner.next_hops(event, arrival)
+        links = [link for link in links if link != arrival]
+        if at_once := [link for link in links if link not in self._waiting or self._waiting[link].over]:
+            self._send(table.color, event, arrival, at_once)
+        for link in links:
+            if link not in at_once:
+                self._waiting[link].add(size_of(event), partial(self._send, table.color, event, arrival, [link]))
+        for client in clients:
+            self._delivery.deliver(client, event)
+
+    def _send(self, color: int, event: AnyEvent, arrival: LinkId | None, links: list[LinkId]) -> None:
+        self._brush.color = color
+        self._forward(event, arrival, links)
+
+    # ---- injected faults ------------------------------------------------------------------------
+    def snapshot(self) -> Entries:
+        return self.current.inner.snapshot()
+
+    def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
+        self.current.inner.restore(hop, filters)
+
+    def corrupt(self, damage: Damage) -> int:
+        if damage.what == "clocks":
+            self._tree.corrupt_clock(damage.chance)
+            return 1
+        if damage.what == "flags":
+            return self._tree.corrupt_pointers(damage.chance, damage.share)
+        return sum(table.inner.corrupt(damage) for table in self.tables)

@@ -1,0 +1,438 @@
+"""The colored tree and its routing (jaeger-self-managing-thesis, section 4.5): in the overlay, then over radio."""
+
+from __future__ import annotations
+
+import random
+from functools import partial
+from itertools import pairwise
+
+import pytest
+
+import topologies
+from emulation.studies.layered import runs
+from emulation.studies.layered.runs import FILTERS, KINDS, LONGEST, SHORTEST, Load, bound, config, corrupt, settled
+from emulation.studies.overlay.colors import CLIENT, CURRENT, NEW, Overlay
+from node import wire
+from node.config import NodeConfig
+from node.ids import LinkId, Peer
+from node.injection import Injection
+from node.routes import between
+from node.routing.colored import EARLY
+from node.trees.proposals import MOST
+from tests.node.radio_world import RadioWorld
+
+FLAWLESS = dict.fromkeys(("lost", "twice", "unwanted", "timeouts", "unasked"), 0)
+# The rule for FIFO keeps causal order too: a path without a new link is also a path of the old tree.
+KEPT = {"none": (), "fifo": ("fifo", "causal"), "causal": ("fifo", "causal")}
+
+
+def random_overlay(seed, **others):
+    """Half of them have only the shortest and the longest delay, where the timers are tight."""
+    draw = random.Random(seed)
+    brokers = draw.choice((2, 3, 4, 5, 6, 8, 12))
+    shortest = draw.choice((0.0, SHORTEST, LONGEST))
+    others = {"hop_delay_min": shortest, "max_children": draw.choice((1, 2, 3)), **others}
+    world = settled(brokers, config(brokers, root=draw.randrange(brokers), **others), seed)
+    world.run(2 * world.config.lease)  # a chain takes long to build
+    if draw.random() < 0.5:
+        world.delay = partial(draw.choice, (shortest, LONGEST))
+    return world
+
+
+def chain(brokers, **others):
+    """0 - 1 - 2 and so on, with the longest delay on every hop, just after a RECOLOR has reached all."""
+    world = Overlay(brokers, config(brokers, **{"max_children": 1, "hop_delay_min": LONGEST} | others), 1)
+    world.run(4 * world.config.lease + brokers * LONGEST)
+    assert world.path(0, brokers - 1) == tuple(range(brokers)) and world.flaw() is None
+    world.dropped.clear()
+    return world
+
+
+def up(world, node):
+    return world.brokers[node].tree.new.parent
+
+
+def flaws(load, order="none"):
+    return {key: count for key, count in load.result().items() if key in (*FLAWLESS, *KEPT[order]) and count}
+
+
+# ---- healing ----------------------------------------------------------------------------------------
+def heal(seed):
+    """Returns the share of the bound that healing took."""
+    world = random_overlay(seed)
+    corrupt(world, KINDS, world.draw.choice((0.1, 0.3, 1.0)))
+    share = runs.healing_time(world, 6) / bound(world.config)
+    assert share <= 1, f"seed {seed}"
+    world.lost.clear()
+    load = Load(world)
+    load.run(1, 10, 1)
+    assert not flaws(load), f"seed {seed}"
+    return share
+
+
+def test_any_state_is_legal_within_the_bound():
+    assert max(map(heal, range(50))) > 0.6
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(1000, 6000, 1000))
+def test_any_state_is_legal_within_the_bound_in_a_long_sweep(first):
+    print(f"the slowest took {max(map(heal, range(first, first + 1000))):.1%} of the bound")
+
+
+def test_the_bound_is_that_of_the_thesis():
+    assert bound(config(11, lease=5.0)) == pytest.approx(4 * 5 + 10 * (2 * LONGEST - SHORTEST))
+
+
+def test_a_wrong_entry_in_the_new_table_lasts_three_periods():
+    world = chain(3)
+    world.brokers[2].routing.new.inner.restore(up(world, 2), {FILTERS[0].hash: FILTERS[0]})
+    assert 2.8 <= runs.healing_time(world) / world.config.lease <= 3
+
+
+def test_a_recolor_does_not_circle_forever():
+    """As printed, it would keep the timers of a cycle from running out, and the brokers would never come back."""
+    world = chain(4)
+    one, three, ring = world.brokers[1].tree, world.brokers[3].tree, LinkId(1, 3, 7)
+    for own, below in zip(one.layers, three.layers):
+        own.parent = ring
+        below.children.add(ring)
+    for tree in (one, three):
+        tree.corrupt_pointers(world.draw, 0.0)
+    world.send(3, ring, wire.Recolor(0, 1, ()))
+    assert 0 < runs.healing_time(world) <= bound(world.config)
+
+
+def test_children_that_do_not_answer_neither_block_a_place_nor_stay():
+    world = chain(3)
+    world.root.tree.new.children.add(LinkId(0, 2, 7))
+    world.run(world.config.lease + 3 * LONGEST)
+    world.brokers[1].tree.set_timer(0.0)
+    world.run(10 * LONGEST)
+    assert all(broker.tree.status().leader == 0 for broker in world.brokers)
+    world.run(world.config.lease)
+    assert LinkId(0, 2, 7) not in world.root.routing.links
+
+
+# ---- joining ----------------------------------------------------------------------------------------
+@pytest.mark.parametrize("most", [1, 2, 4])
+def test_joins_keep_the_degree_and_no_timer_runs_out(most):
+    world = settled(12, config(12, max_children=most), most)
+    world.run(3 * world.config.lease)
+    assert world.flaw() is None and not world.lost and not world.dropped
+    assert max(len(broker.tree.new.children) for broker in world.brokers) == most
+
+
+def test_no_broker_joins_below_the_stated_height():
+    world = settled(5, config(3, max_children=1), 1)
+    assert sorted(broker.tree.depth for broker in world.brokers if broker.tree.new.parent) == [1, 2]
+
+
+def test_a_broker_that_joins_again_is_served_before_the_next_recolor():
+    world = chain(3)
+    world.brokers[2].subscribe(FILTERS[0])
+    world.brokers[2].subscribe(FILTERS[1])
+    world.brokers[2].unsubscribe(FILTERS[1])
+    world.brokers[2].tree.set_timer(0.0)
+    recolors = world.sent["RECOLOR"]
+    world.run(7 * LONGEST)
+    assert world.flaw() is None and world.sent["RECOLOR"] == recolors
+
+
+def test_pointers_that_lead_in_a_circle_are_not_followed_forever():
+    world = chain(4)
+    world.brokers[3].tree.set_timer(0.0)
+    world.run(0.001)
+    places, asked = world.brokers[3].tree.places, []
+    for _ in range(4):
+        asked.append(places.asked.far_end(3))
+        places.pointer_received(Peer(asked[-1], 1), wire.Pointer(places.asked.nonce, 1))
+        if places.asked is None:
+            break
+    assert asked == [0, 1, 1]
+
+
+# ---- exchanges --------------------------------------------------------------------------------------
+def exchange(seed, order):
+    world = random_overlay(seed, order=order, forwarding=random.Random(seed).choice(("identity", "covering", "simple")))
+    load = Load(world)
+    load.run(4, 60, 3)
+    assert not flaws(load, order), f"seed {seed}"
+    assert not (world.records["refused"] or world.dropped.keys() - {"no_exchange"}), f"seed {seed}"
+    assert all(len(broker.routing.links) == len(broker.tree.new.links()) for broker in world.brokers)
+    return load.result()
+
+
+@pytest.mark.parametrize("order", KEPT)
+def test_exchanges_lose_nothing_double_nothing_and_keep_the_order(order):
+    results = [exchange(seed, order) for seed in range(14)]
+    assert sum(one["exchanges"] for one in results) > 20
+    if order == "none":  # so the histories can show a violation
+        assert sum(one["fifo"] for one in results)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("order", KEPT)
+def test_exchanges_in_a_long_sweep(order):
+    results = [exchange(seed, order) for seed in range(1000, 1500)]
+    print({key: sum(one[key] for one in results) for key in ("exchanges", "deliveries", "fifo", "causal")})
+
+
+def test_the_state_stays_legal_throughout_exchanges():
+    world = settled(10, config(10), 3)
+    load = Load(world)
+    for _ in range(300):
+        load.propose()
+        world.run(world.config.lease / 30)
+        assert world.flaw() is None
+    assert load.outcomes["exchanged"] > 5 and load.outcomes["busy"] and load.outcomes["refused"]
+
+
+def test_one_recolor_announces_an_exchange_and_the_next_activates_it():
+    """Figure 4.19."""
+    world, outcomes = chain(3), []
+    world.brokers[2].tree.exchange((2, 1, 0), 0, outcomes.append)
+    world.run(world.config.lease)
+    assert outcomes == ["exchanged"] and [world.parents(age)[2].far_end(2) for age in (CURRENT, NEW)] == [1, 0]
+    world.run(world.config.lease)
+    assert world.parents(CURRENT)[2].far_end(2) == 0
+
+
+@pytest.mark.parametrize("printed", [False, True])
+def test_the_printed_timeout_runs_out_when_an_exchange_moves_a_broker_down(printed):
+    world = chain(3)
+    for broker in world.brokers if printed else ():
+        broker.tree.patience = world.config.lease + 2 * (LONGEST - LONGEST) + 0.001  # (4.1)
+    world.brokers[2].tree.exchange((2, 1, 0), 1)  # 0 - 2 - 1
+    world.run(3 * world.config.lease)
+    assert bool(world.lost["no_leader"]) == printed
+
+
+def test_a_subscription_may_cross_the_new_link_before_the_far_end_is_recolored():
+    world = chain(5)
+    world.root.tree.exchange((0, 1, 2, 3, 4), 3)
+    world.run(2 * world.config.lease)  # 4 hangs from 0; now back to 3, with RECOLOR reaching 4 well before 3
+    world.brokers[4].tree.exchange((4, 0, 1, 2, 3), 0)
+    while world.brokers[4].tree.new.parent.far_end(4) == 0:
+        world.run(0.001)
+    world.brokers[4].subscribe(FILTERS[0])
+    world.run(2 * world.config.lease)
+    assert not world.dropped and world.flaw() is None
+
+
+@pytest.mark.parametrize("order", ["fifo", "causal"])
+def test_events_wait_only_after_an_exchange_and_not_beyond_the_limit(order):
+    world, got = chain(3, order=order, channel_queue=4096), []
+    world.delivered = lambda node, event: got.append(event.sequence)
+    world.brokers[2].subscribe(FILTERS[0])
+    world.run(world.config.lease - 2.5 * LONGEST)
+
+    def publish(numbers):
+        for number in numbers:
+            world.root.routing.publish(wire.Event(0, 1, number, 0.0, 0, {"x": 0}, b""))
+        world.run(2.5 * LONGEST)
+
+    publish([0])
+    world.root.tree.exchange((0, 1, 2), 1)
+    assert got == [0]
+    world.run(2 * world.config.lease - 2.9 * LONGEST)
+    publish([1])
+    assert got == [0]
+    publish(range(2, 30))
+    assert got == list(range(30)) and world.records["refused"] == 1
+
+
+# ---- bad input --------------------------------------------------------------------------------------
+@pytest.mark.parametrize(
+    ("cycle", "old", "outcome"),
+    [
+        ((1, 2), 0, "no_cycle"),
+        ((), 0, "no_cycle"),
+        ((2, 1, 0), 0, "no_cycle"),
+        ((1, 3, 2), 0, "no_cycle"),
+        ((1, 2, 1), 0, "no_cycle"),
+        ((1, 2, 3), 2, "no_cycle"),
+        ((1, 2, 3), -1, "no_cycle"),
+        ((1, 2, 9), 0, "unreachable"),
+        ((1, 2, 0), 0, "refused"),
+    ],
+)
+def test_a_cycle_that_is_none_changes_nothing(cycle, old, outcome):
+    world, outcomes = chain(4), []
+    before = world.parents(NEW)
+    world.brokers[1].tree.exchange(cycle, old, outcomes.append)
+    world.run(3 * world.config.lease)
+    assert outcomes == [outcome] and world.parents(CURRENT) == before and not world.lost
+
+
+EVENT = wire.Event(3, 1, 1, 0.0, 0, {"x": 0}, b"")
+FORGED = {  # at broker 1 of a chain: the sender, the message by the new color, why it is dropped
+    "RECOLOR from the child": (2, lambda color: wire.Recolor(0, 1, ()), "bad_recolor"),
+    "a fourth color": (0, lambda color: wire.Recolor(3, 1, ()), "bad_recolor"),
+    "too deep": (0, lambda color: wire.Recolor(0, 4, ()), "bad_recolor"),
+    "an answer to nothing": (2, lambda color: wire.Recolored(), "bad_recolor"),
+    "a place not asked for": (2, lambda color: wire.Placed(0, 1, False), "bad_place"),
+    "a pointer not asked for": (2, lambda color: wire.Pointer(0, 3), "bad_place"),
+    "a cycle of others": (2, lambda color: wire.Propose(color, (3, 1, 0), 0, 7, True), "no_exchange"),
+    "a late proposal": (2, lambda color: wire.Propose((color + 2) % 3, (2, 1, 0), 0, 7, True), "no_exchange"),
+    "PROPOSED from above": (0, lambda color: wire.Proposed(color, 7, True, 0), "no_exchange"),
+    "a late PROPOSED": (2, lambda color: wire.Proposed((color + 2) % 3, 7, True, 0), "no_exchange"),
+    "a circling PROPOSED": (2, lambda color: wire.Proposed(color, 7, True, 4), "no_exchange"),
+    "a fourth table": (2, lambda color: wire.ForTable(3, wire.Sub((FILTERS[1],), None)), "unknown_table"),
+    "an event as control": (2, lambda color: wire.ForTable(color, EVENT), "misplaced"),
+    "an event of no color": (2, lambda color: wire.InColor(3, EVENT), "unknown_table"),
+    "control as an event": (2, lambda color: wire.InColor(color, wire.Recolored()), "misplaced"),
+}
+
+
+@pytest.mark.parametrize("name", FORGED)
+def test_a_forged_message_is_counted_and_has_no_effect(name):
+    world, (sender, make, reason) = chain(4), FORGED[name]
+    world.brokers[1].subscribe(FILTERS[0])
+    world.delivered = lambda node, event: pytest.fail("delivered")
+    before, message = world.parents(NEW), make(world.root.tree.color)
+    if isinstance(message, wire.Pointer):
+        world.send_directly(sender, 1, message)
+    else:
+        world.send(sender, up(world, max(sender, 1)), message)
+    world.run(3 * LONGEST)
+    assert runs.healing_time(world, 3) == 0 and world.parents(NEW) == before and world.dropped == {reason: 1}
+
+
+def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
+    world = chain(3)
+    before = world.parents(NEW)
+    for nonce in range(MOST + 5):
+        world.send(1, up(world, 1), wire.Proposed(world.root.tree.color, nonce, True, 0))
+    assert runs.healing_time(world, 3) == 0 and world.parents(NEW) == before
+    assert world.dropped == {"no_exchange": 5} and not world.root.tree.proposals.ready
+
+
+def test_early_messages_are_limited():
+    world = chain(3)
+    world.brokers[2].tree.exchange((2, 1, 0), 0)
+    world.run(3 * LONGEST)
+    for _ in range(EARLY + 5):
+        world.root.receive(world.root.tree.proposals.share.towards_new, wire.ForTable(0, wire.Unsub(())))
+    assert world.dropped == {"unknown_table": 5}
+
+
+def test_an_event_is_delivered_once_however_often_it_comes():
+    world, got = chain(2), []
+    world.delivered = lambda node, event: got.append(node)
+    world.root.subscribe(FILTERS[0])
+    for color in range(3):
+        world.root.receive(up(world, 1), wire.InColor((world.root.tree.color - color) % 3, EVENT))
+    world.root.routing.publish(EVENT)
+    assert got == [0] and world.records["duplicate"] == 2
+
+
+COLORED = {"tree": "colored", "strategy": "colored", "diameter": 5, "lease": 2.0, "refresh": 0.5, "hop_delay_max": 0.1}
+
+
+@pytest.mark.parametrize(
+    ("node", "others", "said"),
+    [
+        ({"tree": "maodv"}, {}, 'which has no colors; use node.tree = "colored"'),
+        ({"strategy": "leased"}, {}, 'which does not route by color; use node.strategy = "colored"'),
+        ({"diameter": 0}, {}, "whose timers depend on it; give the number of brokers minus one"),
+        ({"lease": 1.5}, {}, "(equation 4.2); use at least 1.501"),
+        ({"root": 6}, {}, "node.root: found 6, which runs no broker"),
+        ({"recovery": "push"}, {}, "node.recovery"),
+        ({"advertisements": "on"}, {}, "node.advertisements"),
+        ({"optimize": "mst"}, {}, "node.optimize"),
+        ({}, {"workload": {"roam": [3]}}, "a handoff needs one tree"),
+    ],
+)
+def test_what_cannot_work_is_refused(node, others, said):
+    scenario = {"hosts": {"count": 6}, "mobility": {"model": "random_waypoint", "area": [300, 300]}}
+    scenario["run"] = {"duration": 60}
+    topologies.build(scenario | {"node": COLORED})
+    with pytest.raises(topologies.ScenarioError) as refused:
+        topologies.build(scenario | {"node": COLORED | node} | others)
+    assert said in str(refused.value)
+
+
+def test_other_routing_is_not_told_to_use_the_colored_tree():
+    ((_, _, cure),) = NodeConfig(tree="none").mismatches()
+    assert "colored" not in cure
+
+
+# ---- whole brokers over radio -----------------------------------------------------------------------
+class Ring(RadioWorld):
+    """Six brokers in a ring, each subscribed to everything."""
+
+    def __init__(self, **others):
+        super().__init__(6, **COLORED | others)
+        self.link(*range(6), 0)
+        self.got = {node: [] for node in self.brokers}
+        for node in self.brokers:
+            self.attach(node)
+        self.run(6)
+
+    def attach(self, node):
+        self.brokers[node].attach(CLIENT, self.got[node].append)
+        self.brokers[node].subscribe(CLIENT, "x >= 0")
+
+    def check_delivery(self, count=12, pause=0.1):
+        for events in self.got.values():
+            events.clear()
+        for x in range(count):
+            self.brokers[x % 6].publish(CLIENT, {"x": x})
+            self.run(pause)
+        self.run(2)
+        for events in self.got.values():
+            by_source = sorted(events, key=lambda event: event.source)
+            assert [event.attributes["x"] for event in by_source] == sorted(range(count), key=lambda x: x % 6)
+
+    def root_path(self, node):
+        parent = self.brokers[node].tree.new.parent
+        return (node,) if parent is None else (node, *self.root_path(parent.far_end(node)))
+
+    def gap(self):
+        """The two neighbors that the tree does not link, as the path between them."""
+        paths = (between(self.root_path(a), self.root_path(b)) for a, b in pairwise((*range(6), 0)))
+        return max(paths, key=len)
+
+
+@pytest.mark.parametrize("forwarding", ["identity", "merging"])
+def test_exchanges_over_a_lossy_radio_lose_nothing(forwarding):
+    world, outcomes = Ring(loss=0.05, order="fifo", forwarding=forwarding), []
+
+    def propose(old):
+        world.brokers[world.gap()[0]].tree.exchange(world.gap(), old, outcomes.append)
+
+    for period in range(4):
+        world.at(world.time + 2 * period + 0.5, partial(propose, period))
+    world.check_delivery(120)
+    assert outcomes == ["exchanged"] * 4 and not world.of_kind("duplicate")
+    assert [one["reason"] for one in world.of_kind("link_lost")] == ["recolored"] * 8
+    assert "IN_COLOR" not in {row["type"] for one in world.of_kind("traffic") for row in one["sent"]}
+
+
+def test_over_radio_brokers_join_again_after_a_break_a_restart_of_the_root_and_corruption():
+    world = Ring()
+    world.unlink(0, world.root_path(3)[-2])
+    world.run(6)
+    world.check_delivery()
+    world.crash(0)
+    world.run(3)
+    assert all(broker.tree_status().seeking for broker in world.brokers.values())
+    world.boot(0)
+    world.attach(0)
+    world.run(6)
+    world.check_delivery()
+    for node, broker in world.brokers.items():
+        for what in ("flags", "clocks", "tables", "clients"):
+            broker.inject(Injection(what, share=0.5, seed=node))
+    assert {one["what"] for one in world.of_kind("corrupted") if one["changes"]} >= {"flags", "clocks", "tables"}
+    world.run(bound(world.config))
+    world.check_delivery()
+
+
+def test_an_event_on_a_link_that_breaks_is_recorded_as_dropped():
+    world = Ring()
+    world.unlink(0, world.root_path(3)[-2])
+    event = world.brokers[0].publish(CLIENT, {"x": 0})
+    world.run(3)
+    assert [one["event"] for one in world.of_kind("event_dropped")] == [str(event)]
