@@ -20,6 +20,8 @@ from mobility.textfile import NotUnderstood, TraceError, write_files
 from mobility.trajectory import Trajectory
 
 STEP = 1.0  # s between written samples, by default
+_NOBODY = re.compile(r"(?i)-\d+(\.0)?|n/?a|nan|null|none|unknown|ff(:ff){5}|00(:00){5}")
+_ROUNDED = re.compile(r"\d([.,]\d+)?E\+\d\d")
 
 
 def read(path: Path | str, format: str | None = None, **options: object) -> Movement:
@@ -72,15 +74,22 @@ def _heights(movement: Movement, path: Path, dimensions: int | None) -> Movement
 
 
 def _name_notes(path: Path, movement: Movement) -> list[str]:
-    """A note if two hosts may be one. Raises TraceError for a name that cannot be printed."""
-    spellings, notes = dict[str, str](), list[str]()
+    """Notes if two hosts may be one, or one may be several or none. Raises TraceError for an unprintable name."""
+    spellings, notes = dict[str, str](), dict[str, str]()
     for name in (*movement.names, *movement.unplaced):
         if not name.isprintable():
             raise TraceError(path, None, f"found host {quoted(name)}; expected printable characters")
         whole = re.fullmatch(r"(\d+)(?:\.0+)?", name)
-        if whole and (other := spellings.setdefault(whole[1].lstrip("0"), name)) != name and not notes:
-            notes.append(f"{quoted(other)} and {quoted(name)} are two hosts; if they are one, spell them alike")
-    return notes
+        if (other := spellings.setdefault(whole[1].lstrip("0") if whole else name.casefold(), name)) != name:
+            both = f"{quoted(other)} and {quoted(name)}"
+            notes.setdefault("two", f"{both} are two hosts; if they are one, spell them alike")
+        if _NOBODY.fullmatch(name):
+            cure = "if it stands for nobody or for unknown devices, remove its records"
+            notes.setdefault("none", f"{quoted(name)} is one host, and relays like any other; {cure}")
+        if _ROUNDED.fullmatch(name):
+            cure = "if a spreadsheet rounded several ids to it, export them as text"
+            notes.setdefault("several", f"{quoted(name)} is one host; {cure}")
+    return list(notes.values())
 
 
 def write(

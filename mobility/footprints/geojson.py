@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import reprlib
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,6 +16,7 @@ from mobility.geo import crs_problem
 from mobility.textfile import TraceError, open_bytes
 
 MOST_TEXT = 1 << 24  # bytes; JSON is parsed as a whole
+_PACKED = re.compile(r'"([^"]{1,255})"=>"([^"]{0,255})"')
 
 
 def read(path: Path) -> Iterator[Feature]:
@@ -28,6 +30,8 @@ def read(path: Path) -> Iterator[Feature]:
             raise TraceError(path, None, f"{name}: {error}") from None
         if isinstance(tags.get("tags"), dict):  # some converters nest the OSM tags
             tags = tags["tags"] | tags
+        if isinstance(tags.get("other_tags"), str):  # GDAL packs the OSM tags that have no column into one text
+            tags = dict(_PACKED.findall(tags["other_tags"])) | {k: v for k, v in tags.items() if v is not None}
         tags = {key: value for key, value in tags.items() if value is not None}  # a GIS writes empty cells as null
         yield Feature(name, tags, shapes, "" if shapes else "without a line or polygon")
 

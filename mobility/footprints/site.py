@@ -26,6 +26,8 @@ LOSSES = ("wall_loss", "depth_loss")  # properties or tags with which a feature 
 OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
 _LIKE_A_LOSS = re.compile("(?i)(wall|depth)[-_: ]?loss")
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
+_MAYBE_NO_WALLS = ("parking=underground", "wall=no")
+_NOT_STANDING = ("proposed", "planned", "construction", "demolished", "destroyed", "collapsed", "razed", "ruins")
 
 Loss = tuple[float, float]  # dB per wall, dB per meter inside
 
@@ -92,8 +94,10 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
 
 
 def _doubts(tags: Mapping[str, object], footprints: Iterable[Footprint]) -> Iterator[str]:
-    if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in (*_NO_WALLS, "parking=underground")):
+    if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in (*_NO_WALLS, *_MAYBE_NO_WALLS)):
         yield "features that may be underground or have no walls count as obstacles"
+    if tags.get("building") in _NOT_STANDING:
+        yield "buildings that are planned, unfinished or gone count as obstacles"
     if any(one.depth_loss and not one.wall_loss and not one.solid for one in footprints):
         yield "lines have no inside, so these have no effect without a wall_loss"
 

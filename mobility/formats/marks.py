@@ -1,5 +1,5 @@
-"""Numbers of a BonnMotion file that stand for something else than times and places: marks of absence, speeds, times of
-a clock."""
+"""Numbers of a trace that stand for something else than times and places: marks of absence, speeds, times of a
+clock."""
 
 from __future__ import annotations
 
@@ -15,9 +15,11 @@ _OTHERS = 10  # places that others have, from which on one may be told to be far
 _MOST_TIMES = 100_000  # that are looked at
 _READINGS = 12  # of a clock; that so many times have no second above 59 by chance is one case in 400
 _SECONDS = 5  # different ones among them
+_DATED = 1e9  # from here on, a number has enough digits for a date and a time
+DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 
 
-def nowhere(trajectories: Sequence[Trajectory]) -> Iterator[str]:
+def nowhere(trajectories: Sequence[Trajectory], cure: str = "use DisasterArea's dialect for absence") -> Iterator[str]:
     """Places that others write for a host that is not there: all coordinates -1, where nothing else is below 0."""
     count, total = 0, 0
     for points in (np.asfortranarray(t.points) for t in trajectories):
@@ -28,11 +30,11 @@ def nowhere(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     if count:
         yield (
             f"{count} of {total} places {'are' if count > 1 else 'is'} -1, -1 and no others are below 0: read as "
-            "places in m, not as absence; use DisasterArea's dialect for absence"
+            f"places in m, not as absence; {cure}"
         )
 
 
-def places(trajectories: Sequence[Trajectory]) -> Iterator[str]:
+def places(trajectories: Sequence[Trajectory], cure: str = "") -> Iterator[str]:
     """A place far from all others that hosts leave or come to several times: 0, 0 where a GPS had no fix, -9999."""
     ways = [np.asfortranarray(t.points[:, :2]) for t in trajectories]  # by column, min and max are far faster
     low, high = (np.array([of(way, axis=0) for way in ways]) for of in (np.min, np.max))
@@ -47,7 +49,7 @@ def places(trajectories: Sequence[Trajectory]) -> Iterator[str]:
             yield (
                 f"{count} of {total} places are {place[0]:.15g}, {place[1]:.15g}, "
                 f"{'far from' if any(place) else 'below'} all others: they are read as places in m, not as absence "
-                "or a missing fix, which DisasterArea's dialect can express"
+                "or a missing fix" + (f"; {cure}" if cure else ", which DisasterArea's dialect can express")
             )
             return
 
@@ -95,6 +97,12 @@ def heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         )
 
 
+def unknown_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
+    """Heights that loggers write when they have none."""
+    if count := sum(int((t.points[:, 2:] <= DEEPEST).sum()) for t in trajectories):
+        yield f"heights of {DEEPEST:g} m or less ({count}) are read as heights, not as unknown; see dimensions = 2"
+
+
 def other_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     """Heights that are the ids of their hosts, or by which hosts go up and down more than along: headings, levels of
     signals."""
@@ -120,20 +128,21 @@ def other_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
 
 
 def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
-    """Times such as 120059, 120100: hours, minutes and seconds in one number, as NMEA writes them."""
+    """Times such as 120059, 120100: hours, minutes and seconds in one number, as NMEA writes them. A date may
+    come before them: 2405011259, 2405011300."""
     times = np.unique(np.concatenate([t.times[:_MOST_TIMES] for t in trajectories[: _MOST_TIMES // 100]]))
     minutes, seconds = np.floor(times / 100), times % 100
+    dated = times[0] >= _DATED
     if (
         len(times) < _READINGS
-        or times[0] < 0
-        or times[-1] >= 240_000
+        or not (dated or times[0] >= 0 and 10_000 <= times[-1] < 240_000)
         or minutes[0] == minutes[-1]
-        or times[-1] < 10_000
         or not ((seconds < 60) & (minutes % 100 < 60)).all()
         or len(np.unique(np.floor(seconds))) < _SECONDS
     ):
         return
+    digits = "a date and a time of day" if dated else "hours, minutes and seconds"
     yield (
-        f"its times could be clock times, with hours, minutes and seconds in one number ({times[0]:.15g} to "
-        f"{times[-1]:.15g}): they are read in s, with a pause after each minute"
+        f"its times could be clock times, with {digits} in one number ({times[0]:.15g} to {times[-1]:.15g}): they "
+        "are read in s" + ("; write them as 2020-12-18T06:15:50Z" if dated else ", with a pause after each minute")
     )

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import numpy as np
 
+from mobility.formats import marks
 from mobility.formats.format import Source
-from mobility.formats.marks import clock
 from mobility.formats.values import quoted
 from mobility.geo import Origin, origin_of
 from mobility.movement import Movement
@@ -86,6 +86,7 @@ class Samples:
         hold: bool = False,
         sort: bool = False,
         jumps: bool = False,
+        unnamed: bool = False,
     ) -> Movement:
         """The movement in the file's own times; call it once. Hosts are in order of appearance, or of their numbers.
 
@@ -94,6 +95,7 @@ class Samples:
         hold: a host keeps each position until its next one, and then jumps.
         sort: the format allows records in any order.
         jumps: two positions at one time are a jump.
+        unnamed: nothing in the file says that the number after x and y is a height.
         """
         table = np.frombuffer(self._rows).reshape(-1, 7)
         if not table[:, _KIND].any():
@@ -117,7 +119,7 @@ class Samples:
             own = table[rows]
             if own[:, _KIND].any():
                 ways[known[int(own[0, _HOST])]] = Trajectory(*_path(own, high, hold), _lives(own, first, last, stay))
-        self.notes += clock(list(ways.values()))
+        self.notes += _marks(list(ways.values()), degrees, unnamed and high)
         names = in_order(list(ways))
         unplaced = [name for name in known if name not in ways]
         lasts = "from the file" if span else "from its last record"
@@ -191,6 +193,17 @@ def after(time: float) -> float:
 def in_order(names: list[str]) -> list[str]:
     """Host names in numerical order if all are whole numbers, else unchanged."""
     return sorted(names, key=lambda name: (int(name), name)) if all(name.isdecimal() for name in names) else names
+
+
+def _marks(ways: list[Trajectory], degrees: bool, unnamed: bool) -> list[str]:
+    """Notes on numbers that may stand for something else. In degrees, a mark for "no fix" is a teleport."""
+    cure = "remove such records"
+    return [
+        *marks.clock(ways),
+        *marks.unknown_heights(ways),
+        *(() if degrees else (*marks.nowhere(ways, cure), *marks.places(ways, cure))),
+        *((*marks.heights(ways), *marks.other_heights(ways)) if unnamed else ()),
+    ]
 
 
 def _like_degrees(table: np.ndarray) -> bool:

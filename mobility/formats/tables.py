@@ -34,10 +34,12 @@ _HEADINGS = {
     "lon": "lon lng long longitude",
 }
 _ROLES = {heading: role for role, headings in _HEADINGS.items() for heading in headings.split()}
+_AXES = {"lon": "x", "lat": "y"}
 _DEGREES = {"deg": 1.0, "degrees": 1.0}
 _UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({'|'.join(SECONDS | METERS | _DEGREES)})")
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 _MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
+_COARSE = 1 << 23  # from here on, a float of 32 bits is a whole number
 Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the cells
 
 
@@ -86,7 +88,17 @@ class _Layout:
         self.z_unit = self._unit("z", METERS, options.length_unit)
         self.time_unit = self._unit("time", SECONDS, options.time_unit)
         self.header = not options.columns or any(first[k].strip() for k in (self.x, self.y))
-        self.header &= not any(is_number(first[k]) for k in (self.x, self.y, self.at["time"]))
+        self.header &= not any(is_number(first[k]) for k in (self.x, self.y))
+        self.header &= not is_number(first[self.at["time"]]) and not re.search(r"\d:\d\d", first[self.at["time"]])
+        if self.header:
+            self.notes += self._overruled(first)
+
+    def _overruled(self, first: Sequence[str]) -> Iterator[str]:
+        """Notes on columns that the option names differently from their headings."""
+        for role, column in self.at.items():
+            named = _heading(first[column])[0]
+            if named and _AXES.get(named, named) != _AXES.get(role, role):
+                yield f"column {column + 1} has the heading {quoted(first[column])}, but is read as {role}; see columns"
 
     def _unit(self, role: str, units: dict[str, float], option: str | None) -> float:
         stated = self._stated.get(role)
@@ -204,9 +216,18 @@ def _parquet_rows(path: Path, notes: list[str]) -> Rows:
         batches = pq.ParquetFile(pa.BufferReader(data), read_dictionary=schema.names).iter_batches(
             2048, use_threads=False
         )
-        yield from enumerate(chain.from_iterable(zip(*map(_cells, batch.columns)) for batch in batches), 1)
+        yield from enumerate(chain.from_iterable(_batch_rows(batch, notes) for batch in batches), 1)
     except (pa.ArrowException, OSError, ValueError, LookupError, TypeError):
         raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
+
+
+def _batch_rows(batch: Any, notes: list[str]) -> Iterator[tuple[str, ...]]:
+    """The rows of a batch, and a note for floats of 32 bits that are too large to hold fractions, as Unix times are."""
+    for name, column in zip(batch.schema.names, batch.columns):
+        if column.type == "float32" and any(abs(value or 0) >= _COARSE for value in column.to_pylist()):
+            note = f"the column {quoted(name)} has floats of 32 bits, which round numbers this large; save it with 64"
+            notes += [note] * (note not in notes)
+    return zip(*map(_cells, batch.columns))
 
 
 def _check_parquet(path: Path, data: bytes, meta: Any) -> None:

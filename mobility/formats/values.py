@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import math
+import re
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from mobility.textfile import FARTHEST, TraceError
 
 NO_ZONE = "timestamps without a time zone are read as UTC"
+# Python takes more: it reads 10:30.5, which may be mm:ss.f, as 10:30:00.5, and skips a letter before the zone
+_ISO = re.compile(r"[\dW-]{7,10}(.\d\d(:?\d\d(:?\d\d([.,:]\d+)?)?)? ?(Z|[-+][\d:.]+)?)?")
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -40,7 +43,7 @@ def number(path: Path, line: int, word: str, unit: float = 1.0) -> float:
 def timestamp(path: Path, line: int, word: str, notes: list[str]) -> float:
     """An ISO 8601 date and time as s since 1970. Adds a note, once, if it has no time zone. Raises TraceError."""
     try:
-        moment = datetime.fromisoformat(word.strip())
+        moment = datetime.fromisoformat(word.strip() if _ISO.fullmatch(word.strip()) else "")
     except ValueError:
         raise TraceError(path, line, f"found {quoted(word)}; expected a time such as 2020-12-18T06:15:50Z") from None
     if moment.tzinfo is None:

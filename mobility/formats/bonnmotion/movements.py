@@ -21,9 +21,9 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats import lookalikes, marks
+from mobility.formats import comments, lookalikes, marks
 from mobility.formats.area import outside
-from mobility.formats.bonnmotion import comments, doubts
+from mobility.formats.bonnmotion import doubts
 from mobility.formats.values import is_number
 from mobility.movement import Movement
 from mobility.options import Options
@@ -134,7 +134,7 @@ def _from_singles(
     notes.append(
         "one number per line is read as DisasterArea's dialect, `t x y status`, with a new node wherever t decreases"
     )
-    notes += [*comments.doubts(lines.comments, 4, status=True), *_there_already(nodes)]
+    notes += [*comments.doubts(lines.comments, ("t", "x", "y", "status")), *_there_already(nodes)]
     if parameters.nodes is None:
         notes += [*_unparted(lines, nodes), *doubts.order(trajectories)]
     return trajectories
@@ -147,7 +147,7 @@ def _from_rows(path: Path, lines: _Lines, parameters: _Parameters, width: int, n
     trajectories = _nodes(path, lines, width)
     if not lines.misnamed:
         notes += comments.labels(lines.comments, lines.numbers)
-    notes += comments.doubts(lines.comments, width)
+    notes += comments.doubts(lines.comments, "txyz"[:width])
     if width == 4:
         notes += [*marks.heights(trajectories), *marks.other_heights(trajectories)]
     if parameters.nodes is None:

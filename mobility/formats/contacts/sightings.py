@@ -26,8 +26,18 @@ MOST_RECORDS = 3_000_000
 NAME = r"(?!-?\d*\.\d+$)[\w.:-]{1,64}"  # a fraction is more likely a time in the wrong column
 ID = r"0|[1-9][0-9]{0,8}"
 DECLARES = "# roamcast "
-_TIMES = {"t", "time", "timestamp", "start", "starttime", "begin", "up", "end", "endtime", "stop", "down"}
+_TIMES = {"t", "ts", "time", "timestamp", "start", "starttime", "begin", "up", "end", "endtime", "stop", "down"}
 _LENGTHS = {"duration", "dur", "length"}
+_SPELLINGS = {
+    "s": "sec secs seconds",
+    "ms": "msec millis milliseconds",
+    "us": "usec micros microseconds",
+    "ns": "nsec nanos nanoseconds",
+    "min": "mins minute minutes",
+    "h": "hr hour hours",
+}
+_UNITS = {word: unit for unit, words in _SPELLINGS.items() for word in (unit, *words.split())}
+_MANY = 20  # contacts, from which on their times should be more varied than their hosts
 
 
 def words_of(text: str) -> list[str]:
@@ -153,6 +163,9 @@ class Sightings:
             notes.append(f"contacts of zero length carry no frame ({instants} of {len(found.links)})")
         if last > found.duration:
             notes.append(f"records go on until {last:.15g} s, past the declared duration of {found.duration:.15g} s")
+        if len(up) >= _MANY and len(others) > 2 * (starts := len(np.unique(up))):
+            found_here = f"{len(up)} contacts of {len(names)} hosts begin at only {starts} different times"
+            notes.append(f"{found_here}; check that the columns are `{self._layout}`")
         if others:
             notes.append(f"hosts known only from their contacts ({len(others)}) are up throughout")
         ways = [self._declared.get(name, way) for name, way in zip(names, found.trajectories)]
@@ -168,9 +181,9 @@ class Sightings:
     def _check_header(self, headings: list[str]) -> None:
         """Refuse a header that contradicts how the columns are read."""
         for heading, role in zip(headings[:4], self._layout.split()):
-            words = re.findall("[a-z]+", heading.lower())
+            words = [word.lower() for word in re.findall("[A-Z]?[a-z]+|[A-Z]+", heading)]
             found = f"found the column {quoted(heading)}"
-            unit = words.pop() if len(words) > 1 and words[-1] in SECONDS else None
+            unit = _UNITS[words.pop()] if len(words) > 1 and words[-1] in _UNITS else None
             if _TIMES.issuperset(words) if role == "HOST" else _LENGTHS.intersection(words):
                 raise self.error(f"{found} in the place of {role}; give the columns `{self._layout}`")
             if role != "HOST" and unit and SECONDS[unit] != self._unit:

@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from mobility.formats import comments
 from mobility.formats.format import Format, Head, Match
 from mobility.formats.gps.reading import Fix, Reading, read_logs
 from mobility.formats.gps.writing import LOGS, Rows, write_logs
@@ -44,6 +45,7 @@ def _recognize_kaist(head: Head) -> Match:
 
 
 def _parse_kaist(reading: Reading) -> Iterator[Fix]:
+    reading.notes += comments.of_file(reading.path, "txy")
     for line, (time, x, y) in _numbers(reading, "time x y"):
         yield line, time, x, y, math.nan
 

@@ -17,6 +17,7 @@ from mobility.geo import crs_problem
 from mobility.textfile import NotUnderstood, TraceError, open_bytes
 
 MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
+_HEIGHTS = ("ele", "elevation", "alt", "altitude")  # GDAL keeps the first from GPX, as it does "fix"
 _SIGN = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
 
 
@@ -72,6 +73,10 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
                 reading.count(0, "points without the property node, host, name or id all belong to one host")
             elif _first(properties, "node", "host") == "" and tidy(str(_first(properties, "id"))) not in ("", name):
                 reading.count(0, "points with both a name and an id are grouped into hosts by their name")
+            if _first(properties, "fix") == "none" and not reading.accepts_void(0):
+                return
+            if isinstance(place, list) and len(place) == 2 and _first(properties, *_HEIGHTS) != "":
+                reading.count(0, "heights among the properties are ignored; only a third coordinate is a height")
             if name not in points:
                 points[name] = reading.track(0, "series of points", 1, name)
             _line(reading, points[name], [place], [time])
@@ -108,7 +113,7 @@ FORMAT = Format(
     endings=(".geojson",),
     recognize=_recognize,
     read=partial(read_tracks, _parse),
-    options=(*RECORDED, "step", "time_unit"),
+    options=(*RECORDED, "step", "time_unit", "no_fix"),
     asks_absent=True,
     folder=True,
 )

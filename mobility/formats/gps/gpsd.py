@@ -11,7 +11,7 @@ from typing import Any
 
 from mobility.formats.format import Format, Head, Match
 from mobility.formats.gps import nmea
-from mobility.formats.gps.reading import TORN, Fix, Reading, read_logs
+from mobility.formats.gps.reading import TORN, UNMEASURED, Fix, Reading, read_logs
 from mobility.formats.gps.writing import LOGS, Rows, write_logs
 from mobility.formats.samples import RECORDED
 from mobility.formats.values import iso
@@ -54,6 +54,8 @@ def _parse(reading: Reading) -> Iterator[Fix]:
             continue
         if report.get("mode") not in (2, 3) and not reading.accepts_void(line):
             continue
+        if report.get("status") in (5, 7, 8):  # dead reckoning, surveyed, simulated
+            reading.count(line, UNMEASURED)
         device = device or report.get("device")
         if report.get("device", device) != device:
             raise TraceError(reading.path, line, "found a second device; give a folder with a file for each receiver")

@@ -43,7 +43,7 @@ def _parse(reading: Reading) -> None:
 def _point(reading: Reading, track: Track | None, point: Element, details: dict[str, Element]) -> None:
     if track is None:
         raise TraceError(reading.path, point.line, "found a point outside a track; put it in <gpx><trk><trkseg>")
-    if "fix" in details and details["fix"].text == "none" and not reading.accepts_void(point.line):
+    if "fix" in details and details["fix"].text.lower() == "none" and not reading.accepts_void(point.line):
         return
     time = reading.time(details["time"].line, details["time"].text) if "time" in details else math.nan
     height = details["ele"].number() if "ele" in details else math.nan

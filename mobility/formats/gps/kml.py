@@ -65,6 +65,8 @@ def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[fl
                 _track(reading, events, element, track)
             case False, "LineString", "coordinates":
                 drawn = drawn or reading.track(placemark.line, "lines without times", 2)
+                if drawn.fixes:
+                    reading.count(element.line, JOINED)
                 for word in re.finditer(r"\S+", element.text.replace(", ", ",")):
                     place = reading.place(element.line, word[0].split(",", 3))
                     reading.hold(drawn.fixes, (element.line, math.nan, *place))
@@ -73,6 +75,8 @@ def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[fl
             case False, "Point" | "LineString" | "MultiTrack", "altitudeMode" if element.text != "absolute":
                 reading.count(element.line, _GROUND)
             case False, "Point", "coordinates":
+                if point:
+                    reading.count(element.line, "of several points in one placemark, only the last is used")
                 point = element
     for one in filter(None, (track, drawn)):
         one.name = name

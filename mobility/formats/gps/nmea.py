@@ -15,7 +15,7 @@ from pathlib import Path
 import numpy as np
 
 from mobility.formats.format import Format, Head, Match
-from mobility.formats.gps.reading import TORN, Fix, Reading, read_logs
+from mobility.formats.gps.reading import TORN, UNMEASURED, Fix, Reading, read_logs
 from mobility.formats.gps.writing import LOGS, Rows, write_logs
 from mobility.formats.samples import RECORDED
 from mobility.textfile import TraceError, read_lines
@@ -28,6 +28,7 @@ _ANGLE = re.compile(r"(\d{1,3})([0-5]\d(?:\.\d*)?|60\.0*)")
 _FIELDS = {"RMC": (1, 3, 2), "GGA": (1, 2, 6), "GLL": (5, 1, 6)}  # of the time, the latitude and the status
 _MODES = {"RMC": 12, "GGA": 6, "GLL": 7}  # the field that says how the position was found
 _DAY, _YEAR_2070 = 86400.0, 3155760000.0  # s
+_APART = 3e-4  # degrees, some 30 m: the sentences of one receiver agree better
 _Record = tuple[float, float, float, float, float]  # time of day, its midnight, longitude, latitude, height
 
 
@@ -81,7 +82,7 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
     if (fields[status] in ("V", "0", "") or mode == "N") and not reading.accepts_void(line):
         return None
     if mode in ("E", "M", "S", "6", "7", "8"):
-        reading.count(line, "positions marked as estimated, manual or simulated are used")
+        reading.count(line, UNMEASURED)
     hours, minutes, seconds = _parts(_CLOCK, fields[clock])
     midnight = height = math.nan
     if kind == "RMC" and (date := fields[9]):
@@ -108,6 +109,10 @@ def _epochs(reading: Reading) -> np.ndarray:
         if record is None:
             continue
         if rows and rows[-5] == record[0] and fields[0] not in seen:
+            if math.dist(rows[-3:-1], record[2:4]) > _APART:
+                reading.count(
+                    line, "sentences with another position for the same time, as of a second receiver, are skipped"
+                )
             rows[-5:] = array("d", (new if math.isnan(old) else old for old, new in zip(rows[-5:], record)))
         else:
             reading.hold(rows, (line, *record))

@@ -11,6 +11,7 @@ from pathlib import Path
 import numpy as np
 
 from mobility.formats.format import Source
+from mobility.formats.marks import DEEPEST
 from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, Samples
 from mobility.formats.values import is_number, number, quoted, timestamp
 from mobility.movement import Movement
@@ -19,9 +20,9 @@ from mobility.textfile import MOST_NODES, NotUnderstood, TraceError
 
 Fix = tuple[int, float, float, float, float]  # line, time, x or longitude, y or latitude, height; NaN if unknown
 JOINED = "breaks between segments are treated like any other time between two points"
+UNMEASURED = "positions marked as estimated, manual or simulated are used"
 TORN = "torn lines and other text are skipped"
 _STUCK = 1e-3  # s: a clock that advances less than this over a whole track is not running
-_DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 
 
 @dataclass
@@ -112,9 +113,9 @@ class Reading:
             if math.isnan(time):
                 self.count(int(line), "positions without a time are skipped")
                 continue
-            if z <= _DEEPEST:
-                self.count(int(line), f"heights of {_DEEPEST:g} m or less are read as unknown")
-            self.samples.add(int(line), host, time, x, y, z if z > _DEEPEST else None)
+            if z <= DEEPEST:
+                self.count(int(line), f"heights of {DEEPEST:g} m or less are read as unknown")
+            self.samples.add(int(line), host, time, x, y, z if z > DEEPEST else None)
 
     def movement(self, source: Source, degrees: bool = True, sort: bool = False) -> Movement:
         """The result. If nothing is left, the error says what was skipped."""

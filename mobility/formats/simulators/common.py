@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,6 +15,7 @@ from mobility.formats.sampling import instants, points_at, present_at
 from mobility.formats.values import number, quoted
 from mobility.formats.xmlfile import Element
 from mobility.movement import Movement
+from mobility.options import GAP_STEPS
 from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
 
 FROM_0, FROM_1 = r"0|[1-9][0-9]{0,8}", r"[1-9][0-9]{0,8}"  # host names that are node numbers
@@ -110,6 +112,7 @@ class Snapshot:
 def collect(snapshots: Iterable[Snapshot], samples: Samples) -> tuple[float, float] | None:
     """Add snapshots, and return their first and last time. A host that misses one is absent. Raises TraceError."""
     span, seen, returns = None, dict[str, float](), 0
+    shortest, longest = math.inf, (0.0, 0.0)  # steps (s); the longest that a host is there for, with its start
     for snapshot in snapshots:
         time = snapshot.time
         first, previous = span or (time, time)
@@ -120,9 +123,16 @@ def collect(snapshots: Iterable[Snapshot], samples: Samples) -> tuple[float, flo
             if seen.get(host, previous) < previous < time:
                 samples.leave(line, host, after(seen[host]))
                 returns += 1
+            elif seen.get(host) == previous and time - previous > longest[0]:
+                longest = time - previous, previous
             samples.add(line, host, time, *point)
             seen[host] = time
-        span = first, time
+        span, shortest = (first, time), min(shortest, time - previous or math.inf)
+    if longest[0] > GAP_STEPS * shortest:
+        samples.notes.append(
+            f"timesteps are missing, for up to {longest[0]:g} s (after {longest[1]:.15g} s): hosts that are there "
+            "before and after move in a straight line meanwhile"
+        )
     if returns:
         samples.notes.append(f"hosts vanish and return ({returns} times): they are down meanwhile")
     return span

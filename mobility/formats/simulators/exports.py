@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from mobility.formats import comments
 from mobility.formats.format import Format, Head, Match, Source
 from mobility.formats.samples import OPTIONS, RECORDED, Samples
 from mobility.formats.simulators.common import ignored, lines, numbers, records, sure, unexpected, until
@@ -50,7 +51,16 @@ def _read_wiseml(source: Source) -> Movement:
     path, samples, others = source.path, Samples(source), set[str]()
     previous = time = 0.0
     latest: dict[str, tuple[float, list[float]]] = {}
-    tags = ("timestamp", "node", "defaults", "capability", *_WISEML_UNITS, *_WISEML_SWITCHES)
+    tags = (
+        "timestamp",
+        "node",
+        "defaults",
+        "capability",
+        "duration",
+        "interpolation",
+        *_WISEML_UNITS,
+        *_WISEML_SWITCHES,
+    )
     for record in records(elements(path, fragment=True, doubts=samples.notes), tags, ("x", "y", "z")):
         element, line = record.element, record.line
         if record.tag == "timestamp":
@@ -65,6 +75,11 @@ def _read_wiseml(source: Source) -> Movement:
                     samples.add(line, host, previous, *latest[host][1])
                 latest[host] = time, record.point("x", "y", "z")
                 samples.add(line, host, time, *latest[host][1])
+        elif record.tag == "interpolation":
+            if element.text.lower() != "linear":
+                samples.notes.append(
+                    f"the interpolation {quoted(element.text)} is ignored: hosts move in straight lines"
+                )
         elif record.tag not in _WISEML_UNITS:
             others.add(record.tag)
         elif element.text.lower() != _WISEML_UNITS[record.tag]:
@@ -113,12 +128,14 @@ def _read_interval(source: Source) -> Movement:
     for line, text in enumerate(Head(path).text.split("\n"), 1):
         if match := re.fullmatch(r"#(Nodes|Duration) (.*)", text):
             header[match[1]] = number(path, line, match[2])
+    words: list[str] = []
     for line, text in lines(path, samples.notes):
         if len(words := text.split()) not in (4, 5):
             raise unexpected(path, line, "node time x y [z]")
         samples.add(line, words[0], *numbers(path, line, words[1:]))
     samples.notes.append("hosts move in straight lines between samples; the .movements file has their exact paths")
-    movement = samples.movement()
+    samples.notes += comments.of_file(path, ("id", *"txyz")[: len(words)])
+    movement = samples.movement(unnamed=True)
     if header.get("Nodes", len(movement)) != len(movement):
         found = f"found {len(movement)} nodes, but the header says {header['Nodes']:g}"
         raise TraceError(path, None, f"{found}; give the complete file")

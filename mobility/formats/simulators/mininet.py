@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from mobility.formats import comments
 from mobility.formats.format import Files, Format, Holds, Match, Source, Target
 from mobility.formats.samples import Samples
 from mobility.formats.sampling import instants, points_at
@@ -31,6 +32,7 @@ def _read(source: Source) -> Movement:
             continue
         host = samples.begin(path)
         samples.declare(1, host, once=True)
+        samples.notes += [note for note in comments.of_file(path, "xy") if note not in samples.notes]
         for count, (line, text) in enumerate(lines(path, samples.notes)):
             if len(words := text.split()) != 2:
                 raise unexpected(path, line, "x y")

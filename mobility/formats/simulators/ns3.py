@@ -60,6 +60,11 @@ def _read(source: Source) -> Movement:
             samples.add(course.line, host, end, *course.at(end))
     if late:
         samples.notes.append(f"hosts whose first course change is after 0 s ({late}) wait at its position until then")
+    if missing := max(map(int, courses), default=-1) + 1 - len(set(map(int, courses))):
+        samples.notes.append(
+            f"nodes that the file lacks ({missing}, by the numbers of the others) are not hosts: ns-3 logs no node "
+            "that never changes course"
+        )
     if jumps:
         samples.notes.append(f"positions that the previous velocity does not lead to ({jumps}): the host jumps there")
     return samples.movement(stay=True, jumps=True)

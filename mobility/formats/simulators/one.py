@@ -8,6 +8,7 @@ from pathlib import Path
 
 import numpy as np
 
+from mobility.formats import comments
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.samples import MOST_NAME, RECORDED, Samples
 from mobility.formats.sampling import extent
@@ -34,12 +35,14 @@ def _read(source: Source) -> Movement:
     if len(header.split()) not in (6, 8):
         raise unexpected(path, line, "minTime maxTime minX maxX minY maxY [minZ maxZ]")
     bounds = np.reshape(numbers(path, line, header.split()), (-1, 2))
+    words: list[str] = []
     for line, text in rows:
         words = text.split()
         if len(words) not in (4, 5):
             raise unexpected(path, line, "time id x y [z]")
         samples.add(line, words[1], *numbers(path, line, (words[0], *words[2:])))
-    movement = until(samples.movement(), bounds[0, 1])
+    samples.notes += comments.of_file(path, ("t", "id", *"xyz")[: len(words)])
+    movement = until(samples.movement(unnamed=True), bounds[0, 1])
     notes, (low, high) = list(movement.notes), bounds[1:3].T
     if low.any():
         notes.append(f"coordinates are kept as written; The ONE would subtract {low[0]:g} from x and {low[1]:g} from y")

@@ -1,4 +1,4 @@
-"""What the comments of a BonnMotion file say of its columns and units, where that is not how it is read.
+"""What the comments of a table of numbers say of its columns and units, where that is not how it is read.
 
 `numpy.savetxt(.., header="x y t")` writes such a comment, and so do many scripts. Nobody reads it but people.
 """
@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from mobility.formats.format import Head
 
 MOST = 100  # comments of a file that are looked at
 _LONGEST = 200  # characters
 _SEVERAL = 3  # hosts, from which on comments before each are no accident
-_READ = ("t", "x", "y", "z")
 # a word for a column -> what it is
 _COLUMNS = {
     **dict.fromkeys(("t", "time", "times", "timestamp"), "t"),
@@ -26,21 +28,25 @@ _UNIT = r"(ms|msec|milliseconds|us|min|minutes|hours|mm|cm|km|kilometers|ft|feet
 _OTHER_UNIT = re.compile(rf"[\[(/]\s*{_UNIT}\s*[\])/]|[a-z]_{_UNIT}\b|\bin\s+{_UNIT}\b", re.IGNORECASE)
 
 
-def doubts(comments: Sequence[tuple[int, str]], width: int, status: bool = False) -> Iterator[str]:
-    """`comments`: number of the line and text. `width`: numbers of a waypoint; the last is a status, not z, with
-    `status`."""
+def of_file(path: Path, read: Sequence[str]) -> list[str]:
+    """`doubts` about the comments at the head of a file. Raises TraceError."""
+    lines = enumerate(Head(path).text.split("\n", MOST)[:MOST], 1)
+    return list(doubts([(number, text) for number, text in lines if text.lstrip().startswith("#")], read))
+
+
+def doubts(comments: Sequence[tuple[int, str]], read: Sequence[str]) -> Iterator[str]:
+    """`comments`: number of the line and text. `read`: what the columns are read as, such as t, x and y."""
     for number, text in comments:
         if found := _OTHER_UNIT.search(text[:_LONGEST]):
             unit = next(group for group in found.groups() if group)
             yield f"its comment in line {number} mentions {unit}: times are read in s and places in m all the same"
             return
         words = _columns(text[:_LONGEST])
-        read = [*_READ[: width - status], *["other"] * status]
-        if len(words) >= 3 and [_COLUMNS[word.lower()] for word in words] != read:
+        named = [_COLUMNS[word.lower()] for word in words]
+        if len(words) >= min(3, len(read)) and named != [_COLUMNS[word] for word in read]:
             yield (
                 f"its comment in line {number} names columns {', '.join(words)}: they are read as "
-                f"{', '.join([*_READ[: width - status], *['status'] * status])} all the same; reorder the columns if "
-                "that is wrong"
+                f"{', '.join(read)} all the same; reorder the columns if that is wrong"
             )
             return
 

@@ -1,0 +1,195 @@
+"""Values that stand for something else, and headings that contradict a reading, as other people's tools write them."""
+
+from __future__ import annotations
+
+import io
+import json
+import random
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.parquet as pq
+import pytest
+
+import mobility
+from mobility import TraceError
+from mobility.footprints import site
+from mobility.formats.gps.nmea import _checksum
+from mobility.geo import Origin
+
+WALK = [(20 * k, host, 100 + 30 * host + 5.3 * k, 200 + 7 * host + 2.1 * k) for k in range(20) for host in range(3)]
+DICE = random.Random(1)
+MEETINGS = sorted((20 * DICE.randrange(1, 30), *sorted(DICE.sample(range(1, 9), 2))) for _ in range(80))
+CSV, ONE = "time_s,id,x_m,y_m\n", "0 380 0 500 0 500\n"
+
+
+def rows(layout: str, table=WALK) -> str:
+    return "".join(layout.format(*row) + "\n" for row in table)
+
+
+def lost(x: float, y: float) -> list[tuple]:
+    return [(t, host, x, y) if host == 1 and 100 < t < 200 else (t, host, *place) for t, host, *place in WALK]
+
+
+def nmea(*bodies: str) -> str:
+    return "".join(f"${body}*{_checksum(body):02X}\n" for body in bodies)
+
+
+def points(*properties: dict) -> str:
+    point = {"type": "Feature", "geometry": {"type": "Point", "coordinates": [7, 50]}}
+    features = [point | {"properties": {"name": "a", "time": t} | more} for t, more in enumerate(properties)]
+    return json.dumps({"features": features})
+
+
+def parquet(kind: str) -> bytes:
+    data = io.BytesIO()
+    pq.write_table(pa.table({"time": np.array([1.7e9, 1.7e9 + 150], kind), "x": [0, 9], "y": [0, 9]}), data)
+    return data.getvalue()
+
+
+def fcd(times) -> str:
+    steps = (f'<timestep time="{t}"><vehicle id="a" x="{200 + t}" y="0"/></timestep>' for t in times)
+    return f"<fcd-export>{''.join(steps)}</fcd-export>"
+
+
+def wiseml(setup: str) -> str:
+    node = '<node id="0"><position><x>1</x><y>2</y></position></node>'
+    return f"<wiseml><setup>{setup}</setup><timestamp>0</timestamp>{node}</wiseml>"
+
+
+def kml(geometry: str) -> str:
+    return f"<kml><Placemark><TimeStamp><when>0</when></TimeStamp>{geometry}</Placemark></kml>"
+
+
+RMC = "{}RMC,100000,A,{},N,00700.0,E,,,010524,,".format
+TPV = '{{"class":"TPV","mode":2,"status":{},"time":0,"lat":50,"lon":7}}\n'.format
+NS3 = "now=+0ns node={} pos=0:0:0 vel=0:0:0\n".format
+POINT = "<Point><coordinates>7,50</coordinates></Point>"
+LINE = "<LineString><coordinates>7,50 7,50.001</coordinates></LineString>"
+TRACK, SAMPLES = rows("{0} {2} {3}", WALK[::3]), rows("{} {} {} {}")
+MINUTES = [(f"{10 + (45 + k) // 60}{(45 + k) % 60:02}", k) for k in range(30)]
+# the format, the options, a file that must get the note, a like one that must not, and the note
+DOUBTS = {
+    "columns against the header": (
+        "csv",
+        {"columns": "time,lat,lon"},
+        "when,longitude,latitude\n0,7,50\n",
+        "when,y,x\n0,50,7\n",
+        'column 2 has the heading "longitude", but is read as lat',
+    ),
+    "-1, -1 in a table": ("csv", {}, *(CSV + rows("{},{},{},{}", one) for one in (lost(-1, -1), WALK)), "-1, -1"),
+    "0, 0 in a table": ("csv", {}, *(CSV + rows("{},{},{},{}", one) for one in (lost(0, 0), WALK)), "are 0, 0"),
+    "-1, -1 in The ONE": ("one", {}, ONE + rows("{} {} {} {}", lost(-1, -1)), ONE + SAMPLES, "-1, -1"),
+    "an unknown height": ("csv", {}, "t,x,y,z\n0,5,5,-9999\n", "t,x,y,z\n0,5,5,-30\n", "-9999 m or less"),
+    "headings as heights": (
+        "one",
+        {},
+        ONE + rows("{} {} {} {} {}", [(*row, DICE.randrange(360)) for row in WALK]),
+        ONE + rows("{} {} {} {} 2"),
+        "go up and down",
+    ),
+    "a date in digits": (
+        "csv",
+        {},
+        "t,x,y\n" + rows("20240501{},{},0", MINUTES),
+        "t,x,y\n" + rows("{},{},0", [(1714557645 + k, k) for k in range(90)]),
+        "a date and a time of day in one number",
+    ),
+    "units in a comment": ("kaist", {}, "# t(min) x(ft) y(ft)\n" + TRACK, "# t(s) x(m) y(m)\n" + TRACK, "mentions min"),
+    "an order in a comment": ("mininet-wifi", {"step": 1.0}, "# y x\n1 2\n", "# x y\n1 2\n", "names columns y, x"),
+    "another order in a comment": (
+        "bonnmotion-interval",
+        {},
+        "# time node x y\n0 0 5 5\n",
+        "# node time x y\n0 0 5 5\n",
+        "names columns time, node",
+    ),
+    "a comment in The ONE": ("one", {}, *(f"# {h} x y\n{ONE}{SAMPLES}" for h in ("id t", "t id")), "names columns"),
+    "floats of 32 bits": ("parquet", {}, parquet("f4"), parquet("f8"), '"time" has floats of 32 bits'),
+    "an empty scan": ("sociopatterns", {}, "20 1 -1\n", "20 1 2\n", '"-1" is one host, and relays'),
+    "a missing peer": ("contacts", {}, "1 NA 0 5\n", "1 NAT 0 5\n", '"NA" is one host, and relays'),
+    "addresses in two cases": ("contacts", {}, "aa:1 b 0 5\nAA:1 c 0 5\n", "aa:1 AA:2 0 5\n", "spell them alike"),
+    "a rounded id": ("csv", {}, CSV + "0,3.56938E+14,5,5\n", CSV + "0,356938035643809,5,5\n", "a spreadsheet"),
+    "i j t": ("sociopatterns", {}, *(rows(one, MEETINGS) for one in ("{1} {2} {0}", "{} {} {}")), "check that"),
+    "start end i j": (
+        "contacts",
+        {},
+        *(rows(one, MEETINGS) for one in ("{0} {0}5 {1} {2}", "{1} {2} {0} {0}5")),
+        "check that the columns",
+    ),
+    "i j weight t": ("contacts", {}, *(rows(f"{{1}} {{2}} {up} {{0}}", MEETINGS) for up in (1, "{0}")), "check that"),
+    "two receivers": (
+        "nmea",
+        {},
+        *(nmea(RMC("GP", "5000.0"), RMC("GN", north)) for north in ("5001.0", "5000.002")),
+        "a second receiver",
+    ),
+    "dead reckoning": ("gpsd", {}, TPV(5), TPV(2), "estimated"),
+    "no fix in GeoJSON": ("geojson", {}, points({}, {"fix": "none"}), points({}, {"fix": "3d"}), "no fix are skipped"),
+    "a height among properties": ("geojson", {}, points({"ele": 211.2}), points({"ele": None}), "heights among"),
+    "points in one placemark": ("kml", {}, kml(2 * POINT), kml(POINT), "only the last"),
+    "lines in one placemark": ("kml", {"step": 9.0}, kml(2 * LINE), kml(LINE), "breaks between segments"),
+    "nodes that never move": ("ns3", {}, NS3(1) + NS3(3), NS3(0) + NS3(1), "nodes that the file lacks (2,"),
+    "skipped timesteps": ("fcd", {}, fcd([0, 1, 400]), fcd([0, 200, 400]), "missing, for up to 399 s (after 1 s)"),
+    "no interpolation": (
+        "wiseml",
+        {},
+        *(wiseml(f"<interpolation>{kind}</interpolation>") for kind in ("none", "linear")),
+        'interpolation "none" is ignored',
+    ),
+    "a declared duration": ("wiseml", {}, wiseml("<duration>600</duration>"), wiseml(""), '"duration"'),
+}
+
+
+def read(tmp_path, format: str, content: str | bytes, **options: object) -> mobility.Movement:
+    (tmp_path / "x").write_bytes(content if isinstance(content, bytes) else content.encode())
+    return mobility.read(tmp_path / "x", format, **options)
+
+
+@pytest.mark.parametrize("doubt", DOUBTS)
+def test_a_doubt_gets_a_note_and_a_plain_file_does_not(tmp_path, doubt):
+    format, options, doubtful, plain, note = DOUBTS[doubt]
+    assert note in "\n".join(read(tmp_path, format, doubtful, **options).notes)
+    assert note not in "\n".join(read(tmp_path, format, plain, **options).notes)
+
+
+@pytest.mark.parametrize(
+    ("heading", "unit"), [("start_minutes", "min"), ("startMs", "ms"), ("start_millis", "ms"), ("START_HOURS", "h")]
+)
+def test_a_unit_in_a_heading_of_contacts_counts_however_it_is_spelled(tmp_path, heading, unit):
+    text = f"a,b,{heading},end\n1,2,3,4\n"
+    with pytest.raises(TraceError, match=f'use time_unit = "{unit}"'):
+        read(tmp_path, "contacts", text)
+    assert len(read(tmp_path, "contacts", text, time_unit=unit)) == 2
+
+
+@pytest.mark.parametrize("time", ["10:30.5", "10.5+02:00", "01:00:00P+00:00"])
+def test_a_time_that_python_would_misread_is_refused(tmp_path, time):
+    with pytest.raises(TraceError, match="expected a time such as"):
+        read(tmp_path, "csv", f"time,x,y\n2024-05-01 {time},5,5\n")
+
+
+def test_a_first_row_with_a_timestamp_is_no_header(tmp_path):
+    with pytest.raises(TraceError, match=':1: found "NA"'):
+        read(tmp_path, "csv", "2024-05-01T10:00:00Z,NA,NA\n2024-05-01T10:00:01Z,5,5\n", columns="time,x,y")
+
+
+@pytest.mark.parametrize(
+    ("tags", "losses", "note"),
+    [
+        ({"other_tags": '"location"=>"underground","name"=>"P1"'}, [9], "skipped"),
+        ({"other_tags": '"wall_loss"=>"30"', "wall_loss": None}, [9, 30], ""),
+        ({"wall": "no"}, [9, 9], "have no walls"),
+        ({"building": "demolished"}, [9, 9], "planned, unfinished or gone"),
+    ],
+)
+def test_the_tags_of_a_building_count_wherever_they_are(tmp_path, tags, losses, note):
+    def building(x: float, more: dict) -> dict:
+        ring = [[x, 0], [x + 1e-4, 0], [x, 1e-4], [x, 0]]
+        return {"properties": {"building": "yes"} | more, "geometry": {"type": "Polygon", "coordinates": [ring]}}
+
+    features = [building(0, {}), building(1e-3, tags)]
+    (tmp_path / "map").write_text(json.dumps({"type": "FeatureCollection", "features": features}))
+    found = site.read(tmp_path / "map", Origin(0, 0), (9, 0.4))
+    assert [one.wall_loss for one in found.footprints] == losses
+    assert note in "".join(found.notes) and len(found.notes) == bool(note)
