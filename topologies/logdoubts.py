@@ -25,7 +25,7 @@ def of_column(name: str, kind: str, cells: Cells) -> str | None:
                 f"{_cell(name, zero)} is read as a number, {zero[1].lstrip('+0') or '0'}; call it {name}:text to "
                 "keep its zeros"
             )
-        return None
+        return _spelled_twice(name, cells)
     if kind != "text":
         return None
     missing = [one for one in cells if one[1].strip().casefold() in _MISSING]
@@ -43,6 +43,27 @@ def of_column(name: str, kind: str, cells: Cells) -> str | None:
     if given and all(_LIKE_A_NUMBER.fullmatch(cell) and cell.count(".") < 2 for _, cell in given):
         return f"{_cell(name, given[0])} is read as a text; write numbers such as 1234.5, or call it {name}:text"
     return None
+
+
+def _spelled_twice(name: str, cells: Cells) -> str | None:
+    """Versions such as 1.1 and 1.10 are one number."""
+    first: dict[float, str] = {}
+    for line, cell in cells:
+        if re.fullmatch(r"\d+\.\d+", cell) and (other := first.setdefault(float(cell), cell)) != cell:
+            return f"{_cell(name, (line, cell))} is the same number as {other}; call it {name}:text if they differ"
+    return None
+
+
+def of_lines(table: Sequence[tuple[int, list[str]]], ended: bool) -> Iterator[str]:
+    """Lines that may not be the rows that they seem to be. ended: the file's last line has a line end."""
+    if several := [(line, lines) for line, row in table if (lines := sum(cell.count("\n") for cell in row))]:
+        line, lines = several[0]
+        yield (
+            f"lines {line - lines} to {line} are one row, because a cell in quotes spans them ({len(several):,} such "
+            "rows); remove the quotes if each line is a publication"
+        )
+    if not ended:
+        yield "the last line has no line end, so the file may be truncated; add one if the file is complete"
 
 
 def of_hosts(cells: Cells, hosts: Sequence[int], count: int) -> str | None:

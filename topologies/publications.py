@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import csv
 import math
+import os
 import re
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
@@ -104,6 +105,9 @@ def _read(path: Path, names: tuple[str, ...] | None, count: int, numbers: str | 
                 if len(table) == MOST_ROWS:
                     raise LogError(f"more than {MOST_ROWS:,} rows", "give fewer")
                 table.append((rows.line_num, row))
+        with path.open("rb") as raw:
+            raw.seek(-1, os.SEEK_END)
+            ended = raw.read(1) in b"\r\n"
     except OSError as error:
         raise LogError(f"{show(path.name)}, which cannot be read: {error.strerror}", "give a CSV file") from None
     except (UnicodeDecodeError, csv.Error) as error:
@@ -118,7 +122,10 @@ def _read(path: Path, names: tuple[str, ...] | None, count: int, numbers: str | 
     at = columns.index(("host", "text"))
     told.append(logdoubts.of_hosts([(line, row[at]) for line, row in table], [row.host for row in found], count))
     of_rows = logdoubts.of_rows(table, [row.time for row in found], [row.host for row in found])
-    return _Log(tuple(sorted(found, key=lambda row: row.time)), (*filter(None, told), *of_rows))
+    return _Log(
+        tuple(sorted(found, key=lambda row: row.time)),
+        (*filter(None, told), *of_rows, *logdoubts.of_lines(table, ended)),
+    )
 
 
 def _events(

@@ -133,3 +133,21 @@ def test_times_of_the_trace_in_a_log_are_told(tmp_path):
         "mobility.start: all times of the scenario are relative to it: the first row of workload.log = 12 is 22 s "
         "of the trace" in runner.notes(topologies.load(tmp_path / "x.toml"))
     )
+
+
+@pytest.mark.parametrize(
+    ("log", "tail", "told"),
+    [
+        (PLAIN + "16,bob,temp,2", "", "the last line has no line end"),
+        ('time,host,size\n12,bob,"big\n13,bob,x\n14,bob,12"\n', "", "lines 2 to 4 are one row"),
+        ("time,host,version\n12,bob,1.1\n13,bob,1.10\n", "", "is the same number as 1.1"),
+        (
+            PLAIN,
+            "[[workload.publish]]\nhosts = [1]\nat = 9\n[workload.publish.event]\nevery = 5\n",
+            "[0].every is meant",
+        ),
+    ],
+)
+def test_what_a_file_swallows_is_told(tmp_path, log, tail, told):
+    [note] = notes(tmp_path, log, EVERYTHING + tail)
+    assert told in note

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from topologies.draws import Amount, Choice, Draw, Exponential, Normal, Uniform, Value, Zipf, bounds, mean
 from topologies.problems import show
-from topologies.workload import MOST_PAYLOAD, Publish, Subscribe
+from topologies.workload import MOST_PAYLOAD, Publish, Subscribe, Workload
 
 if TYPE_CHECKING:
     from topologies.scenario import Scenario
@@ -21,7 +21,9 @@ HOURS = 24.0  # s; a day so short was more likely meant in h
 def _unlikely(scenario: Scenario) -> Iterator[str]:
     workload = scenario.workload
     yield from _values("workload.event", workload.event)
+    yield from _slipped("workload", workload)
     for k, publish in enumerate(workload.publish):
+        yield from _slipped(f"workload.publish[{k}]", publish)
         yield from _values(f"workload.publish[{k}].event", publish.event)
         yield from _cut(f"workload.publish[{k}]", publish)
         yield from _day(f"workload.publish[{k}]", publish, scenario.run.duration)
@@ -29,6 +31,16 @@ def _unlikely(scenario: Scenario) -> Iterator[str]:
         yield from _held(f"workload.subscribe[{k}]", subscribe, scenario)
     if workload.kinds:
         yield from _generator(scenario)
+
+
+def _slipped(key: str, table: Workload | Publish) -> Iterator[str]:
+    """In TOML, keys that follow the heading of the event's table belong to the event."""
+    for name in table.event:
+        if (field := type(table).model_fields.get(name)) and getattr(table, name) == field.default:
+            yield (
+                f"{key}.event.{name}: it is an attribute of the events; if {key}.{name} is meant, move it above the "
+                "event's table"
+            )
 
 
 def _values(key: str, event: dict[str, Value]) -> Iterator[str]:
