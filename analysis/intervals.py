@@ -32,9 +32,7 @@ class Intervals(NamedTuple):
 def intervals(tables: dict[str, pd.DataFrame], end: float, cut: pd.DataFrame | None = None) -> Intervals:
     """All intervals of a run that ended at `end` s. `cut`: lives that ended without a word, as lives.cut_short finds
     them."""
-    changes = _changes(tables)
-    if cut is not None and len(cut):
-        changes.append(_rows(cut[["node", "t"]], "life", False, a="node"))
+    changes = [_lives(tables, cut), *_changes(tables)]
     told = _rows(tables["subscribed"], "told", a="node", name="client", hash="hash")
     told = told.assign(up=told["t"], down=told["t"])
     whole = pd.concat([_paired(pd.concat(changes), end), told[[*_KEY, "up", "down"]]], ignore_index=True)
@@ -63,8 +61,28 @@ def put_together(found: pd.DataFrame) -> Intervals:
     )
 
 
+def _lives(tables: dict[str, pd.DataFrame], cut: pd.DataFrame | None) -> pd.DataFrame:
+    """The rises and falls of lives, as in `_changes`.
+
+    A life is told in two files, whose lines have no common order. So within an instant, the last word decides whether
+    the host ends up down or up: the world's where there is one (it also knows of crashes), else the node's.
+    """
+    told = [
+        _rows(tables["node_started"], "life", True, a="node").assign(rank=1),
+        _rows(tables["node_stopped"], "life", False, a="node").assign(rank=1),
+        _rows(tables["host_up"], "life", True, a="host").assign(rank=2),
+        _rows(tables["host_down"], "life", False, a="host").assign(rank=2),
+    ]
+    if cut is not None and len(cut):  # no record follows such an end, unless the next life begins at that instant
+        ends = _rows(cut.assign(line=[(0, 0)] * len(cut)), "life", False, a="node")
+        told.append(ends.assign(rank=np.where(cut["back"] == cut["t"], 0, 3)))
+    rows = pd.concat(told).sort_values(["rank", "line"], ignore_index=True)
+    last = rows["rises"] == rows.groupby(["a", "t"])["rises"].transform("last")
+    return rows.drop(columns="rank").assign(line=[(int(one), 0) for one in last])
+
+
 def _changes(tables: dict[str, pd.DataFrame]) -> list[pd.DataFrame]:
-    """Every rise and fall: `family`, `a`, `b`, `name`, `hash` (together its key), `t`, `line`, `rises`."""
+    """Every other rise and fall: `family`, `a`, `b`, `name`, `hash` (together its key), `t`, `line`, `rises`."""
     stops = pd.concat(
         [
             tables["host_down"].rename(columns={"host": "who"})[["who", "t"]],
@@ -80,11 +98,6 @@ def _changes(tables: dict[str, pd.DataFrame]) -> list[pd.DataFrame]:
     radio, tree = {"a": "from", "b": "to"}, {"a": "node", "b": "neighbor", "name": "link"}
     want = {"a": "node", "name": "client", "hash": "hash"}
     return [
-        # lives: from the world's word where there is one (it also knows of crashes), else from the node's
-        _rows(tables["host_up"], "life", True, a="host"),
-        _rows(tables["host_down"], "life", False, a="host"),
-        _rows(tables["node_started"], "life", True, a="node"),
-        _rows(tables["node_stopped"], "life", False, a="node"),
         _rows(tables["radio_up"], "radio", True, **radio),
         _rows(tables["radio_down"], "radio", False, **radio),
         _rows(tables["link_gained"], "tree", True, **tree),
@@ -97,9 +110,7 @@ def _changes(tables: dict[str, pd.DataFrame]) -> list[pd.DataFrame]:
 def _rows(table: pd.DataFrame, family: str, rises: bool = True, **key: str) -> pd.DataFrame:
     columns: dict[str, object] = {"family": family, "a": -1, "b": -1, "name": "", "hash": ""}
     columns |= {column: table[field] for column, field in key.items()}
-    # a life is told in two files: within an instant its end comes before the next one's start
-    line = [(int(rises), 0)] * len(table) if family == "life" else table["line"]
-    return pd.DataFrame({**columns, "t": table["t"], "line": line, "rises": rises}, index=table.index)
+    return pd.DataFrame({**columns, "t": table["t"], "line": table["line"], "rises": rises}, index=table.index)
 
 
 def _paired(changes: pd.DataFrame, end: float) -> pd.DataFrame:

@@ -8,7 +8,10 @@ import pandas as pd
 import pytest
 
 from analysis import analyse
+from analysis import run as runs
+from analysis.findings import findings
 from analysis.intervals import put_together
+from analysis.local import Local
 from node import schema
 from tests.analysis.rundirs import Log, network
 
@@ -131,6 +134,33 @@ def test_in_a_run_that_ended_in_order_a_silent_host_is_owed_its_events(spark, tm
     summary = analyse(write(served(Log(2, 60.0, deadline=5.0), 20), tmp_path / "run"))
     assert (summary["expected"], summary["delivered"], summary["node_down"]) == (40, 19, 0)
     assert not any("without an end" in note for note in summary.notes)
+
+
+@pytest.mark.parametrize(
+    ("world", "node", "up"),
+    [
+        ("up down", "started", False),
+        ("up down", "started stopped", False),
+        ("", "started stopped", False),
+        ("", "started", False),  # a power cut
+        ("up down up", "started stopped started", True),
+        ("up down up", "started started", True),
+        ("", "started stopped started", True),
+        ("", "started started", True),
+    ],
+)
+def test_of_starts_and_stops_at_one_instant_the_last_counts(tmp_path, world, node, up):
+    log = Log(2, 60.0) if world else field(2, 60.0)
+    log.up(0)
+    for epoch, word in enumerate(world.split(), 1):
+        log.add(-1, 20.0, f"host_{word}", host=1, **({"epoch": epoch} if word == "up" else {"how": "crash"}))
+    for epoch, word in enumerate(node.split(), 1):
+        log.add(1, 20.0, f"node_{word}", epoch=epoch, **({"version": "test"} if word == "started" else {}))
+    if up:
+        log.add(1, 60.0, "node_stopped", epoch=len(node.split()))
+    found = findings(Local(), runs.read(write(log, tmp_path / "run")))
+    assert not found.ingest.malformed
+    assert found.lives[found.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == [[20.0, 60.0 if up else 20.0]]
 
 
 def test_a_tree_link_does_not_outlive_the_lives_of_its_ends():
