@@ -166,6 +166,8 @@ def broken_off(found: Heard, ended: float = math.inf) -> list[str]:
         )
         for host, tells in sorted(found.without.items())
     ]
+    if count := sum(frames for level, frames in found.levels.items() if layers.is_placeholder(level)):
+        notes.append(f"the captures have {count:,} frames {layers.PLACEHOLDER}")
     return notes + [
         f"the capture of host {host} was made from {first:,.0f} to {last:,.0f} s of the run, which "
         f"ended at {ended:g} s: its clock was wrong, or it is from another run; its signals are "
@@ -207,21 +209,13 @@ def heard(receiver: int, path: Path, began: float) -> tuple[list[Row], int, bool
         snapped = packet.fault is None and len(packet.data) < (packet.length or 0)  # its signal is there all the same
         if (found.fault and not snapped) or found.station is None or found.signal is None or packet.time is None:
             continue  # an acknowledgement names no sender; what the radio sent itself has no signal
-        if found.station not in stations and not _relayed(packet.data) and (sender := _sender(found)) is not None:
+        if found.station not in stations and found.kind != layers.RELAYED and (sender := _sender(found)) is not None:
             stations[found.station] = sender
         if stations.get(found.station, receiver) != receiver:  # a host's second radio hears the first, at its antenna
             rows.append(
                 (receiver, stations[found.station], packet.time / 1e9 - began, found.signal, found.rate, found.air or 0)
             )
     return rows, damaged, tells
-
-
-def _relayed(data: bytes) -> bool:
-    """Whether an access point or mesh point sent this radiotap frame on behalf of another station (IEEE 802.11-2020,
-    9.3.2.1)."""
-    frame = data[int.from_bytes(data[2:4], "little") :]
-    to_system, from_system = frame[1] & 1, frame[1] & 2
-    return bool(from_system) and frame[10:16] != (frame[24:30] if to_system else frame[16:22])
 
 
 def _sender(found: layers.Layers) -> int | None:

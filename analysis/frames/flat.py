@@ -31,6 +31,7 @@ COLUMNS = (
     "kind",
     "signal",
     "rate",
+    "frequency",
     "air",
     "retry",
     "retries",
@@ -100,6 +101,9 @@ SUMS = {
             ("example", _TEXT),
         ]
     ),
+    "kinds": pa.schema(
+        [("capture", _WHOLE), ("kind", _TEXT), ("frequency", _WHOLE), ("ours", _FLAG), ("frames", _WHOLE)]
+    ),
     "others": _OTHERS,
     # the part of "others" that a host's radio reports as sent by itself
     "others_sent": _OTHERS,
@@ -147,6 +151,7 @@ def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iter
         "counts",
         _row("counts", len(frames), pc.sum(theirs).as_py() or 0, len(frames) - len(good), frames["rate"].null_count),
     )
+    yield "kinds", _kinds(good, capture)
     if len(good) < len(frames):
         yield "malformed", _malformed(frames.filter(pc.is_valid(frames["malformed"])), capture)
     if good["retries"].null_count < len(good):
@@ -169,7 +174,7 @@ def _row(name: str, *values: object) -> pa.Table:
     )
 
 
-def _table(kind: pa.Schema, **columns: Any) -> pa.Table:
+def _table(kind: pa.Schema, /, **columns: Any) -> pa.Table:
     return pa.table({name: _array(columns[name], kind.field(name).type) for name in kind.names}, schema=kind)
 
 
@@ -194,6 +199,18 @@ def _malformed(bad: pa.RecordBatch, capture: int) -> pa.Table:
         first_offset=found["offset_min"],
         example=found["malformed_first"],
     )
+
+
+def _kinds(frames: pa.RecordBatch, capture: int) -> pa.Table:
+    rows = _table(
+        SUMS["kinds"],
+        capture=np.full(len(frames), capture),
+        kind=frames["kind"],
+        frequency=frames["frequency"],
+        ours=pc.is_valid(frames["sender"]),
+        frames=np.full(len(frames), 1),
+    )
+    return added("kinds", rows)
 
 
 def _rates(sent: pa.RecordBatch, capture: int) -> pa.Table:
@@ -231,6 +248,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
     how = {
         "counts": ([], "sum"),
         "malformed": (["capture", "what"], "sum"),
+        "kinds": (["capture", "kind", "frequency", "ours"], "sum"),
         "others": (["capture", "type"], "sum"),
         "others_sent": (["capture", "type"], "sum"),
         "signals": (["capture", "sender", "signal"], "sum"),

@@ -15,7 +15,11 @@ from ipaddress import IPv6Address
 ETHERNET, IEEE802_11, RADIOTAP = 1, 105, 127
 LINKS = {ETHERNET: "ethernet", IEEE802_11: "802.11", RADIOTAP: "radiotap"}
 IPV4, IPV6, VLANS, UDP = 0x0800, 0x86DD, (0x8100, 0x88A8), 17
-EXTENSIONS = (0, 43, 44, 60)  # headers of IPv6 that may come before UDP
+QUOTING = (1, 6, 58)  # ICMP, TCP and ICMPv6: a datagram in them is an error's quote, or a part of a file
+ENCRYPTED, RELAYED = "encrypted data", "relayed data"  # kinds
+PLACEHOLDER = (
+    "with a signal of 0 dBm or more, or -127 or less, which drivers report when they have none: they count as written"
+)
 SNAP = bytes.fromhex("aaaa03000000")
 # radiotap's fields from bit 0 on: bytes and alignment
 FIELDS = (
@@ -89,7 +93,7 @@ class Layers:
     destination: str | None = None
     ports: tuple[int, int] | None = None
     payload: bytes | None = None  # of UDP
-    unread: bytes = b""  # what may hold UDP in a form that is not read: aggregated frames, fragments
+    unread: bytes = b""  # what may hold UDP in a form that is not read: aggregated frames, fragments, tunnels
 
 
 class _Short(Exception):
@@ -114,6 +118,11 @@ def read(link: int | None, length: int, data: bytes) -> Layers:
     except _Short as error:
         found.fault = found.fault or str(error)
     return found
+
+
+def is_placeholder(signal: int | None) -> bool:
+    """Whether a signal (dBm) is one that drivers report when they have measured none."""
+    return signal is not None and not -127 < signal < 0
 
 
 def _need(data: bytes, size: int, what: str) -> None:
@@ -232,8 +241,11 @@ def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -
     if padded:
         found.air -= -head % 4
         head += -head % 4
-    if flags & 0x40:  # encrypted
+    if flags & 0x40:
+        found.kind = ENCRYPTED
         return
+    if flags & 2 and data[10:16] != (data[24:30] if flags & 1 else data[16:22]):  # section 9.3.2.1
+        found.kind = RELAYED  # by an access point or a mesh point, for another station
     _need(data, head + 8, "802.11")
     if quality & 0x180 == 0x100 and data[head] < 3:  # Mesh Control of 802.11s, with up to two more addresses
         head += 6 + 6 * data[head]
@@ -269,12 +281,13 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
         found.source, found.destination = str(IPv6Address(data[8:24])), str(IPv6Address(data[24:40]))
         good = data[0] >> 4 == 6
     else:
+        found.unread = data
         return
     if not good or whole > length:
         raise _Short("ip: invalid version or length")
     if protocol == UDP and not later:
         _datagram(found, whole - head, data[head:whole])
-    elif protocol == UDP or kind == IPV6 and protocol in EXTENSIONS:
+    elif protocol not in QUOTING:
         found.unread = data[head:whole]
 
 

@@ -93,7 +93,7 @@ def _grouped(name: str, table: pa.Table, by: list[str], *what: tuple[object, str
 
 
 def _beacons_lost(beacons: pa.Table) -> pa.Table:
-    """Between two beacons of a life those are missing that the numbers between them, modulo TURN, had."""
+    """Between two beacons of a life those are missing that the numbers between them had."""
     rows = beacons.filter(pc.and_(beacons["heard"], pc.is_valid(beacons["number"]))).sort_by(
         [(name, "ascending") for name in ("capture", *LIFE, "frame")]
     )
@@ -102,6 +102,7 @@ def _beacons_lost(beacons: pa.Table) -> pa.Table:
     keys, number = np.stack([rows[name].to_numpy() for name in ("capture", *LIFE[:2])]), rows["number"].to_numpy()
     follows = np.all(np.diff(keys, prepend=-1) == 0, axis=0)
     missed = np.where(follows, np.mod(np.diff(number, prepend=0) + TURN - 1, TURN), 0)
+    missed += TURN * _turns(rows, follows, missed)
     return _grouped(
         "missed",
         rows.select(["capture", "sender"]).append_column("missed", pa.array(missed)),
@@ -109,6 +110,23 @@ def _beacons_lost(beacons: pa.Table) -> pa.Table:
         ([], "count_all"),
         ("missed", "sum"),
     )
+
+
+def _turns(beacons: pa.Table, follows: np.ndarray, missed: np.ndarray) -> np.ndarray:
+    """For each beacon, how often the numbers went round since the one before, which they cannot tell themselves.
+
+    The time between the two tells, by the usual interval of that life. The sender cannot have sent more beacons than
+    datagrams, so a stalled sender or a capture's clock that was set makes no loss.
+    """
+    took = np.diff(beacons["time"].to_numpy().astype(float), prepend=np.nan)  # NaN too for a frame without a time
+    most = (np.diff(beacons["counter"].to_numpy(), prepend=0) - 1 - missed) // TURN
+    turns = np.zeros(len(beacons), dtype=np.int64)
+    for life in np.split(np.arange(len(beacons)), np.flatnonzero(~follows)):
+        timed = life[follows[life] & (took[life] > 0)]
+        if len(timed):
+            interval = np.median(took[timed] / (missed[timed] + 1))
+            turns[timed] = np.round((took[timed] / interval - 1 - missed[timed]) / TURN).clip(max=most[timed]).clip(0)
+    return turns
 
 
 def _lost(datagrams: pa.Table) -> pa.Table:

@@ -22,7 +22,7 @@ from analysis.errors import AnalysisError
 from analysis.frames import capture, job, store
 from analysis.frames.air import BASE_RATE, DATA_RATE
 from analysis.frames.flat import Asked
-from analysis.frames.walk import doubled, notes, walk
+from analysis.frames.walk import doubled, doubts, notes, walk
 from analysis.run import Run
 
 MOST = job.FIRST - 1  # rows of a table that are printed
@@ -195,7 +195,7 @@ def of_run(
     told = job.told(context, store.pieces(run, ask), ask, _events(out))
     tables = {**walk(told, ask)._asdict(), "disagreements": store.compare(run, told, ask)}
     _write(tables, out)
-    return tables, _counts(told), _merged(told, ask)
+    return tables, _counts(told), _capture_notes(told, ask)
 
 
 def of_captures(
@@ -217,18 +217,19 @@ def of_captures(
     told = job.told(context, pieces, ask, _events(out))
     tables = walk(told, ask)._asdict()
     _write(tables, out)
-    return tables, _counts(told), _merged(told, ask)
+    return tables, _counts(told), _capture_notes(told, ask)
 
 
-def _merged(told: Mapping[str, pa.Table], ask: Asked) -> list[str]:
-    """Notes on captures that were merged from several, or are in the file twice."""
+def _capture_notes(told: Mapping[str, pa.Table], ask: Asked) -> list[str]:
+    """Notes on captures that were merged from several or are in the file twice, and other doubts."""
     least, share = LEAST_AGAIN
-    return [
+    merged = [
         f"{name} repeats {again:,} of its {datagrams:,} datagrams although no radio retransmitted them, as happens "
         "in merged captures: frames, messages and airtime count every copy; give the captures one by one"
         for name, datagrams, again in doubled(told, ask)
         if again >= max(least, share * datagrams)
-    ][:MOST]
+    ]
+    return merged[:MOST] + list(doubts(told, ask))[:MOST]
 
 
 def _size(part: capture.Part) -> int:

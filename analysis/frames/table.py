@@ -63,7 +63,8 @@ COLUMNS = (
         "kind",
         pa.string(),
         "",
-        "`data`; for 802.11 also `802.11 beacon`, `802.11 ack`, `rts`, `cts`, `probe` and others",
+        "`data`; for 802.11 also `encrypted data`, `relayed data` (by an access point or a mesh point), "
+        "`802.11 beacon`, `802.11 ack`, `rts`, `cts`, `probe` and others",
     ),
     Column(
         "signal",
@@ -147,9 +148,10 @@ def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
 
 def _unread(found: layers.Layers) -> str | None:
     """Why a datagram of ours in this frame is not read, so that it does not pass for other people's traffic."""
-    if found.unread and _UDP.search(found.unread):
-        return "unread: a datagram in an aggregated frame, in fragments or behind an extension header"
-    if found.ports and datagrams.PORT not in found.ports and (found.payload or b"").startswith(_OURS):
+    foreign = found.payload if found.ports and datagrams.PORT not in found.ports else None
+    if _UDP.search(found.unread or foreign or b""):
+        return "unread: a datagram in an aggregated frame, in fragments, in a tunnel or behind an extension header"
+    if found.ports and foreign and foreign.startswith(_OURS):
         return f"unread: a datagram on UDP port {found.ports[1]}; only port {datagrams.PORT} is read"
     return None
 

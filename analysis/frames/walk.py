@@ -12,7 +12,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from itertools import combinations
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import pyarrow as pa
@@ -21,6 +21,7 @@ import pyarrow.compute as pc
 import node.schema as schema
 from analysis.frames import job
 from analysis.frames.flat import BEACON, HEARD, SEQUENCE, Asked, has
+from analysis.frames.layers import ENCRYPTED, PLACEHOLDER, RELAYED, is_placeholder
 from analysis.frames.reached import seconds
 
 HOST = re.compile("0|[1-9][0-9]*")  # a capture so named is of that host of the run; 03 is a sniffer's
@@ -143,6 +144,30 @@ def doubled(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, i
     found = _grouped(told["doubled"], ["capture"], {"datagrams": "sum", "again": "sum"}).sort_by("capture")
     for row in found.to_pylist():
         yield asked.captures[row["capture"]], row["datagrams"], row["again"]
+
+
+def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
+    """Notes on captures whose numbers may not mean what the tables say."""
+    kinds, signals = (defaultdict[int, list[dict[str, Any]]](list) for _ in range(2))
+    for by_capture, name in ((kinds, "kinds"), (signals, "signals")):
+        for row in told[name].to_pylist():
+            by_capture[row["capture"]].append(row)
+    for capture, name in enumerate(asked.captures):
+        rows = kinds[capture]
+        if count := sum(row["frames"] for row in rows if row["kind"] == ENCRYPTED):
+            yield f"{name} has {count:,} encrypted frames: any datagrams of Roamcast in them count as foreign"
+        if count := sum(row["frames"] for row in rows if row["kind"] == RELAYED and row["ours"]):
+            yield (
+                f"{name} has {count:,} datagrams that an access point or a mesh point relayed: they count as heard "
+                "from their sender, but their signal is the relay's"
+            )
+        if len(channels := {row["frequency"] for row in rows} - {None}) > 1:
+            yield (
+                f"{name} has frames on {len(channels)} channels: if the sniffer hopped between them, what it missed "
+                "meanwhile counts as lost"
+            )
+        if count := sum(row["frames"] for row in signals[capture] if is_placeholder(row["signal"])):
+            yield f"{name} has {count:,} frames {PLACEHOLDER}"
 
 
 def _airtime(told: Mapping[str, pa.Table]) -> pa.Table:

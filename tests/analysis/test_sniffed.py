@@ -1,0 +1,76 @@
+"""Captures as sniffers make them in the field: with long gaps, tunnels, encryption, relays and several channels."""
+
+from __future__ import annotations
+
+import struct
+from collections import Counter
+
+import pytest
+
+from analysis import signals
+from analysis.frames import capture, job, walk
+from analysis.frames.flat import Asked
+from tests.analysis import captures as made
+
+ASKED = Asked(("a",), (None,), False, (6e6, 24e6), 0)
+HELLO = made.hello(1, 1)
+AIR, WIRED = made.radiotap(1, HELLO), made.ethernet(1, HELLO)
+
+
+def told(tmp_path, data: bytes) -> dict:
+    (tmp_path / "a.pcap").write_bytes(data)
+    pieces = [job.Piece("capture", part, 0, 1) for part in capture.cut([tmp_path / "a.pcap"])]
+    return job._added(job._gathered(job._alone(enumerate(pieces), ASKED, None), job.SMALL))
+
+
+@pytest.mark.parametrize(
+    ("later", "beacons", "datagrams", "missed"),
+    [(4, 3, 3, 3), (17, 16, 16, 16), (65, 64, 200, 64), (101, 100, 100, 100), (3600, 0, 5, 0)],
+)
+def test_beacons_missed_in_a_long_gap_are_counted(tmp_path, later, beacons, datagrams, missed):
+    """One beacon a second, and in between a gap of `later` s in which the sender sent so many of each."""
+    before = [made.radiotap(1, made.hello(1, k, sequence=k % 16)) for k in range(10)]
+    after = [made.radiotap(1, made.hello(1, k + datagrams, sequence=(k + beacons) % 16)) for k in range(10, 20)]
+    data = made.pcap(before, 127) + made.pcap(after, 127, start=9 + later)[capture.HEAD :]
+    [row] = walk.walk(told(tmp_path, data), ASKED).hearing.to_pylist()
+    assert (row["beacons"], row["beacons_missed"]) == (20, missed)
+
+
+def inside(protocol: int, payload: bytes) -> bytes:
+    return WIRED[:14] + struct.pack("!BBHIBBH8x", 0x45, 0, 20 + len(payload), 0, 64, protocol, 0) + payload
+
+
+@pytest.mark.parametrize(
+    ("frame", "unread"),
+    [
+        (WIRED[:12] + b"\x43\x05" + bytes(14) + WIRED, True),  # batman-adv
+        (inside(47, bytes(4) + WIRED[14:]), True),  # GRE
+        (inside(17, struct.pack("!HHHH", 5555, 4789, 16 + len(WIRED), 0) + bytes(8) + WIRED), True),  # VXLAN
+        (inside(1, bytes(8) + WIRED[14:]), False),  # "port unreachable" quotes what it answers
+    ],
+    ids=["batman-adv", "GRE", "VXLAN", "ICMP"],
+)
+def test_a_datagram_in_a_tunnel_does_not_pass_for_foreign_traffic(tmp_path, frame, unread):
+    assert told(tmp_path, made.pcap([frame]))["malformed"]["what"].to_pylist() == ["unread"] * unread
+
+
+@pytest.mark.parametrize(
+    ("frame", "note"),
+    [
+        (AIR, ""),
+        (AIR[:16] + b"\x40" + AIR[17:], "a has 1 encrypted frames"),
+        (AIR[:16] + b"\x02" + AIR[17:25] + made.mac(77) + made.mac(1) + AIR[37:], "an access point or a mesh point"),
+        (AIR[:10] + struct.pack("<H", 2412) + AIR[12:], "frames on 2 channels"),
+        (made.radiotap(1, HELLO, signal=0), "a has 1 frames with a signal of 0 dBm"),
+        (made.radiotap(1, HELLO, signal=-128), "a has 1 frames with a signal of 0 dBm"),
+    ],
+    ids=["plain", "encrypted", "relayed", "hopping", "0 dBm", "-128 dBm"],
+)
+def test_what_bends_the_tables_gets_a_note(tmp_path, frame, note):
+    notes = list(walk.doubts(told(tmp_path, made.pcap([AIR, frame], 127)), ASKED))
+    assert note in "".join(notes) and len(notes) == bool(note)
+
+
+def test_the_signals_of_a_run_name_placeholders_too():
+    [note] = signals.broken_off(signals.Heard(Counter({-60: 9, 0: 2, -128: 1}), {}, {}, {}))
+    assert note.startswith("the captures have 3 frames with a signal of 0 dBm")
