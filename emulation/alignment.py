@@ -10,6 +10,9 @@ A record that is wrong makes a bound that contradicts the others. In each window
 contradicts the fewest (Marzullo's algorithm, which NTP uses to tell truechimers from falsetickers, RFC 5905, section
 11.2.1); the bounds that it contradicts are thrown out and named.
 
+Hosts move, so a pair may hear each other for only a part of the walk, and its clocks drift apart afterwards. Each
+minute is therefore aligned again, along the pairs that were in touch then (`_followed`).
+
 Lives that ran side by side on one machine share its monotonic clock, and need no estimate (`_one_machine`).
 
 Lives that heard nobody are placed by their wall clocks, as far as those can be believed (`_placed`); the others are
@@ -22,7 +25,7 @@ import heapq
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from itertools import combinations
@@ -31,6 +34,7 @@ from typing import NamedTuple
 MINUTE = 60.0  # s of one estimate
 WINDOWS = (300.0, MINUTE)  # s in which bounds are compared, with those of the window before and behind
 DRIFT = 1e-4  # by which two clocks part at most; crystals do by a fifth of that
+WANDER = 1e-6  # by which the rate of a crystal changes, with its temperature
 SUPPORT = 1.0  # s within which the surest bound of one direction alone needs a second one ...
 FEW = 8  # ... where there are at least so many
 APART = 1.0  # s by which the wall clock of two lives of a node may let them overlap
@@ -157,6 +161,7 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
             root, offset = placed
             clocks[root] = Clock((0.0,), (offset,), WALL, math.nan)
             _spread(root, clocks, edges)
+    clocks = _followed(clocks, edges, lives)
     for name in _twice(clocks, lives):
         del clocks[name]
         left_out[name] = (
@@ -337,6 +342,94 @@ def _spread(root: LifeId, clocks: dict[LifeId, Clock], edges: Mapping[LifeId, Ma
                 heapq.heappush(waiting, (wrong + edge.wrong, neighbor, name))
 
 
+def _followed(
+    clocks: Mapping[LifeId, Clock], edges: Mapping[LifeId, Mapping[LifeId, _Edge]], lives: Mapping[LifeId, Life]
+) -> dict[LifeId, Clock]:
+    """The clocks, corrected so that in each minute those agree that were in touch then, directly or over others.
+
+    A group without the reference follows one of its members, so its delays stay right while it drifts as a whole.
+    """
+    ranked = sorted(clocks, key=lambda name: (math.isnan(clocks[name].wrong), clocks[name].by != REFERENCE, name))
+    minutes = {
+        int(clocks[a].run_time(t) // MINUTE)
+        for a in clocks
+        for edge in edges[a].values()
+        for t in (edge.at if edge.by == DATAGRAMS else ())
+    }
+    shift = dict.fromkeys(clocks, 0.0)
+    knots: dict[LifeId, dict[float, float]] = {name: {} for name in clocks}  # own time -> shift
+    wrong = {name: clock.wrong for name, clock in clocks.items()}
+    groups: dict[LifeId, dict[int, LifeId]] = {name: {} for name in clocks}  # minute -> whom it follows
+    for minute in sorted(minutes):
+        now = (minute + 0.5) * MINUTE
+        own = {name: now - clock.offset(now - clock.offsets[0]) for name, clock in clocks.items()}
+        for root, source, name, offset, off in _in_touch(ranked, edges, own):
+            there = own[source] + offset
+            shift[name] = clocks[source].run_time(own[source]) + shift[source] - clocks[name].run_time(there)
+            knots[source].setdefault(own[source], shift[source])
+            knots[name][own[name]], wrong[name] = shift[name], max(wrong[name], off)
+            groups[name][minute] = groups[root][minute] = root
+    for name in clocks:
+        wrong[name] += DRIFT * _unwatched(name, lives[name], clocks, groups)
+    return {name: _shifted(clock, knots[name])._replace(wrong=wrong[name]) for name, clock in clocks.items()}
+
+
+def _in_touch(
+    ranked: Sequence[LifeId], edges: Mapping[LifeId, Mapping[LifeId, _Edge]], own: Mapping[LifeId, float]
+) -> Iterator[tuple[LifeId, LifeId, LifeId, float, float]]:
+    """The surest ways at one moment, which is `own` by each clock: (root, source, life, the offset of the life's clock
+    against the source's, how wrong it may be against the root's). A source comes before those that follow it."""
+    done: set[LifeId] = set()
+    for root in ranked:
+        waiting = [(0.0, 0.0, root, root, 0.0)]
+        while waiting:
+            cost, wrong, name, source, offset = heapq.heappop(waiting)
+            if name in done:
+                continue
+            done.add(name)
+            if name != root:
+                yield root, source, name, offset, wrong
+            t = own[name]
+            for other, edge in edges[name].items():
+                known = edge.by == MACHINE or edge.by == DATAGRAMS and edge.at[0] - MINUTE <= t <= edge.at[-1] + MINUTE
+                if known and other in own and other not in done:
+                    stale = WANDER * max(_away(edge.at, t) - MINUTE, 0.0) * (edge.by != MACHINE)
+                    way = cost + edge.wrong + stale, wrong + edge.wrong
+                    heapq.heappush(waiting, (*way, other, name, Clock(edge.at, edge.offsets, "", 0.0).offset(t)))
+
+
+def _unwatched(
+    name: LifeId, life: Life, clocks: Mapping[LifeId, Clock], groups: Mapping[LifeId, Mapping[int, LifeId]]
+) -> float:
+    """The longest time (s) that its clock and a publisher's were left to drift before or after an event came: outside
+    the minutes from the first to the last in which they were in touch."""
+    longest, clock = 0.0, clocks[name]
+    for other, events in life.followed.items():
+        if other not in clocks or not events or {clock.by, clocks[other].by} <= {REFERENCE, MACHINE}:
+            continue
+        shared = [minute for minute, root in groups[name].items() if groups[other].get(minute) == root]
+        came = [clock.run_time(t) for _, t in events]
+        if shared:
+            longest = max(longest, (shared[0] - 1) * MINUTE - min(came), max(came) - (shared[-1] + 2) * MINUTE)
+        elif known := [*groups[name], *groups[other]]:
+            longest = max(longest, max(came) - min(known) * MINUTE, (max(known) + 1) * MINUTE - min(came))
+    return longest
+
+
+def _away(times: Sequence[float], t: float) -> float:
+    """How far `t` is from the nearest of some sorted times."""
+    k = bisect_right(times, t)
+    return min(abs(t - near) for near in times[max(k - 1, 0) : k + 1])
+
+
+def _shifted(clock: Clock, knots: Mapping[float, float]) -> Clock:
+    """The clock with these shifts (s) at times of its own, in their order."""
+    if not any(knots.values()):
+        return clock
+    shift, at = Clock(tuple(knots), tuple(knots.values()), "", 0.0), sorted({*clock.at, *knots})
+    return clock._replace(at=tuple(at), offsets=tuple(clock.offset(t) + shift.offset(t) for t in at))
+
+
 def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edge]], Disagreeing]:
     edges: dict[LifeId, dict[LifeId, _Edge]] = {name: {} for name in lives}
     disagreeing: Disagreeing = {}
@@ -348,8 +441,8 @@ def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edg
     }
     shared = _one_machine(lives)
     for a, b in sorted(pairs | shared.keys()):
-        back = [(t, -difference) for t, difference in _delays(lives[b], b, lives[a], there=True)]
-        highest, lowest, thrown = _agreeing(_delays(lives[a], a, lives[b]), back)
+        back = [(t, -difference) for t, difference in delays(lives[b], b, lives[a], there=True)]
+        highest, lowest, thrown = _agreeing(delays(lives[a], a, lives[b]), back)
         if thrown:
             disagreeing[a, b] = len(thrown), max(thrown)
         edge = _estimate(highest, lowest)
@@ -372,7 +465,7 @@ def _one_machine(lives: Mapping[LifeId, Life]) -> dict[tuple[LifeId, LifeId], fl
     }
 
 
-def _delays(sender: Life, name: LifeId, hearer: Life, there: bool = False) -> list[Bound]:
+def delays(sender: Life, name: LifeId, hearer: Life, there: bool = False) -> list[Bound]:
     """(time, hearer's less sender's time) of what one got of the other; the time is the sender's, or with `there`
     the hearer's."""
     both = [(sender.sent[counter], t) for counter, t in hearer.heard.get(name, ()) if counter in sender.sent]

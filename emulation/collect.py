@@ -25,6 +25,7 @@ from emulation.alignment import WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, 
 from emulation.fieldlog import MIXED, Record, Survey, publisher
 from emulation.records import AppendOnly
 from emulation.rundir import COMPLETE, RunDirectory
+from emulation.sleep import STEP, Jump, Sleeps
 from mobility.stages import stage
 from node.config import NodeConfig
 from node.ids import NodeId
@@ -34,7 +35,7 @@ from topologies.run import Run
 
 MOST_ID = 9_999  # the analysis has tables that grow with the highest id
 MOST_CLOCKS = 60  # that a manifest names
-STEP = 2.0  # s by which a wall clock jumps ahead; less is correction
+CONFIRMED = 60.0  # s within which a wall clock confirms another
 NAMED = 6  # kinds, lives or files that a sentence names
 # factor between the interval of reports on traffic and that of the settings, from which on they are of other nodes
 RHYTHM = 1.5
@@ -86,8 +87,8 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
         )
     )
     clocks = aligned.clocks
-    duration = max(clock.run_time(gathered.lives[name].last) for name, clock in clocks.items())
-    nodes = sorted({node for node, _ in clocks})
+    duration = round(max(clock.run_time(gathered.lives[name].last) for name, clock in clocks.items()), 6)
+    nodes, walls = sorted({node for node, _ in clocks}), _walls(gathered.lives, clocks)
     unread = list(_unread(sources, files))  # before there is an output, which may lie in one of these folders
     made = RunDirectory(out, _scenario(out.name, nodes, duration, config), world="field", now=lambda: duration)
     try:
@@ -100,12 +101,14 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
             *_lives(left_out),
             *_forgotten(gathered, surveys, clocks),
             *_slept(gathered, clocks),
+            *_dated(walls),
             *_short(duration),
-            *_notes(surveys, aligned, writer),
+            *_notes(surveys, aligned, writer, gathered.sleeps),
             *unread,
             *(_against(surveys, config) if told else [UNTOLD]),
         ]
-        made.manifest["started"] = _wall(gathered.lives, clocks)
+        began = datetime.fromtimestamp(walls[-1][0], UTC) if walls else None
+        made.manifest["started"] = began and began.isoformat(timespec="seconds")
         lives = [{"node": node, "epoch": epoch, "why": why} for (node, epoch), why in left_out.items()]
         made.finish(COMPLETE, duration, clocks=_told(clocks), nodes=nodes, left_out=lives, notes=notes)
     except BaseException:  # a full disk, Ctrl-C: half of it would look like a run
@@ -136,6 +139,9 @@ def _gather(sources: Sequence[Path], surveys: dict[NodeId, Survey]) -> _Gathered
         gathered.take(found)
     if not gathered.lives:
         raise CollectError(_no_life(sources, surveys))
+    gathered.sleeps = Sleeps(gathered.lives, gathered.jumps)
+    for name, life in gathered.lives.items():
+        gathered.sleeps.mend(name, life)
     return gathered
 
 
@@ -235,8 +241,8 @@ class _Gathered:
     def __init__(self) -> None:
         self.lives: dict[LifeId, Life] = {}
         self.published: dict[str, tuple[LifeId, float]] = {}  # event -> by whose clock, when
-        # life -> when its wall clock jumped ahead last, and by how much (s)
-        self.steps: dict[LifeId, tuple[float, float]] = {}
+        self.jumps: dict[LifeId, list[Jump]] = {}
+        self.sleeps = Sleeps({}, {})
         self.heard: dict[LifeId, set[LifeId]] = {}  # life -> those that it was a neighbor of, or had datagrams of
 
     def take(self, found: Survey) -> None:
@@ -260,7 +266,7 @@ class _Gathered:
             case "clock":
                 life.walls.append(record["wall"] - t)
                 if len(life.walls) > 1 and (step := life.walls[-1] - life.walls[-2]) > STEP:
-                    self.steps[name] = t, step
+                    self.jumps.setdefault(name, []).append(Jump(t, step))
             case "machine_clock":
                 life.machine, life.zero = record["machine"], record["zero"]
             case "datagram_sent":
@@ -287,22 +293,23 @@ class _Writer:
         self.furthest = 0.0  # s that a delivery was moved
         self._clocks = clocks
         self._lives = gathered.lives
-        self._published = gathered.published
+        self._published, self._sleeps = gathered.published, gathered.sleeps
 
     def write(self, found: Survey, to: Path) -> None:
         """The records of one node, all its lives that have a clock."""
         file = AppendOnly(to)
         clock: Clock | None = None
         life: Life | None = None
-        starts = {life.start: life.name for life in found.lives}
+        starts, name = {life.start: life.name for life in found.lives}, (found.node, 0)
         for number, line in enumerate(fieldlog.read(found.path)):
             if number in starts:
-                clock, life = self._clocks.get(starts[number]), self._lives.get(starts[number])
+                name = starts[number]
+                clock, life = self._clocks.get(name), self._lives.get(name)
             if clock is None or life is None or line.record is None or number in found.wrong and number not in starts:
                 continue
             record = line.record
             # a life begins with its start, also where that has a time that cannot be
-            own = min(max(record["t"], life.first), life.last)
+            own = min(max(self._sleeps.time(name, record["t"]), life.first), life.last)
             record["t"] = max(round(clock.run_time(own), 6), 0.0)
             if record["kind"] == "delivered":
                 self._deliver(record)
@@ -316,7 +323,7 @@ class _Writer:
         if by not in self._clocks:
             self.untold += 1
             return
-        began = max(round(self._clocks[by].run_time(at), 6), 0.0)
+        began = max(round(self._clocks[by].run_time(self._sleeps.time(by, at)), 6), 0.0)
         if record["t"] < began:
             self.moved += 1
             self.furthest = max(self.furthest, began - record["t"])
@@ -444,20 +451,20 @@ def _forgotten(gathered: _Gathered, surveys: dict[NodeId, Survey], clocks: dict[
 
 
 def _slept(gathered: _Gathered, clocks: dict[LifeId, Clock]) -> Iterator[str]:
-    """Lives whose wall clock jumped ahead when they had heard others and before they heard nobody any more. A laptop
-    that slept shows no more than that: the clock of its records stands still meanwhile."""
+    """Lives that slept, and those that may have."""
+    sleeps = gathered.sleeps
     for name, clock in clocks.items():
-        if name not in gathered.steps:
-            continue
-        (at, step), life = gathered.steps[name], gathered.lives[name]
-        came = [t for heard in life.heard.values() for _, t in heard] + [
-            t for followed in life.followed.values() for _, t in followed
-        ]
-        if came and max(came) < at < life.last:
+        for at, step in sleeps.slept.get(name, ())[:NAMED]:
+            woke = clock.run_time(sleeps.time(name, at))
             yield (
-                f"node {name[0]}: its wall clock jumped ahead by {step:.1f} s before {clock.run_time(at):.1f} s, and "
-                "it heard nobody after that: the clock was set, or the host slept; if it slept, all its later "
-                "records appear that much too early"
+                f"node {name[0]} slept from {woke - step:.1f} to {woke:.1f} s, and its later times are corrected for "
+                "that; it counts as up meanwhile, so the events that it missed count as lost"
+            )
+        for at, step in sleeps.unknown.get(name, ())[:NAMED]:
+            yield (
+                f"node {name[0]}: its wall clock jumped ahead by {step:.1f} s at "
+                f"{clock.run_time(sleeps.time(name, at)):.1f} s, and no datagram tells why: the clock was set, or the "
+                "host slept; if it slept, its records on one side of that time are off by as much"
             )
 
 
@@ -471,7 +478,7 @@ def _short(duration: float) -> list[str]:
     ]
 
 
-def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer) -> Iterator[str]:
+def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sleeps: Sleeps) -> Iterator[str]:
     for why, count in Counter(why for found in surveys.values() for why in found.wrong.values() if why).items():
         nodes = [node for node, found in surveys.items() if why in found.wrong.values()]
         yield f"{_count(count, 'line')} of {_of(nodes)} left out: {why}"
@@ -492,7 +499,7 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer) -> 
         )
     for node, found in surveys.items():
         yield from _notes_of(node, found)
-        yield from _holes(node, found, aligned.clocks)
+        yield from _holes(node, found, aligned.clocks, sleeps)
     if len(aligned.clocks) > MOST_CLOCKS:
         yield (
             f"the manifest names the clocks of {MOST_CLOCKS} lives; there are {len(aligned.clocks) - MOST_CLOCKS} more"
@@ -521,9 +528,9 @@ def _notes_of(node: NodeId, found: Survey) -> Iterator[str]:
         )
 
 
-def _holes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iterator[str]:
+def _holes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps: Sleeps) -> Iterator[str]:
     holes = [
-        tuple(map(clocks[life.name].run_time, hole))
+        [clocks[life.name].run_time(sleeps.time(life.name, t)) for t in hole]
         for life in found.lives
         if life.name in clocks
         for hole in fieldlog.pauses(life)
@@ -563,14 +570,22 @@ def _told(clocks: dict[LifeId, Clock]) -> list[dict[str, object]]:
     ]
 
 
-def _wall(lives: dict[LifeId, Life], clocks: dict[LifeId, Clock]) -> str | None:
-    """The wall clock at time 0 of the run by the latest of the nodes' clocks: one that stood still is late."""
-    walls = [
-        wall - clock.offset(lives[name].first)
+def _walls(lives: dict[LifeId, Life], clocks: dict[LifeId, Clock]) -> list[tuple[float, NodeId]]:
+    """Unix time at time 0 of the run by each node's wall clock. The last counts: one that stood still is late."""
+    return sorted(
+        (wall - clock.offset(lives[name].first), name[0])
         for name, clock in clocks.items()
         if (wall := lives[name].wall) is not None and clock.by != WALL
-    ]
-    return datetime.fromtimestamp(max(walls), UTC).isoformat(timespec="seconds") if walls else None
+    )
+
+
+def _dated(walls: Sequence[tuple[float, NodeId]]) -> Iterator[str]:
+    """A date that no other clock confirms may be ahead, as that of a clock chip on local time is."""
+    if len(walls) > 1 and (ahead := walls[-1][0] - walls[-2][0]) > CONFIRMED:
+        yield (
+            f"the walk is dated by the wall clock of node {walls[-1][1]}, which is {ahead:,.0f} s ahead of all others; "
+            "if it was wrong, so are the date and the times of captures within the run"
+        )
 
 
 def _names(sources: Sequence[Path]) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import random
 import re
+from itertools import combinations
 
 import pytest
 from hypothesis import given
@@ -26,11 +27,11 @@ class Field:
         start, rate = self.clocks[name]
         return (time - start) * rate
 
-    def talk(self, a, b, every: float = 10.0, delay: float = 0.002, jitter: float = 0.02) -> None:
-        """What `a` sends is heard by `b`, late by at least `delay`."""
+    def talk(self, a, b, every: float = 10.0, delay: float = 0.002, jitter: float = 0.02, span=(0, math.inf)) -> None:
+        """What `a` sends within `span` is heard by `b`, late by at least `delay`."""
         sender, hearer = self.lives[a], self.lives[b]
-        time = max(self.clocks[a][0], self.clocks[b][0])
-        while time < self.until:
+        time = max(self.clocks[a][0], self.clocks[b][0], span[0])
+        while time < min(self.until, span[1]):
             counter = len(sender.sent) + 1
             sender.sent[counter] = self.shown(a, time)
             hearer.heard[a].append((counter, self.shown(b, time + delay + self.dice.expovariate(1 / jitter))))
@@ -122,6 +123,31 @@ def test_time_zero_is_the_first_start_and_no_clock_is_further_off_than_it_says(f
     for name, clock in clocks.items():
         if clock.by == DATAGRAMS:  # between two estimates the clocks drift by a little more
             assert errors[name] <= clock.wrong + 0.05
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_hosts_that_meet_and_part_agree_as_well_as_they_say_while_they_are_in_touch(seed):
+    dice = random.Random(seed)
+    field = Field({(node, 1): (0.0, 1 + dice.uniform(-2e-5, 2e-5)) for node in range(5)}, until=3600, seed=seed)
+    meetings = [(a, b, dice.uniform(0, 3000)) for a, b in combinations(field.clocks, 2)]
+    for a, b, start in meetings:
+        for one, other in ((a, b), (b, a)):
+            field.talk(one, other, delay=0.001, jitter=0.0005, span=(start, start + 600))
+    clocks = align(field.lives).clocks
+    for a, b, start in meetings:
+        for t in range(int(start) + 90, int(start) + 510, 20):
+            apart = clocks[a].run_time(field.shown(a, t)) - clocks[b].run_time(field.shown(b, t))
+            assert abs(apart) <= clocks[a].wrong + clocks[b].wrong < 0.015
+
+
+def test_an_event_that_comes_long_after_the_last_meeting_widens_the_bound():
+    field = Field({(0, 1): (0.0, 1 + 30e-6), (1, 1): (0.0, 1.0)}, until=3600)
+    for a, b in (((0, 1), (1, 1)), ((1, 1), (0, 1))):
+        field.talk(a, b, jitter=0.001, span=(0, 100))
+    assert align(field.lives).clocks[1, 1].wrong < 0.005
+    field.lives[1, 1].followed[0, 1].append((field.shown((0, 1), 3500), field.shown((1, 1), 3500.005)))
+    clocks = align(field.lives).clocks
+    assert 0.09 < field.errors(clocks)[1, 1] < clocks[1, 1].wrong
 
 
 def test_nobody_needs_no_clock():

@@ -97,12 +97,13 @@ def test_records_that_are_missing_behind_the_start_or_before_the_end_of_a_life_a
 def test_a_wall_clock_that_jumps_ahead_when_nobody_is_heard_any_more_may_mean_sleep(tmp_path, jump, until, told):
     life = [r for r in reports(a_life(0, 1)) if r["kind"] != "delivered" or r["t"] <= until]
     looks = [record(t, 0, "clock", wall=1_700_000_000.0 + t + (jump if t > 40 else 0.0)) for t in (20.0, 40.0, 50.0)]
-    found = notes(tmp_path, n0=sorted([*life, *looks], key=lambda r: r["t"]), n1=reports(a_life(1, 0)))
+    other = [r for r in reports(a_life(1, 0)) if r["kind"] != "delivered" or r["t"] <= until]
+    found = notes(tmp_path, n0=sorted([*life, *looks], key=lambda r: r["t"]), n1=other)
     assert (
         found
         == [
-            f"node 0: its wall clock jumped ahead by {jump} s before 50.0 s, and it heard nobody after that: "
-            "the clock was set, or the host slept; if it slept, all its later records appear that much too early"
+            f"node 0: its wall clock jumped ahead by {jump} s at 50.0 s, and no datagram tells why: the clock was "
+            "set, or the host slept; if it slept, its records on one side of that time are off by as much"
         ]
         * told
     )

@@ -1,0 +1,97 @@
+"""`collect` on walks whose true times are known: clocks that drift while pairs part, and laptops that sleep."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+
+import pytest
+
+from emulation.collect import Collected, collect
+from node.config import NodeConfig
+from tests.system.test_collect import WALK, record, write, written
+
+DELAY = 0.005  # s, of every event
+
+
+def walk(
+    tmp_path,
+    until: int,
+    rates: list[float],
+    near: Callable[[int, int, float], bool] = lambda a, b, t: True,
+    asleep: Mapping[int, list[tuple[int, int]]] = {},
+    set_by: Callable[[int, float], float] = lambda node, t: 0.0,
+) -> Collected:
+    """Node 0 publishes, and node 1 gets that if they are `near`, directly or over node 2. `set_by`: s that a wall
+    clock is ahead."""
+    lives: dict[int, list[dict]] = {node: [] for node in range(len(rates))}
+
+    def own(node: int, t: float) -> float:
+        return rates[node] * (t - sum(end - begin for begin, end in asleep.get(node, ()) if t >= end))
+
+    def awake(t: float, *nodes: int) -> bool:
+        return not any(begin <= t < end for node in nodes for begin, end in asleep.get(node, ()))
+
+    def add(node: int, t: float, kind: str, **fields: object) -> None:
+        if awake(t, node):
+            lives[node].append(record(own(node, t), node, kind, **fields))
+
+    for node in lives:
+        add(node, 0, "node_started", epoch=1, version="1")
+        for t in range(0, until, 30):
+            add(node, t, "clock", wall=WALK + t + set_by(node, t))
+            add(node, t + 2, "datagram_sent", counter=t)
+            for other in lives:
+                if other != node and awake(t, node) and near(min(node, other), max(node, other), t):
+                    add(other, t + 2.001, "datagram_heard", other=node, epoch=1, counter=t)
+        add(node, until, "node_stopped", epoch=1)
+    for t in range(7, until, 30):
+        event = {"client": "a", "event": f"0.1.{t}"}
+        add(0, t, "published", **event, bytes=0, attributes=[])
+        if awake(t, 0) and (near(0, 1, t) or len(lives) > 2 and near(0, 2, t) and near(1, 2, t)):
+            add(1, t + DELAY, "delivered", **event, hops=1, published=own(0, t), recovered=False)
+    files = {f"n{node}": sorted(life, key=lambda one: one["t"]) for node, life in lives.items()}
+    return collect([write(tmp_path / "in", **files)], tmp_path / "run", NodeConfig())
+
+
+def delays(found: Collected) -> list[float]:
+    return [one["t"] - one["published"] for one in written(found.path)[1] if one["kind"] == "delivered"]
+
+
+@pytest.mark.parametrize("drift", [3e-5, -3e-5])
+def test_a_pair_that_parts_is_followed_over_its_relay(tmp_path, drift):
+    found = walk(tmp_path, 1800, [1, 1 + drift, 1 - 1e-5], lambda a, b, t: (a, b) != (0, 1) or t < 100)
+    assert delays(found) == pytest.approx([DELAY] * 60, abs=0.002) and found.notes == []
+
+
+@pytest.mark.parametrize(
+    "asleep",
+    [{1: [(300, 600)]}, {0: [(300, 330)]}, {0: [(120, 240), (600, 900)]}, {0: [(120, 240)], 1: [(600, 900)]}],
+)
+def test_the_times_of_a_host_that_slept_are_corrected(tmp_path, asleep):
+    found = walk(tmp_path, 1200, [1, 1], asleep=asleep)
+    assert found.duration == pytest.approx(1200, abs=0.01)
+    assert delays(found) == pytest.approx([DELAY] * len(delays(found)), abs=0.002)
+    assert [note.partition(",")[0] for note in found.notes] == [
+        f"node {node} slept from {begin:.1f} to {end:.1f} s" for node, spans in asleep.items() for begin, end in spans
+    ]
+    assert json.loads((found.path / "manifest.json").read_text())["started"][:19] in (
+        "2023-11-14T22:13:20",
+        "2023-11-14T22:13:19",
+    )
+
+
+def test_a_sleep_before_the_first_meeting_is_doubted(tmp_path):
+    [note] = walk(tmp_path, 900, [1, 1], lambda a, b, t: t > 700, {1: [(120, 600)]}).notes
+    assert note.startswith("node 1: its wall clock jumped ahead by 480.0 s at 600.0 s, and no datagram tells why")
+
+
+@pytest.mark.parametrize(("at", "met"), [(300, 0), (30, 100)])
+def test_a_clock_that_is_set_in_company_or_after_booting_is_no_sleep(tmp_path, at, met):
+    found = walk(tmp_path, 600, [1, 1], lambda a, b, t: t >= met, set_by=lambda node, t: -900.0 * node * (t < at))
+    assert found.notes == [] and found.duration == pytest.approx(600, abs=0.01)
+
+
+def test_a_date_that_no_other_clock_confirms_is_doubted(tmp_path):
+    [note] = walk(tmp_path, 120, [1, 1, 1], set_by=lambda node, t: 7200.0 * (node == 1)).notes
+    assert note.startswith("the walk is dated by the wall clock of node 1, which is 7,200 s ahead of all others")
