@@ -73,7 +73,9 @@ def exchanges(ended: pd.DataFrame) -> Exchanges | None:
     own = ended[ended["initiator"]]
     done, refused = own["outcome"] == "done", own["outcome"].isin(_REFUSED)
     return Exchanges(
-        *(int(own.loc[which, "n"].sum()) for which in (done, refused, ~done & ~refused)),
+        int(own.loc[done, "n"].sum()),
+        int(own.loc[refused, "n"].sum()),
+        int(own.loc[~done & ~refused, "n"].sum()),
         float(own.loc[done, "seconds"].sum()),
         int(ended["queued"].sum()),
         float(ended["queued_seconds"].sum()),
