@@ -3,9 +3,9 @@
 jaeger-self-managing-thesis, section 4.4.2: rules 1, 6 and 7, algorithms 7 and 8.
 
 An event takes the color of the first broker of the cycle that it meets. Black ones may cross the old link only, and
-gray ones the new link only. The SEPARATORs mark where the black events end in each channel of the cycle. Ahead of that
-place a gray event travels in a GRAY; behind it every event is gray and needs no mark. So a broker that has unlocked
-can forget all about colors while its neighbor is still locked.
+gray ones the new link only. The SEPARATORs mark where the black events end in each channel of the cycle. Behind that
+place every event is gray and needs no mark, so a broker that has unlocked can forget all about colors while its
+neighbor is still locked. Ahead of it, gray events travel only outward, and in a GRAY.
 
 A LATE event has no color and no order: it may cross both links, and the duplicate filter stops the second copy.
 """
@@ -87,16 +87,12 @@ class Colors:
 
     def send(self, links: Sequence[LinkId], event: wire.Event) -> None:
         """Send the event that is being routed, marked where its color is not evident."""
-        place, marked = self._place, []
-        if self._event_is_gray:
-            if not self.gray and place.inward in links:
-                marked.append(place.inward)
-            if not self.cleared and not place.is_new_end and place.outward in links:
-                marked.append(place.outward)
-        if marked:
-            self._channels.send(marked, wire.Gray(place.new.nonce, event))
-        if len(marked) < len(links):
-            self._channels.send([link for link in links if link not in marked], event)
+        outward = self._place.outward
+        if self._event_is_gray and not self.cleared and outward != self._place.new and outward in links:
+            self._channels.send([outward], wire.Gray(self._place.new.nonce, event))
+            links = [link for link in links if link != outward]
+        if links:
+            self._channels.send(links, event)
 
     # ---- Q_not, at the ends of the new link ---------------------------------------------------------
     def _must_wait(self) -> bool:

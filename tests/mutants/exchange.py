@@ -8,8 +8,7 @@ _FILES = {  # file -> (what is wrong, old text, new text)
     "colors": [
         ("rule 1: gray events cross the old link", "place.inward if place.is_old_end else None", "None"),
         ("rule 1: black events cross the new link", "place.new if place.is_new_end else None", "None"),
-        ("rule 1: gray events go outward unmarked", "marked.append(place.outward)", "pass"),
-        ("rule 1: gray events go inward unmarked", "marked.append(place.inward)", "pass"),
+        ("rule 1: gray events travel unmarked", "wire.Gray(self._place.new.nonce, event)", "event"),
         (
             "rule 1: black events turn gray on the way",
             "(self.gray if link == place.outward else self.cleared)",

@@ -87,6 +87,20 @@ def test_a_stronger_order_makes_events_wait_longer():
     assert waited[0] < waited[1] < waited[2]
 
 
+def test_a_subscription_that_crosses_the_old_link_late_is_relayed_and_works_before_the_end():
+    world = Line()
+    world.swallows = lambda sender, receiver, message: message.name == "END"
+    world.exchange(CYCLE, OLD)
+    world.until(lambda: world.sent[-1][:2] == (2, 1) and world.sent[-1][2].name == "RELAYED")
+    world.cores[3].clients.attach("late", world.got[7].append)
+    wanted = world.cores[3].clients.subscribe("late", "y = 1")
+    world.run(1)
+    assert world.cores[2].table.hops_of(wanted.hash).keys() == {world.cores[2].tree.link_to(1)}
+    world.cores[6].clients.publish("out", {"y": 1})
+    world.run(1)
+    assert len(world.got[7]) == 1 and world.cores[0].exchange.busy
+
+
 def test_two_locks_that_meet_both_back_off_and_one_of_them_wins():
     world = Line()
     outcomes = world.exchange(CYCLE, OLD), world.exchange(CYCLE[::-1], OLD)
