@@ -8,7 +8,7 @@ at a time, so nothing called back from here may come in again.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from typing import cast
 
@@ -229,16 +229,13 @@ class Broker:
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.tree.hello_received(peer, hello)
         if self.config.digest:
-            self.routing.digests_received(peer.node, self._comparable(hello.digests))
+            self.routing.digests_received(peer.node, hello.digests)
 
     def tree_status(self) -> TreeStatus:
         return self.tree.status()
 
     def digests(self) -> list[Digest]:
-        return list(self._comparable(self.routing.digests())) if self.config.digest else []
-
-    def _comparable(self, digests: Sequence[Digest]) -> Sequence[Digest]:
-        return digests if self.exchange is None else self.exchange.comparable(digests)
+        return self.routing.digests() if self.config.digest else []
 
     # ---- notices of the channels, and of the courier ------------------------------------------------
     def link_message(self, link: LinkId, message: wire.Message) -> None:

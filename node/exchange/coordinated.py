@@ -7,7 +7,7 @@ each message to the `Course` of the exchange that holds the lock. A core offers 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 from node import wire
@@ -19,7 +19,6 @@ from node.exchange.course import Course
 from node.ids import LinkId, NodeId
 from node.memory import Memory
 from node.routes import Route, place
-from node.seams import Digest
 from node.trees import Plan
 
 LONGEST = 128  # brokers in a cycle (schema/messages.toml)
@@ -77,14 +76,6 @@ class Exchange:
             request.ended(refusal)
         else:
             self._env.record("exchange_started", new=str(plan.new), cycle=list(cycle), old=old, attempt=request.count)
-
-    def comparable(self, digests: Sequence[Digest]) -> Sequence[Digest]:
-        """These digests of a HELLO, without those of the old and the new link, whose ends disagree on purpose."""
-        if self.course is None:
-            return digests
-        at = self.course.place
-        moving = at.new.nonce, at.inward.nonce if at.is_old_end else None
-        return [digest for digest in digests if digest[1] not in moving]
 
     # ---- what a core reports -----------------------------------------------------------------------
     def received(self, link: LinkId, message: wire.Message) -> bool:

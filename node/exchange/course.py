@@ -96,7 +96,7 @@ class Course:
 
     # ---- what the routing sends and receives meanwhile (algorithms 7 and 8) -------------------------------
     def _is_shut(self, link: LinkId) -> bool:
-        """Whether nothing but events may be sent over it."""
+        """Whether only events may cross it. Its ends then disagree on purpose, so a RESYNC stays here too."""
         if link == self.place.new:
             return not self.committed  # rule 5
         return link == self.place.inward and self.place.is_old_end and self.phase is not Phase.LOCKED  # rule 4

@@ -96,6 +96,7 @@ def test_a_subscription_that_crosses_the_old_link_late_is_relayed_and_works_befo
     wanted = world.cores[3].clients.subscribe("late", "y = 1")
     world.run(1)
     assert world.cores[2].table.hops_of(wanted.hash).keys() == {world.cores[2].tree.link_to(1)}
+    assert not world.cores[2].table.filters_of(world.link(2, 3))
     world.cores[6].clients.publish("out", {"y": 1})
     world.run(1)
     assert len(world.got[7]) == 1 and world.cores[0].exchange.busy
@@ -158,6 +159,31 @@ def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
     world.settle()
     assert len(seen) > number and len(outcome) == 1 and world.is_idle()
     assert {node: sorted(got) for node, got in world.got.items()} == due
+
+
+def test_the_old_link_makes_up_for_what_it_did_not_carry_and_was_not_told():
+    """Brokers 0 and 1 are gray, but the new link carries no events, and broker 2 stays black."""
+    world = Line(replay_window=10)
+    world.cores[7].clients.subscribe("in", "y = 1")
+    world.settle()
+    vanish = (1, 2, "SEPARATOR"), (3, 2, "SEPARATOR"), (0, 5, "EVENT")
+    world.swallows = lambda sender, receiver, message: (sender, receiver, message.name) in vanish
+    world.exchange(CYCLE, OLD)
+    world.run(1)
+    due = world.stream(10)
+    world.cores[7].clients.unsubscribe("in", "y = 1")
+    world.run(1)
+    assert world.got[7] == []
+    world.settle()
+    assert world.got[7] == due[7] and len(world.cores[2].table.filters_of(world.link(2, 3))) == 1
+
+
+@pytest.mark.parametrize(("a", "b"), list(pairwise(CYCLE)))
+def test_a_lost_link_of_the_cycle_ends_all_locks_without_a_timer(a, b):
+    world, _ = stalled()
+    world.cut(a, b)
+    world.run(0.5)
+    assert [one["outcome"] for one in world.of_kind("exchange_ended")] == ["link_lost"] * len(CYCLE)
 
 
 def queueing(**config):
@@ -231,13 +257,6 @@ def stalled(name="SEPARATOR", **config):
     world.exchange(CYCLE, OLD)
     world.run(1)
     return world, world.cores[0].exchange.course.plan.new
-
-
-def test_the_old_and_the_new_link_are_left_out_of_the_digests():
-    world, _ = stalled()
-    for node, compared in ((0, [1]), (1, [0, 2, 6]), (2, [1]), (3, [4]), (5, [4]), (7, [4])):
-        core = world.cores[node]
-        assert sorted(digest[0] for digest in core.exchange.comparable(core.routing.digests())) == compared
 
 
 def test_a_roaming_fence_does_not_overtake_the_filters_that_are_withheld():
