@@ -209,6 +209,15 @@ class Medium:
         """dBm with which a receiver hears a sender now."""
         return self._propagation.power(sender, receiver, self._now())
 
+    def signal(self, sender: int, receiver: int) -> int | None:
+        """Whole dBm that a receiver reports for a frame that arrives now, with its fading; None on the unit disk."""
+        propagation = self._propagation
+        if not isinstance(propagation, LogDistance):
+            return None
+        now = self._now()
+        draw = chance.normal(self._keys[sender] + 5 * self._keys[receiver], int(now * 1e9))
+        return round(propagation.power(sender, receiver, now) + propagation.fading * draw)
+
     def record_traffic(self) -> None:
         """Record the counts since the last call, and which queues overflowed."""
         counts, self.counts = self.counts, dict.fromkeys(COUNTS, 0)

@@ -43,7 +43,8 @@ class Locator:
         if k + 1 == len(times) or time <= times[k]:
             return points[k]
         part = (time - times[k]) / (times[k + 1] - times[k])
-        return tuple(a + (b - a) * part for a, b in zip(points[k], points[k + 1], strict=True))
+        (x, y, z), (to_x, to_y, to_z) = points[k], points[k + 1]
+        return x + (to_x - x) * part, y + (to_y - y) * part, z + (to_z - z) * part
 
     def positions(self, time: float) -> np.ndarray:
         """(hosts, 3) in meters."""
@@ -146,7 +147,7 @@ class LogDistance:
         self._slope = 10.0 * exponent
         self._sigma = sigma
         self._coherence = coherence
-        self._fading = fading
+        self.fading = fading
         self._sensitivity = {True: sensitivity, False: data_sensitivity}
         self._knots: dict[tuple[int, int], tuple[int, float, float]] = {}
         margin = self._budget - min(sensitivity, data_sensitivity) + _TAIL * math.hypot(sigma, fading)
@@ -175,7 +176,7 @@ class LogDistance:
         if self.obstacles is not None and self.obstacles.between(sender, receiver, time).blocked:
             return 0.0
         margin = self.power(sender, receiver, time) - self._sensitivity[base_rate]
-        return _normal_cdf(margin, self._fading)
+        return _normal_cdf(margin, self.fading)
 
     def power(self, sender: int, receiver: int, time: float) -> float:
         """dBm received at `time` (s), fading from frame to frame averaged out."""

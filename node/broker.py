@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from typing import cast
 
-from node import exchange, optimize, reconcile, recovery, trees, wire
+from node import exchange, fading, optimize, reconcile, recovery, trees, wire
 from node.agreement import Agreement
 from node.clients import Clients, Deliver
 from node.config import NodeConfig, parts
@@ -29,6 +29,7 @@ from node.neighbors import Neighbors
 from node.optimize import Optimizer
 from node.optimize.radio import RadioCosts
 from node.optimize.tap import Tap
+from node.quality import Qualities
 from node.reconcile import Reconciler, Routing
 from node.reconcile.strawman import Strawman
 from node.recovery import Recovery
@@ -98,6 +99,8 @@ class Broker:
         self.clients = Clients(self.station, router, self.routing if advertised else None)
         self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree)
         self._agreement = Agreement(self.station, self.links)
+        self.qualities = Qualities(self.station, self.neighbors, self.links)
+        self.fading = self._fading()
         self._injector: Injector | None = None
         self._hop = {
             **self.neighbors.hop_messages,
@@ -106,6 +109,7 @@ class Broker:
             **self.tree.hop_messages,
             **self.routing.hop_messages,
             **self.sessions.hop_messages,
+            **(self.fading.hop_messages if self.fading is not None else {}),
         }
         self._link = {
             **self.routing.link_messages,
@@ -131,6 +135,12 @@ class Broker:
         around = optimize.Surroundings(self.station, self.links, routing.links, self.exchange, costs, routing.table)
         return OPTIMIZERS[self.config.optimize](around)
 
+    def _fading(self) -> fading.Fading | None:
+        if self.exchange is None or self.config.make_before_break == "off":
+            return None
+        tree = cast(fading.Tree, self.tree)
+        return fading.Fading(self.station, self.neighbors, self.courier, tree, self.qualities, self.exchange)
+
     def _reconciler(self) -> Reconciler:
         """Only a strategy with tables, such as subscription forwarding, tells its neighbors what there is to
         reconcile."""
@@ -152,6 +162,8 @@ class Broker:
             self.recovery.start()
         if self.optimizer is not None:
             self.optimizer.start()
+        if self.fading is not None:
+            self.fading.start()
         if self._renews:
             Periodic(self.env, self.config.refresh, self._refresh).set(self.env.random.random())
 
@@ -180,12 +192,15 @@ class Broker:
             self._injector = Injector(self.station, self.routing, self.sessions, self.clients.advertising)
         self._injector.inject(order)
 
-    def datagram_received(self, datagram: bytes) -> None:
-        """What the radio heard. Whatever is wrong with it is counted and changes nothing else."""
+    def datagram_received(self, datagram: bytes, signal: int | None = None) -> None:
+        """What the radio heard, with its signal (dBm) if the radio reports that. Whatever is wrong with it is counted
+        and changes nothing else."""
         opened = self.station.received(datagram, self.neighbors.heard)
         if opened is None:
             return
         sender, _, messages = opened
+        if signal is not None:
+            self.qualities.heard(sender.node, signal)
         for message in messages:
             handler = self._hop.get(type(message))
             if handler is None:
@@ -275,6 +290,8 @@ class Broker:
         handler = self.reconciler.routed_messages.get(type(message))
         if handler is None and self.recovery is not None:
             handler = self.recovery.routed_messages.get(type(message))
+        if handler is None and self.fading is not None:
+            handler = self.fading.routed_messages.get(type(message))
         if handler is None:
             self.station.dropped("misplaced")
         else:

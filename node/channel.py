@@ -166,6 +166,10 @@ class Channel:
         flight.tries += 1
         flight.sent_at = now
 
+    def transmissions(self) -> tuple[int, int]:
+        """All so far, and the repetitions among them."""
+        return self._orders, self._orders - self.next_sequence
+
     def deadline(self) -> float | None:
         """When to retransmit, or to give up, unless an acknowledgement comes first."""
         if not self.flights:

@@ -8,11 +8,11 @@ They equal the original ones exactly, so a fault met in a field is debugged on a
 The file is JSON Lines. A life begins with a header line
 `{"journal": 1, "version", "node", "epoch", "config", "random"}`, and "parts" for those from outside the checkout (by
 key the name and the SHA-256 of its text, without which a replay refuses); then one line an input:
-`{"t", "in", ...}` with `in` one of start, stop, flush (the world ended), inject, datagram (data: base64), timer
-(number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe, advertise,
-unadvertise, publish. Behind an input stands an `untaken` (client, event) for each event that it brought to a client
-that had no room for it. A node that returns appends its next life. The config holds the network's secret: a journal is
-as private as that.
+`{"t", "in", ...}` with `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal:
+dBm, if the radio reported it), timer (number: timers count from 0 in the order they were set), attach, detach,
+subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input stands an `untaken` (client, event) for each
+event that it brought to a client that had no room for it. A node that returns appends its next life. The config holds
+the network's secret: a journal is as private as that.
 """
 
 from __future__ import annotations
@@ -166,9 +166,9 @@ class JournaledBroker(Broker):
         self._input("inject", **order._asdict())
         super().inject(order)
 
-    def datagram_received(self, datagram: bytes) -> None:
-        self._input("datagram", data=binary_out(datagram))
-        super().datagram_received(datagram)
+    def datagram_received(self, datagram: bytes, signal: int | None = None) -> None:
+        self._input("datagram", data=binary_out(datagram), **({} if signal is None else {"signal": signal}))
+        super().datagram_received(datagram, signal)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         self._input("attach", client=client)
@@ -270,7 +270,7 @@ KEYS = {
     "stop": (),
     "flush": (),
     "inject": Injection._fields,
-    "datagram": ("data",),
+    "datagram": ("data", "signal"),
     "timer": ("number",),
     "attach": ("client",),
     "detach": ("client",),
@@ -468,7 +468,10 @@ def _action(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[]
             )
         return action
     if kind == "datagram":
-        return partial(broker.datagram_received, binary_in("data", line["data"]))
+        signal = line.get("signal")
+        if signal is not None and type(signal) is not int:
+            raise ValueError("the signal is not a whole number")
+        return partial(broker.datagram_received, binary_in("data", line["data"]), signal)
     if kind == "start":
         return broker.start
     if kind == "stop":

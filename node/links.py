@@ -143,6 +143,11 @@ class Links:
         channel = self._links.get(link)
         return channel.acknowledged_position() if channel is not None else 0
 
+    def transmissions(self, link: LinkId) -> tuple[int, int]:
+        """How many transmissions the channel has made, and how many were repetitions; 0 if the link is not open."""
+        channel = self._links.get(link)
+        return channel.transmissions() if channel is not None else (0, 0)
+
     def has_room(self, link: LinkId) -> bool:
         """Whether the queue is at most half full: for messages that may be lost, and must not fail the link."""
         channel = self._links.get(link)

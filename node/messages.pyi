@@ -51,6 +51,11 @@ __all__ = [
     "Offer",
     "Leave",
     "Probe",
+    "Turn",
+    "Scout",
+    "Spare",
+    "TakeSpare",
+    "Fading",
     "Flush",
     "SubFlush",
     "Routed",
@@ -449,6 +454,45 @@ class _Probe(NamedTuple):
 
 class Probe(_Probe, Message):
     """Tests a tree link that has been silent for a while. RELAY_ACK means that it is alive; LEAVE, that it is not open at the far end."""
+
+class _Turn(NamedTuple):
+    nonce: int  # nonce of the new link
+
+class Turn(_Turn, Message):
+    """In a planned exchange, the sender has made the receiver its parent. The receiver turns too when it commits."""
+
+class _Scout(NamedTuple):
+    request: int  # search number at the child end
+    path: tuple[NodeId, ...]  # root path of the sender
+    below: int  # index of the child end in `path`
+    reach: int  # hops below the child end up to which the message is passed on
+    flaw: int  # the largest flaw that a spare link may have
+
+class Scout(_Scout, Message):
+    """The child end of a weak tree link looks for a spare link. Broadcast, and passed on down its subtree."""
+
+class _Spare(NamedTuple):
+    request: int  # search number of the SCOUT
+    cycle: tuple[NodeId, ...]  # tree path from the SCOUT's last sender, over the weak link, to the sender
+    flaw: int  # flaw of the spare link
+    depth: int  # depth of the sender
+
+class Spare(_Spare, Message):
+    """Answers a SCOUT: the link over which it was heard could replace the weak one. Routed to the child end."""
+
+class _TakeSpare(NamedTuple):
+    request: int  # search number of the SCOUT
+    cycle: tuple[NodeId, ...]  # cycle of the chosen SPARE
+
+class TakeSpare(_TakeSpare, Message):
+    """The child end has chosen a spare link. Routed to that link's near end, which starts the exchange."""
+
+class _Fading(NamedTuple):
+    nonce: int  # nonce of the link
+    flaw: int  # flaw of the link, as the parent sees it
+
+class Fading(_Fading, Message):
+    """A parent tells its child that their link loses beacons or needs retries."""
 
 class _Flush(NamedTuple):
     rid: tuple[NodeId, NodeId, int]  # the lost link

@@ -116,6 +116,15 @@ class Neighbors:
             entry.suspected_at = entry.heard_at
             self._notices.suspected(entry.peer, entry.tries)
 
+    def beacons(self, node: NodeId) -> list[bool]:
+        """Which of a neighbor's latest beacons arrived, oldest first, up to the last one that is overdue."""
+        entry = self._table.get(node)
+        if entry is None:
+            return []
+        overdue = min(int((self._env.now() - entry.beacon_at) / entry.interval - 0.25), BEACONS)
+        came = entry.beacons << overdue
+        return [bool(came >> age & 1) for age in reversed(range(came.bit_length()))]
+
     # ---- lives ------------------------------------------------------------------------------
     def _heard_unfamiliar(self, entry: Neighbor | None, sender: Peer, counter: int) -> bool:
         now = self._env.now()

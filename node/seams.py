@@ -84,6 +84,11 @@ class LossyNeighborhood(Neighborhood, Protocol):
         """The share of a two-way neighbor's beacons that get lost, on a long average."""
 
 
+class BeaconHistory(Protocol):
+    def beacons(self, node: NodeId) -> list[bool]:
+        """Which of a neighbor's latest beacons arrived, oldest first, up to the last one that is overdue."""
+
+
 class OneHop(Protocol):
     def send(
         self,
@@ -118,6 +123,11 @@ class OpeningChannels(Channels, Protocol):
 
     def open(self, link: LinkId) -> None: ...
     def close(self, link: LinkId) -> None: ...
+
+
+class Transmissions(Protocol):
+    def transmissions(self, link: LinkId) -> tuple[int, int]:
+        """How many transmissions the link's channel has made, and how many of them were repetitions."""
 
 
 class DeviceChannels(AcknowledgedChannels, Protocol):

@@ -47,13 +47,14 @@ NODE_EDGES = {
     "node/control.py",
     "node/client.py",
     "node/roaming/client.py",
-    *(f"node/shell/{name}.py" for name in ("epoch", "interface", "logs", "radio")),
+    *(f"node/shell/{name}.py" for name in ("epoch", "interface", "logs", "radio", "signals")),
 }
 # Within the node: its parts, and what a part may import besides its own package. The cores, which know the parts, are
 # node/broker.py and node/roaming/device.py. See node/seams.py.
 PARTS = (
     "clients",
     "courier",
+    "fading",
     "links",
     "neighbors",
     "relay",
@@ -84,6 +85,7 @@ NOUNS = {
     "node.memory",
     "node.neighbor",
     "node.parts",
+    "node.quality",
     "node.reconcile",
     "node.recovery",
     "node.rhythm",

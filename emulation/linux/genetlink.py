@@ -1,7 +1,7 @@
 """Generic netlink, as much of it as a radio needs: families by name, questions and answers.
 
 include/uapi/linux/genetlink.h and netlink.h of the kernel; the messages' common parts are those of
-emulation/linux/netlink.py.
+node/shell/netlink.py.
 """
 
 from __future__ import annotations
@@ -11,8 +11,9 @@ import socket
 import struct
 import sys
 
-from emulation.linux import netlink
-from emulation.linux.netlink import ACKNOWLEDGE, HEADER, NLMSG_ERROR, REQUEST, attribute
+from emulation.linux.netlink import ACKNOWLEDGE
+from node.shell import netlink
+from node.shell.netlink import HEADER, NLMSG_ERROR, REQUEST, attribute
 
 NETLINK_GENERIC = 16
 SOL_NETLINK, NETLINK_CAP_ACK = 270, 10

@@ -14,12 +14,12 @@ import sys
 from collections.abc import Iterable, Iterator
 
 from emulation import addresses
+from node.shell.netlink import DUMP, HEADER, NLMSG_ERROR, REQUEST, attribute
 
 RTM_NEWLINK, RTM_DELLINK, RTM_GETLINK = 16, 17, 18
 RTM_NEWADDR, RTM_DELADDR, RTM_GETADDR, RTM_NEWNEIGH = 20, 21, 22, 28
 RTM_NEWQDISC, RTM_DELQDISC = 36, 37
-NLMSG_ERROR, NLMSG_DONE = 2, 3
-REQUEST, ACKNOWLEDGE, CREATE, REPLACE, DUMP = 1, 4, 0x400, 0x100, 0x300
+ACKNOWLEDGE, CREATE, REPLACE = 4, 0x400, 0x100
 LINKS, QDISCS, IPV4, IPV6 = 0x1, 0x8, 0x10, 0x100  # groups to which the kernel tells changes
 IFF_UP, IFF_LOWER_UP = 1, 0x10000
 IFLA_ADDRESS, IFLA_AF_SPEC, IFLA_INET6_ADDR_GEN_MODE, MODE_NONE = 1, 26, 8, 1
@@ -29,8 +29,6 @@ NDA_DST, NDA_LLADDR, NUD_PERMANENT = 1, 2, 0x80
 LINK_SCOPE, UNIVERSE = 253, 0
 LOOPBACK = 1  # the index of `lo` in every namespace
 BATCH = 32768  # bytes of messages sent at once
-
-HEADER = struct.Struct("=IHHII")
 
 
 def set_up(host: int, neighbors: bytes = b"", index: int = addresses.INDEX, ethernet: bool = True) -> None:
@@ -101,29 +99,6 @@ def dump(kind: int) -> bytes:
     return _message(kind, REQUEST | DUMP, struct.pack("=BxHiII", 0, 0, 0, 0, 0) if kind == RTM_GETLINK else bytes(8))
 
 
-def messages(data: bytes) -> Iterator[tuple[int, bytes]]:
-    """(kind, body) of each message that was read at once."""
-    at = 0
-    while at + HEADER.size <= len(data):
-        length, kind, *_ = HEADER.unpack_from(data, at)
-        if length < HEADER.size:
-            return
-        yield kind, data[at + HEADER.size : at + length]
-        at += (length + 3) & ~3
-
-
-def attributes(data: bytes, at: int, end: int | None = None) -> dict[int, bytes]:
-    """The attributes from `at` on. Raises ValueError for one that is cut off."""
-    found, end = {}, len(data) if end is None else end
-    while at + 4 <= end:
-        length, kind = struct.unpack_from("=HH", data, at)
-        if length < 4 or at + length > end:
-            raise ValueError("an attribute that is cut off")
-        found[kind & 0x3FFF] = data[at + 4 : at + length]
-        at += (length + 3) & ~3
-    return found
-
-
 def _pieces(messages: bytes) -> Iterator[bytes]:
     """The messages in pieces that end with whole ones, the last of each asking for an answer."""
     start = end = last = 0
@@ -163,12 +138,6 @@ def _address(
 
 def _message(kind: int, flags: int, body: bytes) -> bytes:
     return HEADER.pack(HEADER.size + len(body), kind, flags, 0, 0) + body
-
-
-def attribute(kind: int, value: bytes) -> bytes:
-    """One attribute, padded to four bytes."""
-    length = 4 + len(value)
-    return struct.pack("=HH", length, kind) + value + bytes(-length % 4)
 
 
 def _ask(route: socket.socket, message: bytes, *tolerated: int) -> bool:

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from emulation import addresses
 from emulation.linux import netlink
+from node.shell.netlink import NLMSG_DONE, NLMSG_ERROR, attributes, messages
 
 GROUPS = netlink.LINKS | netlink.QDISCS | netlink.IPV4 | netlink.IPV6
 BUFFER = 1 << 20  # bytes of changes that nobody has read yet
@@ -83,7 +84,7 @@ class Watch:
                 self._look()
                 yield Change("missed")
                 continue
-            for kind, body in netlink.messages(data):
+            for kind, body in messages(data):
                 if (change := self._take(kind, body)) is not None:
                     yield change
 
@@ -97,8 +98,8 @@ class Watch:
             self.socket.send(netlink.dump(question))
             done = False
             while not done:
-                for kind, body in netlink.messages(self.socket.recv(READ)):
-                    done = done or kind == netlink.NLMSG_DONE
+                for kind, body in messages(self.socket.recv(READ)):
+                    done = done or kind == NLMSG_DONE
                     self._take(kind, body)
             self.socket.setblocking(False)
 
@@ -108,9 +109,9 @@ class Watch:
         if kind in (netlink.RTM_NEWADDR, netlink.RTM_DELADDR):
             return self._address(kind, body)
         if kind in (netlink.RTM_NEWQDISC, netlink.RTM_DELQDISC) and struct.unpack_from("=i", body, 4)[0] == self.index:
-            name = _text(netlink.attributes(body, 20).get(netlink.TCA_KIND, b""))
+            name = _text(attributes(body, 20).get(netlink.TCA_KIND, b""))
             return Change("qdisc", None if kind == netlink.RTM_DELQDISC or name in HARMLESS else name)
-        if kind == netlink.NLMSG_ERROR and (code := struct.unpack_from("=i", body)[0]):
+        if kind == NLMSG_ERROR and (code := struct.unpack_from("=i", body)[0]):
             return Change("refused", -code)
         return None
 
@@ -118,7 +119,7 @@ class Watch:
         family, _, index, flags = struct.unpack_from("=BxHiI", body)
         if family != socket.AF_UNSPEC:
             return None  # of a bridge's ports, told beside
-        found = netlink.attributes(body, 16)
+        found = attributes(body, 16)
         if netlink.IFLA_MTU not in found:
             return None  # an event of the wireless extensions, such as joining a cell: it does not describe the link
         name = _text(found.get(netlink.IFLA_IFNAME, b""))
@@ -150,7 +151,7 @@ class Watch:
     def _address(self, kind: int, body: bytes) -> Change | None:
         if struct.unpack_from("=i", body, 4)[0] != self.index:
             return None
-        found = netlink.attributes(body, 8)
+        found = attributes(body, 8)
         address = found.get(netlink.IFA_LOCAL) or found.get(netlink.IFA_ADDRESS, b"")
         if kind == netlink.RTM_NEWADDR:
             self.known.add(address)

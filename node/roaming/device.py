@@ -158,8 +158,8 @@ class Device:
     def flush_records(self) -> None:
         self.station.flush_records()
 
-    def datagram_received(self, datagram: bytes) -> None:
-        """What the radio heard. Most of it is between brokers, and nothing to a device."""
+    def datagram_received(self, datagram: bytes, signal: int | None = None) -> None:
+        """What the radio heard. Most of it is between brokers, and nothing to a device; nor does it use the signal."""
         opened = self.station.received(datagram, self._heard)
         if opened is None:
             return

@@ -6,6 +6,7 @@ returns, the radio follows it by name.
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import socket
 from collections import OrderedDict
@@ -19,6 +20,7 @@ from node.ids import NodeId
 from node.settings import Settings
 from node.shell import DaemonError, say
 from node.shell.interface import Bell, Look, look, managed, named
+from node.shell.signals import Signals, stations
 
 MAX_ADDRESSES = 1024  # nodes whose address is remembered
 STALE = 60.0  # s after which an address may be learned anew from a datagram that looks older
@@ -26,6 +28,7 @@ RECEIVE = 2048  # bytes; longer than any datagram of ours, so that an oversized 
 BATCH = 64  # datagrams read before timers and programs have their turn
 ECHOES = 64  # broadcasts of ours of which the kernel may still bring us the echo
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
+DISCARD = 9  # UDP port, RFC 863
 
 _HEADER = schema.header().layout
 
@@ -36,8 +39,8 @@ class Ticking(Protocol):
 
 
 class Receiver(Protocol):
-    def datagram_received(self, datagram: bytes, /) -> None:
-        """Handle a datagram that the radio received."""
+    def datagram_received(self, datagram: bytes, signal: int | None, /) -> None:
+        """Handle a datagram that the radio received, with its signal (dBm) if that is known."""
 
 
 class Radio:
@@ -55,6 +58,7 @@ class Radio:
         self._from = ""  # the address of the datagram being handled
         self._known: OrderedDict[NodeId, tuple[tuple[int, int], float, str]] = OrderedDict()
         self._echoes: dict[bytes, None] = {}
+        self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
         self._seen = look(self.interface, self._family)
         self._check(self._seen)
         self._take(self._seen)
@@ -115,8 +119,18 @@ class Radio:
                 continue
             self.heard += 1
             port.tick()
-            broker.datagram_received(datagram)
+            broker.datagram_received(datagram, self._signal())
         return True
+
+    def _signal(self) -> int | None:
+        if self._signals is None or self._seen is None:
+            return None
+        return self._signals.of(self._seen.number, self._from.partition("%")[0])
+
+    def _resolve(self, address: str) -> None:
+        """The kernel looks up an address only in order to send to it."""
+        with contextlib.suppress(OSError):
+            self._socket.sendto(b"", (address, DISCARD, *self._scope))
 
     def learning(self, decode: Callable[[bytes, bytes], wire.Datagram]) -> Callable[[bytes, bytes], wire.Datagram]:
         """Wrap `decode` to remember the address of a valid datagram's sender; a replayed datagram changes nothing."""
@@ -143,7 +157,12 @@ class Radio:
         return f"{self.interface} ({self.address}, {to}, UDP port {self._port})"
 
     def warn(self) -> None:
-        """Tell people if the interface is in a mode in which the node hears no neighbors."""
+        """Tell people if the interface is in a mode in which the node hears no neighbors, or lacks a signal."""
+        if self._signals is not None and self._seen is not None:
+            try:
+                stations(self._seen.number)
+            except OSError:
+                say(f"{self.interface} reports no signal, so make_before_break relies on lost beacons and retries")
         if managed(self.interface):
             say(
                 f"{self.interface} is in managed mode, so it hears only what an access point forwards, and no "

@@ -65,7 +65,7 @@ from typing import NamedTuple
 from node import wire
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
-from node.memory import Memory
+from node.memory import Memory, Once
 from node.routes import place
 from node.seams import HopMessages
 from node.trees import Surroundings
@@ -76,6 +76,7 @@ WALK = 128  # nodes of a walk; a join that would go further is refused
 PROMPT_HOPS = 10  # that `join_wait` suffices for; longer ways get their share more
 OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
 REMEMBERED = 32  # joins that crossed to this node and may still be granted, or opened
+WALKED = 128  # walks that passed this node since it was last locked for an exchange, and may still be granted
 
 Done = Callable[[str], None]  # outcome: joined, timeout, or why it was refused: busy, met, gone, far
 
@@ -132,6 +133,8 @@ class Join:
         self.sought = False  # another orphan was granted to join this one
         # (seeker, request) -> its join; one that was granted just now is needed longest
         self._crossings: Memory[tuple[NodeId, int], _Crossing] = Memory(REMEMBERED)
+        self._closed = False  # to walks
+        self._walked: Once[tuple[NodeId, int]] | None = None  # None: the way was never closed
         self.relayed: HopMessages = {
             wire.Join: self._join,
             wire.Grant: self._answer,
@@ -143,6 +146,13 @@ class Join:
     @property
     def pending(self) -> bool:
         return self._pending is not None
+
+    def close_way(self) -> None:
+        """Refuse walks, as a pending root does, and void those that have passed (turn.py)."""
+        self._closed, self._walked = True, Once(WALKED)
+
+    def open_way(self) -> None:
+        self._closed = False
 
     # ---- the root that asks ---------------------------------------------------------------------
     def start(
@@ -221,6 +231,11 @@ class Join:
     def _walk(self, message: wire.Join, sender: NodeId) -> None:
         """One step of the walk, from this node, which is the last of `walk` already."""
         parent = self._tree.parent
+        if self._closed:
+            self._refuse(message, sender, "busy")
+            return
+        if self._walked is not None:
+            self._walked.first_time((message.route[0], message.request))
         if parent is None:
             seeking = self._tree.standing is Standing.ORPHAN
             if self.pending or (seeking and message.route[0] < self._me):
@@ -259,10 +274,15 @@ class Join:
             self._station.dropped("bad_route")
         elif at == 0:
             self._conclude(message)
-        elif isinstance(message, wire.Grant):
-            self._grant(message)
-        else:
+        elif not isinstance(message, wire.Grant):
             self._back(message)
+        elif self._me in message.walk and self._is_void(message):
+            self._back(wire.Refuse(message.request, message.route, message.walk, "busy"))
+        else:
+            self._grant(message)
+
+    def _is_void(self, message: wire.Grant) -> bool:
+        return self._walked is not None and (message.route[0], message.request) not in self._walked
 
     def _grant(self, message: wire.Grant) -> None:
         """Pass a grant back; at the far new end, name the link that may be opened."""

@@ -2,14 +2,14 @@
 
 cugola-murphy-picco-mobile-environment, section 5.1.1, with the design's contract. This file is where a node
 stands in the tree, its links, and the leader's beacons; repair is in search.py, the opening of links and
-the argument why no cycle can form in join.py, the meeting of two trees in merge.py.
+the argument why no cycle can form in join.py, the meeting of two trees in merge.py, planned exchanges in turn.py.
 
 A node is a root (no parent) or a member. A root that leads is a *leader*; one that lost its parent is an
 *orphan* and seeks (position.py has all states). The root tells its tree every `leader_interval`, with a sequence
 number, where it stands (LEADER), and each node passes that on to its children with itself in front of the path: so all
 know leader, depth and root path. A beacon is taken from the parent link only and only if it is not older than what is
-known, and it never sets the parent: only join.py does. A member that hears nothing new for `leader_losses`
-intervals gives its parent link up, which is also what ends a cycle should a corrupt state ever hold one.
+known, and it never sets the parent: only join.py and turn.py do. A member that hears nothing new for
+`leader_losses` intervals gives its parent link up, which also ends a cycle should a corrupt state ever hold one.
 
 Supplies the whole reconfiguration path. `replaced` is called with one role a call: old_near (the orphan),
 new_near and new_far (ends of the new link, before its `gained`), old_far (far end of the lost link) or
@@ -32,6 +32,7 @@ from node.trees.join import Join
 from node.trees.merge import Merge
 from node.trees.position import CHANGES, SEEKING, SETTLED, Standing
 from node.trees.search import Search
+from node.trees.turn import Turn
 
 PATH = 64  # ids of a root path that are known; a deeper node knows the nearest
 FORMER = 64  # links lost by this life that are remembered
@@ -64,6 +65,9 @@ class Maodv:
         self.join = Join(around, self)
         self.search = Search(around, self, self.join)
         self.merge = Merge(around, self, self.join)
+        turn = self._turn = Turn(around, self, self.join)
+        self.link_to, self.may_link, self.hold = turn.link_to, turn.may_link, turn.hold  # trees.Exchanging
+        self.commit, self.release, self.missed = turn.commit, turn.release, turn.missed
         self.relayed_messages: HopMessages = {
             **self.join.relayed,
             **self.search.relayed,
@@ -72,7 +76,7 @@ class Maodv:
             wire.Probe: self._probe,
         }
         self.hop_messages: HopMessages = {wire.Rreq: self.search.request_heard}
-        self.link_messages: LinkMessages = {wire.Leader: self._leader}
+        self.link_messages: LinkMessages = {wire.Leader: self._leader, **turn.link_messages}
 
     # ---- inputs ---------------------------------------------------------------
     def start(self) -> None:
@@ -129,6 +133,7 @@ class Maodv:
     def set_parent(self, node: NodeId) -> None:
         """Turn the pointer to the far end of an open link; until it tells, nothing above is known."""
         self.parent = node
+        self._turn.moved()
         self._enter(Standing.TURNED)
         self._news_at = self._env.now()
         self._record()
@@ -136,6 +141,7 @@ class Maodv:
     def _become_root(self, standing: Standing) -> None:
         """Lead, or seek as an orphan; the own count of beacons goes on, so that older ones lose."""
         self.parent = None
+        self._turn.moved()
         self._enter(standing)
         self.leader, self.leader_epoch = self.me, self._epoch
         self.depth = 0
@@ -179,6 +185,20 @@ class Maodv:
         self._enter(Standing.ORPHAN)
         self._notices.lost(link, reason)
         self.orphaned(link, former, depth)
+
+    def forget(self, node: NodeId) -> None:
+        """An exchange removes the link to this node, without a notice or a repair. If that is the parent, the exchange
+        sets another at once."""
+        del self.links[node]
+
+    def adopt(self, link: LinkId, parent: bool) -> None:
+        """An exchange adds this link, without a notice."""
+        far = link.far_end(self.me)
+        self.links[far] = link
+        if parent:
+            self.set_parent(far)
+        elif self.standing is not Standing.TURNED:
+            self._tell([link])
 
     def had(self, link: LinkId) -> bool:
         """Whether this life has lost that link: who restarted is an end of it by its id only."""

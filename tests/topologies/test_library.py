@@ -9,6 +9,7 @@ import pytest
 from scipy.sparse.csgraph import connected_components
 
 import topologies
+from topologies.notes.radio import farthest
 
 FOLDER = Path(__file__).resolve().parents[2] / "topologies"
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
@@ -31,7 +32,7 @@ def test_loads_and_moves(name):
     scenario = _load(name)
     movement = scenario.movement()
     assert movement.duration == scenario.run.duration
-    assert len(movement.contacts(scenario.radio.range)) > 0
+    assert len(movement.contacts(farthest(scenario.radio)[0])) > 0
     assert movement.present(0.0).all()
 
 

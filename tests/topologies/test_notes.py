@@ -33,6 +33,7 @@ def fault(at: float, host: int, action: str) -> str:
 
 
 LOG = '[radio]\nmodel = "log_distance"\n'
+MBB = '[node]\nmake_before_break = "on"\n'
 FAR = "[mobility]\npositions = [[0, 0], [100, 0], [200, 0]]\n"
 
 ODD = [  # what is odd about it, the key that the note begins with
@@ -42,6 +43,9 @@ ODD = [  # what is odd about it, the key that the note begins with
     ({"run": "duration = 600\ndeadline = 200"}, "run.deadline: 200 s, which is 3.33 min; expected s, not ms"),
     ({"run": "duration = 600\ngrace = 150"}, "run.grace: 150 s, which is 2.5 min; expected s, not ms"),
     ({"run": "duration = 100000"}, "run.duration: 100000 s, which is 27.8 h"),
+    ({"tail": MBB}, "node.make_before_break: on a unit disk a link is flawless until it is gone"),
+    ({"tail": LOG + MBB, "run": 'world = "netns"'}, "node.make_before_break: the interfaces of netns report no signal"),
+    ({"tail": LOG + MBB + "weak_signal = -90"}, "node.weak_signal: -90 dBm, but half of the unicasts are lost at -88"),
     ({"run": "warm_up = 35"}, "run.warm_up: 35 s of a run of 60 s, so less than half"),
     ({"tail": "[node]\nrto_max = 500"}, "node.rto_max: 500 s in a run of 60 s"),
     ({"run": "grace = 60"}, "run.grace: an event is expected only if its subscriber subscribed 60 s before it, and no "
@@ -300,7 +304,7 @@ def test_a_first_try_of_some_seconds_is_told_once(path, warm_up):
         first = 25 if path.stem == "corrupted-grid" else 10  # a fault or an event of its own that comes later
         assert f"found {first} in a run of 5 s" in str(error)
         return
-    [note] = runner.notes(scenario)
+    [note] = [note for note in runner.notes(scenario) if not note.startswith("radio: half of the frames")]
     assert note.startswith("run.grace: ") and "a longer run.duration" in note
 
 

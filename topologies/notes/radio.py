@@ -17,6 +17,7 @@ SLOW_RATE = 1e5  # bit/s; less is more likely kbit/s, as no radio for such a net
 WIDE = 5.0  # times the diagonal of all places: then the range is no m, or the places are none
 DEVIATIONS = 4  # of shadowing and fading, beyond which nothing is received by luck
 FAR_REFERENCE = 10.0  # m
+MOST_MARGIN = 15.0  # dB above the sensitivity; if a link is weak even there, most are
 
 
 def half_range(radio: LogDistanceRadio, sensitivity: float) -> float:
@@ -117,4 +118,27 @@ def _radio(scenario: Scenario) -> Iterator[str]:
             yield f"radio.links[{k}]: loss = {link.loss:g}, the same as radio.loss, so it has no effect; leave it out"
 
 
-KINDS = (_reach, _wide, _radio)
+def _warning(scenario: Scenario) -> Iterator[str]:
+    """Whether make before break gets an early warning."""
+    radio, node, world = scenario.radio, scenario.node, scenario.run.world
+    if node.make_before_break == "off":
+        return
+    if not isinstance(radio, LogDistanceRadio):
+        yield (
+            "node.make_before_break: on a unit disk a link is flawless until it is gone, so nothing warns of a break; "
+            'use radio.model = "log_distance"'
+        )
+    elif world == "netns":
+        yield (
+            "node.make_before_break: the interfaces of netns report no signal, so only lost beacons and retries warn "
+            "of a break; sim and hwsim report it"
+        )
+    elif not 0 < node.weak_signal - radio.data_sensitivity <= MOST_MARGIN:
+        yield (
+            f"node.weak_signal: {node.weak_signal:g} dBm, but half of the unicasts are lost at "
+            f"{radio.data_sensitivity:g} dBm, so the signal warns too late or always; use about "
+            f"{radio.data_sensitivity + 6:g}"
+        )
+
+
+KINDS = (_reach, _wide, _radio, _warning)

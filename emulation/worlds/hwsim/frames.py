@@ -11,8 +11,8 @@ import sys
 from typing import NamedTuple
 
 from emulation.linux.genetlink import HEADS, attributes, message
-from emulation.linux.netlink import HEADER, NLMSG_ERROR, attribute
 from node.schema.air import OFDM
+from node.shell.netlink import HEADER, NLMSG_ERROR, attribute
 
 FRAME, TX_INFO_FRAME = 2, 3
 RECEIVER, TRANSMITTER, DATA, FLAGS, RX_RATE, SIGNAL, TX_INFO, COOKIE = 1, 2, 3, 4, 5, 6, 7, 8

@@ -19,9 +19,9 @@ import time
 
 from emulation import addresses
 from emulation.linux import genetlink, kernel, netlink
-from emulation.linux.netlink import attribute
 from emulation.realtime.plan import Plan
 from emulation.worlds.hwsim import frames
+from node.shell.netlink import attribute
 from topologies.radio import LogDistanceRadio, UnitDiskRadio
 
 MODULE = "mac80211_hwsim"

@@ -12,8 +12,8 @@ import struct
 from pathlib import Path
 
 from emulation.linux import genetlink, netlink
-from emulation.linux.netlink import attribute
 from emulation.realtime.processes import Failed
+from node.shell.netlink import attribute
 
 IFLA_NET_NS_FD = 28
 NL80211, SET_WIPHY_NETNS, WIPHY, NETNS_FD = "nl80211", 49, 1, 219

@@ -69,6 +69,7 @@ class Simulation:
         self.recorders = recorders
         self._record = world_record
         self._make_broker = make_broker
+        self._signals = config.make_before_break == "on"  # they cost time, and nothing else uses them
         self._decoded: tuple[bytes, bytes, wire.Datagram] | None = None
         self.brokers: list[Broker | None] = [None] * len(movement.names)
         self._ports: list[Port | None] = [None] * len(movement.names)
@@ -134,5 +135,9 @@ class Simulation:
 
     def _deliver(self, receiver: int, frame: Frame) -> None:
         broker = self.brokers[receiver]
-        if broker is not None:
+        if broker is None:
+            return
+        if self._signals:
+            broker.datagram_received(frame.payload, self.medium.signal(frame.sender, receiver))
+        else:
             broker.datagram_received(frame.payload)
