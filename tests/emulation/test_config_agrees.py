@@ -119,6 +119,8 @@ def sound(
 ) -> bool:
     """Whether these go together, as the design has it."""
     tables = strategy == "subscription"
+    exchanges = others.get("make_before_break") == "on" or others.get("optimize", "none") != "none"
+    plain = reconcile in ("strawman", "timed") and forwarding != "merging" and recovery == "none"
     return (
         (tree == "none") == (strategy == "flood")
         and (tree == "colored") == (strategy == "colored")
@@ -131,13 +133,18 @@ def sound(
         and (advertisements == "off" or tables or strategy == "wrapped")
         and (advertisements == "off" or recovery == "none" and reconcile not in ("informed", "path"))
         and not (forwarding == "covering" and recovery in ("subscriber_pull", "publisher_pull", "combined"))
+        and (not exchanges or tables and plain and advertisements == "off")
     )
 
 
 def test_every_combination_is_judged_as_the_design_has_it():
-    for names in product(*CHOICES.values()):
-        chosen = dict(zip(CHOICES, names), diameter=4)
-        assert (list(NodeConfig(**chosen).mismatches()) == []) == sound(**chosen), chosen
+    """The other keys are covered in pairs; their product would take hours."""
+    parts = "tree", "reconcile", "strategy", "forwarding", "recovery", "advertisements"
+    for names in product(*(CHOICES[key] for key in parts)):
+        chosen = dict(zip(parts, names), diameter=4)
+        assert (not any(NodeConfig(**chosen).mismatches())) == sound(**chosen), chosen
+        for more in ({"make_before_break": "on"}, {"optimize": "ci"}) if sound(**chosen) else ():
+            assert (not any(NodeConfig(**chosen | more).mismatches())) == sound(**chosen | more), chosen | more
 
 
 @pytest.mark.parametrize(("one", "other"), list(combinations(CHOICES, 2)))
