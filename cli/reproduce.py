@@ -34,6 +34,10 @@ PAPERS = {  # name -> what it is, its figures
         "the planned exchange of links compared with the strawman: jaeger-self-managing-thesis, section 4.4.3",
         "4.14, 4.15, 4.16",
     ),
+    "self-optimizing": (
+        "the heuristics CI, lMST and lMIT of jaeger-self-managing-thesis, section 5.6, and associativity",
+        "5.6 to 5.16, associativity",
+    ),
     "self-stabilizing": (
         "leased routing compared with flooding: jaeger-self-managing-thesis, chapter 3",
         "3.2, 3.3, 3.9 to 3.12, 3.14 to 3.18",
@@ -150,6 +154,10 @@ def _evaluation(paper: str) -> Evaluation:
         from emulation.studies.planned import PLANNED
 
         return PLANNED
+    if paper == "self-optimizing":
+        from emulation.studies.self_optimizing import SELF_OPTIMIZING
+
+        return SELF_OPTIMIZING
     if paper == "self-stabilizing":
         from emulation.studies.self_stabilizing import SELF_STABILIZING
 

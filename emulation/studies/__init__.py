@@ -7,7 +7,8 @@
     overlay/        the papers' own simulator
     measure.py      scenarios in `sim`, metrics only
     savings.py      what filtering will save in a scenario, estimated without a run
-    dynamic_topology/, epidemic/, mobile/, self_stabilizing/   the evaluations: figures, quantities, claims
+    dynamic_topology/, epidemic/, mobile/, self_optimizing/, self_stabilizing/
+                    the evaluations: figures, quantities, claims
     reproduce.py    an evaluation from end to end: sweep.py (which runs), tables.py, verdicts.py, draw.py, page.py
 
 This package is in emulation/ because it runs simulators. From analysis/ it uses the counting code and the Spark

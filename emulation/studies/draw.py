@@ -72,9 +72,11 @@ def _curves(axes: Axes, evaluation: Evaluation, panel: Panel, tables: Tables) ->
     names = list(dict.fromkeys(series for name, series, _ in tables.points if name == panel.name))
     for name in names:
         points = [(x, point) for x, point in tables.curve(panel.name, name) if not math.isnan(point.mean)]
+        while panel.trimmed and points and not points[-1][1].mean:
+            points.pop()
         if not points:
             continue
-        protocol, _, rate = name.partition(" ") if over_time else (name, "", "")
+        protocol, _, rate = name.partition(" ") if over_time and name not in evaluation.looks else (name, "", "")
         look = evaluation.looks.get(protocol) or evaluation.looks.get(name) or Look("#111827")
         xs, means = [x for x, _ in points], [point.mean for _, point in points]
         label = (look.label or name) + (f", ρ = {rate}" if rate else "")
@@ -97,6 +99,7 @@ def _curves(axes: Axes, evaluation: Evaluation, panel: Panel, tables: Tables) ->
     ]
     if panel.ylog:
         axes.set_yscale("symlog", linthresh=1)
+        axes.set_ylim(bottom=0 if panel.trimmed else None)
     elif shown:  # few seeds have bands wider than the means are apart
         least = min(shown) if panel.quantity == "delivery" else min(0.0, *shown)
         room = 0.08 * (max(shown) - least) or 1.0

@@ -56,6 +56,7 @@ class Panel(NamedTuple):
     drawn: bool = True  # False: measured for a claim, and no figure
     seed: str = "seed"  # the parameter; "run.seed" where the runs are scenarios
     formulas: tuple[Formula, ...] = ()
+    trimmed: bool = False  # curves end at their last point above zero
     top: float | None = None  # where the y axis of a chart with formulas ends
     over: str = "time"  # what x is, for a quantity over time
 
@@ -77,6 +78,7 @@ class Quantities(NamedTuple):
     names: tuple[str, ...]  # scalar ones that are cheap to take all at once when a file is read
     relative: dict[str, str] = {}  # -> what is compared
     over_time: dict[str, Callable[[Result], list[tuple[float, float]]]] = {}
+    apart: dict[str, str] = {}  # -> the scalar whose absolute difference from the rival's it is
 
 
 def counts(result: Result, name: str) -> list[int]:

@@ -25,6 +25,7 @@ ASKED_BY = {
     "seed": "overlay",  # of the papers' evaluation
     "exchanges.seed": "exchanges",  # of section 4.4.3 of the thesis
     "hierarchy.seed": "hierarchy",  # of the thesis's evaluation
+    "optimizing.seed": "optimizing",  # of section 5.6 of the thesis
 }
 
 
@@ -64,6 +65,11 @@ def simulator(name: str) -> Simulator:
         from emulation.studies.overlay import exchanges
 
         return Simulator(exchanges.run, code(node, overlay))
+    if name == "optimizing":
+        from emulation.studies import overlay
+        from emulation.studies.overlay import optimizing
+
+        return Simulator(optimizing.run, code(node, overlay))
     if name == "hierarchy":
         from emulation.studies import overlay
         from emulation.studies.overlay import hierarchy

@@ -27,13 +27,14 @@ def parameters(panel: Panel, series: Series, x: Swept, seed: int, common: Given)
 def runs(evaluation: Evaluation, panels: Iterable[Panel], seeds: int, common: Given) -> list[Given]:
     """All runs that the panels need, each once."""
     found: dict[str, Given] = {}
+    compared = evaluation.quantities.relative | evaluation.quantities.apart
     for panel in panels:
         for seed in range(1, seeds + 1):
             for x in panel.sweep[1]:
                 for series in panel.series:
                     given = evaluation.plain(parameters(panel, series, x, seed, common))
                     found[results.key(given)] = given
-                    if (series.quantity or panel.quantity) in evaluation.quantities.relative:
+                    if (series.quantity or panel.quantity) in compared:
                         rival = evaluation.rival(given)
                         found[results.key(rival)] = rival
     return list(found.values())

@@ -121,11 +121,12 @@ def _points(reader: _Reader, panel: Panel, series: Series, x: Swept, given: list
                 bins.setdefault(round(at, 6), []).append(value)
         name = series.name if len(panel.sweep[1]) == 1 else f"{series.name} {x:g}"
         points.update(((panel.name, name, at), mean(values)) for at, values in sorted(bins.items()))
-    elif quantity in evaluation.quantities.relative:
-        compared = evaluation.quantities.relative[quantity]
+    elif compared := (evaluation.quantities.relative | evaluation.quantities.apart).get(quantity):
         pairs = [(reader.number(one, compared), reader.number(evaluation.rival(one), compared)) for one in given]
         known = [(own, other) for own, other in pairs if own is not None and other is not None]
-        points[panel.name, series.name, x] = less(known)
+        points[panel.name, series.name, x] = (
+            less(known) if quantity in evaluation.quantities.relative else mean([abs(a - b) for a, b in known])
+        )
     else:
         values = [reader.number(one, quantity) for one in given]
         points[panel.name, series.name, x] = mean([value for value in values if value is not None])

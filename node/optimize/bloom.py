@@ -27,16 +27,21 @@ _DIGEST = struct.Struct(f"!{1 + HASHES}I")
 _INVERTED = bytes(range(255, -1, -1))
 
 
-def _blocks(size: int) -> tuple[int, int]:
+def layout(size: int) -> tuple[int, int]:
     """The number of blocks in a filter of `size` bytes, and the bytes of each."""
     count = -(-size // TABLE)
     return count, size // count
 
 
+def digest(event: EventId) -> bytes:
+    """Eight big-endian words of 32 bits: one chooses the id's block, and each of the others a bit in it."""
+    return blake2s(_ID.pack(*event)).digest()
+
+
 @lru_cache(maxsize=4096)  # brokers in one process hash an event once
 def _hashed(event: EventId, size: int) -> Hashed:
-    count, width = _blocks(size)
-    block, *hashes = _DIGEST.unpack(blake2s(_ID.pack(*event)).digest())
+    count, width = layout(size)
+    block, *hashes = _DIGEST.unpack(digest(event))
     pattern = 0
     where: list[int] = []
     for value in hashes:
@@ -54,7 +59,7 @@ def _ones(bloom: bytes) -> int:
 @lru_cache(maxsize=256)
 def _gaps(bloom: bytes) -> list[bytes]:
     """For each block, the bits that are not set, as a table for `bytes.translate`."""
-    count, width = _blocks(len(bloom))
+    count, width = layout(len(bloom))
     inverted = bloom.translate(_INVERTED) + bytes(TABLE)
     return [inverted[block * width : block * width + TABLE] for block in range(count)]
 
@@ -63,7 +68,7 @@ class Sample:
     """Some ids, laid out to be looked up in filters of `size` bytes. Each has a lane of HASHES bytes in a number."""
 
     def __init__(self, ids: Iterable[Hashed], size: int) -> None:
-        by_block: list[list[bytes]] = [[] for _ in range(_blocks(size)[0])]
+        by_block: list[list[bytes]] = [[] for _ in range(layout(size)[0])]
         for block, _, where in ids:
             by_block[block].append(where)
         blocks = [b"".join(places) for places in by_block]
@@ -132,7 +137,7 @@ class Cache:
         return bits.to_bytes(self._size, "little")
 
     def _bits(self, ids: Iterable[Hashed]) -> int:
-        count, width = _blocks(self._size)
+        count, width = layout(self._size)
         blocks = [0] * count
         for block, pattern, _ in ids:
             blocks[block] |= pattern

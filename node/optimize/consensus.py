@@ -47,12 +47,13 @@ def edge_to_remove(estimates: Sequence[float]) -> int | None:
 class Consensus:
     """An `Optimizer` that decides by a heuristic."""
 
-    def __init__(self, around: Surroundings, heuristic: Heuristic) -> None:
+    def __init__(self, around: Surroundings, heuristic: Heuristic, cache: Cache | None = None) -> None:
+        """An evaluation may bring a `cache` that it fills in bulk."""
         self._station, self._channels, self._links, self._exchanger, self._costs, _ = around
         self._me, self._env = around.station.me.node, around.station.env
         self._config = config = around.station.config
         self._heuristic = heuristic
-        self._cache = Cache(config.optimize_cache, config.optimize_history, config.optimize_filter)
+        self._cache = cache or Cache(config.optimize_cache, config.optimize_history, config.optimize_filter)
         self.environment = Environment(Sample((), config.optimize_filter), config.optimize_lifetime)
         self._allowed = Bucket(2 * BROKERS, BROKERS / config.optimize_interval, self._env.now())  # broadcasts
         self.link_messages: LinkMessages = {

@@ -23,6 +23,7 @@ WORDS = {
     "reproduce epidemic": [],
     "reproduce mobile": [],
     "reproduce planned": [],
+    "reproduce self-optimizing": [],
     "reproduce self-stabilizing": [],
     "collect": ["x.jsonl", "--out", "x"],
     "node": [],
@@ -50,6 +51,7 @@ BELOW = {
     ("reproduce epidemic", "--seeds"),
     ("reproduce mobile", "--seeds"),
     ("reproduce planned", "--seeds"),
+    ("reproduce self-optimizing", "--seeds"),
     ("reproduce self-stabilizing", "--seeds"),
     *(
         (f"trace {action}", option)

@@ -1,0 +1,124 @@
+"""The figures, verdicts and processor times of "Self-optimizing trees" in docs/reproduction.md.
+
+Run by name: python tests/bench/bench_self_optimizing.py [--write] [--seeds N] [--keep FOLDER]
+Without --seeds it does the sample below, in about half an hour of processor time. With it, it does all points. A second
+start does only the runs that the folder lacks.
+"""
+
+from __future__ import annotations
+
+import argparse
+import shutil
+import sys
+from collections import Counter
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT))
+
+from cli.progress import for_runs  # noqa: E402
+from emulation.studies import results, sweep  # noqa: E402
+from emulation.studies.evaluation import Evaluation, Given  # noqa: E402
+from emulation.studies.overlay.optimizing import DEFAULTS, SEED  # noqa: E402
+from emulation.studies.reproduce import reproduce  # noqa: E402
+from emulation.studies.self_optimizing import SELF_OPTIMIZING  # noqa: E402
+from tests.bench import measured  # noqa: E402
+
+PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_optimizing.py --write"
+FIGURES = "figures/self-optimizing"
+SHOWN = ("5.9", "5.10", "5.13", "5.15", "associativity")
+SEEDS = {  # of the sample, by figures that share runs or claims
+    ("5.6",): 1,
+    ("5.7",): 1,
+    ("5.8", "5.9", "5.12"): 3,
+    ("5.10", "5.11", "5.13", "5.14"): 2,
+    ("5.15", "5.16"): 1,
+    ("associativity",): 3,
+}
+POINTS = {"ttl": (3, 4, 6, 9, 12), "cache": (256, 512, 2048, 4608, 8704)}  # of the sample; other sweeps are whole
+SAMPLE = replace(
+    SELF_OPTIMIZING,
+    panels=tuple(
+        panel._replace(sweep=(name, POINTS.get(name, values)))
+        for panel in SELF_OPTIMIZING.panels
+        for name, values in [panel.sweep]
+    ),
+)
+
+
+def runs(evaluation: Evaluation, figures: tuple[str, ...], seeds: int) -> list[Given]:
+    return sweep.runs(evaluation, evaluation.of(figures), seeds, {})
+
+
+def seconds(given: Given, done: list[dict]) -> float:
+    """The processor time of a run: the mean of the same run over seeds, or interpolated along a thinned sweep."""
+
+    def alike(*but: str) -> list[dict]:
+        def rest(one: Given) -> Given:
+            return {key: value for key, value in one.items() if key not in (SEED, *but)}
+
+        return [result for result in done if rest(result["parameters"]) == rest(given)]
+
+    if same := alike():
+        return float(np.mean([result["cpu"] for result in same]))
+    swept = "ttl" if "ttl" in given else "cache"
+    known = sorted(((DEFAULTS | result["parameters"])[swept], result["cpu"]) for result in alike(swept))
+    return float(np.interp((DEFAULTS | given)[swept], *zip(*known)))
+
+
+def costs(evaluation: Evaluation, plan: dict[tuple[str, ...], int], folder: Path) -> str:
+    """What was run, and what all points would take with 50 seeds. A shared run counts in its first row."""
+    rows, done, counted, spent, needed = "", {}, set(), 0.0, 0.0
+    for figures, seeds in plan.items():
+        keys = [key for key in map(results.key, runs(evaluation, figures, seeds)) if key not in done]
+        done |= {key: results.read(folder / f"{key}.json") for key in keys}
+        whole = {results.key(given): given for given in runs(SELF_OPTIMIZING, figures, 1)}
+        per_seed = sum(seconds(given, list(done.values())) for key, given in whole.items() if key not in counted)
+        counted |= whole.keys()
+        cpu = sum(done[key]["cpu"] for key in keys)
+        spent, needed = spent + cpu, needed + per_seed
+        name, values = evaluation.of(figures)[0].sweep
+        points = f"{name} {', '.join(map(str, values))}" if evaluation is SAMPLE and name in POINTS else "all"
+        rows += f"| {', '.join(figures)} | {seeds} | {points} | {len(keys)} | {cpu:,.0f} s | {per_seed:,.0f} s |\n"
+    return (
+        "| figures | seeds | points | runs | processor time | all points, per seed |\n|---|---|---|---|---|---|\n"
+        f"{rows}| all | | | {len(done)} | {spent:,.0f} s | {needed:,.0f} s |\n\n"
+        f"At this speed, all points with 50 seeds take {50 * needed / 2 / 3600:.1f} hours on 2 cores.\n"
+    )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--write", action="store_true")
+    parser.add_argument("--seeds", type=int)
+    parser.add_argument("--keep", type=Path, default=ROOT / "reproduction" / "self-optimizing", metavar="FOLDER")
+    args = parser.parse_args()
+    evaluation, plan = (SELF_OPTIMIZING, dict.fromkeys(SEEDS, args.seeds)) if args.seeds else (SAMPLE, SEEDS)
+    stamp, verdicts = measured.stamp(load=False), []
+    for figures, seeds in plan.items():
+        with for_runs(sys.stderr) as report:
+            outcome = reproduce(evaluation, args.keep, figures, seeds, report=report)
+        if outcome.tables.missing or outcome.tables.other_code:
+            sys.exit(f"{outcome.page}: some runs failed or come from other code")
+        verdicts += outcome.verdicts
+    verdicts.sort(key=lambda one: evaluation.figures.index(one.figure))
+    counts = ", ".join(f"{count} {name}" for name, count in Counter(one.verdict for one in verdicts).most_common())
+    text = (
+        f"{stamp}\n{costs(evaluation, plan, args.keep / 'results')}\n"
+        + "".join(f"![Figure {name}]({FIGURES}/{name}.svg)\n" for name in SHOWN)
+        + f"\nVerdicts: {counts}.\n\n| figure | claim | ours | verdict |\n|---|---|---|---|\n"
+        + "".join(f"| {' | '.join(one)} |\n" for one in verdicts)
+    )
+    print(text)
+    if args.write:
+        (PAGE.parent / FIGURES).mkdir(exist_ok=True)
+        for name in SHOWN:
+            shutil.copyfile(args.keep / f"figure-{name}.svg", PAGE.parent / FIGURES / f"{name}.svg")
+        measured.write(PAGE, COMMAND, text)
+
+
+if __name__ == "__main__":
+    main()
