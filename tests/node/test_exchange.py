@@ -89,7 +89,7 @@ def test_a_stronger_order_makes_events_wait_longer():
 
 def test_a_subscription_that_crosses_the_old_link_late_is_relayed_and_works_before_the_end():
     world = Line()
-    world.swallows = lambda sender, receiver, message: message.name == "END"
+    world.swallows = lambda sender, receiver, message: message.name == "SEPARATOR" and {sender, receiver} == {2, 3}
     world.exchange(CYCLE, OLD)
     world.until(lambda: world.sent[-1][:2] == (2, 1) and world.sent[-1][2].name == "RELAYED")
     world.cores[3].clients.attach("late", world.got[7].append)
@@ -161,21 +161,15 @@ def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
     assert {node: sorted(got) for node, got in world.got.items()} == due
 
 
-def test_the_old_link_makes_up_for_what_it_did_not_carry_and_was_not_told():
-    """Brokers 0 and 1 are gray, but the new link carries no events, and broker 2 stays black."""
-    world = Line(replay_window=10)
-    world.cores[7].clients.subscribe("in", "y = 1")
-    world.settle()
-    vanish = (1, 2, "SEPARATOR"), (3, 2, "SEPARATOR"), (0, 5, "EVENT")
-    world.swallows = lambda sender, receiver, message: (sender, receiver, message.name) in vanish
-    world.exchange(CYCLE, OLD)
+def test_the_fallback_tells_the_old_link_what_was_relayed_or_withheld():
+    world, _ = stalled(replay_window=10)
+    world.cores[7].clients.unsubscribe("in", "x >= 0 and to = 7")
+    world.cores[1].link_message(world.link(1, 6), wire.Sub((parse("x >= 0 and to = 6"),), 100))
     world.run(1)
-    due = world.stream(10)
-    world.cores[7].clients.unsubscribe("in", "y = 1")
-    world.run(1)
-    assert world.got[7] == []
+    world.sent.clear()
     world.settle()
-    assert world.got[7] == due[7] and len(world.cores[2].table.filters_of(world.link(2, 3))) == 1
+    assert not world.cores[2].table.filters_of(world.link(2, 3))
+    assert [one.since >= 100 for *ends, one in world.sent if ends == [2, 3] and one.name == "SUB"] == [True]
 
 
 @pytest.mark.parametrize(("a", "b"), list(pairwise(CYCLE)))
