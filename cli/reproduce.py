@@ -26,6 +26,10 @@ PAPERS = {  # name -> what it is, its figures
         "recovery by the algorithms of costa-epidemic-reliability",
         "loss, interval, buffer, gossip, patterns, subscribers, radio, once",
     ),
+    "layered": (
+        "layered self-stabilization with colored trees: jaeger-self-managing-thesis, section 4.5",
+        "healing, order, delay",
+    ),
     "mobile": (
         "the reconciliation protocols on a tree repaired over radio, compared with flooding",
         "hosts, speed, rate, interest",
@@ -150,6 +154,10 @@ def _evaluation(paper: str) -> Evaluation:
         from emulation.studies.epidemic import EPIDEMIC
 
         return EPIDEMIC
+    if paper == "layered":
+        from emulation.studies.layered import LAYERED
+
+        return LAYERED
     if paper == "planned":
         from emulation.studies.planned import PLANNED
 

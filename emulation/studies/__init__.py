@@ -7,7 +7,7 @@
     overlay/        the papers' own simulator
     measure.py      scenarios in `sim`, metrics only
     savings.py      what filtering will save in a scenario, estimated without a run
-    dynamic_topology/, epidemic/, mobile/, self_optimizing/, self_stabilizing/
+    dynamic_topology/, epidemic/, layered/, mobile/, self_optimizing/, self_stabilizing/
                     the evaluations: figures, quantities, claims
     reproduce.py    an evaluation from end to end: sweep.py (which runs), tables.py, verdicts.py, draw.py, page.py
 

@@ -24,6 +24,7 @@ ASKED_BY = {
     "run.seed": "measure",  # a dotted key of one
     "seed": "overlay",  # of the papers' evaluation
     "exchanges.seed": "exchanges",  # of section 4.4.3 of the thesis
+    "layered.seed": "layered",  # of its section 4.5
     "hierarchy.seed": "hierarchy",  # of the thesis's evaluation
     "optimizing.seed": "optimizing",  # of section 5.6 of the thesis
 }
@@ -70,6 +71,11 @@ def simulator(name: str) -> Simulator:
         from emulation.studies.overlay import optimizing
 
         return Simulator(optimizing.run, code(node, overlay))
+    if name == "layered":
+        from emulation.studies import layered, overlay
+        from emulation.studies.layered import runs
+
+        return Simulator(runs.run, code(node, overlay, layered))
     if name == "hierarchy":
         from emulation.studies import overlay
         from emulation.studies.overlay import hierarchy

@@ -70,6 +70,7 @@ def test_choices_files_and_folders_are_offered(offered):
     assert offered("reproduce", "") == {
         "dynamic-topology",
         "epidemic",
+        "layered",
         "mobile",
         "planned",
         "self-optimizing",

@@ -44,7 +44,7 @@ def test_the_commands_that_talk_while_they_work_have_both_options_and_no_other_h
         ]
         have = {one.prog.split()[-1] for one in found if {"-q", "-v"} <= one._option_string_actions.keys()}
         assert have == (
-            {"dynamic-topology", "epidemic", "mobile", "planned", "self-optimizing", "self-stabilizing"}
+            {"dynamic-topology", "epidemic", "layered", "mobile", "planned", "self-optimizing", "self-stabilizing"}
             if name == "reproduce"
             else {name}
             if name in TALKING

@@ -65,6 +65,10 @@ FOLDERS = {
     "optimize": "node/optimize/",
     "associativity": ("node/optimize/associativity.py", "node/filters/zones.py"),
     "exchange": "node/exchange/",
+    "colored": (
+        *(f"node/trees/{name}.py" for name in ("colored", "layer", "places", "proposals")),
+        *(f"node/routing/{name}.py" for name in ("colored", "waiting")),
+    ),
     "trees": "node/trees/",
     "roaming": "node/roaming/",
     "recovery": "node/recovery/",
@@ -104,6 +108,7 @@ TESTS = {  # of each room, quick ones first: they run until one fails
     "associativity": ("zones", "associativity"),
     "optimize": ("optimize_rules", "optimize_bloom"),
     "exchange": ("exchange", "exchange_histories"),
+    "colored": ("colored", "colored_histories"),
     "trees": ("tree_rules", "maodv", "maodv_histories"),
     "roaming": ("roaming_rules", "stop_way", "handoff", "roaming_client", "roaming_liars", "roaming"),
     "recovery": ("recovery_parts", "recovery_algorithms", "recovery_bad_input", "nouns", "recovery_histories"),

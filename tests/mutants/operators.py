@@ -23,6 +23,7 @@ FILES = {
     "associativity": "node/optimize/associativity.py",
     "optimize": "node/optimize/[bcem]*.py",
     "exchange": "node/exchange/*.py",
+    "colored": "node/*/colored.py",
     "trees": "node/trees/*.py",
     "roaming": "node/roaming/*.py",
     "recovery": "node/recovery/*.py",

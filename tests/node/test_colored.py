@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 from functools import partial
 from itertools import pairwise
 
@@ -10,7 +9,7 @@ import pytest
 
 import topologies
 from emulation.studies.layered import runs
-from emulation.studies.layered.runs import FILTERS, KINDS, LONGEST, SHORTEST, Load, bound, config, corrupt, settled
+from emulation.studies.layered.runs import FILTERS, LONGEST, SHORTEST, bound, config, settled
 from emulation.studies.overlay.colors import CLIENT, CURRENT, NEW, Overlay
 from node import wire
 from node.config import NodeConfig
@@ -20,23 +19,6 @@ from node.routes import between
 from node.routing.colored import EARLY
 from node.trees.proposals import MOST
 from tests.node.radio_world import RadioWorld
-
-FLAWLESS = dict.fromkeys(("lost", "twice", "unwanted", "timeouts", "unasked"), 0)
-# The rule for FIFO keeps causal order too: a path without a new link is also a path of the old tree.
-KEPT = {"none": (), "fifo": ("fifo", "causal"), "causal": ("fifo", "causal")}
-
-
-def random_overlay(seed, **others):
-    """Half of them have only the shortest and the longest delay, where the timers are tight."""
-    draw = random.Random(seed)
-    brokers = draw.choice((2, 3, 4, 5, 6, 8, 12))
-    shortest = draw.choice((0.0, SHORTEST, LONGEST))
-    others = {"hop_delay_min": shortest, "max_children": draw.choice((1, 2, 3)), **others}
-    world = settled(brokers, config(brokers, root=draw.randrange(brokers), **others), seed)
-    world.run(2 * world.config.lease)  # a chain takes long to build
-    if draw.random() < 0.5:
-        world.delay = partial(draw.choice, (shortest, LONGEST))
-    return world
 
 
 def chain(brokers, **others):
@@ -52,34 +34,7 @@ def up(world, node):
     return world.brokers[node].tree.new.parent
 
 
-def flaws(load, order="none"):
-    return {key: count for key, count in load.result().items() if key in (*FLAWLESS, *KEPT[order]) and count}
-
-
 # ---- healing ----------------------------------------------------------------------------------------
-def heal(seed):
-    """Returns the share of the bound that healing took."""
-    world = random_overlay(seed)
-    corrupt(world, KINDS, world.draw.choice((0.1, 0.3, 1.0)))
-    share = runs.healing_time(world, 6) / bound(world.config)
-    assert share <= 1, f"seed {seed}"
-    world.lost.clear()
-    load = Load(world)
-    load.run(1, 10, 1)
-    assert not flaws(load), f"seed {seed}"
-    return share
-
-
-def test_any_state_is_legal_within_the_bound():
-    assert max(map(heal, range(50))) > 0.6
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("first", range(1000, 6000, 1000))
-def test_any_state_is_legal_within_the_bound_in_a_long_sweep(first):
-    print(f"the slowest took {max(map(heal, range(first, first + 1000))):.1%} of the bound")
-
-
 def test_the_bound_is_that_of_the_thesis():
     assert bound(config(11, lease=5.0)) == pytest.approx(4 * 5 + 10 * (2 * LONGEST - SHORTEST))
 
@@ -101,6 +56,13 @@ def test_a_recolor_does_not_circle_forever():
         tree.corrupt_pointers(world.draw, 0.0)
     world.send(3, ring, wire.Recolor(0, 1, ()))
     assert 0 < runs.healing_time(world) <= bound(world.config)
+
+
+def test_corrupt_colors_and_a_corrupt_parent_of_the_root_heal_without_a_join():
+    world = chain(3)
+    world.brokers[1].tree.color = (world.root.tree.color + 1) % 3
+    world.root.tree.new.parent = LinkId(0, 2, 7)
+    assert 0 < runs.healing_time(world) <= bound(world.config) and not world.lost["no_leader"]
 
 
 def test_children_that_do_not_answer_neither_block_a_place_nor_stay():
@@ -153,41 +115,6 @@ def test_pointers_that_lead_in_a_circle_are_not_followed_forever():
 
 
 # ---- exchanges --------------------------------------------------------------------------------------
-def exchange(seed, order):
-    world = random_overlay(seed, order=order, forwarding=random.Random(seed).choice(("identity", "covering", "simple")))
-    load = Load(world)
-    load.run(4, 60, 3)
-    assert not flaws(load, order), f"seed {seed}"
-    assert not (world.records["refused"] or world.dropped.keys() - {"no_exchange"}), f"seed {seed}"
-    assert all(len(broker.routing.links) == len(broker.tree.new.links()) for broker in world.brokers)
-    return load.result()
-
-
-@pytest.mark.parametrize("order", KEPT)
-def test_exchanges_lose_nothing_double_nothing_and_keep_the_order(order):
-    results = [exchange(seed, order) for seed in range(14)]
-    assert sum(one["exchanges"] for one in results) > 20
-    if order == "none":  # so the histories can show a violation
-        assert sum(one["fifo"] for one in results)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("order", KEPT)
-def test_exchanges_in_a_long_sweep(order):
-    results = [exchange(seed, order) for seed in range(1000, 1500)]
-    print({key: sum(one[key] for one in results) for key in ("exchanges", "deliveries", "fifo", "causal")})
-
-
-def test_the_state_stays_legal_throughout_exchanges():
-    world = settled(10, config(10), 3)
-    load = Load(world)
-    for _ in range(300):
-        load.propose()
-        world.run(world.config.lease / 30)
-        assert world.flaw() is None
-    assert load.outcomes["exchanged"] > 5 and load.outcomes["busy"] and load.outcomes["refused"]
-
-
 def test_one_recolor_announces_an_exchange_and_the_next_activates_it():
     """Figure 4.19."""
     world, outcomes = chain(3), []
@@ -240,6 +167,29 @@ def test_events_wait_only_after_an_exchange_and_not_beyond_the_limit(order):
     assert got == [0]
     publish(range(2, 30))
     assert got == list(range(30)) and world.records["refused"] == 1
+
+
+def test_the_wait_at_a_new_link_allows_for_publishers_that_are_recolored_much_later():
+    world, got = chain(6, order="fifo"), []
+    world.delivered = lambda node, event: got.append(event.sequence)
+    world.root.subscribe(FILTERS[0])
+    world.brokers[2].tree.exchange((2, 1, 0), 0)
+    for number in range(200):
+        world.brokers[5].routing.publish(wire.Event(5, 1, number, 0.0, 0, {"x": 0}, b""))
+        world.run(LONGEST / 3)
+    assert got[-150:] == list(range(got[-1] - 149, got[-1] + 1)) and world.lost == {"recolored": 2}
+
+
+def test_a_subscription_takes_effect_at_once_and_the_old_table_sends_nothing():
+    world = chain(2)
+    world.root.subscribe(FILTERS[0])
+    world.run(1.5 * LONGEST)
+    assert world.flaw() is None
+    world.run(2 * world.config.lease)
+    world.root.subscribe(FILTERS[0])
+    world.sent.clear()
+    world.root.unsubscribe(FILTERS[0])
+    assert world.sent == {"FOR_TABLE": 2}
 
 
 # ---- bad input --------------------------------------------------------------------------------------

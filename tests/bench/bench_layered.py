@@ -1,0 +1,83 @@
+"""The verdicts of "Layered self-stabilization" in docs/reproduction.md, and the radio table in docs/exchange.md.
+
+Run by name: python tests/bench/bench_layered.py [--write] [--seeds N] [--keep FOLDER]
+A second start does only the overlay runs that the folder lacks.
+"""
+
+from __future__ import annotations
+
+import argparse
+import shutil
+import sys
+import tomllib
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT))
+
+import topologies  # noqa: E402
+from cli.progress import for_runs  # noqa: E402
+from emulation.studies.layered import LAYERED  # noqa: E402
+from emulation.studies.measure import Measure  # noqa: E402
+from emulation.studies.reproduce import reproduce  # noqa: E402
+from emulation.studies.tables import mean  # noqa: E402
+from emulation.studies.verdicts import told  # noqa: E402
+from tests.bench import measured  # noqa: E402
+
+DOCS, COMMAND = ROOT / "docs", "tests/bench/bench_layered.py --write"
+FIGURES, SHOWN = "figures/layered", ("healing", "delay")
+NODES = {
+    "the default": {},
+    "the default with `replay_window = 0`": {"replay_window": 0},
+    "colored, as above": {"tree": "colored", "strategy": "colored", "diameter": 11, "refresh": 3, "lease": 10},
+}
+COLUMNS = {  # heading -> the metric, its factor, its digits
+    "delivered, % of what was reachable": ("ratio_to_bound", 100, 1),
+    "tree links lost": ("losses", 1, 1),
+    "bytes per host and second": ("bytes_per_host_second", 1, 0),
+}
+
+
+def over_radio(seeds: int) -> str:
+    """A table with a row for each of NODES."""
+    park, measure = tomllib.loads((ROOT / "topologies" / "park-12.toml").read_text()), Measure()
+    lines = [f"| tree and routing | {' | '.join(COLUMNS)} |", "|---" * (len(COLUMNS) + 1) + "|"]
+    for name, node in NODES.items():
+        scenarios = [park | {"node": node, "run": park["run"] | {"seed": seed}} for seed in range(1, seeds + 1)]
+        runs = [measure.measured(topologies.build(scenario))["numbers"] for scenario in scenarios]
+        cells = [told(mean([factor * run[key] for run in runs]), digits) for key, factor, digits in COLUMNS.values()]
+        lines.append(f"| {name} | {' | '.join(cells)} |")
+    return f"`topologies/park-12.toml`, {seeds} seeds, with 95% intervals.\n\n" + "\n".join(lines) + "\n"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--write", action="store_true")
+    parser.add_argument("--seeds", type=int, default=10)
+    parser.add_argument("--keep", type=Path, default=ROOT / "reproduction" / "layered", metavar="FOLDER")
+    args = parser.parse_args()
+    stamp = measured.stamp(load=False)
+    with for_runs(sys.stderr) as report:
+        outcome = reproduce(LAYERED, args.keep, seeds=args.seeds, report=report)
+    tables = outcome.tables
+    if tables.missing or tables.other_code:
+        sys.exit(f"{outcome.page}: some runs failed or come from other code")
+    verdicts = (
+        f"{stamp}Each point has {args.seeds} seeds. The {tables.runs:,} runs took {tables.seconds:,.0f} s of processor "
+        "time.\n\n"
+        + "".join(f"![Figure {name}]({FIGURES}/{name}.svg)\n" for name in SHOWN)
+        + "\n| claim | ours | verdict |\n|---|---|---|\n"
+        + "".join(f"| {' | '.join(one[1:])} |\n" for one in outcome.verdicts)
+    )
+    radio = stamp + over_radio(args.seeds)
+    print(verdicts, radio, sep="\n")
+    if args.write:
+        (DOCS / FIGURES).mkdir(exist_ok=True)
+        for name in SHOWN:
+            shutil.copyfile(args.keep / f"figure-{name}.svg", DOCS / FIGURES / f"{name}.svg")
+        measured.write(DOCS / "reproduction.md", COMMAND, verdicts)
+        measured.write(DOCS / "exchange.md", COMMAND, radio)
+
+
+if __name__ == "__main__":
+    main()

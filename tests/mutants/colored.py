@@ -1,0 +1,87 @@
+"""Mutants of the colored tree and its routing."""
+
+from __future__ import annotations
+
+from tests.mutants import listed
+
+_COLORED = {  # file -> (what is wrong, old text, new text)
+    "trees/colored": [
+        (
+            "the timeout is (4.1)",
+            "config.diameter * config.hop_delay_max +",
+            "config.diameter * (config.hop_delay_max - config.hop_delay_min) +",
+        ),
+        ("RECOLOR may circle forever, as printed", " and 0 < message.depth <= self._config.diameter", ""),
+        ("RECOLOR is taken from anybody", "link != self.new.parent or not", "not"),
+        ("RECOLOR is taken from the current parent", "link != self.new.parent or", "link != self.current.parent or"),
+        ("RECOLOR is not acknowledged", "self._channels.send([link], wire.Recolored())", "pass"),
+        ("a silent child stays", "self._forget(link, tell=True)", "pass"),
+        (
+            "a broker keeps its own colors",
+            "= message.color, message.depth, self._turn + 1",
+            "= (self.color + 1) % COLORS, message.depth, self._turn + 1",
+        ),
+        ("a corrupt parent of the root stays", "            self.new.parent = None", "            pass"),
+        (
+            "every proposal is applied",
+            "dict(message.exchanges)",
+            "{getattr(self.proposals.share, 'nonce', 0): True} | dict(message.exchanges)",
+        ),
+        (
+            "a silent child blocks a place",
+            "self.new.children - self.silent if overdue else self.new.children",
+            "self.new.children",
+        ),
+        ("the degree is one too high", "len(children) >= self", "len(children) > self"),
+        ("joins ignore the height", " or self.depth >= self._config.diameter", ""),
+        ("any PLACED is taken", "link != self.places.asked or ", ""),
+        (
+            "a lost parent is noticed only by the timer",
+            "if link == self.new.parent and not self._is_root:",
+            "if False:",
+        ),
+    ],
+    "trees/layer": [
+        ("pointers do not turn around", "self.children.add(share.towards_old)", "pass"),
+        ("the old link stays", "self.remove(share.towards_old)", "pass"),
+    ],
+    "trees/places": [("pointers are followed forever", " and self._pointers < self._config.diameter", "")],
+    "trees/proposals": [
+        ("exchanges may overlap", "self.share is not None or ", ""),
+        ("a late proposal is taken", " or message.color != self._tree.color", ""),
+        ("the wrong side turns around", "after == self._tree.new.parent", "after != self._tree.new.parent"),
+        ("the root collects without a limit", " and len(self.ready) < MOST", ""),
+    ],
+    "routing/colored": [
+        (
+            "the new table is not emptied",
+            "self.new, self._empty()\n        self.old.r",
+            "self.new, self.old\n            self.new.retired = False\n        self.old.r",
+        ),
+        ("the old table sends", "self.old.retired = True", "pass"),
+        (
+            "events take the receiver's color",
+            "self._route_by(table, event, link)",
+            "self._route_by(self.current, event, link)",
+        ),
+        (
+            "events take the new color",
+            "self._route_by(self.current, event, None)",
+            "self._route_by(self.new, event, None)",
+        ),
+        ("renewals go to the current table", "self.new.inner.refresh(", "self.current.inner.refresh("),
+        (
+            "a subscription waits for the next color",
+            "for table in (self.current, self.new):",
+            "for table in (self.new,):",
+        ),
+        ("early messages are dropped", "if not in_a_tree and", "if False and"),
+        ("a join does not renew", "if turns == COLORS:", "if False:"),
+        ("causal order holds nothing", "places = [None]", "pass"),
+        ("causal order holds in every period", '"causal" and exchanged', '"causal"'),
+        ("FIFO order holds nothing", "if link not in self.old.inner.links]", "if False]"),
+        ("events wait for one crossing only", "self.drain = 2 * ", "self.drain = "),
+    ],
+    "routing/waiting": [("events wait without a limit", "elif self._bytes > self._most:", "elif False:")],
+}
+MUTANTS = listed(_COLORED)

@@ -1,0 +1,90 @@
+"""Random histories of the colored tree: it heals from any state, and exchanges keep it legal."""
+
+from __future__ import annotations
+
+import random
+from functools import partial
+
+import pytest
+
+from emulation.studies.layered import runs
+from emulation.studies.layered.runs import KINDS, LONGEST, SHORTEST, Load, bound, config, corrupt, settled
+
+FLAWLESS = dict.fromkeys(("lost", "twice", "unwanted", "timeouts", "unasked"), 0)
+# The rule for FIFO keeps causal order too: a path without a new link is also a path of the old tree.
+KEPT = {"none": (), "fifo": ("fifo", "causal"), "causal": ("fifo", "causal")}
+
+
+def random_overlay(seed, **others):
+    """Half of them have only the shortest and the longest delay, where the timers are tight."""
+    draw = random.Random(seed)
+    brokers = draw.choice((2, 3, 4, 5, 6, 8, 12))
+    shortest = draw.choice((0.0, SHORTEST, LONGEST))
+    others = {"hop_delay_min": shortest, "max_children": draw.choice((1, 2, 3)), **others}
+    world = settled(brokers, config(brokers, root=draw.randrange(brokers), **others), seed)
+    world.run(2 * world.config.lease)  # a chain takes long to build
+    if draw.random() < 0.5:
+        world.delay = partial(draw.choice, (shortest, LONGEST))
+    return world
+
+
+def flaws(load, order="none"):
+    return {key: count for key, count in load.result().items() if key in (*FLAWLESS, *KEPT[order]) and count}
+
+
+def heal(seed):
+    """Returns the share of the bound that healing took."""
+    world = random_overlay(seed)
+    corrupt(world, KINDS, world.draw.choice((0.1, 0.3, 1.0)))
+    share = runs.healing_time(world, 6) / bound(world.config)
+    assert share <= 1, f"seed {seed}"
+    world.lost.clear()
+    load = Load(world)
+    load.run(1, 10, 1)
+    assert not flaws(load), f"seed {seed}"
+    return share
+
+
+def test_any_state_is_legal_within_the_bound():
+    assert max(map(heal, range(50))) > 0.6
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", (1000, 2000))
+def test_any_state_is_legal_within_the_bound_in_a_long_sweep(first):
+    print(f"the slowest took {max(map(heal, range(first, first + 1000))):.1%} of the bound")
+
+
+def exchange(seed, order):
+    world = random_overlay(seed, order=order, forwarding=random.Random(seed).choice(("identity", "covering", "simple")))
+    load = Load(world)
+    load.run(4, 60, 3)
+    assert not flaws(load, order), f"seed {seed}"
+    assert not (world.records["refused"] or world.dropped.keys() - {"no_exchange"}), f"seed {seed}"
+    assert all(len(broker.routing.links) == len(broker.tree.new.links()) for broker in world.brokers)
+    return load.result()
+
+
+@pytest.mark.parametrize("order", KEPT)
+def test_exchanges_lose_nothing_double_nothing_and_keep_the_order(order):
+    results = [exchange(seed, order) for seed in range(14)]
+    assert sum(one["exchanges"] for one in results) > 20
+    if order == "none":  # so the histories can show a violation
+        assert sum(one["fifo"] for one in results)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("order", KEPT)
+def test_exchanges_in_a_long_sweep(order):
+    results = [exchange(seed, order) for seed in range(1000, 1200)]
+    print({key: sum(one[key] for one in results) for key in ("exchanges", "deliveries", "fifo", "causal")})
+
+
+def test_the_state_stays_legal_throughout_exchanges():
+    world = settled(10, config(10), 3)
+    load = Load(world)
+    for _ in range(300):
+        load.propose()
+        world.run(world.config.lease / 30)
+        assert world.flaw() is None
+    assert load.outcomes["exchanged"] > 5 and load.outcomes["busy"] and load.outcomes["refused"]
