@@ -70,8 +70,8 @@ def test_children_that_do_not_answer_neither_block_a_place_nor_stay():
     world.root.tree.new.children.add(LinkId(0, 2, 7))
     world.run(world.config.lease + 3 * LONGEST)
     world.brokers[1].tree.set_timer(0.0)
-    world.run(10 * LONGEST)
-    assert all(broker.tree.status().leader == 0 for broker in world.brokers)
+    world.run(3 * LONGEST)
+    assert LinkId(0, 2, 7) in world.root.routing.links and world.brokers[1].tree.status().parent == 0
     world.run(world.config.lease)
     assert LinkId(0, 2, 7) not in world.root.routing.links
 
@@ -88,6 +88,9 @@ def test_joins_keep_the_degree_and_no_timer_runs_out(most):
 def test_no_broker_joins_below_the_stated_height():
     world = settled(5, config(3, max_children=1), 1)
     assert sorted(broker.tree.depth for broker in world.brokers if broker.tree.new.parent) == [1, 2]
+    world.send_directly(4, next(one.me.node for one in world.brokers if one.tree.depth == 2), wire.AskPlace(7))
+    world.run(LONGEST)
+    assert world.sent["PLACED"] == 2
 
 
 def test_a_broker_that_joins_again_is_served_before_the_next_recolor():
