@@ -65,15 +65,25 @@ def test_corrupt_colors_and_a_corrupt_parent_of_the_root_heal_without_a_join():
     assert 0 < runs.healing_time(world) <= bound(world.config) and not world.lost["no_leader"]
 
 
-def test_children_that_do_not_answer_neither_block_a_place_nor_stay():
+def with_a_silent_child():
     world = chain(3)
     world.root.tree.new.children.add(LinkId(0, 2, 7))
-    world.run(world.config.lease + 3 * LONGEST)
-    world.brokers[1].tree.set_timer(0.0)
-    world.run(3 * LONGEST)
-    assert LinkId(0, 2, 7) in world.root.routing.links and world.brokers[1].tree.status().parent == 0
+    world.run(world.config.lease)
+    assert world.root.tree.silent == {LinkId(0, 2, 7)}
+    return world
+
+
+def test_a_child_that_does_not_answer_is_dropped_at_the_next_recolor():
+    world = with_a_silent_child()
     world.run(world.config.lease)
     assert LinkId(0, 2, 7) not in world.root.routing.links
+
+
+def test_a_child_that_does_not_answer_blocks_no_place():
+    world = with_a_silent_child()
+    world.brokers[1].tree.set_timer(0.0)
+    world.run(1.5 * LONGEST)
+    assert sorted(link.high for link in world.root.tree.new.children) == [1, 2]
 
 
 # ---- joining ----------------------------------------------------------------------------------------
