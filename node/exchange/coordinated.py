@@ -133,7 +133,7 @@ class Exchange:
         if type(message) is wire.Event:
             self._routing.publish(message)
         elif type(message) is not wire.Unlock:
-            self._station.dropped("dead_link")
+            self._station.dropped("exchanged")  # such as a beacon of the tree that was under way
 
     # ---- the lock ----------------------------------------------------------------------------------
     def _lock_received(self, link: LinkId, message: wire.Lock) -> None:
