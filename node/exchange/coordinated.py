@@ -117,7 +117,7 @@ class Exchange:
         elif type(message) is wire.Unlock and (link, message.nonce) in self._fallen:
             self._tree.missed(self._fallen.pop((link, message.nonce)))
         else:
-            self._station.dropped("no_exchange")
+            self._station.dropped("unknown_exchange")
 
     def _gray(self, link: LinkId, message: wire.Gray) -> None:
         event, course = message.message, self.course

@@ -332,7 +332,7 @@ def test_forged_steps_from_beside_the_cycle_or_of_another_exchange_have_no_effec
             forged += 1
     world.settle()
     assert outcome == ["done"] and world.got == due
-    assert world.drops["no_exchange"] + world.drops["out_of_turn"] == forged == world.drops.total()
+    assert world.drops["unknown_exchange"] + world.drops["out_of_turn"] == forged == world.drops.total()
 
 
 def test_steps_of_a_neighbor_on_the_cycle_are_refused_before_their_turn():
