@@ -1,0 +1,74 @@
+"""Associativity with real routing and the real exchange, while events flow: on the scripted tree, and over radio."""
+
+from __future__ import annotations
+
+import random
+from collections import Counter
+from itertools import combinations
+
+import pytest
+
+from node import optimize
+from node.optimize.associativity import Associativity
+from tests.node.exchange_world import Core, ExchangeWorld
+from tests.node.optimize_world import is_tree
+from tests.node.radio_world import RadioWorld
+
+BROKERS, GROUPS = 12, 3
+SETTINGS = {"optimize": "associativity", "optimize_interval": 1.0}
+SEEDS = [1, 2, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 30))]
+
+
+class OptimizedCore(Core):
+    def __init__(self, world, node):
+        super().__init__(world, node)
+        around = optimize.Surroundings(self, self, self.routing.links, self.exchange, self, self.table)
+        self.optimizer = Associativity(around)
+        self.handlers |= self.optimizer.link_messages
+
+    def link_cost(self, other):
+        return 1.0
+
+
+def alike(edges):
+    return sum(a % GROUPS == b % GROUPS for a, b in edges)
+
+
+def subscribe(clients):
+    """Each to its group; what they receive, as (node, event's number) -> times."""
+    received = Counter()
+    for node, client in enumerate(clients):
+        client.attach("app", lambda event, node=node: received.update([(node, event.attributes["n"])]))
+        client.subscribe("app", f"group = {node % GROUPS}")
+    return received
+
+
+def publish(world, clients, chance, check=lambda: None):
+    """For a minute; what should be received."""
+    expected = Counter()
+    for number in range(300):
+        group = chance.randrange(GROUPS)
+        chance.choice(clients).publish("app", {"group": group, "n": number})
+        expected.update((node, number) for node in range(group, BROKERS, GROUPS))
+        world.run(0.2)
+        check()
+    world.run(3)
+    return expected
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(seed):
+    chance = random.Random(seed)
+    edges = [(chance.randrange(node), node) for node in range(1, BROKERS)]
+    world = ExchangeWorld(BROKERS, edges, seed, OptimizedCore, **SETTINGS)
+    clients = [core.clients for core in world.cores]
+    received = subscribe(clients)
+    world.settle()
+    for core in world.cores:
+        core.optimizer.start()
+
+    def check():
+        assert is_tree(world.edges(), BROKERS)
+
+    assert publish(world, clients, chance, check) == received
+    assert alike(edges) < alike(world.edges()) == BROKERS - GROUPS and not world.drops
