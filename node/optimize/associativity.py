@@ -27,7 +27,7 @@ from node.filters.zones import NOWHERE, Zone, ZoneError, common
 from node.ids import EventId, LinkId, NodeId
 from node.optimize import Surroundings
 from node.rhythm import Periodic
-from node.routes import Route, has_come
+from node.routes import Route
 from node.seams import LinkMessages
 
 MAX_ZONE = 64  # filters of a zone in a message (schema/messages.toml)
@@ -187,8 +187,8 @@ class Associativity:
     def _on_dreq(self, link: LinkId, message: wire.Dreq) -> None:
         route, zone, known = message.route, frozenset(message.zone), frozenset(message.known)
         if not (
-            has_come(route, self._me, link.far_end(self._me))
-            and len(route) < MAX_ROUTE
+            route[-1:] == (link.far_end(self._me),)
+            and len(set(route)) == len(route) < MAX_ROUTE
             and 0 <= message.threshold <= 1
             and (zone, known) == (bounded(zone), bounded(known))
         ):
@@ -197,6 +197,8 @@ class Associativity:
         refuse = partial(self._refuse, link, route[0], message.number)
         if not self._links[link].take(1, self._env.now()):
             self._host.dropped("many_discoveries")
+            return refuse(again=True)
+        if self._me in route:  # an exchange has bent its way back here
             return refuse(again=True)
         if self._blocking(link) is not None:
             return refuse(again=True)

@@ -27,6 +27,7 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("a request goes on below the threshold", "if not exceeds(most, threshold):", "if not most:"),
         ("any promising link is taken", "if not exceeds(most, size)]", "if exceeds(size, threshold)]"),
         ("equal links are not drawn", "self._env.random.choice(", "min("),
+        ("a request visits a broker twice", "if self._me in route:", "if False:"),
         ("a blocked link is asked", "if self._blocking(link) is None:", "if True:"),
         ("a request enters by a blocked link", "if self._blocking(link) is not None:", "if False:"),
         ("a request leaves by a blocked link", "elif self._blocking(onward) is not None:", "elif False:"),

@@ -198,6 +198,14 @@ def test_a_like_minded_broker_that_appears_behind_a_link_triggers_a_search():
     assert (0, 3) in network.subscribe(3, *X).settle().tree
 
 
+def test_a_new_neighbor_triggers_a_search_on_the_other_links_too():
+    """As after a move: broker 0 has a new link, and broker 3 is now within reach."""
+    network = only(quiet(chain(5), {0: X, 3: X}, possible=chain(5)), 0)
+    network.problem.links[0, 3] = 1.0
+    network.change(chain(4) | {(0, 4)})
+    assert (0, 3) in network.settle().tree
+
+
 def test_no_exchange_is_asked_for_while_another_holds_the_broker():
     network = only(quiet(chain(3), {2: X}), 0)
     network.members[0].busy = True
@@ -239,6 +247,12 @@ def test_a_request_blocks_its_links_until_its_patience_ends(sender, route):
     network.wait(PATIENCE + 0.1)
     network.forge(1, 2, dreq((1,), number=3))
     assert network.log[-1] == (2, 3, dreq((1, 2), number=3))
+
+
+def test_a_request_that_comes_to_a_broker_again_is_refused():
+    network = quiet(chain(3), {2: X})
+    network.forge(0, 1, dreq((1, 9, 0)))
+    assert network.log == [(1, 0, wire.Nrep(1, 1, True))]
 
 
 def test_a_reply_frees_the_links_at_once():
@@ -301,7 +315,7 @@ ZONE = (between(*X),)
     "sender, message, reason",
     [
         *((0, dreq((0,), threshold=bad), "bad_discovery") for bad in (math.nan, math.inf, -1e-30, 2.0)),
-        *((0, dreq(route), "bad_discovery") for route in [(), (2,), (1, 0), (0, 0), (*range(9, 8 + MAX_ROUTE), 0)]),
+        *((0, dreq(route), "bad_discovery") for route in [(), (2,), (0, 0), (*range(9, 8 + MAX_ROUTE), 0)]),
         (0, dreq((0,))._replace(zone=LARGE), "bad_discovery"),
         (0, dreq((0,))._replace(known=LARGE), "bad_discovery"),
         (0, wire.Zone(LARGE), "bad_zone"),

@@ -71,4 +71,27 @@ def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(
         assert is_tree(world.edges(), BROKERS)
 
     assert publish(world, clients, chance, check) == received
-    assert alike(edges) < alike(world.edges()) == BROKERS - GROUPS and not world.drops
+    assert alike(edges) < alike(world.edges()) == BROKERS - GROUPS
+    assert world.drops.keys() <= {"dead_link", "late"}  # what was under way on a link that an exchange removed
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_over_radio_like_minded_neighbors_link_up_and_no_event_is_lost(seed):
+    chance = random.Random(seed)
+    world = RadioWorld(BROKERS, seed, **SETTINGS)
+    world.link(*range(BROKERS))
+    for pair in combinations(range(BROKERS), 2):
+        if chance.random() < 0.3:
+            world.link(*pair)
+    world.run(10)
+
+    def edges():
+        return {link[:2] for links in world.tree_links().values() for link in links}
+
+    before, clients = edges(), list(world.brokers.values())
+    received = subscribe(clients)
+    world.run(0.3)
+    assert publish(world, clients, chance) == received
+    assert is_tree(edges(), BROKERS) and len(world.leaders()) == 1 and all(b in world.hears[a] for a, b in edges())
+    done = [one for one in world.of_kind("exchange_ended") if one["initiator"] and one["outcome"] == "done"]
+    assert alike(edges()) - alike(before) == len(done) > 0
