@@ -1,13 +1,14 @@
 """Associativity alone: tables are computed from scratch, an exchange takes one step, and messages take random times.
 
-Zones are ranges of one attribute with whole bounds, so the oracle counts sets of numbers. Whole brokers over radio are
-in test_associativity_radio.py.
+Zones are ranges of one attribute with whole bounds, so the oracle counts sets of numbers. Real routing and radio are
+in test_associativity_brokers.py.
 """
 
 from __future__ import annotations
 
 import math
 import random
+from functools import cache
 from itertools import combinations, pairwise
 
 import pytest
@@ -23,6 +24,7 @@ SETTLED = 2 * 2**TRIES + 10  # periods after which every search has ended
 VARIANTS = [(metric, drop) for metric in ("intersection", "share") for drop in ("first", "weakest")]
 
 
+@cache
 def between(low, high):
     return parse(f"x >= {low} and x < {high}")
 
