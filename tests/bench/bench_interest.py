@@ -1,14 +1,15 @@
 """Does a tree shaped by interest pay over radio? Each optimizer against none, in `sim`, paired by seed.
 
 Run by name: python tests/bench/bench_interest.py [--write | --seeds N] [ROW ...]   (default: all rows)
-30 hosts on 600 m x 600 m form 5 groups that are mixed in space. Each host subscribes to its group's events and
-publishes one a second. --write puts the table into docs/exchange.md. Time is virtual, so the machine's load changes
+30 hosts on 600 m x 600 m, with a range of 200 m, form 5 groups. Each host subscribes to its group's events and
+publishes one every 4 s. --write puts the table into docs/exchange.md. Time is virtual, so the machine's load changes
 nothing.
 """
 
 from __future__ import annotations
 
 import argparse
+import random
 import sys
 from collections import Counter
 from pathlib import Path
@@ -25,16 +26,17 @@ from node import schema  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_interest.py --write"
-HOSTS, GROUPS, SEEDS = 30, 5, 8
-WARM_UP, DURATION = 60, 120  # s
+HOSTS, GROUPS, SEEDS = 30, 5, 6
+WARM_UP, DURATION = 40, 80  # s
 OPTIMIZERS = ("none", "ci", "mst", "mit", "associativity")
-STILL = {"model": "static_random"}
-ROWS = {  # name -> label, mobility, range in m
-    "still": ("still", STILL, 150),
-    "dense": ("still, range 250 m", STILL, 250),
-    "walking": ("0.5 to 2 m/s", {"model": "random_waypoint", "speed": [0.5, 2], "pause": [0, 30]}, 150),
-    "driving": ("5 to 15 m/s", {"model": "random_waypoint", "speed": [5, 15], "pause": [0, 30]}, 150),
+ROWS = {  # name -> label, speeds in m/s
+    "teams": ("still, each group together", None),
+    "still": ("still, groups mixed", None),
+    "walking": ("0.5 to 2 m/s", [0.5, 2]),
+    "driving": ("5 to 15 m/s", [5, 15]),
 }
+# A group publishes 45 events in the 30 s that a cache holds. The default filter, eight times as large, would be unfair.
+SMALL_CACHE = {"optimize_cache": 64, "optimize_filter": 96}
 CONTROL = {"COST_BROADCAST", "COST_REQUEST", "ZONE", "DREQ", "PREP", "NREP"} | {
     name for name, message in schema.messages().items() if message.family == "exchange"
 }
@@ -48,20 +50,30 @@ PLAIN = ("control, B/s per host", "exchanges in the warm-up", "exchanges after i
 Numbers = dict[str, float]
 
 
+def mobility(row: str, seed: int) -> dict[str, object]:
+    if speed := ROWS[row][1]:
+        return {"model": "random_waypoint", "area": [600, 600], "speed": speed, "pause": [0, 30]}
+    if row == "still":
+        return {"model": "static_random", "area": [600, 600]}
+    chance = random.Random(seed)  # each group within a square of 300 m; the squares overlap
+    corners = [(chance.uniform(0, 300), chance.uniform(0, 300)) for _ in range(GROUPS)]
+    places = [[low + chance.uniform(0, 300) for low in corners[host % GROUPS]] for host in range(HOSTS)]
+    return {"model": "static", "positions": places}
+
+
 def scenario(row: str, optimize: str, seed: int) -> topologies.Scenario:
-    _, mobility, reach = ROWS[row]
     groups = [list(range(group, HOSTS, GROUPS)) for group in range(GROUPS)]
     return topologies.build(
         {
             "run": {"duration": DURATION, "warm_up": WARM_UP, "seed": seed, "capture": False},
             "hosts": {"count": HOSTS},
-            "mobility": {"area": [600, 600], **mobility},
-            "radio": {"range": reach},
-            "node": {"optimize": optimize},
+            "mobility": mobility(row, seed),
+            "radio": {"range": 200},
+            "node": {"optimize": optimize} | (SMALL_CACHE if optimize in ("ci", "mit") else {}),
             "workload": {
                 "subscribe": [{"hosts": hosts, "filters": [f"group = {n}"]} for n, hosts in enumerate(groups)],
                 "publish": [
-                    {"hosts": hosts, "every": 1, "jitter": 0.1, "event": {"group": n}} for n, hosts in enumerate(groups)
+                    {"hosts": hosts, "every": 4, "jitter": 0.1, "event": {"group": n}} for n, hosts in enumerate(groups)
                 ],
             },
         }
