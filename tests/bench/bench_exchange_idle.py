@@ -8,6 +8,7 @@ without the exchange; nothing that would start one is turned on. A count include
 
 from __future__ import annotations
 
+import gc
 import os
 import re
 import shutil
@@ -47,6 +48,8 @@ def counted() -> None:
             broker.subscribe("c", "x >= 0")
         world.run(8)
         assert len(world.leaders()) == 1
+        gc.collect()
+        gc.freeze()  # or a full collection of all imported modules falls into one count and not into another
         for seconds, rate in ((0, 0), *LOADS.values()):
             if not (child := os.fork()):
                 work(world, seconds, rate)
