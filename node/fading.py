@@ -133,7 +133,8 @@ class Fading:
             self._begin(watched, Quality(min(_unpacked(message.flaw), 0.0), "parent"))
 
     def _begin(self, watched: _Watched, quality: Quality) -> None:
-        if self._search is None and not self._tree.status().seeking and self._is_due(watched):
+        idle = self._search is None and not self._exchanger.busy and not self._tree.status().seeking
+        if idle and self._is_due(watched):
             self._search = _Search(watched.link, quality)
             self._request = (self._request + 1) & 0xFFFF
             self._ask(self._search)

@@ -1,6 +1,6 @@
 """How good the radio link to a neighbor will be shortly: signal, beacon loss and retries, each with its trend.
 
-The papers notice a link only when it is gone. Here each of the three measures is extrapolated HORIZON ahead and put on
+The papers notice a link only when it is gone. Here each of the three measures is extrapolated a little and put on
 one scale, where 1 is flawless and 0 is weak: the link still works, but should be exchanged. A link's quality is the
 worst of the three. Signal warns first, because the radio's own retries hide the loss of unicasts until the link is
 nearly gone. A radio that reports no signal leaves the other two.
@@ -15,10 +15,10 @@ from node.ids import LinkId, NodeId
 from node.memory import Memory
 from node.seams import BeaconHistory, Host, Transmissions
 
-HORIZON = 1.0  # s that a trend is followed ahead
+SIGNAL_AHEAD, LOSS_AHEAD = 3.0, 0.5  # s that a trend is followed; a few collisions look like a trend of losses
 SIGNAL_MEMORY, LOSS_MEMORY = 2.0, 4.0  # s in which a sample's weight falls to 1/e
 STRONG = 10.0  # dB above `weak_signal` from which a signal is flawless
-WEAK_LOSS, WEAK_RETRIES = 1 / 3, 1 / 2  # share of beacons missed, and of transmissions that are repetitions
+WEAK_LOSS, WEAK_RETRIES = 0.45, 0.5  # share of beacons missed, and of transmissions that are repetitions
 FEW_MESSAGES = 4.0  # assumed to have arrived at the first try, so that one retry on an idle link proves nothing
 SIGNALS = range(-127, 31)  # dBm that a radio can report
 PEERS = 256  # neighbors whose signal and retries are remembered
@@ -93,7 +93,8 @@ class Qualities:
         """The quality by signal and beacons, which every neighbor has."""
         found = Quality(min(1.0 - self._beacon_loss(node) / WEAK_LOSS, 1.0), "beacons")
         if (signal := self._signals.get(node)) is not None:
-            found = min(found, Quality((signal.ahead(HORIZON) - self._host.config.weak_signal) / STRONG, "signal"))
+            margin = signal.ahead(SIGNAL_AHEAD) - self._host.config.weak_signal
+            found = min(found, Quality(margin / STRONG, "signal"))
         return found
 
     def of_link(self, link: LinkId) -> Quality:
@@ -103,7 +104,7 @@ class Qualities:
         self._retries.remember(link, _Retries(trend, sent, repeated))
         new = max(sent - sent_before, 0)
         trend.add(self._env.now(), (repeated - repeated_before) / max(new, 1), new)
-        retries = trend.ahead(HORIZON) * trend.weight / (trend.weight + FEW_MESSAGES)
+        retries = trend.ahead(LOSS_AHEAD) * trend.weight / (trend.weight + FEW_MESSAGES)
         return min(self.of_neighbor(link.far_end(self._host.me.node)), Quality(1.0 - retries / WEAK_RETRIES, "retries"))
 
     def _beacon_loss(self, node: NodeId) -> float:
@@ -113,4 +114,4 @@ class Qualities:
         trend = Trend(LOSS_MEMORY)
         for number, arrived in enumerate(came):
             trend.add(number * self._host.config.hello_interval, not arrived)
-        return trend.ahead(HORIZON)
+        return trend.ahead(LOSS_AHEAD)

@@ -46,7 +46,7 @@ class Keys:
     flush: str = "broadcast"  # how FLUSH spreads: to all brokers, piggybacked on subscriptions, or along the path
     order: str = "none"  # the order of events that a planned exchange of links keeps
     make_before_break: str = "off"  # whether a tree link that fades is exchanged while it still works
-    weak_signal: float = -82.0  # dBm: signal below which a link is exchanged; about 6 dB above the radio's sensitivity
+    weak_signal: float = -85.0  # dBm: a link is exchanged if its signal is about to fall below this; about 3 dB above the radio's sensitivity
     exchange_wait: float = 3.0  # s: how long a broker that is locked for an exchange waits for the next step before it falls back
     gossip_interval: float = 1.0  # s: interval between gossip rounds, +-10%
     gossip_adaptive: bool = False  # idle rounds lengthen the interval, by a factor of up to 16

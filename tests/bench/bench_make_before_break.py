@@ -33,8 +33,8 @@ VARIANTS: dict[str, dict[str, object]] = {
     "unit disk": {"radio.range": 150},
 }
 HEAD = (
-    "| hosts | m/s | variant | seeds x s | of the bound | gain by seed, points | 95 % latency, ms | repairs "
-    "| bytes per host and second |\n|---|---|---|---|---|---|---|---|---|"
+    "| hosts | m/s | variant | seeds x s | of the bound | gain by seed, points | 95 % latency, ms | repairs | hops "
+    "| bytes per host and second |\n|---|---|---|---|---|---|---|---|---|---|"
 )
 
 
@@ -66,10 +66,10 @@ class Row(NamedTuple):
 
 
 ROWS = [
-    *(Row(30, speed, 4, 60) for speed in (1, 5, 10, 20)),
-    *(Row(100, speed, 2, 40) for speed in (1, 5, 20)),
+    *(Row(30, speed, 3, 45) for speed in (1, 5, 10, 20)),
+    *(Row(100, speed, 2, 30) for speed in (1, 5, 20)),
     *(Row(300, speed, 1, 30) for speed in (1, 5, 20)),
-    *(Row(30, 10, 4, 60, variant) for variant in VARIANTS if variant),
+    *(Row(30, 10, 3, 45, variant) for variant in VARIANTS if variant),
 ]
 
 
@@ -103,6 +103,7 @@ def line(row: Row, times: int, folder: Path) -> str:
         f"{min(gains):+.1f} to {max(gains):+.1f}" if len(gains) > 1 else f"{gains[0]:+.1f}",
         both("latency_p95", ",.0f", 1000),
         both("repairs", ",.0f"),
+        both("hops_mean", ".1f"),
         both("paid_bytes_per_host_second", ",.0f"),
     )
     return f"| {' | '.join(map(str, cells))} |\n"

@@ -20,7 +20,7 @@ from node.shell import signals
 from node.shell.netlink import attribute
 from tests.node.test_turn import World
 
-GONE = -88  # dBm below which nothing arrives
+GONE = -91  # dBm below which nothing arrives
 
 
 class Air(World):
@@ -93,18 +93,18 @@ def test_a_trend_is_the_weighted_least_squares_line(seed):
 def test_the_same_signal_is_weak_only_if_it_falls(slope, weak):
     world = chain(2)
     for step in range(-200, 1):
-        world.set(0, 1, -81.4 + slope * step / 10)
+        world.set(0, 1, -84.4 + slope * step / 10)
         world.run(0.1)
     quality = world.brokers[1].qualities.of_neighbor(0)
     assert (quality.value < 0) == weak and quality.cause == "signal"
 
 
-def test_one_missed_beacon_is_bad_luck_and_three_are_a_warning():
+def test_one_missed_beacon_is_bad_luck_and_four_are_a_warning():
     world = chain(3, (0, 2), usual=None, hello_losses=6)
     neighbors, qualities = world.brokers[2].neighbors, world.brokers[2].qualities
     assert qualities.of_neighbor(0).value == 1
     world.unlink(0, 2)
-    for missed, weak in (1, False), (3, True):
+    for missed, weak in (1, False), (4, True):
         while neighbors.beacons(0).count(False) < missed:
             world.run(0.05)
         assert (qualities.of_neighbor(0).value < 0) == weak
@@ -152,7 +152,7 @@ def test_without_it_the_same_link_breaks_and_events_are_lost():
 @pytest.mark.parametrize("spare", [(0, 6), (2, 4)], ids=["too far below", "within the subtree"])
 def test_a_link_without_a_spare_is_searched_for_ever_more_rarely(spare):
     world = chain(7, spare)
-    world.set(1, 2, -85)
+    world.set(1, 2, -88)
     world.run(40)
     searches = world.of_kind("link_fading")
     assert 6 <= len(searches) <= 10 and not any(record["cycle"] for record in searches)
@@ -160,24 +160,23 @@ def test_a_link_without_a_spare_is_searched_for_ever_more_rarely(spare):
     world.set(1, 2, -60)
     world.run(20)
     world.records.clear()
-    world.set(1, 2, -85)
+    world.set(1, 2, -88)
     world.run(6)
     assert len(world.of_kind("link_fading")) >= 3, "a link that was good for a while starts afresh"
 
 
 @pytest.mark.parametrize(
-    ("old", "spare", "exchanged"), [(-83, -81, False), (-83, -79, True), (-81, -60, False), (-87, -86, False)]
+    ("old", "spare", "exchanged"), [(-86, -84, False), (-86, -82, True), (-84, -60, False), (-87, -85, False)]
 )
 def test_only_a_weak_link_is_exchanged_and_only_for_a_clearly_better_one(old, spare, exchanged):
-    world = chain(3, (0, 2), usual=-80)
+    world = chain(3, usual=old)
     world.set(0, 2, spare)
-    world.run(10)
-    world.set(1, 2, old)
+    world.link(0, 2)
     world.run(30)
     assert len(world.of_kind("exchange_started")) == exchanged
 
 
-@pytest.mark.parametrize(("to_0", "to_2", "chosen"), [(-80, -60, 2), (-60, -60, 0)])
+@pytest.mark.parametrize(("to_0", "to_2", "chosen"), [(-82, -60, 2), (-60, -60, 0)])
 def test_the_best_spare_wins_and_of_equals_the_one_nearest_to_the_leader(to_0, to_2, chosen):
     world = chain(5, (0, 4), (2, 4))
     world.set(0, 4, to_0)
@@ -190,7 +189,7 @@ def test_the_best_spare_wins_and_of_equals_the_one_nearest_to_the_leader(to_0, t
 @pytest.mark.parametrize(("direction", "cause"), [((1, 2), "beacons"), ((2, 1), "parent")])
 def test_without_a_signal_lost_beacons_warn_in_either_direction(direction, cause):
     world = chain(3, (0, 2), usual=None, tries=1, hello_losses=10)
-    for loss in np.linspace(0.1, 0.45, 60):
+    for loss in np.linspace(0.1, 0.5, 60):
         world.losses[direction] = loss
         world.run(0.5)
     assert world.tree(2).parent == 0 and not world.of_kind("repair_started")

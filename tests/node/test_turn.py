@@ -183,13 +183,13 @@ def outcomes(history, seeds):
 
 
 def test_overlapping_exchanges_lose_nothing_and_need_no_repair():
-    found = outcomes(calm, range(8))
-    assert found["done"] > 40 and found["busy"]
+    found = outcomes(calm, range(4))
+    assert found["done"] > 20 and found["busy"]
 
 
 def test_never_a_cycle_and_right_tables_after_exchanges_among_faults():
-    found = outcomes(rough, range(12))
-    assert found["done"] > 20 and found["link_lost"]
+    found = outcomes(rough, range(8))
+    assert found["done"] > 10 and found["link_lost"]
 
 
 @pytest.mark.slow

@@ -137,7 +137,7 @@ def _warning(scenario: Scenario) -> Iterator[str]:
         yield (
             f"node.weak_signal: {node.weak_signal:g} dBm, but half of the unicasts are lost at "
             f"{radio.data_sensitivity:g} dBm, so the signal warns too late or always; use about "
-            f"{radio.data_sensitivity + 6:g}"
+            f"{radio.data_sensitivity + 3:g}"
         )
 
 
