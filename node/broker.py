@@ -94,12 +94,12 @@ class Broker:
         )
         self.exchange = None if gate is None else self._exchange(gate)
         self.reconciler = self._reconciler()
+        self.qualities = Qualities(self.station, self.neighbors, self.links)
         self.optimizer = self._optimizer()
         router: FencedRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
         self.clients = Clients(self.station, router, self.routing if advertised else None)
         self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree)
         self._agreement = Agreement(self.station, self.links)
-        self.qualities = Qualities(self.station, self.neighbors, self.links)
         self.fading = self._fading()
         self._injector: Injector | None = None
         self._hop = {
@@ -131,7 +131,7 @@ class Broker:
     def _optimizer(self) -> Optimizer | None:
         if self.exchange is None or self.config.optimize == "none":
             return None
-        costs, routing = RadioCosts(self.station, self.neighbors), self.routing
+        costs, routing = RadioCosts(self.station, self.neighbors, self.qualities), self.routing
         around = optimize.Surroundings(self.station, self.links, routing.links, self.exchange, costs, routing.table)
         return OPTIMIZERS[self.config.optimize](around)
 

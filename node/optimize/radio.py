@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from node import airtime
 from node.ids import NodeId
+from node.quality import Qualities
 from node.seams import Host, LossyNeighborhood
 
 TYPICAL = 200  # bytes of a datagram with an event
@@ -11,15 +12,18 @@ WORST_LOSS = 0.9
 
 
 class RadioCosts:
-    def __init__(self, station: Host, neighbors: LossyNeighborhood) -> None:
-        self._neighbors = neighbors
+    def __init__(self, station: Host, neighbors: LossyNeighborhood, qualities: Qualities) -> None:
+        self._neighbors, self._qualities = neighbors, qualities
         config = station.config
+        self._avoids_weak = config.make_before_break == "on"  # which would remove a weak link again
         self._processing = airtime.RECEPTION / airtime.unicast_cost(TYPICAL, config.base_rate, config.data_rate)
 
     def link_cost(self, other: NodeId) -> float | None:
         """The expected number of tries until a frame and its acknowledgement both arrive; None unless `other` is a
         two-way neighbor. The number is rounded, or the tree would follow the noise in the measured loss."""
         if other not in self._neighbors.two_way:
+            return None
+        if self._avoids_weak and self._qualities.of_neighbor(other).value < 0:
             return None
         return float(round((1 - min(self._neighbors.loss(other), WORST_LOSS)) ** -2))
 

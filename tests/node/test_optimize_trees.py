@@ -91,7 +91,8 @@ class Crowd(RadioWorld):
         self.lossy = lossy  # pairs that lose three datagrams in ten
         super().__init__(8, seed, optimize=heuristic, optimize_interval=1.0, optimize_lifetime=1.2, **more)
         self.chance, self.got, self.expected = random.Random(seed), Counter(), Counter()
-        self.groups = [self.chance.sample(range(8), 3) for _ in range(4)]
+        # Broker 1 wants nothing, so that at least the link 0-2 pays.
+        self.groups = [[0, 2, 7], *(self.chance.sample([0, *range(2, 8)], 3) for _ in range(3))]
         for node, broker in self.brokers.items():
             broker.attach("c", lambda event, node=node: self.got.update([(node, EventId(*event[:3]))]))
             for job in (job for job, group in enumerate(self.groups) if node in group[1:]):
@@ -102,7 +103,7 @@ class Crowd(RadioWorld):
         assert is_tree(edges(self.links()), 8)
         self.records.clear()
         for pair in combinations(range(8), 2):
-            if self.chance.random() < 0.7:
+            if self.chance.random() < 0.7 or pair == (0, 2):
                 self.link(*pair)
 
     def watching(self, record):
@@ -120,6 +121,13 @@ class Crowd(RadioWorld):
     def transmit(self, sender, receiver, datagram):
         lost = edge(sender, receiver) in self.lossy and self.radio.random() < 0.3
         return not lost and super().transmit(sender, receiver, datagram)
+
+    def signal(self, sender, receiver):
+        return None
+
+    def arrive(self, sender, receiver, datagram):
+        if receiver in self.hears[sender]:
+            self.brokers[receiver].datagram_received(datagram, self.signal(sender, receiver))
 
     def load(self, seconds):
         for _ in range(10 * seconds):
@@ -160,6 +168,14 @@ def test_mst_leaves_flawless_links_alone():
     world = Crowd("mst", 1)
     world.run(10)
     assert not world.of_kind("optimize_agreed") and not world.of_kind("link_lost")
+
+
+@pytest.mark.parametrize(("make_before_break", "linked"), [("off", True), ("on", False)])
+def test_no_link_is_made_that_make_before_break_would_remove_again(make_before_break, linked):
+    world = Crowd("ci", 1, make_before_break=make_before_break)
+    world.signal = lambda a, b: -60 if abs(a - b) == 1 else round(world.config.weak_signal) - 1
+    world.load(10)
+    assert bool(world.of_kind("optimize_agreed")) == linked
 
 
 def test_a_broadcast_with_the_default_filter_fits_one_datagram():
