@@ -56,7 +56,7 @@ def churn(faults: Sequence[AnyFault], movement: Movement) -> Churn:
 
 
 def _without_instant_lives(schedule: Churn) -> Churn:
-    """The analysis would take a start and a stop at one instant for a restart, and count the host as up."""
+    """A host that would stop at the instant it starts is not started."""
     late, dropped = set(schedule.late), set[int]()
     lives: dict[int, list[HostFault]] = {}  # the changes in each host's current life
     for change in schedule.of_hosts():

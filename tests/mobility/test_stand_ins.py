@@ -193,3 +193,10 @@ def test_the_tags_of_a_building_count_wherever_they_are(tmp_path, tags, losses, 
     found = site.read(tmp_path / "map", Origin(0, 0), (9, 0.4))
     assert [one.wall_loss for one in found.footprints] == losses
     assert note in "".join(found.notes) and len(found.notes) == bool(note)
+
+
+@pytest.mark.parametrize(("steps", "told"), [((20, 9), True), ((20, 20), False)])
+def test_cars_that_depart_together_and_leave_one_by_one_are_told(tmp_path, steps, told):
+    lines = [f"$node_({car}) set {axis}_ 5" for car in (0, 1) for axis in "XY"]
+    lines += [f'$ns_ at {t} "$node_({car}) setdest {5 + t} 5 1"' for car in (0, 1) for t in range(steps[car])]
+    assert ("to say when they are present" in "".join(read(tmp_path, "ns2", rows("{}", zip(lines))).notes)) == told

@@ -221,3 +221,10 @@ def test_the_command_line_goes_by_the_same_rules_and_says_whom_a_number_means(tm
     for text in ("3", "d"):
         with pytest.raises(UserError):
             hosts.host_of(tmp_path, text)
+
+
+@pytest.mark.parametrize(("names", "told"), [('["Bob", "Ann"]', True), ('["ann", "bob"]', False)])
+def test_names_that_replace_those_of_a_trace_are_told(tmp_path, names, told):
+    (tmp_path / "x.csv").write_text("node,time,x,y\nann,0,5,5\nbob,0,50,5\n")
+    (tmp_path / "x.toml").write_text(f'[run]\nduration = 60\n[hosts]\nnames = {names}\n[mobility]\ntrace = "x.csv"\n')
+    assert ('"Bob" moves as "ann" does' in "".join(topologies.notes(topologies.load(tmp_path / "x.toml")))) == told

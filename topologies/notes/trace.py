@@ -73,6 +73,13 @@ def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
             f"hosts: the first {count} of the {len(whole)} hosts of the trace take "
             "part; leave hosts.count and names out for all"
         )
+    renamed = [(name, own) for name, own in zip(names, whole.names) if name != own and not own.isdecimal()]
+    if renamed and scenario.hosts.names is not None:
+        name, own = renamed[0]
+        yield (
+            f'hosts.names: they replace the trace\'s names in its order, so "{name}" moves as {one_line(show(own))} '
+            "does; leave them out to use the trace's"
+        )
     strange = [name for name in whole.names[:count] if not re.match(NAME, name)]
     if strange and names == [str(k) for k in range(count)]:
         yield (

@@ -52,6 +52,15 @@ def unfinished(left: Sequence[float], legs: int) -> Iterator[str]:
         )
 
 
+def leaving(legs: Sequence[np.ndarray]) -> bool:
+    """Whether all nodes have a leg at every step, as SUMO writes them, and those of some stop early."""
+    if len(legs) < 2 or min(map(len, legs)) < _FEW:
+        return False
+    steps = np.concatenate([np.diff(of[:, TIME]) for of in legs])
+    ends = [of[-1, TIME] for of in legs]
+    return bool(steps[0] > 0 and np.allclose(steps, steps[0], rtol=0.1) and max(ends) - min(ends) > _FEW * steps[0])
+
+
 def places(origins: Mapping[str, tuple[float, ...]], legs: Mapping[str, np.ndarray]) -> Iterator[str]:
     """Places and times that stand for something else, as in a BonnMotion file: of the legs as they are written, since a
     node may never come to where one leads."""

@@ -435,7 +435,11 @@ def _comings(
     first_leg = min((node.legs[0, LINE] for node in script.nodes.values() if len(node.legs)), default=0)
     late = [name for name, node in script.nodes.items() if node.line > first_leg and _comes(node)]
     beside = activity_file(path)
-    if not late and "ns2mobility" not in path.name.lower():
+    if (
+        not late
+        and "ns2mobility" not in path.name.lower()
+        and not nsdoubts.leaving([node.legs for node in script.nodes.values()])
+    ):
         return []
     who = (
         f"{_some(late)} with a first setdest to where they are, as SUMO writes for a car that appears then"
