@@ -36,6 +36,7 @@ COLUMNS = (
     "retry",
     "retries",
     "failed",
+    "station",
     "target",
     "sender",
     "epoch",
@@ -104,6 +105,7 @@ SUMS = {
     "kinds": pa.schema(
         [("capture", _WHOLE), ("kind", _TEXT), ("frequency", _WHOLE), ("ours", _FLAG), ("frames", _WHOLE)]
     ),
+    "stations": pa.schema([("sender", _WHOLE), ("station", _TEXT), ("frames", _WHOLE)]),  # relays are left out
     "others": _OTHERS,
     # the part of "others" that a host's radio reports as sent by itself
     "others_sent": _OTHERS,
@@ -249,6 +251,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
         "counts": ([], "sum"),
         "malformed": (["capture", "what"], "sum"),
         "kinds": (["capture", "kind", "frequency", "ours"], "sum"),
+        "stations": (["sender", "station"], "sum"),
         "others": (["capture", "type"], "sum"),
         "others_sent": (["capture", "type"], "sum"),
         "signals": (["capture", "sender", "signal"], "sum"),
@@ -343,6 +346,9 @@ def _ours(
         _row("captures", capture, bool((elsewhere & alone & heard & whole.to_numpy(zero_copy_only=False)).any())),
     )
     yield "signals", _signals(frames.filter(pa.array(heard)), capture)
+    direct = frames.filter(pc.equal(frames["kind"], "data"))
+    stations = _table(SUMS["stations"], sender=direct["sender"], station=direct["station"], frames=[1] * len(direct))
+    yield "stations", added("stations", stations)
     yield from _beacons(found, numbers, sender)
     yield from _addressed(found, numbers, sender)
 

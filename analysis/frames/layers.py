@@ -97,7 +97,7 @@ class Layers:
 
 
 class _Short(Exception):
-    """A length leads out of the frame, or the frame ends before a header does; str() says where."""
+    """A length leads out of the frame, a header is cut, or a checksum is wrong; str() says where."""
 
 
 def read(link: int | None, length: int, data: bytes) -> Layers:
@@ -287,6 +287,9 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
         raise _Short("ip: invalid version or length")
     if protocol == UDP and not later:
         _datagram(found, whole - head, data[head:whole])
+        received = found.air is not None and found.failed is None and found.retries is None
+        if received and not found.fault:  # a sender may leave the checksum to its hardware, after the capture
+            _check_sum(found, data[12:20] if kind == IPV4 else data[8:40], data[head:whole])
     elif protocol not in QUOTING:
         found.unread = data[head:whole]
 
@@ -300,6 +303,14 @@ def _datagram(found: Layers, length: int, data: bytes) -> None:
     found.payload = data[8:size]
     if len(data) < size:
         found.fault = f"cut: the capture kept {len(data)} of the {size} bytes of UDP"
+
+
+def _check_sum(found: Layers, addresses: bytes, udp: bytes) -> None:
+    """Some drivers hand over damaged frames without saying so. A checksum of 0 means none (RFC 768)."""
+    size = 8 + len(found.payload or b"")
+    words = int.from_bytes(addresses + udp[:size] + bytes(size % 2), "big") + UDP + size
+    if any(udp[6:8]) and words % 0xFFFF:  # the ones' complement sum of its 16-bit words
+        raise _Short("udp: its checksum is wrong")
 
 
 def _mac(octets: bytes) -> str:

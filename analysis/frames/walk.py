@@ -9,7 +9,7 @@ what they send over channels. Without a field of the schema what it would tell i
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from itertools import combinations
 from typing import Any, NamedTuple
@@ -168,6 +168,12 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
             )
         if count := sum(row["frames"] for row in signals[capture] if is_placeholder(row["signal"])):
             yield f"{name} has {count:,} frames {PLACEHOLDER}"
+    for sender, radios in sorted(Counter(told["stations"]["sender"].to_pylist()).items()):
+        if radios > 1:
+            yield (
+                f"the datagrams of node {sender} came from {radios} addresses: they count as one node's, but two "
+                "devices may share this id"
+            )
 
 
 def _airtime(told: Mapping[str, pa.Table]) -> pa.Table:

@@ -6,6 +6,8 @@ import struct
 from collections import Counter
 
 import pytest
+from scapy.layers.inet import IP, UDP
+from scapy.layers.inet6 import IPv6
 
 from analysis import signals
 from analysis.frames import capture, job, walk
@@ -61,10 +63,11 @@ def test_a_datagram_in_a_tunnel_does_not_pass_for_foreign_traffic(tmp_path, fram
         (AIR[:16] + b"\x40" + AIR[17:], "a has 1 encrypted frames"),
         (AIR[:16] + b"\x02" + AIR[17:25] + made.mac(77) + made.mac(1) + AIR[37:], "an access point or a mesh point"),
         (AIR[:10] + struct.pack("<H", 2412) + AIR[12:], "frames on 2 channels"),
+        (made.radiotap(9, HELLO), "node 1 came from 2 addresses"),
         (made.radiotap(1, HELLO, signal=0), "a has 1 frames with a signal of 0 dBm"),
         (made.radiotap(1, HELLO, signal=-128), "a has 1 frames with a signal of 0 dBm"),
     ],
-    ids=["plain", "encrypted", "relayed", "hopping", "0 dBm", "-128 dBm"],
+    ids=["plain", "encrypted", "relayed", "hopping", "two radios", "0 dBm", "-128 dBm"],
 )
 def test_what_bends_the_tables_gets_a_note(tmp_path, frame, note):
     notes = list(walk.doubts(told(tmp_path, made.pcap([AIR, frame], 127)), ASKED))
@@ -74,3 +77,18 @@ def test_what_bends_the_tables_gets_a_note(tmp_path, frame, note):
 def test_the_signals_of_a_run_name_placeholders_too():
     [note] = signals.broken_off(signals.Heard(Counter({-60: 9, 0: 2, -128: 1}), {}, {}, {}))
     assert note.startswith("the captures have 3 frames with a signal of 0 dBm")
+
+
+@pytest.mark.parametrize(
+    "ip", [IP(src="10.0.0.2", dst="10.0.0.255"), IPv6(src="fe80::2", dst="ff02::1")], ids=["4", "6"]
+)
+@pytest.mark.parametrize("counter", [1, 300])  # datagrams of an odd and an even length
+def test_a_bit_that_flipped_on_the_air_is_found_by_the_checksum(tmp_path, ip, counter):
+    port = made.HEADER.port
+    packet = (b"\x08\0" if ip.version == 4 else b"\x86\xdd") + bytes(
+        ip / UDP(sport=port, dport=port) / made.hello(1, counter, sequence=counter // 3)
+    )
+    damaged = packet[:-20] + bytes([packet[-20] ^ 16]) + packet[-19:]
+    found = told(tmp_path, made.pcap([AIR[:45] + packet, AIR[:45] + damaged], 127))
+    assert found["counts"]["ours"].to_pylist() == [1]
+    assert found["malformed"]["example"].to_pylist() == ["udp: its checksum is wrong"]
