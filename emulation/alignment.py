@@ -28,7 +28,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from itertools import combinations
+from itertools import combinations, permutations
 from typing import NamedTuple
 
 MINUTE = 60.0  # s of one estimate
@@ -37,6 +37,7 @@ DRIFT = 1e-4  # by which two clocks part at most; crystals do by a fifth of that
 WANDER = 1e-6  # by which the rate of a crystal changes, with its temperature
 SUPPORT = 1.0  # s within which the surest bound of one direction alone needs a second one ...
 FEW = 8  # ... where there are at least so many
+MANY = 0.1  # share of the bounds that, if thrown out, leaves the rest in doubt
 APART = 1.0  # s by which the wall clock of two lives of a node may let them overlap
 BORN = 1_672_531_200.0  # unix time: the first day of 2023. No life of this software began before
 ROUNDING = 1e-3  # s by which a datagram may seem to arrive before it was sent, on one machine
@@ -140,6 +141,7 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
     if not lives:
         return Aligned({}, {}, {}, [], 0)
     edges, disagreeing = _edges(lives)
+    _drop_namesakes(edges, lives)
     groups = _groups(edges)
     walk = max(groups, key=lambda group: _weight(group, groups, lives))
     walks = _walks(groups, walk, lives, edges)
@@ -171,6 +173,17 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
     start = min(clock.run_time(lives[name].first) for name, clock in clocks.items())
     clocks = {name: clock._replace(offsets=tuple(o - start for o in clock.offsets)) for name, clock in clocks.items()}
     return Aligned(clocks, left_out, disagreeing, walks, next(one.number for one in walks if one.lives == walk))
+
+
+def _drop_namesakes(edges: dict[LifeId, dict[LifeId, _Edge]], lives: Mapping[LifeId, Life]) -> None:
+    """Remove one-way edges that put a life where another life of its node is by datagrams in both ways. It heard an
+    earlier life with the same epoch, as a device with a read-only card and no clock has them."""
+    for name, own in edges.items():
+        spans = {a: [t - edge.offsets[0] for t in (lives[a].first, lives[a].last)] for a, edge in own.items()}
+        for a, b in permutations(list(own), 2):
+            if a[0] == b[0] and a in own and b in own and (own[a].by, own[b].by) == (ONE_WAY, DATAGRAMS):
+                if min(spans[a][1], spans[b][1]) - max(spans[a][0], spans[b][0]) > APART:
+                    del own[a], edges[a][name]
 
 
 def _twice(clocks: Mapping[LifeId, Clock], lives: Mapping[LifeId, Life]) -> list[LifeId]:
@@ -351,7 +364,8 @@ def _followed(
     """
     ranked = sorted(clocks, key=lambda name: (math.isnan(clocks[name].wrong), clocks[name].by != REFERENCE, name))
     minutes = {
-        int(clocks[a].run_time(t) // MINUTE)
+        int(clocks[a].run_time(t) // MINUTE) + beside  # a meeting begins before its first estimate
+        for beside in (-1, 0, 1)
         for a in clocks
         for edge in edges[a].values()
         for t in (edge.at if edge.by == DATAGRAMS else ())
@@ -391,9 +405,9 @@ def _in_touch(
                 yield root, source, name, offset, wrong
             t = own[name]
             for other, edge in edges[name].items():
-                known = edge.by == MACHINE or edge.by == DATAGRAMS and edge.at[0] - MINUTE <= t <= edge.at[-1] + MINUTE
-                if known and other in own and other not in done:
-                    stale = WANDER * max(_away(edge.at, t) - MINUTE, 0.0) * (edge.by != MACHINE)
+                beyond = 0.0 if edge.by == MACHINE else max(edge.at[0] - t, t - edge.at[-1], 0.0)
+                if edge.by != ONE_WAY and beyond <= 2 * MINUTE and other in own and other not in done:
+                    stale = DRIFT * beyond + WANDER * max(_away(edge.at, t) - MINUTE, 0.0) * (edge.by != MACHINE)
                     way = cost + edge.wrong + stale, wrong + edge.wrong
                     heapq.heappush(waiting, (*way, other, name, Clock(edge.at, edge.offsets, "", 0.0).offset(t)))
 
@@ -446,6 +460,8 @@ def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edg
         if thrown:
             disagreeing[a, b] = len(thrown), max(thrown)
         edge = _estimate(highest, lowest)
+        if edge is not None and len(thrown) >= max(FEW, MANY * (len(highest) + len(lowest))):
+            edge = edge._replace(wrong=max(edge.wrong, *thrown))  # no bad records, but a clock that is being slewed
         top, floor = min((x for _, x in highest), default=math.inf), max((x for _, x in lowest), default=-math.inf)
         # clones of a running virtual machine have the same id, so the datagrams have to agree
         if (a, b) in shared and floor - ROUNDING <= shared[a, b] <= top + ROUNDING:
@@ -550,10 +566,12 @@ def _estimate(highest: Sequence[tuple[float, float]], lowest: Sequence[tuple[flo
         return _Edge((t,), (bound,), 1.0, ONE_WAY)
     tops, floors = _by_minute(highest, min), _by_minute(lowest, max)
     minutes = sorted(tops.keys() & floors.keys())
-    if not minutes:
-        middle = (min(b for _, b in highest) + max(b for _, b in lowest)) / 2
-        wrong = abs(min(b for _, b in highest) - max(b for _, b in lowest)) / 2
-        return _Edge((highest[0][0],), (middle,), wrong, DATAGRAMS)
+    if not minutes:  # the two that are nearest in time, between which the clocks drifted
+        known = sorted(floors)
+        top = min(tops, key=lambda minute: _away(known, minute))
+        floor = min(floors, key=lambda minute: abs(minute - top))
+        wrong = (abs(tops[top] - floors[floor]) + DRIFT * MINUTE * (abs(top - floor) - 1)) / 2
+        return _Edge(((top + floor + 1) / 2 * MINUTE,), ((tops[top] + floors[floor]) / 2,), wrong, DATAGRAMS)
     at = tuple((m + 0.5) * MINUTE for m in minutes)
     offsets = tuple((tops[m] + floors[m]) / 2 for m in minutes)
     wrong = max(abs(tops[m] - floors[m]) / 2 for m in minutes)

@@ -35,7 +35,7 @@ from topologies.run import Run
 
 MOST_ID = 9_999  # the analysis has tables that grow with the highest id
 MOST_CLOCKS = 60  # that a manifest names
-CONFIRMED = 60.0  # s within which a wall clock confirms another
+CONFIRMED = 5.0  # s within which a wall clock confirms another
 NAMED = 6  # kinds, lives or files that a sentence names
 # factor between the interval of reports on traffic and that of the settings, from which on they are of other nodes
 RHYTHM = 1.5
@@ -580,11 +580,12 @@ def _walls(lives: dict[LifeId, Life], clocks: dict[LifeId, Clock]) -> list[tuple
 
 
 def _dated(walls: Sequence[tuple[float, NodeId]]) -> Iterator[str]:
-    """A date that no other clock confirms may be ahead, as that of a clock chip on local time is."""
-    if len(walls) > 1 and (ahead := walls[-1][0] - walls[-2][0]) > CONFIRMED:
+    """Wall clocks that disagree: some stood still, or the latest is ahead, as a clock chip on local time is."""
+    if behind := sorted({node for wall, node in walls if walls[-1][0] - wall > CONFIRMED}):
         yield (
-            f"the walk is dated by the wall clock of node {walls[-1][1]}, which is {ahead:,.0f} s ahead of all others; "
-            "if it was wrong, so are the date and the times of captures within the run"
+            f"the walk is dated by the wall clock of node {walls[-1][1]}, which is up to "
+            f"{walls[-1][0] - walls[0][0]:,.0f} s ahead of {_of(behind)}: records are aligned, but captures keep the "
+            "times of the clock that stamped them"
         )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import random
 import re
-from itertools import combinations
+from itertools import combinations, permutations
 
 import pytest
 from hypothesis import given
@@ -148,6 +148,28 @@ def test_an_event_that_comes_long_after_the_last_meeting_widens_the_bound():
     field.lives[1, 1].followed[0, 1].append((field.shown((0, 1), 3500), field.shown((1, 1), 3500.005)))
     clocks = align(field.lives).clocks
     assert 0.09 < field.errors(clocks)[1, 1] < clocks[1, 1].wrong
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_clock_that_is_slewed_gets_a_bound_that_holds(seed):
+    field = Field({(0, 1): (0.0, 1 + 5e-4), (1, 1): (0.0, 1.0)}, until=600, seed=seed)
+    for a, b in permutations(field.clocks):
+        field.talk(a, b, every=16.0, jitter=0.001)
+    clocks = align(field.lives).clocks
+    assert field.errors(clocks)[1, 1] < clocks[1, 1].wrong
+
+
+def test_bounds_from_two_meetings_allow_for_the_drift_between_them():
+    field = Field({(0, 1): (0.0, 1 + 2e-6), (1, 1): (0.0, 1.0)}, until=3600)
+    field.talk((1, 1), (0, 1), delay=0.003, jitter=1e-5, span=(3000, 3030))
+    field.talk((0, 1), (1, 1), delay=0.003, jitter=1e-5, span=(0, 30))
+    assert align(field.lives).clocks[1, 1].wrong > 0.1
+
+
+def test_a_life_that_heard_an_earlier_life_with_the_same_epoch_is_not_of_the_walk():
+    lives = a_walk().lives
+    lives[0, 7] = Life(first=0.0, last=590.0, heard={(1, 1): list(lives[0, 1].heard[1, 1])})
+    assert align(lives).left_out.keys() == {(0, 7)}
 
 
 def test_nobody_needs_no_clock():

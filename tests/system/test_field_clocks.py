@@ -92,6 +92,7 @@ def test_a_clock_that_is_set_in_company_or_after_booting_is_no_sleep(tmp_path, a
     assert found.notes == [] and found.duration == pytest.approx(600, abs=0.01)
 
 
-def test_a_date_that_no_other_clock_confirms_is_doubted(tmp_path):
-    [note] = walk(tmp_path, 120, [1, 1, 1], set_by=lambda node, t: 7200.0 * (node == 1)).notes
-    assert note.startswith("the walk is dated by the wall clock of node 1, which is 7,200 s ahead of all others")
+@pytest.mark.parametrize(("off", "told"), [(7200.0, "7,200 s ahead of nodes 0, 2"), (-180.0, "180 s ahead of node 1")])
+def test_wall_clocks_that_disagree_are_told(tmp_path, off, told):
+    [note] = walk(tmp_path, 120, [1, 1, 1], set_by=lambda node, t: off * (node == 1)).notes
+    assert note.startswith("the walk is dated by the wall clock of node") and told in note
