@@ -82,18 +82,18 @@ class _Cache(Cache):
     def __init__(
         self, most: int, periods: int, size: int, events: Groups, positions: Positions, published: Callable[[], int]
     ) -> None:
-        self._most, self._size = most, size
+        self._room, self._bytes = most, size
         self._events, self._positions, self._published = events, positions, published
         self._ends = deque([0] * (periods + 1), maxlen=periods + 1)  # how many ids it had seen when each period ended
 
     def end_period(self) -> tuple[bytes, Sample]:
         ends = self._ends
         ends.append(int(self._events.searchsorted(self._published())))
-        first = max(ends[0], ends[-1] - self._most)
+        first = max(ends[0], ends[-1] - self._room)
         kept = self._events[first : ends[-1]]
         sample = kept if first > ends[0] else self._events[ends[1] : ends[-2]]
         bloom = _Filter()
-        bloom.bits, bloom.passing = np.zeros(8 * self._size, bool), {}
+        bloom.bits, bloom.passing = np.zeros(8 * self._bytes, bool), {}
         bloom.bits.put(self._positions.take(kept, axis=0), True)
         return bloom, _Sample(sample, self._positions)
 
