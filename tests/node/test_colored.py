@@ -114,6 +114,13 @@ def test_a_broker_that_joins_again_is_served_before_the_next_recolor():
     assert world.flaw() is None and world.sent["RECOLOR"] == recolors
 
 
+def test_the_brokers_below_one_that_leaves_join_again_without_waiting_for_their_timers():
+    world = chain(3, lease=10.0)
+    world.brokers[1].tree.set_timer(0.0)
+    world.run(15 * LONGEST)
+    assert world.flaw() is None
+
+
 def test_pointers_that_lead_in_a_circle_are_not_followed_forever():
     world = chain(4)
     world.brokers[3].tree.set_timer(0.0)
