@@ -35,7 +35,7 @@ class Table(Rewriting):
     def __init__(self, around: Surroundings, config: NodeConfig) -> None:
         super().__init__(around.channels)
         self.color = 0
-        self.retired = False  # the old table sends nothing, because its color may be the new one on arrival
+        self.retired = False  # the old table starts nothing, because its color may be the new one on arrival
         self.inner = SubscriptionForwarding(around._replace(channels=self, table=SubscriptionTable()), config)
 
     def follow(self, links: Sequence[LinkId]) -> None:
@@ -43,6 +43,12 @@ class Table(Rewriting):
             self.inner.remove_link(link)
         for link in links:
             self.inner.add_link(link)
+
+    def receive(self, link: LinkId, message: wire.Message) -> None:
+        """Even the old table passes this on: it set out in a current color, so it arrives in time, like an event."""
+        retired, self.retired = self.retired, False
+        self.inner.link_messages[type(message)](link, message)
+        self.retired = retired
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         if not self.retired:
@@ -149,7 +155,7 @@ class ColoredRouting(Strategy):
         elif kind not in CONTROL or kind not in table.inner.link_messages:
             self._station.dropped("misplaced")
         else:
-            table.inner.link_messages[kind](link, message.message)
+            table.receive(link, message.message)
 
     # ---- events ---------------------------------------------------------------------------------
     def publish(self, event: wire.Event) -> None:

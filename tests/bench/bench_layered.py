@@ -53,7 +53,7 @@ def over_radio(seeds: int) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--write", action="store_true")
-    parser.add_argument("--seeds", type=int, default=10)
+    parser.add_argument("--seeds", type=int, default=8)
     parser.add_argument("--keep", type=Path, default=ROOT / "reproduction" / "layered", metavar="FOLDER")
     args = parser.parse_args()
     stamp = measured.stamp(load=False)

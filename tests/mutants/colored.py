@@ -58,6 +58,7 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
             "self.new, self._empty()\n        self.old.r",
             "self.new, self.old\n            self.new.retired = False\n        self.old.r",
         ),
+        ("the old table passes nothing on", "= self.retired, False", "= self.retired, self.retired"),
         ("the old table sends", "self.old.retired = True", "pass"),
         (
             "events take the receiver's color",

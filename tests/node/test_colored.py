@@ -200,7 +200,7 @@ def test_the_wait_at_a_new_link_allows_for_publishers_that_are_recolored_much_la
     assert got[-150:] == list(range(got[-1] - 149, got[-1] + 1)) and world.lost == {"recolored": 2}
 
 
-def test_a_subscription_takes_effect_at_once_and_the_old_table_sends_nothing():
+def test_a_subscription_takes_effect_at_once_and_the_old_table_starts_nothing():
     world = chain(2)
     world.root.subscribe(FILTERS[0])
     world.run(1.5 * LONGEST)
@@ -210,6 +210,15 @@ def test_a_subscription_takes_effect_at_once_and_the_old_table_sends_nothing():
     world.sent.clear()
     world.root.unsubscribe(FILTERS[0])
     assert world.sent == {"FOR_TABLE": 2}
+
+
+def test_a_subscription_that_meets_recolor_goes_on_in_its_color():
+    """Brokers that RECOLOR has not reached yet still publish in that color."""
+    world = chain(3)
+    world.run(world.config.lease - 2.5 * LONGEST)  # RECOLOR is on its way to broker 1
+    world.brokers[2].subscribe(FILTERS[0])
+    world.run(2.1 * LONGEST)
+    assert all(table.inner.snapshot() for table in (world.root.routing.old, world.root.routing.current))
 
 
 # ---- bad input --------------------------------------------------------------------------------------

@@ -61,6 +61,7 @@ def exchange(seed, order):
     load.run(4, 60, 3)
     assert not flaws(load, order), f"seed {seed}"
     assert not (world.records["refused"] or world.dropped.keys() - {"no_exchange"}), f"seed {seed}"
+    world.run(world.config.lease)  # the last exchange's old link closes at the third RECOLOR
     assert all(len(broker.routing.links) == len(broker.tree.new.links()) for broker in world.brokers)
     return load.result()
 
