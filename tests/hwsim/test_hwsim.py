@@ -80,3 +80,17 @@ def test_who_heard_whom_is_what_the_radio_model_says(tmp_path):
         assert abs(span.heard - span.expected) <= 4.0 * span.variance**0.5 + 1.0, span
     workload = manifest["workload"]
     assert workload["published"] > 20 and workload["delivered"] > 50
+
+
+def test_nodes_read_the_signal_of_each_neighbor_from_the_radio(tmp_path):
+    """Also of one to which they send nothing, whose address they must resolve first."""
+    (tmp_path / "s.toml").write_text(
+        "[run]\nduration = 8\nwarm_up = 0\ndeadline = 2\njournal = true\n"
+        '[mobility]\nmodel = "static"\npositions = [[0, 0], [10, 0], [100, 0]]\n'
+        '[radio]\nmodel = "log_distance"\nshadowing = 0\n[node]\nmake_before_break = "on"\n'
+    )
+    done = roamcast(tmp_path, "run", "s.toml", "--world", "hwsim", "--virtual-time", "--no-analysis", "--out", "run")
+    assert (tmp_path / "run/journals").is_dir(), done.stderr
+    for host, signals in enumerate([{-56, -81}, {-56, -80}, {-80, -81}]):  # 16 - 46.7 - 25 log10(m)
+        journal = tmp_path / f"run/journals/{host}.journal"
+        assert {json.loads(line).get("signal") for line in journal.read_text().splitlines()} - {None} == signals

@@ -21,6 +21,8 @@ FILES = {
     "forwardings": "node/filters/merging.py",
     "faults": "analysis/flaws.py",
     "associativity": "node/optimize/associativity.py",
+    "turn": "node/trees/turn.py",
+    "fading": "node/fading.py",
     "optimize": "node/optimize/[bcem]*.py",
     "exchange": "node/exchange/*.py",
     "colored": "node/*/colored.py",

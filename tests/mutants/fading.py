@@ -1,0 +1,55 @@
+"""Mutants of make before break: the turn of the tree, the quality of links, and the search for a spare link."""
+
+from __future__ import annotations
+
+from tests.mutants import listed
+
+TURN_MUTANTS = listed(
+    {
+        "trees/turn": [
+            ("the child end lets walks pass", "            self._join.close_way()", "            pass"),
+            ("the way stays closed", "        self._join.open_way()\n", ""),
+            ("a moved pointer commits", " or self._void or", " or"),
+            ("a vanished neighbor is adopted", "self._void or not self._fits(plan)", "self._void"),
+            ("a broker that is not settled holds", " or not tree.settled", ""),
+            ("no TURN is sent", "self._channels.send([tree.links[plan.outward]], wire.Turn(plan.new.nonce))", "pass"),
+            ("both new ends are parents", "parent=lower", "parent=False"),
+            ("the upper side turns too", "plan.is_old_end and tree.parent", "tree.parent"),
+            ("a half turn stays", "if turning and", "if False and"),
+            ("a TURN of any exchange counts", " and plan.new.nonce == message.nonce", ""),
+            ("a child may TURN", "far != self._tree.parent or ", ""),
+            ("any missed plan closes the old link", " and self._old[0] == plan", ""),
+        ],
+        "trees/join": [
+            ("an earlier walk is granted", " and self._is_void(message)", " and False"),
+            ("a later walk is void too", "self._walked.first_time((message.route[0], message.request))", "pass"),
+        ],
+    }
+)
+MUTANTS = listed(
+    {
+        "quality": [
+            ("no trend", "return y + slope * (seconds - t)", "return y"),
+            ("the signal is not extrapolated", "signal.ahead(SIGNAL_AHEAD)", "signal.ahead(0)"),
+            ("any signal is believed", "if signal not in SIGNALS:", "if False:"),
+            ("lost beacons are ignored", "self._beacon_loss(node) / WEAK_LOSS", "0"),
+            ("retries are ignored", "retries / WEAK_RETRIES", "0"),
+            ("one retry is a warning", "trend.weight + FEW_MESSAGES", "trend.weight + 1e-9"),
+        ],
+        "fading": [
+            ("no hysteresis", "self.quality.value + BETTER", "self.quality.value"),
+            ("good links are exchanged", "quality.value < 0 and far == parent", "quality.value < 1 and far == parent"),
+            ("the pause does not grow", "min(2 * watched.pause, LONGEST_PAUSE)", "1"),
+            ("the pause never shrinks", "watched.pause = 1\n", "pass\n"),
+            ("the parent keeps quiet", 'quality.cause != "signal"', "False"),
+            ("the subtree is not asked", "not search.reach and", "False and"),
+            ("a scout goes any distance", "if below <= message.reach and", "if"),
+            ("the worst spare wins", "max(search.spares)", "min(search.spares)"),
+            ("depth is ignored", "HOP * (message.depth + old)", "0"),
+            ("the weak link need not be on the cycle", " or cycle[: len(way)] != way", ""),
+            ("every scout is served", "if self._served.take(1, self._env.now()):", "if True:"),
+            ("every spare is kept", "len(search.spares) >= SPARES", "False"),
+            ("anybody may start an exchange", "(route[0], message.request) not in self._passed", "False"),
+        ],
+    }
+)
