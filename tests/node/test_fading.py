@@ -156,7 +156,7 @@ def test_a_link_without_a_spare_is_searched_for_ever_more_rarely(spare):
     world.run(40)
     searches = world.of_kind("link_fading")
     assert 6 <= len(searches) <= 10 and not any(record["cycle"] for record in searches)
-    assert not world.dropped(2)["bad_route"]
+    assert not any(world.dropped(node)["bad_route"] for node in world.brokers)
     world.set(1, 2, -60)
     world.run(20)
     world.records.clear()
@@ -176,8 +176,8 @@ def test_only_a_weak_link_is_exchanged_and_only_for_a_clearly_better_one(old, sp
     assert len(world.of_kind("exchange_started")) == exchanged
 
 
-@pytest.mark.parametrize(("to_0", "to_2", "chosen"), [(-82, -60, 2), (-60, -60, 0)])
-def test_the_best_spare_wins_and_of_equals_the_one_nearest_to_the_leader(to_0, to_2, chosen):
+@pytest.mark.parametrize(("to_0", "to_2", "chosen"), [(-82, -60, 2), (-76, -60, 0)])
+def test_the_best_spare_wins_and_one_nearer_to_the_leader_may_be_a_little_worse(to_0, to_2, chosen):
     world = chain(5, (0, 4), (2, 4))
     world.set(0, 4, to_0)
     world.set(2, 4, to_2)

@@ -237,6 +237,15 @@ def test_the_pointers_below_the_old_link_turn_whoever_starts(chain, cycle, old):
     chain.check_at_rest()
 
 
+def test_the_pointers_of_the_upper_side_stay_even_where_they_lead_to_the_old_link(chain):
+    chain.exchange(CYCLE, 2)
+    chain.run(1)
+    chain.exchange((2, 3, 4, 0, 1), 1)
+    chain.run(4)
+    assert chain.tree(3).root_path == (3, 2, 1, 0) and not chain.of_kind("repair_started")
+    chain.check_at_rest()
+
+
 WALK = wire.Join(5, None, (), (9, 4), (4, 3))
 GRANT = wire.Grant(5, (9, 4), (4, 3, 2, 1, 0), 0)
 
