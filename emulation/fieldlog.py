@@ -9,6 +9,7 @@ apart and are left out whole.
 from __future__ import annotations
 
 import json
+import math
 import re
 from array import array
 from bisect import bisect_right
@@ -30,6 +31,7 @@ LONGEST_LINE = 1 << 20  # bytes
 PAUSE = 3600.0  # s between two records of a life at most: it looks at its clock each minute
 HOLE = 3.0  # intervals of its reports on traffic without any record: some are missing
 FEW = 10  # records that such a pause cuts off from all others at an end of their life, and that are not believed
+MOST_MISSING = 1000  # pieces in a row that are counted: a copy may be named by its date, as 0.jsonl.20240501
 MIXED = (3, 0.02)  # lines out of order, at least so many and this share: the records of two lives
 TORN, ODD, FOREIGN, DISORDER, LIFELESS, BEHIND, OTHERS = (
     "cut short",
@@ -40,6 +42,7 @@ TORN, ODD, FOREIGN, DISORDER, LIFELESS, BEHIND, OTHERS = (
     "between the end of one life and the start of the next",
     "from another life than the lines around them",
 )
+ENDLESS = "missing at the end of a piece, perhaps with others; copy it again"
 
 _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
@@ -62,7 +65,7 @@ class Line(NamedTuple):
 def read(path: Path) -> Iterator[Line]:
     """The lines of a rotated file, oldest first; what a piece carries over from the one before is left out where that
     one is there. The number of a line is its place here."""
-    before = None
+    before, last = None, math.inf  # the number of the piece before, and the time of the last record
     for piece in [*pieces(path), path]:
         carried, doubled = 0, False
         for raw in _raw(piece):
@@ -77,7 +80,11 @@ def read(path: Path) -> Iterator[Line]:
             elif line.record is not None and line.record["kind"] == "continued":
                 carried = line.record["carried"]
                 doubled = before is not None and before == line.record["piece"] - 1
+                if doubled and line.record["t"] > last:  # it has the time of the last record of that piece
+                    yield Line(None, ENDLESS)
             else:
+                if line.record is not None and line.record["kind"] not in OF_THE_SHELL:
+                    last = line.record["t"]
                 yield line
         before = int(piece.suffix[1:]) if piece != path else None
 
@@ -278,7 +285,7 @@ def survey(path: Path, node: NodeId) -> Survey:
     found.finish()
     numbers = [int(piece.suffix[1:]) for piece in pieces(path)]
     found.begun_late = bool(numbers) and numbers[0] > 1
-    found.missing = sorted(set(range(numbers[0], numbers[-1])) - set(numbers)) if numbers else []
+    found.missing = [k for a, b in pairwise(numbers) for k in range(a + 1, b)[:MOST_MISSING]]
     if (last := _piece_before(path)) > max(numbers, default=0):
         found.missing.append(last)
     return found

@@ -130,7 +130,7 @@ DOUBTS = {
     "points in one placemark": ("kml", {}, kml(2 * POINT), kml(POINT), "only the last"),
     "lines in one placemark": ("kml", {"step": 9.0}, kml(2 * LINE), kml(LINE), "breaks between segments"),
     "nodes that never move": ("ns3", {}, NS3(1) + NS3(3), NS3(0) + NS3(1), "nodes that the file lacks (2,"),
-    "skipped timesteps": ("fcd", {}, fcd([0, 1, 400]), fcd([0, 200, 400]), "missing, for up to 399 s (after 1 s)"),
+    "skipped timesteps": ("fcd", {}, fcd([0, 1, 4]), fcd([0, 200, 400]), "missing, for up to 3 s (after 1 s)"),
     "no interpolation": (
         "wiseml",
         {},

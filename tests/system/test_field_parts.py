@@ -129,3 +129,21 @@ def test_settings_of_other_nodes_than_those_of_the_records_are_told(tmp_path, gi
     start = "the settings that were given are not those of "
     said = [note.removeprefix(start) for note in found if note.startswith(start)]
     assert [note.startswith(told or "-") for note in said] == [True] * (told is not None)
+
+
+@pytest.mark.parametrize("lost", [0, 2])
+def test_a_piece_that_lacks_its_last_lines_is_told(tmp_path, lost):
+    life = reports(a_life(0, 1))
+    before, after = [r for r in life if r["t"] <= 30.5], [r for r in continued(life, 30.5, 2) if r["t"] != 30.5]
+    cards = write(tmp_path / "in", n0=before[: len(before) - lost], n1=reports(a_life(1, 0)))
+    (cards / "0.jsonl").rename(cards / "0.jsonl.1")
+    write(cards, n0=[continued(life, 30.5, 2)[0], *after])
+    told = ["1 line of node 0 left out: missing at the end of a piece, perhaps with others; copy it again"]
+    assert collect([cards], tmp_path / "run", NodeConfig()).notes == told * bool(lost)
+
+
+def test_a_copy_that_is_named_by_its_date_does_not_make_billions_of_missing_pieces(tmp_path):
+    cards = write(tmp_path / "in", n0=a_life(0, None))
+    for number in (1, 202405011030):
+        (cards / f"0.jsonl.{number}").touch()
+    assert "missing among the pieces" in "".join(collect([cards], tmp_path / "run", NodeConfig()).notes)

@@ -15,12 +15,12 @@ from mobility.formats.sampling import instants, points_at, present_at
 from mobility.formats.values import number, quoted
 from mobility.formats.xmlfile import Element
 from mobility.movement import Movement
-from mobility.options import GAP_STEPS
 from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
 
 FROM_0, FROM_1 = r"0|[1-9][0-9]{0,8}", r"[1-9][0-9]{0,8}"  # host names that are node numbers
 SHOWN = 8  # names in a note
 _MOST_LINE = 1 << 19
+_SKIPPED = 1.9  # shortest steps, from which on a step has skipped one
 
 
 def sure(found: object) -> Match:
@@ -128,7 +128,7 @@ def collect(snapshots: Iterable[Snapshot], samples: Samples) -> tuple[float, flo
             samples.add(line, host, time, *point)
             seen[host] = time
         span, shortest = (first, time), min(shortest, time - previous or math.inf)
-    if longest[0] > GAP_STEPS * shortest:
+    if longest[0] > _SKIPPED * shortest:
         samples.notes.append(
             f"timesteps are missing, for up to {longest[0]:g} s (after {longest[1]:.15g} s): hosts that are there "
             "before and after move in a straight line meanwhile"
