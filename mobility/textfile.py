@@ -31,6 +31,7 @@ XZ_MEMORY = 80 << 20  # bytes for unpacking; `xz -9` needs 65 MiB
 ALWAYS_UNPACKED = 1 << 23  # bytes that may be unpacked whatever the ratio
 FARTHEST = 1e12  # of times (s) and coordinates (m): sums and squares of them are still numbers
 MOST_NODES = 100_000  # of a trace
+_TAR = slice(257, 263)  # where a tar archive has its mark
 _BLOCK = 1 << 13  # characters that are read at a time
 # what str.splitlines ends a line at, besides the ends that every program knows
 _BREAKS = {
@@ -150,7 +151,10 @@ def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
         except ValueError:  # a zero byte in the name
             raise TraceError(path, None, "not a valid file name; check it") from None
         with file:
-            yield io.BufferedReader(_unpacked(path, file), 1 << 16)
+            stream = io.BufferedReader(_unpacked(path, file), 1 << 16)
+            if stream.peek(_TAR.stop)[_TAR] in (b"ustar\0", b"ustar "):  # readers that skip noise would join its files
+                raise TraceError(path, None, "a tar archive; unpack it, and give a file or a folder from it")
+            yield stream
     except FileNotFoundError:
         raise TraceError(path, None, "no such file; check the name") from None
     except OSError as error:

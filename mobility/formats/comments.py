@@ -28,8 +28,8 @@ _UNIT = r"(ms|msec|milliseconds|us|min|minutes|hours|mm|cm|km|kilometers|ft|feet
 _OTHER_UNIT = re.compile(rf"[\[(/]\s*{_UNIT}\s*[\])/]|[a-z]_{_UNIT}\b|\bin\s+{_UNIT}\b", re.IGNORECASE)
 
 
-def of_file(path: Path, read: Sequence[str]) -> list[str]:
-    """`doubts` about the comments at the head of a file. Raises TraceError."""
+def of_file(path: Path, read: Sequence[str] = ()) -> list[str]:
+    """`doubts` about the comments at the head of a file; without `read`, only about units. Raises TraceError."""
     lines = enumerate(Head(path).text.split("\n", MOST)[:MOST], 1)
     return list(doubts([(number, text) for number, text in lines if text.lstrip().startswith("#")], read))
 
@@ -43,7 +43,7 @@ def doubts(comments: Sequence[tuple[int, str]], read: Sequence[str]) -> Iterator
             return
         words = _columns(text[:_LONGEST])
         named = [_COLUMNS[word.lower()] for word in words]
-        if len(words) >= min(3, len(read)) and named != [_COLUMNS[word] for word in read]:
+        if read and len(words) >= min(3, len(read)) and named != [_COLUMNS[word] for word in read]:
             yield (
                 f"its comment in line {number} names columns {', '.join(words)}: they are read as "
                 f"{', '.join(read)} all the same; reorder the columns if that is wrong"

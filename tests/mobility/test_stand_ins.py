@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import random
+import tarfile
 
 import numpy as np
 import pyarrow as pa
@@ -118,6 +119,30 @@ DOUBTS = {
         "check that the columns",
     ),
     "i j weight t": ("contacts", {}, *(rows(f"{{1}} {{2}} {up} {{0}}", MEETINGS) for up in (1, "{0}")), "check that"),
+    "clock times of contacts": (
+        "contacts",
+        {},
+        *(rows("1 {} {}{:02} {}{:02}", [(2 + k, at, 3 * k, at + 1, 3 * k) for k in range(20)]) for at in (1200, 3)),
+        "could be clock times",
+    ),
+    "a unit in a comment of contacts": (
+        "conn",
+        {},
+        *(f"# time in {unit}\n1 CONN 0 1 up\n" for unit in ("minutes", "s")),
+        "mentions minutes",
+    ),
+    "a unit in a comment of ns-2": (
+        "ns2",
+        {},
+        *(f"# in {unit}\n$n0 set X_ 5\n" for unit in ("km", "m")),
+        "mentions km",
+    ),
+    "two devices with one name": (
+        "geojson",
+        {},
+        *(points({"device_id": 1}, {"device_id": other}) for other in (2, 1)),
+        "differ in a device",
+    ),
     "two receivers": (
         "nmea",
         {},
@@ -200,3 +225,18 @@ def test_cars_that_depart_together_and_leave_one_by_one_are_told(tmp_path, steps
     lines = [f"$node_({car}) set {axis}_ 5" for car in (0, 1) for axis in "XY"]
     lines += [f'$ns_ at {t} "$node_({car}) setdest {5 + t} 5 1"' for car in (0, 1) for t in range(steps[car])]
     assert ("to say when they are present" in "".join(read(tmp_path, "ns2", rows("{}", zip(lines))).notes)) == told
+
+
+@pytest.mark.parametrize("mode", ["w", "w:gz", "w:xz"])
+@pytest.mark.parametrize("dialect", [tarfile.GNU_FORMAT, tarfile.PAX_FORMAT])
+def test_an_archive_of_logs_does_not_become_one_host(tmp_path, mode, dialect):
+    (tmp_path / "a.nmea").write_text(nmea(RMC("GP", "5000.0")))
+    with tarfile.open(tmp_path / "logs", mode, format=dialect) as archive:
+        archive.add(tmp_path / "a.nmea", "a.nmea")
+    with pytest.raises(TraceError, match="a tar archive; unpack it"):
+        mobility.read(tmp_path / "logs")
+
+
+def test_a_contact_plan_is_not_taken_for_the_contacts_of_two_hosts(tmp_path):
+    with pytest.raises(TraceError, match="ION's contact plan"):
+        read(tmp_path, "contacts", "a contact +0 +60 1 2 1000\n")

@@ -18,6 +18,8 @@ def _read(source: Source, haggle: bool) -> Movement:
     seeing, width, step = set(), 0, source.options.step
     for words in found.rows(header=True):
         width = width or len(words)
+        if words[0] == "a" and words[1:2] in (["contact"], ["range"]):
+            raise found.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
         if len(words) != width or width < 4 or not is_number(words[2]):
             raise found.misfit()
         if width > (6 if haggle else 4):

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from mobility.contacts import CONTACT
+from mobility.formats import comments, marks
 from mobility.formats.format import Source
 from mobility.formats.samples import in_order
 from mobility.formats.values import number, quoted
@@ -70,7 +71,7 @@ class Sightings:
 
     def __init__(self, source: Source, layout: str) -> None:
         """`layout`: what a line looks like, for messages."""
-        self.notes: list[str] = []
+        self.notes = [] if source.options.time_unit else comments.of_file(source.path)
         self.line = 0
         self.duration: float | None = None  # s, if the file declares it
         self._path, self._layout = source.path, layout
@@ -163,6 +164,8 @@ class Sightings:
             notes.append(f"contacts of zero length carry no frame ({instants} of {len(found.links)})")
         if last > found.duration:
             notes.append(f"records go on until {last:.15g} s, past the declared duration of {found.duration:.15g} s")
+        if len(times := np.union1d(up, down)):
+            notes += marks.clock([Trajectory(times, np.zeros((len(times), 2)))])
         if len(up) >= _MANY and len(others) > 2 * (starts := len(np.unique(up))):
             found_here = f"{len(up)} contacts of {len(names)} hosts begin at only {starts} different times"
             notes.append(f"{found_here}; check that the columns are `{self._layout}`")

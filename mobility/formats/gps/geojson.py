@@ -17,6 +17,7 @@ from mobility.geo import crs_problem
 from mobility.textfile import NotUnderstood, TraceError, open_bytes
 
 MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
+_OWNERS = ("device", "device_id", "deviceId", "user", "user_id", "userId", "vehicle", "vehicle_id", "track_fid")
 _HEIGHTS = ("ele", "elevation", "alt", "altitude")  # GDAL keeps the first from GPX, as it does "fix"
 _SIGN = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
 
@@ -55,7 +56,7 @@ def _parse(reading: Reading) -> None:
     if problem := crs_problem(_first(root, "crs")):
         raise TraceError(reading.path, None, problem)
     features = _first(root, "features")
-    points: dict[str, Track] = {}
+    points: dict[str, tuple[Track, object]] = {}  # by name, each with the properties of its first point
     for k, feature in enumerate(features if isinstance(features, list) else [root], 1):
         try:
             _feature(reading, feature, points)
@@ -63,7 +64,7 @@ def _parse(reading: Reading) -> None:
             raise TraceError(reading.path, None, f"feature {k}: {error.problem}") from None
 
 
-def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> None:
+def _feature(reading: Reading, feature: object, points: dict[str, tuple[Track, object]]) -> None:
     properties = _first(feature, "properties")
     name = tidy(str(_first(properties, "node", "host", "name", "id")))
     times = _first(properties, "coordTimes", "times") or _first(_first(properties, "coordinateProperties"), "times")
@@ -78,8 +79,11 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
             if isinstance(place, list) and len(place) == 2 and _first(properties, *_HEIGHTS) != "":
                 reading.count(0, "heights among the properties are ignored; only a third coordinate is a height")
             if name not in points:
-                points[name] = reading.track(0, "series of points", 1, name)
-            _line(reading, points[name], [place], [time])
+                points[name] = reading.track(0, "series of points", 1, name), properties
+            track, first = points[name]
+            if name and any(_first(first, key) != _first(properties, key) for key in _OWNERS):
+                reading.count(0, "points that share a host's name but differ in a device, user or track are one host")
+            _line(reading, track, [place], [time])
         case {"type": "LineString" | "MultiLineString" as kind, "coordinates": parts}:
             track = reading.track(0, "lines without times", 0 if times else 2, name or tidy(str(_first(feature, "id"))))
             for part, own in [(parts, times)] if kind == "LineString" else _paired(reading, parts, times):

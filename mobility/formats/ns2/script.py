@@ -24,6 +24,7 @@ from pathlib import Path
 
 import numpy as np
 
+from mobility.formats import comments
 from mobility.formats.area import outside
 from mobility.formats.format import Source
 from mobility.formats.ns2 import nsdoubts, nsparams, tcl
@@ -120,6 +121,7 @@ def read(source: Source) -> Movement:
     legs = {name: nodes[name].legs for name in names}
     notes = [
         *script.doubts,
+        *comments.of_file(path),
         *_defaulted(script, source.options.unplaced is not None),
         *_remarks(script, zero_speed, last),
         *nsdoubts.order(legs),

@@ -57,6 +57,7 @@ def _read_wiseml(source: Source) -> Movement:
         "defaults",
         "capability",
         "duration",
+        "factor",
         "interpolation",
         *_WISEML_UNITS,
         *_WISEML_SWITCHES,
