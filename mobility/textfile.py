@@ -151,7 +151,7 @@ def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
         except ValueError:  # a zero byte in the name
             raise TraceError(path, None, "not a valid file name; check it") from None
         with file:
-            stream = io.BufferedReader(_unpacked(path, file), 1 << 16)
+            stream: io.BufferedReader = io.BufferedReader(_unpacked(path, file), 1 << 16)
             if stream.peek(_TAR.stop)[_TAR] in (b"ustar\0", b"ustar "):  # readers that skip noise would join its files
                 raise TraceError(path, None, "a tar archive; unpack it, and give a file or a folder from it")
             yield stream
