@@ -89,6 +89,19 @@ def _unwritten(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return f"{table['records'].sum():,} records could not be written at {_names(table['node'], hosts)}, and are missing"
 
 
+def _limited(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+    told = [f"{kind} ({n:,})" for kind, n in table.groupby("what")["records"].sum().items()]
+    return f"{_names(table['node'], hosts)} left out records that came too fast, as in an attack: {_some(told)}"
+
+
+def _thinned(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+    return (
+        f"{_names(table['node'], hosts)} removed {table['records'].sum():,} cheap records from before "
+        f"{table['t'].max():.0f} s to stay within `disk`: deliveries are kept, but the overhead is too low, and "
+        "repairs and the reasons for losses are incomplete"
+    )
+
+
 def _slow_disks(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return (
         f"the disk took up to {table['seconds'].max():.1f} s to sync at {_names(table['node'], hosts)}: "
@@ -108,6 +121,8 @@ _TELL = {
     "order_given_up": _disorder,
     "interface": _interfaces,
     "records_lost": _unwritten,
+    "records_limited": _limited,
+    "records_thinned": _thinned,
     "slow_sync": _slow_disks,
 }
 

@@ -67,6 +67,8 @@ COUNTED = {
     "order_given_up": (["reason"], [], []),
     "interface": (["state"], [], []),
     "records_lost": ([], ["records"], []),
+    "records_limited": (["what"], ["records"], []),
+    "records_thinned": ([], ["records"], ["t"]),
     "slow_sync": ([], [], ["seconds"]),
 }
 

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from node.settings import File, Settings
 
 HELP = "run the node of this host on a real interface"
+STATE, RUNTIME = Path("/var/lib/roamcast"), Path("/run/roamcast")  # systemd makes them for the unit
 
 
 class Arguments(argparse.Namespace):
@@ -81,7 +82,7 @@ def run(args: Arguments) -> int:
         file = None if args.config is None else settings.read(args.config)
         if args.unit:
             _refuse_flags(args)
-            return _print_unit(args.config)
+            return _print_unit(args.config, file)
         chosen = _settings(args, file)
     except settings.SettingsError as error:
         raise UserError(str(error)) from None
@@ -158,20 +159,40 @@ def _refuse_flags(args: Arguments) -> None:
             raise UserError(f"--{key}: found together with --unit, whose node reads only its file; leave it out")
 
 
-def _print_unit(config: Path | None) -> int:
+def _print_unit(config: Path | None, file: File | None) -> int:
     import sys
     from importlib import resources
     from string import Template
 
     import node
     from cli.errors import UserError
+    from node.settings import PATHS
 
-    if config is None:
+    if config is None or file is None:
         raise UserError(
             "--unit: a unit needs the node's file; give it, as in roamcast node --config /etc/roamcast/node.toml --unit"
         )
     unit = Template(resources.files(node).joinpath("roamcast.service").read_text(encoding="utf-8"))
     installed, checkout = Path(sys.executable).parent / "roamcast", Path(__file__).parent.parent / "roamcast"
     command = installed if installed.is_file() else checkout
-    print(unit.substitute(roamcast=command, config=config.resolve()), end="")
+    written = [file.keys[key] for key in PATHS if key in file.keys]
+    folders = {STATE, *((STATE / str(path)).parent for path in written)} - {RUNTIME}
+    print(
+        unit.substitute(
+            roamcast=_quoted(command),
+            config=_quoted(config.resolve()).replace("$", "$$"),  # systemd expands variables only in arguments
+            writable=" ".join(map(_quoted, sorted(folders))),
+        ),
+        end="",
+    )
     return 0
+
+
+def _quoted(path: Path) -> str:
+    """The path as one word of a unit file, in which `%` begins a specifier. Raises UserError."""
+    from cli.errors import UserError
+
+    text = str(path)
+    if not text.isprintable() or any(sign in text for sign in "\\\"'"):
+        raise UserError(f"--unit: found the path {text!r}; give one without quotes, backslashes or control characters")
+    return f'"{text}"'.replace("%", "%%") if " " in text else text.replace("%", "%%")

@@ -46,7 +46,7 @@ ENDLESS = "missing at the end of a piece, perhaps with others; copy it again"
 
 _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
-OF_THE_SHELL = ("records_lost", "slow_sync", "continued")  # written with the time of a later record
+OF_THE_SHELL = ("records_lost", "records_thinned", "slow_sync", "continued")  # written with the time of a later record
 
 LifeId = tuple[int, int]
 EventId = tuple[int, int, int]  # source, epoch, number

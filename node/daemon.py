@@ -170,6 +170,8 @@ class Port:
         return self._now
 
     def record(self, kind: str, **fields: Any) -> None:
+        if not self.records.admits(self._now, kind, fields):
+            return
         self.records.append(self._now, kind, fields)
         if kind == "identity_conflict":  # nothing works as it should before somebody mends that
             other, epochs = fields["other"], " and ".join(map(str, fields["epochs"]))

@@ -7,8 +7,9 @@ none; it is on disk when `synced` returns, and all who wait for that share one s
 a slow card delays nobody. If the disk is full, lines are lost; the node says so once and continues.
 
 A full file of records becomes a piece `NAME.1`, `NAME.2`, ... and a new file begins, with a record `continued` and the
-current state (this life, its subscriptions, links, neighbors), so that the oldest pieces can be deleted. A journal
-cannot be cut within a life, or it would not replay: pieces of earlier lives are deleted first, and then it ends.
+current state (this life, its subscriptions, links, neighbors), so that the oldest pieces can be deleted. Before that,
+all pieces lose their cheap records (`thinning`). A journal cannot be cut within a life, or it would not replay: pieces
+of earlier lives are deleted first, and then it ends.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ import contextlib
 import json
 import os
 import time
+from collections.abc import Generator
 from io import FileIO
 from pathlib import Path
 from typing import BinaryIO, TextIO
@@ -26,6 +28,8 @@ import trio
 from node.ids import NodeId
 from node.journal import open_journal
 from node.shell import DaemonError, say
+from node.shell.rates import PROVOKED, Rates
+from node.shell.thinning import thin
 
 PIECES = 8  # in a budget, the one being written included
 SLOW = 0.5  # s; a disk that takes longer to sync is told of
@@ -119,6 +123,10 @@ class Records:
     def _disk(self) -> FileIO:
         assert self._file is not None  # lines are kept
         return self._file
+
+    def admits(self, t: float, kind: str, fields: dict[str, object]) -> bool:
+        """Whether the record is worth keeping, and telling people of."""
+        return True
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
         if self._file is not None:
@@ -220,9 +228,22 @@ class FieldRecords(Records):
         self._carried = 0  # bytes at the head of this piece that its predecessor holds too
         self._sync = self._file is not None and self._path.is_file()  # until it fails
         self._slow = False
+        self._rates = Rates()
+        self._thinned: set[Path] = set()
+        self._room: Generator[None, None, None] | None = None  # being made
         if self._sync:
             with contextlib.suppress(OSError):
                 sync_folder(self._path.parent)
+
+    def admits(self, t: float, kind: str, fields: dict[str, object]) -> bool:
+        for cheap, count in self._rates.left_out(t, final=kind == "node_stopped").items():
+            self.append(t, "records_limited", {"what": cheap, "records": count})
+        if kind not in PROVOKED:
+            return True
+        neighbor = "neighbor_up", fields.get(PROVOKED[kind])
+        if kind == "neighbor_down":  # whatever the rate, a recorded neighbor must end and no other can
+            return neighbor in self._standing
+        return self._rates.admits(t, kind, fields, neighbor in self._standing)
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
         super().append(t, kind, fields)
@@ -271,6 +292,8 @@ class FieldRecords(Records):
     def close(self) -> None:
         self.flush()
         self._sync_all(None)
+        if self._room is not None:
+            self._room.close()
         super().close()
 
     def _sync_all(self, full: BinaryIO | None) -> bool:
@@ -279,7 +302,7 @@ class FieldRecords(Records):
         if full is not None:
             with contextlib.suppress(OSError), full:
                 os.fsync(full.fileno())
-            self._make_room()
+            self._room = self._room or self._make_room()
         worked = self._sync
         if self._sync and not self._synced:
             worked = self._sync_file()
@@ -292,6 +315,8 @@ class FieldRecords(Records):
                 "the last second"
             )
             self._from_thread.append(self._line("slow_sync", self._now, seconds=round(took, 3)))
+        if self._room is not None and next(self._room, True):
+            self._room = None
         return worked
 
     def _sync_file(self) -> bool:
@@ -329,12 +354,21 @@ class FieldRecords(Records):
         self._synced, self._carried = False, self._size()
         return full
 
-    def _make_room(self) -> None:
-        """Remove what the budget has no room for."""
-        if (budget := self._budget) is None:
+    def _make_room(self) -> Generator[None, None, None]:
+        """Thin the pieces, oldest first, until there is room; if that is not enough, remove the oldest."""
+        if self._budget is None:
             return
+        most = self._budget - 2 * self._budget // PIECES  # room for the next piece, and for the copy of one
         try:
-            shrink(self._path, budget - budget // PIECES, self._size())
+            while self._size() + sum(piece.stat().st_size for piece in pieces(self._path)) > most:
+                piece = next((piece for piece in pieces(self._path) if piece not in self._thinned), None)
+                if piece is None:
+                    break
+                self._thinned.add(piece)
+                with contextlib.suppress(OSError):  # a disk without room for the copy
+                    yield from thin(piece, self._path.with_name(f".{self._path.name}.thinned"))
+            shrink(self._path, most, self._size())
+            self._thinned.intersection_update(pieces(self._path))
             sync_folder(self._path.parent)
         except OSError as error:
             self._no_more_pieces(error)

@@ -34,6 +34,8 @@ def troubled(tmp_path_factory, spark):
     log.add(2, 14.0, "interface", name="wlan0", state="gone", address=None)
     log.add(2, 15.0, "interface", name="wlan0", state="up", address="10.77.0.3")
     log.add(3, 16.0, "records_lost", records=1200)
+    log.add(2, 16.2, "records_limited", what="refused", records=60000)
+    log.add(2, 16.4, "records_thinned", records=900)
     log.add(1, 17.0, "slow_sync", seconds=1.74)
     log.manifest = {"outcome": "disk_full", "ended": 20.0, "reason": "no space left for nodes/2.jsonl"}
     path = log.write(tmp_path_factory.mktemp("troubled") / "run")
@@ -53,6 +55,9 @@ NOTES = [
     "the tree gave up replacing a lost link once at host h0",
     "interfaces changed: gone once at host h2",
     "1,200 records could not be written at host h3, and are missing",
+    "host h2 left out records that came too fast, as in an attack: refused (60,000)",
+    "host h2 removed 900 cheap records from before 16 s to stay within `disk`: deliveries are kept, but the overhead "
+    "is too low, and repairs and the reasons for losses are incomplete",
     "the disk took up to 1.7 s to sync at host h1: a power cut may have lost as much",
 ]
 

@@ -327,7 +327,7 @@ def test_the_table_radio_is_the_network(tmp_path):
 
 
 def unit(folder: Path) -> str:
-    (folder / "node.toml").write_text('id = 1\ninterface = "wlan0"\n')
+    (folder / "node.toml").write_text(f'id = 1\ninterface = "wlan0"\nrecords = "{folder}/1.jsonl"\n')
     return subprocess.run(
         [sys.executable, "-P", "-m", "cli", "node", "--config", str(folder / "node.toml"), "--unit"],
         env=environment(),
@@ -339,12 +339,33 @@ def unit(folder: Path) -> str:
 
 def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
     shown = unit(tmp_path)
-    starts = re.findall(r"^ExecStart(?:Pre)?=(\S+) (.*)$", shown, re.MULTILINE)
+    starts = re.findall(r"^ExecStart(?:Pre=\+|=)(\S+) (.*)$", shown, re.MULTILINE)
     assert [rest for _, rest in starts] == [
         f"radio up --config {tmp_path}/node.toml",
         f"node --config {tmp_path}/node.toml",
     ]
     assert all(Path(program).is_file() for program, _ in starts) and "$" not in shown
+
+
+@pytest.mark.needs("systemd-analyze")
+def test_systemd_finds_the_unit_hardened(tmp_path):
+    path = tmp_path / "roamcast.service"
+    path.write_text(unit(tmp_path))
+    words = ["systemd-analyze", "security", "--offline=true", "--threshold=20", path]  # an exposure of 2.0
+    done = subprocess.run(words, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert {"User=roamcast", "CapabilityBoundingSet="} <= set(path.read_text().splitlines())
+
+
+@pytest.mark.needs("systemd-analyze")
+def test_systemd_reads_paths_with_blanks_and_percent_signs_as_they_are(tmp_path):
+    folder = tmp_path / "100%h my walk"
+    folder.mkdir()
+    path = tmp_path / "roamcast.service"
+    path.write_text(unit(folder))
+    words, debug = ["systemd-analyze", "verify", "--man=no", path], os.environ | {"SYSTEMD_LOG_LEVEL": "debug"}
+    understood = subprocess.run(words, env=debug, capture_output=True, text=True).stdout
+    assert f'node --config "{folder}/node.toml"' in understood and f"ReadWritePaths: {folder} /var" in understood
 
 
 @pytest.mark.needs("systemd-analyze")

@@ -5,13 +5,15 @@ from __future__ import annotations
 import json
 import os
 import subprocess
+from collections import Counter
 
 import pytest
 import trio
 
 from emulation.collect import lines
+from emulation.fieldlog import survey
 from node.journal import JournaledBroker, replay
-from node.shell import logs
+from node.shell import logs, thinning
 from node.shell.logs import FieldRecords, Journal, pieces
 from tests.node.radio_world import RadioWorld
 
@@ -73,6 +75,57 @@ def test_the_oldest_records_go_and_what_still_stands_stays(tmp_path):
     ]
     assert found[1]["hash"] == "01"
     assert found[4:] == told[told.index(found[4]) :] and len(found) > 500
+
+
+def test_cheap_records_go_before_any_publication_does(tmp_path, monkeypatch):
+    monkeypatch.setattr(thinning, "STEP", 4000)  # several steps to a piece
+    path = tmp_path / "3.jsonl"
+    records = FieldRecords(path, 3, BUDGET, None)
+    records.append(0.0, "node_started", {"epoch": 7, "version": "1"})
+    records.append(0.0, "neighbor_up", {"neighbor": 4, "epoch": 1})
+    for k in range(150):
+        records.append(k, "published", {"client": "a", "event": f"3.7.{k}", "attributes": [], "bytes": 1})
+        for other in range(4, 20):
+            records.append(k, "datagram_heard", {"other": other, "epoch": 1, "counter": 32 * k})
+        kept(records)
+        assert sum(file.stat().st_size for file in tmp_path.iterdir()) <= BUDGET
+    records.close()
+    found = [json.loads(line) for line in lines(path)]
+    kinds = Counter(record["kind"] for record in found)
+    assert kinds["published"] == 150 == sum(record.get("other") == 4 for record in found)
+    assert kinds["node_started"] == 1 and not survey(path, 3).wrong
+    thinned = sum(record["records"] for record in found if record["kind"] == "records_thinned")
+    assert thinned > 1500 and thinned + kinds["datagram_heard"] == 150 * 16
+    assert sorted(tmp_path.iterdir()) == sorted([*pieces(path), path])
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields"),
+    [
+        ("datagram_heard", lambda k: {"other": 9 + k, "epoch": 1, "counter": 32}),
+        ("identity_conflict", lambda k: {"other": 9 + k, "epochs": [1, 2]}),
+        ("neighbor_up", lambda k: {"neighbor": 9 + k, "epoch": 1}),
+        ("refused", lambda k: {"what": "control connections", "limit": 128}),
+    ],
+)
+def test_provoked_records_have_a_rate_are_counted_and_hide_no_others(tmp_path, kind, fields):
+    path = tmp_path / "3.jsonl"
+    records = FieldRecords(path, 3, None, None)
+
+    def offer(t: float, kind: str, **fields: object) -> bool:
+        if admitted := records.admits(t, kind, fields):
+            records.append(t, kind, fields)
+        return admitted
+
+    offer(0.0, "neighbor_up", neighbor=4, epoch=1)
+    flood = sum(offer(k / 1000, kind, **fields(k)) for k in range(25_000))
+    assert offer(25.0, "datagram_heard", other=4, epoch=1, counter=64)
+    assert offer(25.0, "refused", what="neighbors", limit=256)
+    assert offer(25.0, "neighbor_down", neighbor=4, epoch=1, reason="silent")
+    offer(25.0, "node_stopped", epoch=7)
+    records.close()
+    limited = [record for record in map(json.loads, lines(path)) if record["kind"] == "records_limited"]
+    assert flood <= 256 + 25 and len(limited) == 3 and flood + sum(one["records"] for one in limited) == 25_000
 
 
 def test_each_piece_is_whole_by_itself(tmp_path):

@@ -1,0 +1,54 @@
+"""Making room in a full piece of records: the cheap kinds go, and what delivery is computed from stays."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Generator
+from pathlib import Path
+
+STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for a whole piece
+# Who wanted what, what was published and delivered, the tree, the clocks, and what is known to be missing.
+PRECIOUS = frozenset(
+    """node_started node_stopped subscribed unsubscribed advertised unadvertised published delivered undelivered
+    link_gained link_lost tree_state clock machine_clock datagram_sent continued records_lost records_thinned""".split()
+)
+_HEAD = re.compile(rb'\{"t":([-+.\de]+),"node":(\d+),"kind":"(\w+)"(?:,"(?:other|neighbor)":(\d+))?')
+
+
+def thin(piece: Path, scratch: Path) -> Generator[None, None, None]:
+    """Rewrite the piece without its cheap records, whole or not at all; yields after each STEP. Raises OSError.
+
+    The lines that the piece carries over from the one before stay, because its first line counts them.
+    """
+    carried = dropped = size = 0
+    neighbors: set[bytes] = set()
+    last = None
+    try:
+        with piece.open("rb") as lines, scratch.open("wb") as kept:
+            for line in lines:
+                head = _HEAD.match(line)
+                last = head or last
+                kind = head[3].decode() if head else ""
+                if head and kind == "neighbor_up":
+                    neighbors.add(head[4])
+                aligns_clocks = head and kind == "datagram_heard" and head[4] in neighbors
+                if not head or carried or aligns_clocks or kind in PRECIOUS:  # damage is for `collect` to report
+                    kept.write(line)
+                else:
+                    dropped += 1
+                count = re.search(rb'"carried":(\d+)', line) if kind == "continued" else None
+                carried = int(count[1]) if count else max(carried - 1, 0)
+                if (size := size + len(line)) >= STEP:
+                    size = 0
+                    yield
+            if not dropped or last is None:
+                return
+            mark = {"t": float(last[1]), "node": int(last[2]), "kind": "records_thinned", "records": dropped}
+            kept.write(json.dumps(mark, separators=(",", ":")).encode() + b"\n")
+            kept.flush()
+            os.fsync(kept.fileno())
+        scratch.replace(piece)
+    finally:
+        scratch.unlink(missing_ok=True)
