@@ -95,7 +95,7 @@ def test_cheap_records_go_before_any_publication_does(tmp_path, monkeypatch):
     assert kinds["published"] == 150 == sum(record.get("other") == 4 for record in found)
     assert kinds["node_started"] == 1 and not survey(path, 3).wrong
     thinned = sum(record["records"] for record in found if record["kind"] == "records_thinned")
-    assert thinned > 1500 and thinned + kinds["datagram_heard"] == 150 * 16
+    assert thinned > 1500 and thinned + kinds["datagram_heard"] == 150 * 16 + 1  # and the neighbor_up
     assert sorted(tmp_path.iterdir()) == sorted([*pieces(path), path])
 
 
