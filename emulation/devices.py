@@ -10,6 +10,7 @@ from node.broker import Broker
 from node.config import NodeConfig
 from node.environment import Environment
 from node.roaming.device import Device
+from node.station import Decode
 
 
 def key(seed: int, host: int) -> bytes:
@@ -25,7 +26,7 @@ def maker(seed: int, roaming: frozenset[int], make_broker: Callable[..., Broker]
         epoch: int,
         config: NodeConfig,
         env: Environment,
-        decode: Callable[[bytes, bytes], wire.Datagram] = wire.decode,
+        decode: Decode = wire.decode,
     ) -> Broker | Device:
         if host in roaming:
             return Device(host, epoch, config, env, decode, key(seed, host))

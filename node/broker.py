@@ -24,6 +24,7 @@ from node.exchange.gate import Gate
 from node.filters import Filter
 from node.ids import Epoch, EventId, LinkId, NodeId, Peer
 from node.injection import Injection, Injector
+from node.keyring import Keyring
 from node.links import Links
 from node.neighbors import Neighbors
 from node.optimize import Optimizer
@@ -41,7 +42,8 @@ from node.routing.advertised import AdvertisedForwarding
 from node.routing.duplicates import SeenEvents
 from node.routing.strategy import Strategy, Surroundings
 from node.routing.table import SubscriptionTable
-from node.schema.config import keys, supplied
+from node.schema.config import keys as config_keys
+from node.schema.config import supplied
 from node.seams import Digest, FencedRouter, TreeStatus
 from node.station import Decode, Station
 from node.trees import Tree
@@ -60,15 +62,21 @@ class Broker:
     channels: type[Links] = Links  # a world may watch what is sent
 
     def __init__(
-        self, node: NodeId, epoch: Epoch, config: NodeConfig, env: Environment, decode: Decode = wire.decode
+        self,
+        node: NodeId,
+        epoch: Epoch,
+        config: NodeConfig,
+        env: Environment,
+        decode: Decode = wire.decode,
+        keys: Keyring | None = None,
     ) -> None:
         for wrong in config.mismatches():
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config = config
         self.env = env
-        self._renews = "renewals" in keys()["strategy"].choices[config.strategy].supplies
+        self._renews = "renewals" in config_keys()["strategy"].choices[config.strategy].supplies
         self._longest_path = config.diameter if self._renews else 0  # hops; 0: not watched
-        self.station = Station(node, epoch, config, env, decode)
+        self.station = Station(node, epoch, config, env, decode, keys)
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self)
         self.relay = Relay(self.station, self.neighbors)
@@ -145,7 +153,7 @@ class Broker:
         """Only a strategy with tables, such as subscription forwarding, tells its neighbors what there is to
         reconcile."""
         common = self.station, self.links, self.courier
-        if "tables" in keys()["strategy"].choices[self.config.strategy].supplies:
+        if "tables" in config_keys()["strategy"].choices[self.config.strategy].supplies:
             routing = cast(Routing, self.routing)  # config.toml says so of ours; trial.py looks at those from outside
             return RECONCILERS[self.config.reconcile](reconcile.Surroundings(*common, routing, self.routing.table))
         return Strawman(reconcile.Surroundings(*common, self.routing, self.routing.table))
@@ -192,12 +200,16 @@ class Broker:
             self._injector = Injector(self.station, self.routing, self.sessions, self.clients.advertising)
         self._injector.inject(order)
 
-    def datagram_received(self, datagram: bytes, signal: int | None = None) -> None:
-        """What the radio heard, with its signal (dBm) if the radio reports that. Whatever is wrong with it is counted
-        and changes nothing else."""
-        opened = self.station.received(datagram, self.neighbors.heard)
+    def rekey(self, keys: Keyring) -> None:
+        """Change the group keys; see `Station.rekey`."""
+        self.station.rekey(keys)
+
+    def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
+        """What the radio heard, with its signal (dBm) if the radio reports that, and where it came from (see
+        `Environment.source`). Returns whether it was accepted; if not, it is counted and changes nothing else."""
+        opened = self.station.received(datagram, source, self.neighbors.heard)
         if opened is None:
-            return
+            return False
         sender, _, messages = opened
         if signal is not None:
             self.qualities.heard(sender.node, signal)
@@ -207,6 +219,7 @@ class Broker:
                 self.station.dropped("misplaced")  # a known message, but not of hop scope or of another tree
             else:
                 handler(sender, message)
+        return True
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Bring a local client in; see `Clients` for these seven and what they raise."""

@@ -16,7 +16,7 @@ from typing import Any
 
 import trio
 
-from node import trial, wire
+from node import trial
 from node.broker import Broker
 from node.control import Control, ControlError
 from node.ids import Epoch
@@ -24,7 +24,7 @@ from node.journal import JournaledBroker
 from node.roaming.device import Device
 from node.settings import MEGABYTE, Settings
 from node.shell import DaemonError, say
-from node.shell.epoch import default_state, machine_clock, next_epoch
+from node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
 from node.shell.locks import Held, Lock
 from node.shell.logs import FieldRecords, Journal, Records
 from node.shell.radio import Radio
@@ -51,7 +51,7 @@ async def _main(settings: Settings) -> None:
     radio = control = port = None
     try:
         radio = Radio(settings)
-        epoch = next_epoch(state, settings.node)
+        epoch = random_epoch() if settings.keyed else next_epoch(state, settings.node)
         budget = None if settings.disk is None else settings.disk * MEGABYTE // (2 if settings.journal else 1)
         journal = None if settings.journal is None else Journal(settings.journal, budget)
         port = Port(settings, radio, epoch, FieldRecords(settings.records, settings.node, budget, journal))
@@ -127,10 +127,9 @@ async def serve(
 
 def make_broker(settings: Settings, port: Port, journal: Journal | None = None) -> Broker:
     """The node's broker on its port, with a journal where there is one."""
-    decode = port.radio.learning(wire.decode)
     if journal is None:
-        return Broker(settings.node, port.epoch, settings.config, port, decode)
-    return JournaledBroker(journal, settings.node, port.epoch, settings.config, port, decode)
+        return Broker(settings.node, port.epoch, settings.config, port, keys=settings.keys)
+    return JournaledBroker(journal, settings.node, port.epoch, settings.config, port, keys=settings.keys)
 
 
 class _Timer:
@@ -149,10 +148,11 @@ class Port:
     def __init__(self, settings: Settings, radio: Radio, epoch: Epoch, records: Records | None = None) -> None:
         self.epoch = epoch
         self.radio = radio
-        self.random = random.Random(f"{settings.node}/{epoch}/{random.SystemRandom().getrandbits(64)}")
+        self.random = random.Random(f"{settings.node}/{epoch}/{random.SystemRandom().getrandbits(128)}")
         self.records = records or Records(settings.records, settings.node)
         self.broadcast = radio.broadcast
         self.unicast = radio.unicast
+        self.source = radio.source
         wall = time.time()
         self._offset = wall - (wall if settings.began is None else settings.began) - trio.current_time()
         self._now = 0.0

@@ -24,7 +24,7 @@ class Runtime(Protocol):
 
     @property
     def random(self) -> random.Random:
-        """Seeded by the world from (seed, "node", node id, epoch)."""
+        """Seeded by the world from (seed, "node", node id, epoch); on a real host, by the system."""
 
     def now(self) -> float:
         """Seconds since the run started; constant while one input is handled."""
@@ -44,3 +44,7 @@ class Environment(Runtime, Protocol):
 
     def unicast(self, to: NodeId, datagram: bytes) -> None:
         """Hand one datagram to the radio for one host in range; the outcome is not reported."""
+
+    def source(self) -> bytes:
+        """What receivers get as the source of our datagrams, such as the address and ports. Only a node with a key
+        asks, to put it under the tag."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple, final
 
 NodeId = int  # 0 <= id < 2**32, unique in a network
-Epoch = int  # 1 <= epoch < 2**32, grows at every start of a node
+Epoch = int  # 1 <= epoch < 2**32, another at every start of a node: higher, or with a group key any
 
 
 class Peer(NamedTuple):

@@ -9,10 +9,11 @@ The file is JSON Lines. A life begins with a header line
 `{"journal": 1, "version", "node", "epoch", "config", "random"}`, and "parts" for those from outside the checkout (by
 key the name and the SHA-256 of its text, without which a replay refuses); then one line an input:
 `{"t", "in", ...}` with `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal:
-dBm, if the radio reported it), timer (number: timers count from 0 in the order they were set), attach, detach,
-subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input stands an `untaken` (client, event) for each
-event that it brought to a client that had no room for it. A node that returns appends its next life. The config holds
-the network's secret: a journal is as private as that.
+dBm, if the radio reported it; source: base64, if the world has sources), rekey, timer (number: timers count from 0 in
+the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
+stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A node that
+returns appends its next life. Of group keys that the node was given, the header and `rekey` hold only the numbers
+("keys", "sending"). The config holds the network's secret: a journal is as private as that.
 """
 
 from __future__ import annotations
@@ -35,10 +36,12 @@ from node.event import id_of
 from node.filters import Filter, FilterError, parse
 from node.ids import Epoch, EventId, NodeId
 from node.injection import ORDERS, Injection
+from node.keyring import Keyring
 from node.lines import binary_in, binary_out
 from node.schema.config import defaults as config_defaults
 from node.schema.config import from_outside
 from node.schema.outside import PARTS
+from node.station import Decode
 
 FORMAT = 1
 # record kinds that no input of a broker makes: the shell of a field node adds them (schema/records.toml)
@@ -85,6 +88,9 @@ class _NumberedTimers:
         self.unicast = env.unicast
         self.record = env.record
 
+    def source(self) -> bytes:
+        return self._env.source()
+
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         number = self._timers
         self._timers += 1
@@ -124,7 +130,8 @@ class JournaledBroker(Broker):
         epoch: Epoch,
         config: NodeConfig,
         env: Environment,
-        decode: Callable[[bytes, bytes], wire.Datagram] = wire.decode,
+        decode: Decode = wire.decode,
+        keys: Keyring | None = None,
     ) -> None:
         self._journal = journal
         parts = {key: {"name": part.name, "sha256": part.sha256} for key, part in from_outside(asdict(config)).items()}
@@ -135,11 +142,12 @@ class JournaledBroker(Broker):
                 "node": node,
                 "epoch": epoch,
                 **({"parts": parts} if parts else {}),
+                **({} if keys is None else _numbers(keys)),
                 "config": asdict(config),
                 "random": env.random.getstate(),
             }
         )
-        super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode)
+        super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys)
 
     def _write(self, line: Mapping[str, object]) -> None:
         self._journal.write(json.dumps(line, separators=(",", ":")) + "\n")
@@ -166,9 +174,18 @@ class JournaledBroker(Broker):
         self._input("inject", **order._asdict())
         super().inject(order)
 
-    def datagram_received(self, datagram: bytes, signal: int | None = None) -> None:
-        self._input("datagram", data=binary_out(datagram), **({} if signal is None else {"signal": signal}))
-        super().datagram_received(datagram, signal)
+    def rekey(self, keys: Keyring) -> None:
+        super().rekey(keys)  # it records nothing, and what it refuses did not happen
+        self._input("rekey", **_numbers(keys))
+
+    def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
+        self._input(
+            "datagram",
+            data=binary_out(datagram),
+            **({} if signal is None else {"signal": signal}),
+            **({"source": binary_out(source)} if source else {}),
+        )
+        return super().datagram_received(datagram, signal, source)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         self._input("attach", client=client)
@@ -215,6 +232,10 @@ class JournaledBroker(Broker):
         return super().publish(client, attributes, payload)
 
 
+def _numbers(keys: Keyring) -> dict[str, object]:
+    return {"keys": keys.numbers, "sending": keys.sending}
+
+
 def _to_json(value: object) -> object:
     return {"bytes": binary_out(value)} if isinstance(value, bytes) else value
 
@@ -246,6 +267,9 @@ class _Replayed:
     def unicast(self, to: NodeId, datagram: bytes) -> None:
         """Likewise."""
 
+    def source(self) -> bytes:
+        return b""
+
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         number = self._set
         self._set += 1
@@ -270,7 +294,8 @@ KEYS = {
     "stop": (),
     "flush": (),
     "inject": Injection._fields,
-    "datagram": ("data", "signal"),
+    "datagram": ("data", "signal", "source"),
+    "rekey": ("keys", "sending"),
     "timer": ("number",),
     "attach": ("client",),
     "detach": ("client",),
@@ -281,7 +306,7 @@ KEYS = {
     "publish": ("client", "attributes", "payload"),
     "untaken": ("client", "event"),
 }  # of an input, beside t and in
-HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts")
+HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending")
 MOST_SAID = 10
 
 
@@ -321,8 +346,12 @@ class _Doubts:
             self._say(f"{where}: {what}" if len(self._said) <= MOST_SAID else f"{where}: and there is more like this")
 
 
-def replay(path: str | Path, say: Callable[[str], object] = lambda sentence: None) -> Iterator[dict[str, object]]:
+def replay(
+    path: str | Path, say: Callable[[str], object] = lambda sentence: None, keys: Keyring | None = None
+) -> Iterator[dict[str, object]]:
     """The records of the node whose journal this is, each `{"t", "node", "kind", ...}` as in nodes/N.jsonl.
+
+    `keys`: all group keys that the node was given; the journal has only their numbers.
 
     A last line cut short is left out, as the node may have died while writing it. `say` hears of what is in the file
     and not heeded, and of defaults that were taken. Raises JournalError for a file that has no other, for any other
@@ -343,7 +372,7 @@ def replay(path: str | Path, say: Callable[[str], object] = lambda sentence: Non
                 before[1].untaken.add((line["client"], line["event"]))
                 continue
             if "journal" in line:
-                life = _begin(line)
+                life = _begin(line, keys)
                 continue
             if life is None and "in" not in line:
                 raise NoJournal("not a journal")
@@ -351,7 +380,7 @@ def replay(path: str | Path, say: Callable[[str], object] = lambda sentence: Non
                 raise JournalError("an input before the first header line")
             broker, env = life
             env.time = _time(line["t"], env.time)
-            before = _action(broker, env, line), env
+            before = _action(broker, env, line, keys), env
         except JournalError as error:
             raise type(error)(f"{where}: {error}") from None
         except (KeyError, TypeError, ValueError, AttributeError, IndexError, OverflowError) as error:
@@ -416,7 +445,7 @@ def read_lines(
 _TYPES = {str: (str,), bool: (bool,), int: (int,), float: (float, int)}  # of NodeConfig's defaults, as JSON has them
 
 
-def _begin(header: dict[str, Any]) -> tuple[Broker, _Replayed]:
+def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, _Replayed]:
     if header["journal"] != FORMAT:
         raise JournalError(f"journal format {header['journal']}, this version reads {FORMAT}")
     unknown = sorted(set(header["config"]) - {field.name for field in fields(NodeConfig)})
@@ -436,7 +465,19 @@ def _begin(header: dict[str, Any]) -> tuple[Broker, _Replayed]:
         raise JournalError(f"node {node} in epoch {epoch}, which is not a valid identity: restore the file from a copy")
     _same_parts(header)
     env = _Replayed(node, header["random"])
-    return Broker(node, epoch, NodeConfig(**header["config"]), env), env
+    ring = _ring(header, keys) if "keys" in header else None
+    return Broker(node, epoch, NodeConfig(**header["config"]), env, keys=ring), env
+
+
+def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:
+    """Those of `keys` that a line names. Raises JournalError if one is missing."""
+    found = []
+    for number in line["keys"]:
+        key = None if keys is None else keys.get(number)
+        if key is None:
+            raise JournalError(f"the node had group key {str(number)[:8]}, which no journal holds; give that key")
+        found.append(key)
+    return Keyring(tuple(found), line["sending"])
 
 
 def _same_parts(header: Mapping[str, Any]) -> None:
@@ -456,7 +497,7 @@ def _same_parts(header: Mapping[str, Any]) -> None:
             )
 
 
-def _action(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[], object]:
+def _action(broker: Broker, env: _Replayed, line: dict[str, Any], keys: Keyring | None) -> Callable[[], object]:
     """What to do for one input line; nothing is done yet."""
     kind = line["in"]
     if kind == "timer":
@@ -471,7 +512,12 @@ def _action(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[]
         signal = line.get("signal")
         if signal is not None and type(signal) is not int:
             raise ValueError("the signal is not a whole number")
-        return partial(broker.datagram_received, binary_in("data", line["data"]), signal)
+        source = binary_in("source", line.get("source", ""))
+        if len(source) > 255:
+            raise ValueError("the source is longer than 255 bytes")
+        return partial(broker.datagram_received, binary_in("data", line["data"]), signal, source)
+    if kind == "rekey" and broker.station.keyed:
+        return partial(broker.rekey, _ring(line, keys))
     if kind == "start":
         return broker.start
     if kind == "stop":

@@ -27,7 +27,7 @@ from node.memory import Memory
 from node.seams import HopMessages, LinkNotices, Neighborhood, Radio
 
 # bytes of messages in one datagram; more than 23 of them take two bytes to count
-BODY = wire.MAX_DATAGRAM - wire.overhead(b"some secret") - 2
+BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True) - 2
 ENVELOPE = 7  # bytes at most that a DATA or FRAGMENT adds to what it carries, without addressees
 ADDRESSEE = 16  # bytes at most of one addressee
 ACK = 27  # bytes at most of an ACK

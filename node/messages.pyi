@@ -16,6 +16,8 @@ __all__ = [
     "Beat",
     "News",
     "Missed",
+    "Challenge",
+    "Reply",
     "Sub",
     "Unsub",
     "Event",
@@ -181,6 +183,18 @@ class _Missed(NamedTuple):
 
 class Missed(_Missed, Message):
     """Piggybacked on a beacon: the sender missed updates from these neighbors, so their next beacon is a HELLO."""
+
+class _Challenge(NamedTuple):
+    nonce: bytes  # new, and unpredictable without the key
+
+class Challenge(_Challenge, Message):
+    """With a group key: asks a life to prove that it is here now. Nothing of it is believed before."""
+
+class _Reply(NamedTuple):
+    nonce: bytes  # that of the CHALLENGE
+
+class Reply(_Reply, Message):
+    """The answer to a CHALLENGE. The sender's latest beacon follows it, because the challenger had to drop that."""
 
 class _Sub(NamedTuple):
     filters: tuple[Filter, ...]  # the new filters

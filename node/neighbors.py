@@ -30,7 +30,7 @@ CONFLICT_PAUSE = 60.0  # s between two records of one conflict
 MISSED = 16  # neighbors whose beacons were missed that one beacon names
 UNKNOWN = 16  # beacons in a row that do not fit what is known until they no longer count as listing us
 
-BODY = wire.MAX_DATAGRAM - wire.overhead(b"some secret")  # bytes that a beacon may take
+BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)  # bytes that a beacon may take
 HELLO_BYTES, HEARD_BYTES, DIGEST_BYTES = 43, 11, 27  # at most: the fixed fields, one entry of each list
 MISSED_BYTES, MISSED_ENTRY = 2, 5  # likewise
 
@@ -139,7 +139,7 @@ class Neighbors:
         if entry is None:
             if len(self._table) >= PEERS and not self._make_room(now):
                 return False
-        elif sender.epoch < entry.peer.epoch:
+        elif sender.epoch < entry.peer.epoch and not self._station.keyed:
             # late datagrams of the life before are no wonder for a moment; afterwards somebody lives it
             entry.strange += now - entry.since > 2 * entry.interval
             if entry.strange < STRANGE:
@@ -160,7 +160,7 @@ class Neighbors:
         """Whether the counter or epoch that makes a living node look old may be a stranger's: nothing that fits
         it has come for as long as a neighbor may be silent. With a secret it cannot be, and what looks old is
         a replay."""
-        return not self._config.secret and self._env.now() - entry.heard_at > entry.patience
+        return not self._station.keyed and self._env.now() - entry.heard_at > entry.patience
 
     def _make_room(self, now: float) -> bool:
         """Forget whoever is silent longest, of those that are no neighbors; False if all are heard now."""
@@ -280,7 +280,7 @@ class Neighbors:
                 if epoch == self._me.epoch:
                     entry.unlisted = 0
                     return True
-                if epoch > self._me.epoch:
+                if epoch > self._me.epoch and not self._station.keyed:
                     self._conflict(me, self._me.epoch, epoch)
                 break
         entry.unlisted += 1

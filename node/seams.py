@@ -68,6 +68,10 @@ class Radio(Sender, Protocol):
     def counter(self) -> int:
         """Datagrams sent in this life."""
 
+    @property
+    def keyed(self) -> bool:
+        """Whether the node has a group key. Epochs then have no order, and only the current life of a node is heard."""
+
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """Send these messages in one datagram to one radio neighbor."""
 

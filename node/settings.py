@@ -21,6 +21,7 @@ from typing import Any
 from node import schema, wireless
 from node.config import NodeConfig
 from node.ids import NodeId
+from node.keyring import Keyring
 from node.schema.config import keys as known_keys
 
 MEGABYTE = 10**6
@@ -67,6 +68,11 @@ class Settings:
     disk: int | None = None  # MB that records and journal may take together; default: what there is
     began: float | None = None  # unix time at which the run began; default: now
     config: NodeConfig = field(default_factory=NodeConfig)
+    keys: Keyring | None = None  # default: the key of the configuration's secret, if it has one
+
+    @property
+    def keyed(self) -> bool:
+        return self.keys is not None or bool(self.config.secret)
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,7 @@
 """What lies beneath a broker and a device alike: one life of one node on the air.
 
-Its identity, the counter of its datagrams and its limit, encoding and decoding, and what is counted as traffic.
+Its identity, the counter of its datagrams and its limit, encoding and decoding, the group keys, and what is
+counted as traffic.
 """
 
 from __future__ import annotations
@@ -8,21 +9,33 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from node import __version__, wire
+from node.challenge import Challenges
 from node.config import NodeConfig
 from node.environment import Environment
 from node.ids import Epoch, NodeId, Peer
+from node.keyring import Keyring
 from node.traffic import Traffic
 
 DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
 MOST_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
 
-Decode = Callable[[bytes, bytes], wire.Datagram]
+Decode = Callable[[bytes, bool], wire.Datagram]
 
 
 class Station:
     """Sends while it is `running`; who is silent for another reason says so in the records."""
 
-    def __init__(self, node: NodeId, epoch: Epoch, config: NodeConfig, env: Environment, decode: Decode) -> None:
+    def __init__(
+        self,
+        node: NodeId,
+        epoch: Epoch,
+        config: NodeConfig,
+        env: Environment,
+        decode: Decode,
+        keys: Keyring | None = None,
+    ) -> None:
+        """`keys`: by default the key of the configuration's `secret`, if it has one. With keys, the world must never
+        give two lives of a node the same epoch."""
         self.me = Peer(node, epoch)
         self.config = config
         self.env = env
@@ -30,7 +43,9 @@ class Station:
         self.counter = 0  # of the datagrams sent in this life
         self.running = False
         self._decode = decode  # a world of many nodes brings one that remembers
-        self._secret = config.secret.encode()
+        self._keys = keys or Keyring.of_text(config.secret)
+        self.keyed = self._keys is not None
+        self._challenges = None if self._keys is None else Challenges(self, self._keys.sender)
         self._spent = False  # that they are all sent was recorded
 
     def start(self) -> None:
@@ -48,18 +63,31 @@ class Station:
         if self.running:
             self.traffic.report()
 
+    def rekey(self, keys: Keyring) -> None:
+        """Use these keys from now on; neighbors and links stay. ValueError for a life that began without a key."""
+        if not self.keyed:
+            raise ValueError("this node started without a key; start it again to give it one")
+        self._keys = keys
+
     # ---- what comes ---------------------------------------------------------------------------
-    def received(self, datagram: bytes, heard: Callable[[Peer, int], bool]) -> wire.Datagram | None:
+    def received(self, datagram: bytes, source: bytes, heard: Callable[[Peer, int], bool]) -> wire.Datagram | None:
         """What the radio heard; None for what is nothing to this node, which is counted and changes nothing else.
         `heard(sender, counter)` says whether the datagram is new."""
         if not self.running:
             return None
         try:
-            opened = self._decode(datagram, self._secret)
+            if self._keys is not None:
+                wire.verify(datagram, self._keys, source, self.me.node)
+            opened = self._decode(datagram, self.keyed)
         except wire.Malformed as error:
             self.dropped(error.reason)
             return None
         sender, counter, messages = opened
+        if self._challenges is not None:
+            admitted = self._challenges.admit(opened, source)
+            if admitted is None:
+                return None
+            opened = wire.Datagram(sender, counter, admitted)
         if not heard(sender, counter):
             self.dropped("own" if sender.node == self.me.node else "stale")
             return None
@@ -74,12 +102,14 @@ class Station:
     def broadcast(self, *messages: wire.Message) -> None:
         """One datagram with these messages to all in radio range."""
         if self.running and self._may_send():
-            self.env.broadcast(self._datagram(messages))
+            self.env.broadcast(self._datagram(messages, None))
+            if self._challenges is not None:
+                self._challenges.broadcasting(messages)
 
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """One datagram with these messages to one radio neighbor."""
         if self.running and self._may_send():
-            self.env.unicast(to, self._datagram(messages))
+            self.env.unicast(to, self._datagram(messages, to))
 
     def _may_send(self) -> bool:
         """Whether the counter of datagrams goes on. Once it does not the node is silent, and the others repair."""
@@ -90,8 +120,9 @@ class Station:
             self.env.record("refused", what=DATAGRAMS, limit=MOST_DATAGRAMS)
         return False
 
-    def _datagram(self, messages: tuple[wire.Message, ...]) -> bytes:
+    def _datagram(self, messages: tuple[wire.Message, ...], to: NodeId | None) -> bytes:
         self.counter += 1
-        datagram = wire.encode(self.me, self.counter, messages, self._secret)
+        seal = None if self._keys is None else wire.Seal(self._keys.sender, self.env.source(), to)
+        datagram = wire.encode(self.me, self.counter, messages, seal)
         self.traffic.sent(messages, len(datagram))
         return datagram

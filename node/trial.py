@@ -112,6 +112,9 @@ class _Nowhere:
     def unicast(self, to: NodeId, datagram: bytes) -> None:
         """Likewise."""
 
+    def source(self) -> bytes:
+        return b""
+
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         return _Never()
 

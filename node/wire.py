@@ -1,7 +1,8 @@
 """Messages <-> datagrams: the only place where bytes from the air become values of the node.
 
 The classes of the messages are those of node/messages.py, from schema/messages.toml. A datagram is the header of
-schema/header.toml, one CBOR array of messages, and with a shared secret a tag over both (BLAKE2s, keyed).
+schema/header.toml, one CBOR array of messages, and with a group key a tag (BLAKE2s, keyed) over both and over a
+pseudo-header, as in RFC 8967, section 4.1. `verify` checks the tag, which depends on who receives; `decode` does not.
 
 Whatever arrives is untrusted. `decode` gives messages whose every field has its type and lies within its
 bounds, or raises Malformed; it never raises anything else, and memory and time stay in proportion to the
@@ -29,7 +30,8 @@ import cbor2
 
 from node import codec, schema
 from node.filters.language import Attributes, Filter, FilterError, Value, Wire, check_attributes
-from node.ids import Peer
+from node.ids import NodeId, Peer
+from node.keyring import Key, Keyring
 from node.messages import *  # noqa: F403  wire.Hello and all the others
 from node.messages import CLASSES, Event, Message, TaggedEvent
 from node.schema import canonical
@@ -39,7 +41,8 @@ _LAYOUT = _HEADER.layout
 MAX_DATAGRAM = _HEADER.max_datagram  # bytes, header and tag included
 MAX_MESSAGE = 65536  # bytes of one encoded message, put together from fragments
 PORT = _HEADER.port
-_AUTHENTICATED = 1  # bit of the header's flags
+_AUTHENTICATED, _ADDRESSED = 1, 2  # bits of the header's flags
+_UNUSED, _KEY_SHIFT = 0x0C, 4  # likewise; the key's number is in the upper four
 _ARRAY_OF = bytes(range(0x80, 0x98))  # first byte of an array, by its length; longer ones take more bytes
 
 # Why a datagram or a message was dropped; every Malformed has one of these.
@@ -52,7 +55,8 @@ REASONS = (
     "epoch",  # that field of the header
     "unauthenticated",  # no tag, but this node has a secret
     "authenticated",  # a tag, but this node has no secret to check it with
-    "forged",  # the tag is not that of our secret
+    "key",  # a tag by a key of a number that this node does not have
+    "forged",  # the tag is not that of our key, from this source, to this node
     "cbor",  # no CBOR, or CBOR that is not accepted here
     "noncanonical",  # not the encoding that we would make: leftovers, long forms
     "message",  # not an array that begins with the code of a known message
@@ -75,15 +79,25 @@ class Datagram(NamedTuple):
     messages: tuple[Message, ...]
 
 
-def encode(sender: Peer, counter: int, messages: Iterable[Message], secret: bytes = b"") -> bytes:
+class Seal(NamedTuple):
+    """What a tag is made with, besides the datagram."""
+
+    key: Key
+    source: bytes  # where it is sent from, as the receiver's world will name that: at most 255 bytes
+    to: NodeId | None = None  # None: to all in range
+
+
+def encode(sender: Peer, counter: int, messages: Iterable[Message], seal: Seal | None = None) -> bytes:
     """One datagram. ValueError if there is no message, a field is out of bounds, or it is too large."""
     messages = tuple(messages)
     if not messages:
         raise ValueError("a datagram carries at least one message")
-    flags = _AUTHENTICATED if secret else 0
+    flags = 0
+    if seal is not None:
+        flags = _AUTHENTICATED | (0 if seal.to is None else _ADDRESSED) | seal.key.number << _KEY_SHIFT
     datagram = _LAYOUT.pack(_HEADER.magic, _HEADER.version, flags, *sender, counter) + _body(messages)
-    if secret:
-        datagram += _tag(datagram, secret)
+    if seal is not None:
+        datagram += _tag(datagram, *seal)
     if len(datagram) > MAX_DATAGRAM:
         names = ", ".join(message.name for message in messages)
         raise ValueError(f"{len(datagram)} bytes of {names}; a datagram has at most {MAX_DATAGRAM}")
@@ -101,8 +115,32 @@ def _body(messages: tuple[Message, ...]) -> bytes:
         return cbor2.dumps([_pack(message, "hop") for message in messages])
 
 
-def decode(datagram: bytes, secret: bytes = b"") -> Datagram:
-    """What a datagram says; Malformed if anything in it is not as the schema has it."""
+def verify(datagram: bytes, keys: Keyring, source: bytes, receiver: NodeId) -> None:
+    """Malformed unless one of these keys made the tag, at this source, for all in range or for this receiver."""
+    flags = _header(datagram, tagged=True)[0]
+    key = keys.get(flags >> _KEY_SHIFT)
+    if key is None:
+        raise Malformed("key", str(flags >> _KEY_SHIFT))
+    signed, tag = datagram[: -_HEADER.tag_bytes], datagram[-_HEADER.tag_bytes :]
+    if not compare_digest(tag, _tag(signed, key, source, receiver if flags & _ADDRESSED else None)):
+        raise Malformed("forged")
+
+
+def decode(datagram: bytes, tagged: bool = False) -> Datagram:
+    """What a datagram says; Malformed if anything in it is not as the schema has it. `tagged`: it must have a tag,
+    which is not checked here: call `verify` first."""
+    _, node, epoch, counter = _header(datagram, tagged)
+    messages = _messages(datagram[: -_HEADER.tag_bytes] if tagged else datagram)
+    return _make(Datagram, (_make(Peer, (node, epoch)), counter, messages))
+
+
+def is_tagged(datagram: bytes) -> bool:
+    """Whether a datagram of our own carries a tag."""
+    return bool(_LAYOUT.unpack_from(datagram)[2] & _AUTHENTICATED)
+
+
+def _header(datagram: bytes, tagged: bool) -> tuple[int, NodeId, int, int]:
+    """(flags, sender, epoch, counter) of a datagram whose size and header are right."""
     if len(datagram) > MAX_DATAGRAM:
         raise Malformed("oversize", f"{len(datagram)} bytes")
     if len(datagram) < _LAYOUT.size:
@@ -112,11 +150,17 @@ def decode(datagram: bytes, secret: bytes = b"") -> Datagram:
         raise Malformed("magic")
     if version != _HEADER.version:
         raise Malformed("version", str(version))
-    if flags & ~_AUTHENTICATED:
+    if flags and (flags & _UNUSED or not flags & _AUTHENTICATED):
         raise Malformed("flags", f"{flags:#04x}")
     if epoch == 0:
         raise Malformed("epoch", "is 0")
-    return _make(Datagram, (_make(Peer, (node, epoch)), counter, _messages(_verified(datagram, flags, secret))))
+    if flags and not tagged:
+        raise Malformed("authenticated")
+    if tagged and not flags:
+        raise Malformed("unauthenticated")
+    if tagged and len(datagram) < _LAYOUT.size + _HEADER.tag_bytes:
+        raise Malformed("short", "no room for the tag")
+    return flags, node, epoch, counter
 
 
 def _messages(datagram: bytes) -> tuple[Message, ...]:
@@ -171,40 +215,24 @@ def decode_message(encoded: bytes) -> Message:
     return _unpack(_loads(encoded), "inside")
 
 
-def overhead(secret: bytes = b"") -> int:
+def overhead(tagged: bool = False) -> int:
     """Bytes of a datagram around its messages, when it carries up to 23 of them."""
-    return _LAYOUT.size + 1 + (_HEADER.tag_bytes if secret else 0)
+    return _LAYOUT.size + 1 + (_HEADER.tag_bytes if tagged else 0)
 
 
 # ---- bytes ----------------------------------------------------------------------------------------
 
 
-@lru_cache(maxsize=8)
+@lru_cache(maxsize=16)
 def _keyed(secret: bytes) -> blake2s:
-    # BLAKE2s takes keys of up to 32 bytes; a secret of any length is hashed to one.
-    return blake2s(digest_size=_HEADER.tag_bytes, key=blake2s(secret).digest())
+    return blake2s(digest_size=_HEADER.tag_bytes, key=secret, person=b"datagram")
 
 
-def _tag(datagram: bytes, secret: bytes) -> bytes:
-    state = _keyed(secret).copy()
-    state.update(datagram)
+def _tag(datagram: bytes, key: Key, source: bytes, to: NodeId | None) -> bytes:
+    """The source's length comes first and the flags say whether `to` counts, so no two inputs read alike."""
+    state = _keyed(key.secret).copy()
+    state.update(bytes((len(source),)) + source + (to or 0).to_bytes(4, "big") + datagram)
     return state.digest()
-
-
-def _verified(datagram: bytes, flags: int, secret: bytes) -> bytes:
-    """The datagram without its tag, once that is found right."""
-    if not secret:
-        if flags & _AUTHENTICATED:
-            raise Malformed("authenticated")
-        return datagram
-    if not flags & _AUTHENTICATED:
-        raise Malformed("unauthenticated")
-    if len(datagram) < _LAYOUT.size + _HEADER.tag_bytes:
-        raise Malformed("short", "no room for the tag")
-    signed, tag = datagram[: -_HEADER.tag_bytes], datagram[-_HEADER.tag_bytes :]
-    if not compare_digest(tag, _tag(signed, secret)):
-        raise Malformed("forged")
-    return signed
 
 
 def _loads(encoded: bytes) -> Any:

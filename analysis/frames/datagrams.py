@@ -23,6 +23,7 @@ PORT = HEADER.port
 _NAMES = tuple(name for name, _, _ in HEADER.fields)
 _LAYOUT = HEADER.layout
 _AUTHENTICATED = 1  # bit of the header's flags
+_KEYED_FLAGS = 0xF3  # those that a datagram with a tag may have
 _EVENT = ("source", "epoch", "sequence")  # fields whose values name an event
 Check = Callable[[Any], bool]
 
@@ -57,7 +58,7 @@ def read(payload: bytes) -> Datagram | None:
     head = dict(zip(_NAMES, _LAYOUT.unpack_from(payload), strict=True))
     if head["version"] != HEADER.version:
         raise Malformed(f"version: {head['version']}, and this is version {HEADER.version}")
-    if head["flags"] & ~_AUTHENTICATED:
+    if head["flags"] & ~(_KEYED_FLAGS if head["flags"] & _AUTHENTICATED else 0):
         raise Malformed(f"flags: {head['flags']:#x}")
     if not head["epoch"]:
         raise Malformed("epoch: 0")

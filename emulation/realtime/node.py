@@ -35,7 +35,7 @@ from emulation.realtime.fidelity import (
 )
 from emulation.realtime.plan import Plan
 from emulation.workload import Workload
-from node import daemon, wire
+from node import daemon
 from node.broker import Broker
 from node.config import NodeConfig
 from node.control import Control
@@ -115,8 +115,8 @@ def _node(plan: Plan, settings: Settings, port: daemon.Port, journal: Journal | 
             port.epoch,
             settings.config,
             port,
-            port.radio.learning(wire.decode),
-            devices.key(plan.scenario.run.seed, settings.node),
+            key=devices.key(plan.scenario.run.seed, settings.node),
+            keys=settings.keys,
         )
     return daemon.make_broker(settings, port, journal)
 

@@ -69,15 +69,16 @@ class Beacons:
         self._of: dict[NodeId, Heard] = {}
         self._better_since: tuple[NodeId, float] | None = None
 
-    def heard(self, sender: Peer, counter: int) -> bool:
-        """Note a sound datagram; False for a replay, or one of a life that is over."""
+    def heard(self, sender: Peer, counter: int, proven: bool = False) -> bool:
+        """Note a sound datagram; False for a replay, or one of a life that is over. `proven`: the sender has answered a
+        challenge, so its life is the current one whatever its epoch."""
         known, now = self._of.get(sender.node), self._env.now()
         if known is not None and known.peer == sender:
             if not known.entry.accepts(counter):
                 return False
             known.entry.heard_at = now
             return True
-        if known is not None and sender.epoch < known.peer.epoch:
+        if known is not None and sender.epoch < known.peer.epoch and not proven:
             return False
         if known is None and len(self._of) >= BROKERS:
             del self._of[min(self._of, key=lambda node: self._of[node].entry.heard_at)]

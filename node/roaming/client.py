@@ -37,7 +37,7 @@ from node.roaming.device import Device
 from node.roaming.proofs import KEY_BYTES
 from node.settings import Settings
 from node.shell import DaemonError
-from node.shell.epoch import next_epoch
+from node.shell.epoch import next_epoch, random_epoch
 from node.shell.locks import Lock
 from node.shell.radio import Radio
 
@@ -92,6 +92,8 @@ class RoamingClient:
             state = None if state is None else Path(state)
             self._locks = daemon.hold({"records": self._settings.records, "state": state})
             self._epoch, self._key = _identity(self.id, state)
+            if self._settings.keyed:
+                self._epoch = random_epoch()
             self._radio = Radio(self._settings)
         except (DaemonError, OSError) as error:
             self._release()
@@ -204,7 +206,7 @@ class RoamingClient:
         port = daemon.Port(self._settings, self._radio, self._epoch)
         self._port = port
         self._device = Device(
-            self.id, self._epoch, self._settings.config, port, self._radio.learning(wire.decode), self._key
+            self.id, self._epoch, self._settings.config, port, key=self._key, keys=self._settings.keys
         )
         self._token = trio.lowlevel.current_trio_token()
         port.tick()

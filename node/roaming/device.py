@@ -20,6 +20,7 @@ from node.environment import Environment
 from node.event import held, id_of
 from node.filters import Attributes, Filter
 from node.ids import Epoch, EventId, LinkId, NodeId, Peer
+from node.keyring import Keyring
 from node.links import Links
 from node.roaming.beacons import Beacons
 from node.roaming.question import Question
@@ -106,11 +107,13 @@ class Device:
         env: Environment,
         decode: Decode = wire.decode,
         key: bytes = b"",
+        keys: Keyring | None = None,
     ) -> None:
-        """`key`: 16 bytes, the same in all lives of the device; drawn for this life if none is given."""
+        """`key`: 16 bytes, the same in all lives of the device; drawn for this life if none is given. `keys`: the
+        group keys."""
         self.config = config
         self.env = env
-        self.station = Station(node, epoch, config, env, decode)
+        self.station = Station(node, epoch, config, env, decode, keys)
         self.me = self.station.me
         self._key = key or env.random.randbytes(16)
         self._resting = False  # moved out by its program: attach to nobody
@@ -158,19 +161,23 @@ class Device:
     def flush_records(self) -> None:
         self.station.flush_records()
 
-    def datagram_received(self, datagram: bytes, signal: int | None = None) -> None:
+    def rekey(self, keys: Keyring) -> None:
+        self.station.rekey(keys)
+
+    def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
         """What the radio heard. Most of it is between brokers, and nothing to a device; nor does it use the signal."""
-        opened = self.station.received(datagram, self._heard)
+        opened = self.station.received(datagram, source, self._heard)
         if opened is None:
-            return
+            return False
         sender, _, messages = opened
         for message in messages:
             handler = self._hop.get(type(message))
             if handler is not None:
                 handler(sender, message)
+        return True
 
     def _heard(self, sender: Peer, counter: int) -> bool:
-        return sender.node != self.me.node and self._beacons.heard(sender, counter)
+        return sender.node != self.me.node and self._beacons.heard(sender, counter, self.station.keyed)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Bring a program of this host in; see `Clients` for these five and what they raise."""

@@ -25,7 +25,7 @@ from node.memory import Memory, Once
 from node.roaming import proofs
 from node.roaming.session import Session
 from node.routes import Route, between, has_come, place
-from node.seams import DeviceChannels, FencedRouter, Host, LinkMessages, Placed
+from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio
 
 PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml
@@ -91,7 +91,7 @@ class Handoffs:
     """All handoffs of a broker, on either side."""
 
     def __init__(
-        self, station: Host, channels: DeviceChannels, routing: FencedRouter, tree: Placed, sessions: Owner
+        self, station: Radio, channels: DeviceChannels, routing: FencedRouter, tree: Placed, sessions: Owner
     ) -> None:
         self._station = station
         self._env, self._config = station.env, station.config
@@ -334,14 +334,19 @@ class Handoffs:
         if not proofs.holds(message.proof, right):
             self._station.dropped("bad_proof")
             self._answer(message, "refused")
-        elif session is not None and (message.epoch, message.turn) <= (session.epoch, session.turn):
+        elif self._is_late(message, known, bool(named)):
             self._station.dropped("late")  # the device has moved on to this broker meanwhile
-        elif stopped is not None and session is None and (message.epoch, message.turn) < (stopped.epoch, stopped.turn):
-            self._station.dropped("late")
         else:
             if session is not None:
                 self._freeze(session, message, named)
             self._hand(message, named)
+
+    def _is_late(self, message: wire.Stop, known: Session | Stopped, named: bool) -> bool:
+        if self._station.keyed and message.epoch != known.epoch:
+            return named  # random epochs have no order, but a life that names us was here before the one we know
+        if isinstance(known, Session):
+            return (message.epoch, message.turn) <= (known.epoch, known.turn)
+        return (message.epoch, message.turn) < (known.epoch, known.turn)
 
     def _freeze(self, session: Session, message: wire.Stop, named: list[tuple[int, int]]) -> None:
         """The device is elsewhere: its subscriptions go, and what it has not had is held for its new broker."""

@@ -90,7 +90,7 @@ class Sessions:
             self._station.dropped(f"attach_{refused}")
             self._station.unicast(device, wire.Attached(message.nonce, 0, refused, ()))
             return
-        if session is not None and sender.epoch > session.epoch:
+        if session is not None and sender.epoch != session.epoch:
             self.end(session, "restarted")
             session = None
         if session is None:
@@ -114,7 +114,8 @@ class Sessions:
             return "identity"
         if session is None:
             return "" if len(self.of) < MAX_SESSIONS or self._make_room() else "full"
-        if (sender.epoch, message.turn) <= (session.epoch, session.turn):
+        restarted = self._station.keyed and sender.epoch != session.epoch  # a challenge has shown which life is current
+        if not restarted and (sender.epoch, message.turn) <= (session.epoch, session.turn):
             return "moved"
         return "too_often" if now - session.attached_at < ATTACH_PAUSE else ""
 

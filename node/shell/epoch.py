@@ -1,10 +1,14 @@
-"""The boot epoch of a node: a state file stores it, and it grows at every start, with or without a clock."""
+"""The boot epoch of a node: a state file stores it, and it grows at every start, with or without a clock.
+
+A node with a group key draws its epoch instead (`random_epoch`).
+"""
 
 from __future__ import annotations
 
 import hashlib
 import json
 import os
+import secrets
 import time
 from pathlib import Path
 
@@ -32,6 +36,12 @@ def machine_clock() -> str | None:
         return hashlib.sha256(boot + (offsets.read_bytes() if offsets.exists() else b"")).hexdigest()[:16]
     except OSError:
         return None
+
+
+def random_epoch() -> Epoch:
+    """The epoch of a life with a group key. It differs from earlier ones even if the clock and the state went back,
+    so neither its datagrams nor its events are taken for theirs. A challenge shows which life is the current one."""
+    return 1 + secrets.randbelow(2**32 - 1)
 
 
 def next_epoch(path: Path, node: NodeId) -> Epoch:

@@ -2,6 +2,9 @@
 
 What cannot be sent is lost, as over any radio. If the interface goes down, changes its address, vanishes or
 returns, the radio follows it by name.
+
+The radio learns a node's address only from a datagram that the core has accepted. While the core handles a datagram,
+an answer to its sender goes to where it came from, so that a challenge needs no address to be learned.
 """
 
 from __future__ import annotations
@@ -9,7 +12,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import socket
-from collections import OrderedDict
+import struct
 from collections.abc import Callable
 from typing import Protocol
 
@@ -17,20 +20,30 @@ import trio
 
 from node import schema, wire
 from node.ids import NodeId
+from node.memory import Memory
 from node.settings import Settings
 from node.shell import DaemonError, say
 from node.shell.interface import Bell, Look, look, managed, named
 from node.shell.signals import Signals, stations
 
 MAX_ADDRESSES = 1024  # nodes whose address is remembered
-STALE = 60.0  # s after which an address may be learned anew from a datagram that looks older
 RECEIVE = 2048  # bytes; longer than any datagram of ours, so that an oversized one is seen to be one
 BATCH = 64  # datagrams read before timers and programs have their turn
 ECHOES = 64  # broadcasts of ours of which the kernel may still bring us the echo
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
 DISCARD = 9  # UDP port, RFC 863
+IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12
 
 _HEADER = schema.header().layout
+
+
+def source(address: str, from_port: int, to_port: int) -> bytes:
+    """The source of a datagram as the core takes it, and as it stands under the tag: the IP address and both ports."""
+    return _packed(address) + struct.pack("!HH", from_port, to_port)
+
+
+def _packed(address: str) -> bytes:
+    return socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address.partition("%")[0])
 
 
 class Ticking(Protocol):
@@ -39,8 +52,9 @@ class Ticking(Protocol):
 
 
 class Receiver(Protocol):
-    def datagram_received(self, datagram: bytes, signal: int | None, /) -> None:
-        """Handle a datagram that the radio received, with its signal (dBm) if that is known."""
+    def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
+        """Handle a datagram that the radio received, with its signal (dBm) if that is known. Returns whether it was
+        accepted."""
 
 
 class Radio:
@@ -56,7 +70,8 @@ class Radio:
         self._broadcast = settings.broadcast
         self._port = settings.port
         self._from = ""  # the address of the datagram being handled
-        self._known: OrderedDict[NodeId, tuple[tuple[int, int], float, str]] = OrderedDict()
+        self._asker: NodeId | None = None  # the sender that it names
+        self._known: Memory[NodeId, str] = Memory(MAX_ADDRESSES)
         self._echoes: dict[bytes, None] = {}
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
         self._seen = look(self.interface, self._family)
@@ -78,16 +93,23 @@ class Radio:
             self.record("datagram_sent", counter=counter)
 
     def unicast(self, to: NodeId, datagram: bytes) -> None:
-        known = self._known.get(to)
-        if known is None:
+        address = self._from if to == self._asker else self._known.get(to)
+        if address is None:
             self.unsent += 1
         else:
-            self._send(datagram, known[2])
+            self._send(datagram, address)
+
+    def source(self) -> bytes:
+        """What receivers see as the source of our datagrams."""
+        return source(self.address, self._port, self._port)
 
     def _send(self, datagram: bytes, address: str) -> bool:
         """Whether the kernel took it."""
         try:
-            self._socket.sendto(datagram, (address, self._port, *self._scope))
+            if wire.is_tagged(datagram):
+                self._socket.sendmsg([datagram], [self._pinned()], 0, (address, self._port, *self._scope))
+            else:
+                self._socket.sendto(datagram, (address, self._port, *self._scope))
         except OSError as error:  # a full queue, an interface that is down, a route that went
             if not self.unsent and not isinstance(error, BlockingIOError):
                 say(f"{self.interface}: cannot send to {address} ({error.strerror}); the node continues")
@@ -95,6 +117,12 @@ class Radio:
             self.refused += 1
             return False
         return True
+
+    def _pinned(self) -> tuple[int, int, bytes]:
+        """Tell the kernel to send from the address that is under the tag; an interface may have several."""
+        if self._family == "ipv6":
+            return socket.IPPROTO_IPV6, socket.IPV6_PKTINFO, struct.pack("16sI", _packed(self.address), self._scope[-1])
+        return socket.IPPROTO_IP, IP_PKTINFO, struct.pack("I4s4s", 0, _packed(self.address), bytes(4))
 
     # ---- receiving ------------------------------------------------------------------------------
     async def wait(self) -> None:
@@ -119,8 +147,20 @@ class Radio:
                 continue
             self.heard += 1
             port.tick()
-            broker.datagram_received(datagram, self._signal())
+            self._hand(broker, datagram, source(self._from, source_port, self._port))
         return True
+
+    def _hand(self, broker: Receiver, datagram: bytes, came_from: bytes) -> None:
+        node, epoch, counter = _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]
+        self._asker = node
+        try:
+            accepted = broker.datagram_received(datagram, self._signal(), came_from)
+        finally:
+            self._asker = None
+        if accepted:
+            self._known.remember(node, self._from)
+            if self.record is not None and counter % SAMPLE == 0:
+                self.record("datagram_heard", other=node, epoch=epoch, counter=counter)
 
     def _signal(self) -> int | None:
         if self._signals is None or self._seen is None:
@@ -131,24 +171,6 @@ class Radio:
         """The kernel looks up an address only in order to send to it."""
         with contextlib.suppress(OSError):
             self._socket.sendto(b"", (address, DISCARD, *self._scope))
-
-    def learning(self, decode: Callable[[bytes, bytes], wire.Datagram]) -> Callable[[bytes, bytes], wire.Datagram]:
-        """Wrap `decode` to remember the address of a valid datagram's sender; a replayed datagram changes nothing."""
-
-        def noting(datagram: bytes, secret: bytes) -> wire.Datagram:
-            decoded = decode(datagram, secret)
-            sender, age, now = decoded.sender, (decoded.sender.epoch, decoded.counter), trio.current_time()
-            known = self._known.get(sender.node)
-            if known is None or age > known[0] or now - known[1] > STALE:
-                self._known[sender.node] = (age, now, self._from)
-                self._known.move_to_end(sender.node)
-                if len(self._known) > MAX_ADDRESSES:
-                    self._known.popitem(last=False)
-                if self.record is not None and decoded.counter % SAMPLE == 0:
-                    self.record("datagram_heard", other=sender.node, epoch=sender.epoch, counter=decoded.counter)
-            return decoded
-
-        return noting
 
     # ---- the interface --------------------------------------------------------------------------
     def describe(self) -> str:

@@ -15,6 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from node import filters, wire
 from node.ids import Peer
+from tests.node.sealed import SEAL, opened
 
 ME = Peer(17, 1764288000)
 ATTRIBUTES = {
@@ -61,10 +62,10 @@ def microseconds(action: Callable, *arguments: object, number: int = 4000) -> fl
 def main() -> None:
     print(f"{'us of CPU, best of 7':32} {'bytes':>6} {'encode':>8} {'decode':>8} {'both':>8} {'with a tag':>12}")
     for name, message in samples().items():
-        datagram, tagged = wire.encode(ME, 1, [message]), wire.encode(ME, 1, [message], b"secret")
-        assert wire.decode(tagged, b"secret").messages == (message,)
+        datagram, tagged = wire.encode(ME, 1, [message]), wire.encode(ME, 1, [message], SEAL)
+        assert opened(tagged).messages == (message,)
         encode, decode = microseconds(wire.encode, ME, 1, [message]), microseconds(wire.decode, datagram)
-        both = microseconds(wire.encode, ME, 1, [message], b"secret") + microseconds(wire.decode, tagged, b"secret")
+        both = microseconds(wire.encode, ME, 1, [message], SEAL) + microseconds(opened, tagged)
         print(f"{name:32} {len(datagram):6} {encode:8.1f} {decode:8.1f} {encode + decode:8.1f} {both:12.1f}")
 
 

@@ -16,6 +16,7 @@ from emulation import dissect
 from emulation.capture import ETHERNET, file_header
 from node import filters, schema, wire
 from node.ids import Peer
+from tests.node.sealed import SEAL
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "worlds.md"
 VERSION = schema.header().version
@@ -106,12 +107,12 @@ def tshark(files, *arguments: str) -> str:
 # ---- scapy -----------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("secret", [b"", b"secret"])
-def test_scapy_reads_a_capture(capture, secret):
-    datagram = wire.encode(ME, 12, MESSAGES, secret)
+@pytest.mark.parametrize("seal", [None, SEAL])
+def test_scapy_reads_a_capture(capture, seal):
+    datagram = wire.encode(ME, 12, MESSAGES, seal)
     [packet] = rdpcap(str(capture(datagram)[0]))
     layer = packet[dissect.Roamcast]
-    assert (layer.sender, layer.epoch, layer.counter, int(layer.flags)) == (17, 3, 12, bool(secret))
+    assert (layer.sender, layer.epoch, layer.counter, int(layer.flags)) == (17, 3, 12, 0xB3 if seal else 0)
     assert [message.name for message in layer.messages] == ["HELLO", "DATA", "ACK", "DATA"]
     hello, data, ack, _ = layer.messages
     assert (hello.sequence, hello.heard, hello.seeking) == (7, [[18, 1], [19, 2]], False)
@@ -121,7 +122,7 @@ def test_scapy_reads_a_capture(capture, secret):
         b"payload",
     )
     assert ack.beyond == 2**64 - 1
-    assert layer.tag == datagram[-16:] if secret else layer.tag is None
+    assert layer.tag == datagram[-8:] if seal else layer.tag is None
     assert packet.summary() == "Ether / IP / UDP / Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
     shown = packet.show(dump=True)
     assert "interval  = 1000 ms" in shown and "###[ EVENT ]###" in shown and "published = 12.5 s" in shown
@@ -212,7 +213,7 @@ def test_scapy_makes_datagrams_too():
 def test_scapy_makes_the_same_bytes_of_what_it_read():
     for datagram in [
         *every_message(),
-        wire.encode(ME, 12, MESSAGES, b"secret"),
+        wire.encode(ME, 12, MESSAGES, SEAL),
         wire.encode(ME, 1, [wire.Reset(1)] * 300),
     ]:
         layer = dissect.Roamcast(datagram)
@@ -242,9 +243,9 @@ def test_scapy_leaves_what_it_cannot_read(payload):
 
 
 @pytest.mark.needs("tshark")
-@pytest.mark.parametrize("secret", [b"", b"secret"])
-def test_tshark_shows_messages_and_fields(capture, secret):
-    files = capture(wire.encode(ME, 12, MESSAGES, secret))
+@pytest.mark.parametrize("seal", [None, SEAL])
+def test_tshark_shows_messages_and_fields(capture, seal):
+    files = capture(wire.encode(ME, 12, MESSAGES, seal))
     assert " Roamcast " in tshark(files)
     assert "17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)" in tshark(files)
     shown = [line.strip() for line in tshark(files, "-O", "roamcast").splitlines()]
@@ -265,7 +266,7 @@ def test_tshark_shows_messages_and_fields(capture, secret):
         'kind = "temp" and x in [1, 0x00, true] and z exists',
     ):
         assert line in shown
-    assert any(line.startswith("tag: ") for line in shown) == bool(secret)
+    assert any(line.startswith("tag: ") for line in shown) == bool(seal)
 
 
 @pytest.mark.needs("tshark")

@@ -93,7 +93,7 @@ def _got(run: Path, hosts: int) -> list[set[tuple[int, int]]]:
         for line in (run / "journals" / f"{host}.journal").read_text().splitlines():
             entry = json.loads(line)
             if entry.get("in") == "datagram":
-                header = wire.decode(base64.b64decode(entry["data"]), b"")
+                header = wire.decode(base64.b64decode(entry["data"]))
                 heard.add((header.sender.node, header.counter))
         found.append(heard)
     return found
@@ -121,4 +121,4 @@ def _broadcasts(run: Path, sender: int, duration: float):
             (notes[near] for near in (time, round(time - 1e-6, 6), round(time + 1e-6, 6)) if near in notes), None
         )
         if note is not None and FIRST <= time <= duration - LAST:
-            yield time, wire.decode(frame[UDP:], b"").counter, note
+            yield time, wire.decode(frame[UDP:]).counter, note

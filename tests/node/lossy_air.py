@@ -127,8 +127,12 @@ class Host:
         return [r for r in self.records if r["kind"] == kind]
 
     # ---- core
+    @property
+    def keyed(self) -> bool:
+        return bool(self.config.secret)
+
     def datagram_received(self, datagram: bytes) -> None:
-        sender, counter, messages = decode(datagram, self.config.secret.encode())
+        sender, counter, messages = decode(datagram)
         if self.guarded and not self.neighbors.heard(sender, counter):
             self.drops["stale"] += 1
             return
@@ -146,7 +150,7 @@ class Host:
 
     def _datagram(self, messages: tuple[wire.Message, ...]) -> bytes:
         self.counter += 1
-        return wire.encode(self.me, self.counter, messages, self.config.secret.encode())
+        return wire.encode(self.me, self.counter, messages)
 
     def two_way(self) -> dict[NodeId, Peer]:
         return self.neighbors.two_way

@@ -44,6 +44,9 @@ class Env:
                 if self.world.transmit(self.node, to, datagram):
                     break
 
+    def source(self):
+        return self.world.source(self.node)
+
     def call_later(self, delay, action):
         timer = Timer(action)
 
@@ -112,9 +115,14 @@ class RadioWorld:
         self.at(self.time + self.radio.uniform(0.001, 0.003), lambda: self.arrive(sender, receiver, datagram))
         return True
 
+    def source(self, node):
+        """A host's address. Only a key needs one."""
+        return b"host %d" % node if self.config.secret else b""
+
     def arrive(self, sender, receiver, datagram):
         if receiver in self.brokers and receiver in self.hears[sender]:
-            self.brokers[receiver].datagram_received(datagram)
+            more = (None, source) if (source := self.source(sender)) else ()
+            self.brokers[receiver].datagram_received(datagram, *more)
 
     def run(self, seconds):
         until = self.time + seconds

@@ -11,6 +11,7 @@ import pytest
 from node import schema, wire
 from node.filters import covers, parse
 from node.ids import Peer
+from node.keyring import Key
 from tests.node.radio_world import RadioWorld
 
 
@@ -385,11 +386,12 @@ def test_a_life_that_has_sent_all_its_datagrams_falls_silent_and_says_so():
 def test_a_shared_secret_keeps_strangers_out():
     world = chain(2, seed=10, secret="open sesame")
     settle(world)
+    before = drops(world, 0)
     stranger = wire.encode(Peer(7, 1), 1, [wire.Reset(1)])
     world.brokers[0].datagram_received(stranger)
-    world.brokers[0].datagram_received(wire.encode(Peer(7, 1), 1, [wire.Reset(1)], b"wrong"))
+    world.brokers[0].datagram_received(wire.encode(Peer(7, 1), 1, [wire.Reset(1)], wire.Seal(Key(0, bytes(32)), b"")))
     world.run(1.5)
-    assert drops(world, 0) == {"unauthenticated": 1, "forged": 1}
+    assert drops(world, 0) - before == {"unauthenticated": 1, "forged": 1}
 
 
 # ---- traffic records ----------------------------------------------------------------------------------

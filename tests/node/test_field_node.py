@@ -114,7 +114,8 @@ def test_two_nodes_of_one_identity_are_noticed_by_each(three, tmp_path, copied):
         host.ready()
     for host in (a, b):
         until(lambda host=host: host.kinds("identity_conflict"), "a twin is not noticed")
-    epochs = {8} if copied else {8, 10}
+    epochs = {host.kinds("node_started")[0]["epoch"] for host in (a, b)}  # with a key they are drawn at random
+    assert len(epochs) == 2
     for host in (a, b):
         assert {r["other"] for r in host.kinds("identity_conflict")} == {a.node}
         assert {e for r in host.kinds("identity_conflict") for e in r["epochs"]} == epochs

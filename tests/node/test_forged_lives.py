@@ -9,9 +9,9 @@ from node.ids import Peer
 from tests.node.radio_world import RadioWorld
 
 
-def forged(world: RadioWorld, sender: Peer, counter: int, receiver: int, secret: bytes = b"") -> None:
+def forged(world: RadioWorld, sender: Peer, counter: int, receiver: int) -> None:
     hello = wire.Hello(1, 1000, ((receiver, world.epochs[receiver]),), 1, 0, 0, False, ())
-    world.brokers[receiver].datagram_received(wire.encode(sender, counter, [hello], secret))
+    world.brokers[receiver].datagram_received(wire.encode(sender, counter, [hello]))
 
 
 def chain(**config) -> tuple[RadioWorld, list]:
@@ -66,6 +66,6 @@ def test_with_a_secret_what_looks_old_is_a_replay_and_stays_out():
     world.run(20.0)
     assert not world.brokers[0].neighbors.two_way
     for datagram in taped[:9] * 9:
-        world.brokers[0].datagram_received(datagram)
+        world.brokers[0].datagram_received(datagram, None, world.source(1))
         world.run(0.5)
     assert not world.brokers[0].neighbors.two_way and not world.brokers[0].neighbors._table[1].beacons

@@ -16,6 +16,7 @@ from node.trees.maodv import DEEPEST, PATH
 from node.trees.position import Standing
 from node.trees.search import meeting, reconfiguration_path
 from tests.node.maodv_world import Walkers, World
+from tests.node.sealed import SEAL, opened
 
 LINE = [(0, 1), (1, 2), (2, 3), (3, 4)]
 
@@ -475,10 +476,10 @@ def test_the_largest_messages_fit_a_datagram():
         wire.Probe(far),
     ]
     for message in largest:
-        datagram = wire.encode(me, far, [wire.Relay(far, message)], secret=b"x")
-        assert wire.decode(datagram, b"x").messages[0].message == message
+        datagram = wire.encode(me, far, [wire.Relay(far, message)], SEAL)
+        assert opened(datagram).messages[0].message == message
     leader = wire.Leader(far, epoch, far, 255, True, ids[:PATH])
-    assert len(wire.encode(me, far, [wire.Data(((far, far, far),) * 16, leader)], b"x")) <= wire.MAX_DATAGRAM
+    assert len(wire.encode(me, far, [wire.Data(((far, far, far),) * 16, leader)], SEAL)) <= wire.MAX_DATAGRAM
 
 
 # ---- nonsense --------------------------------------------------------------------------------------------

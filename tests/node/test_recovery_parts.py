@@ -20,6 +20,7 @@ from node.recovery.interval import FACTOR, JITTER, SLOWEST, Interval
 from node.recovery.lost import MOST, Lost
 from node.routing.duplicates import WINDOW, SeenEvents
 from node.routing.table import SubscriptionTable
+from tests.node.sealed import SEAL
 
 A, B = b"a" * 8, b"b" * 8
 
@@ -274,9 +275,9 @@ def test_the_largest_messages_of_recovery_fit_a_datagram():
     event = tagged(1, [(A, 2**32 - 1)] * ATTACHED, payload=bytes(PIECE))
     parts = list(Parts(Clock()).cut(wire.GossipAnswer(0, event)))
     for message in (wire.GossipRequest(widest), wire.PublisherPull(route, 2**32 - 1, keyed), *parts):
-        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route[:2], message))], b"secret")
+        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route[:2], message))], SEAL)
     for message in (wire.GossipRequest(widest), *parts):
-        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route, message))], b"secret")
+        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route, message))], SEAL)
 
 
 def test_a_digest_fits_however_wide_its_identifiers_are_and_has_a_bounded_number_of_groups():

@@ -27,7 +27,7 @@ class Liar:
         world.hear(host, [near])
         self.nonce = 77
 
-    def datagram_received(self, datagram: bytes) -> None:
+    def datagram_received(self, datagram: bytes, *_: object) -> None:
         self.heard += wire.decode(datagram).messages
 
     def flush_records(self) -> None:
@@ -118,7 +118,7 @@ def test_who_overheard_the_key_takes_the_place_of_the_device():
 def test_a_stranger_with_the_key_and_without_the_secret_is_not_heard():
     world = begun(secret="of the network")
     liar = Liar(world, 5, 3, key=world.sim.brokers[DEVICE]._key)
-    liar.datagram_received = lambda datagram: None
+    liar.datagram_received = lambda *_: None
     liar.host = DEVICE
     liar.counter = 100_000
     liar.attach(turn=9)

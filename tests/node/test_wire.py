@@ -15,8 +15,10 @@ from hypothesis import strategies as st
 from node import filters as filter_language
 from node import schema, wire
 from node.ids import LinkId, Peer
+from node.keyring import Key
 from tests.node.filter_strategies import filters
 from tests.node.message_strategies import hop_messages, inside_messages, peers
+from tests.node.sealed import SEAL, opened
 
 ME = Peer(17, 3)
 EVENT = wire.Event(17, 3, 9, 12.5, 0, {"kind": "temp", "on": True, "n": 1, "f": 1.0, "b": b"\x01"}, b"payload")
@@ -31,9 +33,9 @@ def datagram(*items: object, flags: int = 0, epoch: int = 3, magic: bytes = b"Rc
     return struct.pack("!2sBBIII", magic, version, flags, 17, epoch, 1) + cbor2.dumps(list(items))
 
 
-def reason(data: bytes, secret: bytes = b"") -> str:
+def reason(data: bytes, seal: wire.Seal | None = None) -> str:
     with pytest.raises(wire.Malformed) as found:
-        wire.decode(data, secret)
+        opened(data, seal)
     assert found.value.reason in wire.REASONS
     return found.value.reason
 
@@ -42,17 +44,17 @@ def reason(data: bytes, secret: bytes = b"") -> str:
     peers(),
     st.integers(0, 2**32 - 1),
     st.lists(hop_messages(), min_size=1, max_size=3),
-    st.sampled_from([b"", b"k"]),
+    st.sampled_from([None, SEAL]),
 )
-def test_there_and_back(sender, counter, messages, secret):
+def test_there_and_back(sender, counter, messages, seal):
     try:
-        data = wire.encode(sender, counter, messages, secret)
+        data = wire.encode(sender, counter, messages, seal)
     except ValueError as error:
         assert "a datagram has at most" in str(error)
         return
-    assert wire.decode(data, secret) == (sender, counter, tuple(messages))
-    assert len(data) == wire.overhead(secret) + sum(map(wire.encoded_size, messages)) <= wire.MAX_DATAGRAM
-    assert wire.encode(sender, counter, wire.decode(data, secret).messages, secret) == data
+    assert opened(data, seal) == (sender, counter, tuple(messages))
+    assert len(data) == wire.overhead(seal is not None) + sum(map(wire.encoded_size, messages)) <= wire.MAX_DATAGRAM
+    assert wire.encode(sender, counter, opened(data, seal).messages, seal) == data
 
 
 @given(inside_messages())
@@ -142,18 +144,22 @@ def test_headers_refused(data, expected):
 
 
 def test_authentication():
-    signed = wire.encode(ME, 1, [HELLO], b"secret")
-    assert wire.decode(signed, b"secret").messages == (HELLO,)
-    assert wire.decode(wire.encode(ME, 1, [HELLO], b"s" * 100), b"s" * 100).messages == (HELLO,)
-    assert reason(signed, b"other") == "forged"
+    signed = wire.encode(ME, 1, [HELLO], SEAL)
+    assert opened(signed).messages == (HELLO,)
+    assert opened(wire.encode(ME, 1, [HELLO], SEAL._replace(to=None))).messages == (HELLO,)
+    assert reason(signed, SEAL._replace(key=Key(11, bytes(32)))) == "forged"
+    assert reason(signed, SEAL._replace(key=Key(12, SEAL.key.secret))) == "key"
+    assert reason(signed, SEAL._replace(source=b"else")) == "forged"
+    for other in (0, 6):
+        assert reason(wire.encode(ME, 1, [HELLO], SEAL._replace(to=other)), SEAL) == "forged"
     assert reason(signed) == "authenticated"
-    assert reason(wire.encode(ME, 1, [HELLO]), b"secret") == "unauthenticated"
-    assert reason(signed[:24], b"secret") == "short"
+    assert reason(wire.encode(ME, 1, [HELLO]), SEAL) == "unauthenticated"
+    assert reason(signed[:23], SEAL) == "short"
     for place in range(len(signed)):
         changed = bytearray(signed)
         changed[place] ^= 0x10
-        assert reason(bytes(changed), b"secret") in ("forged", "magic", "version", "flags", "epoch")
-    cut = [reason(signed[:size], b"secret") for size in range(len(signed))]
+        assert reason(bytes(changed), SEAL) in ("forged", "key", "magic", "version", "flags", "epoch")
+    cut = [reason(signed[:size], SEAL) for size in range(len(signed))]
     assert set(cut) == {"short", "forged"}
 
 

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from node import filters, schema, wire
 from node.ids import Peer
 from tests.node.message_strategies import hop_messages, inside_messages, peers
+from tests.node.sealed import SEAL, opened
 
 ME = Peer(17, 3)
 HEADER = struct.pack("!2sBBIII", b"Rc", schema.header().version, 0, 17, 3, 1)
@@ -49,14 +50,14 @@ SAMPLES = [
 ]
 
 
-def survives(data: bytes, secret: bytes = b"") -> bool:
+def survives(data: bytes, seal: wire.Seal | None = None) -> bool:
     """Whether decode took it; if so, the same bytes must come out again."""
     try:
-        found = wire.decode(data, secret)
+        found = opened(data, seal)
     except wire.Malformed as error:
         assert error.reason in wire.REASONS
         return False
-    assert wire.encode(found.sender, found.counter, found.messages, secret) == data
+    assert wire.encode(found.sender, found.counter, found.messages, seal) == data
     return True
 
 
@@ -73,7 +74,7 @@ def message_survives(data: bytes) -> bool:
 @given(st.binary(max_size=1300))
 def test_random_bytes(data):
     survives(data)
-    survives(data, b"secret")
+    survives(data, SEAL)
     message_survives(data)
 
 

@@ -32,12 +32,16 @@ class Port:
         self._timer = simulation.clock.timer
         self.record = simulation.recorders[host]
         self._transmit = simulation.medium.transmit
+        self._source = simulation.sources[host]
 
     def broadcast(self, datagram: bytes) -> None:
         self._transmit(self.host, None, datagram)
 
     def unicast(self, to: int, datagram: bytes) -> None:
         self._transmit(self.host, to, datagram)
+
+    def source(self) -> bytes:
+        return self._source
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         return self._timer(self, delay, action)
@@ -70,9 +74,10 @@ class Simulation:
         self._record = world_record
         self._make_broker = make_broker
         self._signals = config.make_before_break == "on"  # they cost time, and nothing else uses them
-        self._decoded: tuple[bytes, bytes, wire.Datagram] | None = None
+        self._decoded: tuple[bytes, bool, wire.Datagram] | None = None
         self.brokers: list[Broker | None] = [None] * len(movement.names)
         self._ports: list[Port | None] = [None] * len(movement.names)
+        self.sources = [host.to_bytes(4, "big") for host in range(len(movement.names))]  # in place of addresses
         self._epochs = [0] * len(movement.names)
         self.started: list[Callable[[int, Broker], None]] = []  # told of every start of a node
         self.medium = Medium(
@@ -124,20 +129,18 @@ class Simulation:
         self._record("host_down", host=host, how=how)
         switch_off(host)
 
-    def _decode(self, datagram: bytes, secret: bytes) -> wire.Datagram:
+    def _decode(self, datagram: bytes, tagged: bool) -> wire.Datagram:
         """wire.decode, once however many hear a datagram: they do so one after the other."""
         last = self._decoded
-        if last is not None and last[0] is datagram and last[1] == secret:
+        if last is not None and last[0] is datagram and last[1] == tagged:
             return last[2]
-        found = wire.decode(datagram, secret)
-        self._decoded = datagram, secret, found
+        found = wire.decode(datagram, tagged)
+        self._decoded = datagram, tagged, found
         return found
 
     def _deliver(self, receiver: int, frame: Frame) -> None:
         broker = self.brokers[receiver]
         if broker is None:
             return
-        if self._signals:
-            broker.datagram_received(frame.payload, self.medium.signal(frame.sender, receiver))
-        else:
-            broker.datagram_received(frame.payload)
+        signal = self.medium.signal(frame.sender, receiver) if self._signals else None
+        broker.datagram_received(frame.payload, signal, self.sources[frame.sender])
