@@ -51,6 +51,7 @@ def rooms() -> dict[str, list[Mutant]]:
         exchange,
         fading,
         faults,
+        key,
         leases,
         optimize,
         reconcile,
@@ -79,4 +80,5 @@ def rooms() -> dict[str, list[Mutant]]:
         "roaming": roaming.MUTANTS,
         "recovery": recovery.MUTANTS,
         "channel": channel.MUTANTS,
+        "key": key.MUTANTS,
     }

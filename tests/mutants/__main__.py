@@ -75,6 +75,7 @@ FOLDERS = {
     "roaming": "node/roaming/",
     "recovery": "node/recovery/",
     "channel": ("node/links.py", "node/channel.py"),
+    "key": ("node/challenge.py", "node/wire.py", "node/shell/radio.py"),
 }
 TESTS = {  # of each room, quick ones first: they run until one fails
     "reconcile": (
@@ -117,6 +118,7 @@ TESTS = {  # of each room, quick ones first: they run until one fails
     "roaming": ("roaming_rules", "stop_way", "handoff", "roaming_client", "roaming_liars", "roaming"),
     "recovery": ("recovery_parts", "recovery_algorithms", "recovery_bad_input", "nouns", "recovery_histories"),
     "channel": ("channel", "allowance", "once", "links"),
+    "key": ("group_key",),
 }
 
 

@@ -77,7 +77,7 @@ def test_three_hosts_publish_subscribe_and_restart(three):
     with Client(a.socket) as one, Client(b.socket) as two:
         assert two.epoch != before  # with a key it is drawn at random
         one.subscribe('kind = "again"')
-        assert received(two, one, {"kind": "again"})[1].id.startswith(f"2.{before + 1}.")
+        assert received(two, one, {"kind": "again"})[1].id.startswith(f"2.{two.epoch}.")
     assert {1, 3} <= {record["neighbor"] for record in b.kinds("neighbor_up")}
 
 

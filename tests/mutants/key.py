@@ -1,0 +1,27 @@
+"""Mutants of the group key: the pseudo-header, the challenge, and their limits."""
+
+from __future__ import annotations
+
+from tests.mutants import listed
+
+MUTANTS = listed(
+    {
+        "wire": [
+            ("the source is not under the tag", "bytes((len(source),)) + source + ", ""),
+            ("the addressee is not under the tag", '(to or 0).to_bytes(4, "big") + ', ""),
+        ],
+        "challenge": [
+            ("any nonce will do", "question.nonce != nonce or ", ""),
+            ("a nonce counts twice", "        question.nonce = None\n", ""),
+            ("a nonce counts for ever", "question.drawn_at > NONCE_LASTS", "question.drawn_at > math.inf"),
+            ("all nonces of a life are one", 'self._nonces.update(b"\\0")', "pass"),
+            ("what came before the proof is new", "seen: int = _MASK", "seen: int = 1"),
+            ("silence ends no proof", " or now - life.heard_at > QUIET * self._interval", ""),
+            ("a proof lasts for ever", " or now - life.proved_at > LASTS", ""),
+            ("a proof is not renewed", "(life is None or now - life.proved_at >= RENEWED)", "life is None"),
+            ("a replayed challenge is answered", "counter <= latest or ", ""),
+            ("challenges have no pause", "waited < question.pause or ", ""),
+        ],
+        "shell/radio": [("an address is learned from anything", "        if accepted:\n", "        if True:\n")],
+    }
+)

@@ -1,0 +1,401 @@
+"""The group key on the air: replays, lives that went back, rotation, and the limits on challenges."""
+
+from __future__ import annotations
+
+import io
+import json
+import socket
+from collections import Counter
+from types import SimpleNamespace
+
+import pytest
+
+from emulation.devices import key as device_key
+from node import challenge, wire
+from node.broker import Broker
+from node.config import NodeConfig
+from node.ids import Peer
+from node.journal import JournaledBroker, JournalError, replay
+from node.keyring import Key, Keyring
+from node.roaming.device import Device
+from node.settings import Settings
+from node.shell.radio import Radio, source
+from tests.node.roaming_world import DEVICE, World, broker_of, published
+
+OLD, NEW = Key(3, b"o" * 32), Key(4, b"n" * 32)
+KEYS = Keyring((OLD,), 3)
+ELSEWHERE = b"attacker"
+HOSTS = range(5)
+
+
+class Walk(World):
+    """Four brokers in a row and a device, all with a key, and a stranger who tapes the air. Host 3 publishes; host 0
+    and the device subscribe. Every life has a lower epoch than the one before, as random epochs may."""
+
+    def __init__(self, seed: int = 1, **more) -> None:
+        self.tape: list[tuple[int, bytes]] = []  # sender, datagram
+        self.journals = {host: io.StringIO() for host in HOSTS}
+        self.journaled = more.pop("journaled", ())
+        self.seed = seed
+        super().__init__(4, seed=seed, end=2000.0, delay=0.002, make=self._make, **more)
+        self.subscribe(0, 'kind = "a"')
+        self.subscribe(DEVICE, 'kind = "a"')
+        self.hear(DEVICE, [0])
+        self.run(10.0)
+
+    def _make(self, host, life, config, env, decode):
+        broadcast, unicast = env.broadcast, env.unicast
+        env.broadcast = lambda datagram: (self.tape.append((host, datagram)), broadcast(datagram))
+        env.unicast = lambda to, datagram: (self.tape.append((host, datagram)), unicast(to, datagram))
+        epoch = 1_000_000 * self.seed - 1000 * life + host
+        if host == DEVICE:
+            return Device(host, epoch, config, env, decode, device_key(1, host), KEYS)
+        if host in self.journaled:
+            return JournaledBroker(self.journals[host], host, epoch, config, env, decode, KEYS)
+        return Broker(host, epoch, config, env, decode, KEYS)
+
+    def restart(self, *hosts: int) -> None:
+        for host in hosts:
+            self.crash(host)
+            self.start(host)
+
+    def play(self, tape, to=HOSTS, came_from: bytes | None = None, pause: float = 0.005) -> int:
+        """Play a tape to these hosts, from its senders' addresses by default. Returns how much was accepted. Time
+        passes, so that the challenges that it causes are answered."""
+        accepted = 0
+        for sender, datagram in list(tape):
+            for host in to:
+                node = self.sim.brokers[host]
+                accepted += node.datagram_received(datagram, None, came_from or self.sim.sources[sender])
+            self.run(pause)
+        return accepted
+
+    def sent(self, host: int, kind: type, since: int = 0) -> list:
+        """The messages of a kind that a host has sent, from a place on the tape."""
+        datagrams = (wire.decode(datagram, True) for sender, datagram in self.tape[since:] if sender == host)
+        return [one for datagram in datagrams for one in datagram.messages if type(one) is kind]
+
+    def delivers(self) -> bool:
+        events = published(self, 3)
+        self.run(1.0)
+        return self.got(0)[-3:] == self.got(DEVICE)[-3:] == events
+
+    def news(self, since: float) -> Counter:
+        """The kinds of records since then that show a change of state."""
+        return Counter(kind for t, host, kind, _ in self.records if t > since and host >= 0 and kind != "traffic")
+
+
+def forge(world: Walk, sender: Peer, counter: int, *messages, key: Key | None = OLD, at: bytes = ELSEWHERE) -> bool:
+    """Whether host 0 accepts a datagram made with this key."""
+    datagram = wire.encode(sender, counter, messages, key and wire.Seal(key, at, 0))
+    return world.sim.brokers[0].datagram_received(datagram, None, at)
+
+
+# ---- replays ---------------------------------------------------------------------------------------
+@pytest.mark.parametrize("came_from", [None, ELSEWHERE], ids=["original address", "another address"])
+@pytest.mark.parametrize("when", ["at once", "after restarts", "after 600 s", "on the next day"])
+def test_no_recorded_datagram_is_accepted_by_anybody(when, came_from):
+    world = Walk()
+    assert world.delivers()
+    tape = list(world.tape)
+    assert len(tape) > 100 and all(world.sent(host, wire.Reply) for host in HOSTS)
+    if when == "after restarts":
+        world.restart(*HOSTS)
+        assert world.play(tape, came_from=came_from, pause=0.0) == 0  # while nobody knows anybody
+        world.run(10.0)
+    elif when == "after 600 s":
+        world.run(600.0)
+    elif when == "on the next day":
+        world = Walk(seed=2)
+    world.run(2.0)
+    began = world.clock.now()
+    assert world.play(tape, came_from=came_from) == 0
+    assert not world.news(began)
+    assert world.delivers()
+
+
+def test_a_node_that_left_does_not_return_as_a_ghost():
+    """Its beacons list us, and they are all new to a node that has forgotten it."""
+    world = Walk()
+    world.run(40.0)
+    beacons = [one for one in world.tape if one[0] == 3]
+    world.crash(3)
+    world.run(700.0)
+    began = world.clock.now()
+    assert world.play(beacons, to=[2], pause=0.5) == 0
+    assert not world.news(began) and 3 not in world.sim.brokers[2].neighbors.two_way
+
+
+def test_what_a_node_did_not_hear_cannot_be_brought_to_it_for_long():
+    def unheard(seconds: float) -> tuple[Walk, list]:
+        world = Walk()
+        world.cut((2, 3))
+        mark = len(world.tape)
+        world.run(seconds)
+        return world, [one for one in world.tape[mark:] if one[0] == 3 and not one[1][3] & 2]  # its broadcasts
+
+    quiet = challenge.QUIET * NodeConfig().hello_interval
+    world, tape = unheard(quiet + 1)
+    assert world.play(tape, to=[2]) == 0
+    world, tape = unheard(quiet - 3)  # a trickle keeps the silence from being long enough
+    assert world.play(tape[:1], to=[2], came_from=ELSEWHERE) == 0
+    assert 0 < world.play(tape * 2, to=[2], pause=0.0) == len(tape)
+    accepted = []
+    for _ in range(64):
+        last = next(one for one in reversed(world.tape) if one[0] == 3 and not one[1][3] & 2)
+        world.run(5.0)
+        accepted.append((world.clock.now(), world.play([last], to=[2], pause=0.0)))
+    assert challenge.LASTS - 20 < max(t for t, count in accepted if count) <= challenge.LASTS + 2
+
+
+def test_a_reply_shuts_out_what_was_sent_before_it():
+    world = Walk()
+    world.cut((2, 3))
+    mark = len(world.tape)
+    world.run(25.0)
+    missed = [one for one in world.tape[mark:] if one[0] == 3]
+    world.restore((2, 3))
+    world.run(2.0)
+    assert world.play(missed, to=[2]) == 0
+
+
+def test_a_unicast_is_good_for_its_addressee_only():
+    """Both neighbors of host 1 know its life, and the counters of its unicasts to the other are new to them."""
+    world = Walk()
+    mark = len(world.tape)
+    assert world.delivers()
+    unicasts = [one for one in world.tape[mark:] if one[0] == 1 and one[1][3] & 2]
+    before = world.drops()
+    assert unicasts and world.play(unicasts, to=[0, 2]) == 0
+    assert world.drops() - before == {"forged": len(unicasts), "stale": len(unicasts)}
+
+
+def test_a_flood_of_replays_keeps_no_returning_node_out():
+    world = Walk()
+    for _ in range(3):
+        world.restart(3)
+        world.run(3.0)
+    tape = [one for one in world.tape if one[0] in (2, 3)]
+    world.crash(3)
+    world.play(tape, to=[2], pause=5 / len(tape))
+    world.start(3)
+    for _ in range(10):
+        assert world.play([one for one in tape if one[0] == 3], to=[2, 3], pause=0.01) == 0
+    assert world.clock.now() < 35 and world.delivers() and not world.kinds("identity_conflict")
+
+
+# ---- strangers -------------------------------------------------------------------------------------
+def test_forged_counters_epochs_and_acknowledgements_do_nothing():
+    world = Walk()
+    victim, began = world.sim.brokers[1].me, world.clock.now()
+    (link,) = world.sim.brokers[0].routing.links
+    for key in (None, NEW, Key(OLD.number, NEW.secret)):
+        for sender in (victim, Peer(1, 2**32 - 1)):
+            for message in (wire.Reset(link.nonce), wire.Ack(0, link.nonce, 1000, 0)):
+                assert not forge(world, sender, 2**32 - 1, message, key=key, at=world.sim.sources[1])
+    world.run(2.0)
+    assert not world.news(began) and world.delivers()
+    assert [world.drops()[reason] for reason in ("unauthenticated", "key", "forged")] == [4, 4, 4]
+
+
+@pytest.mark.parametrize("address", ["10.0.0.1", "fe80::1"])
+def test_address_and_both_ports_make_the_source(address):
+    sources = {source(one, *ports) for one in (address, address + "1") for ports in ((1, 1), (1, 2), (2, 1))}
+    assert len(sources) == 6 and source("fe80::1%wlan0", 1, 1) == source("fe80::1", 1, 1)
+
+
+def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
+    with socket.socket(type=socket.SOCK_DGRAM) as free:
+        free.bind(("", 0))
+        port = free.getsockname()[1]
+    radio = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=port))
+    sent = []
+    radio._send = lambda datagram, address: sent.append(address)
+
+    def answers(address: str, accepted: bool) -> list[str]:
+        """Where a unicast goes while a datagram from this address is handled, and where afterwards."""
+        with socket.socket(type=socket.SOCK_DGRAM) as far:
+            far.bind((address, 0))
+            far.sendto(wire.encode(Peer(7, 1), 1, [wire.Reset(1)]), ("127.0.0.1", port))
+            expected = source(address, far.getsockname()[1], port)
+
+        def received(datagram, signal, came_from):
+            assert came_from == expected
+            radio.unicast(7, b"")
+            return accepted
+
+        sent.clear()
+        radio._socket.settimeout(10.0)
+        radio._socket.recv(1, socket.MSG_PEEK)
+        radio._socket.setblocking(False)
+        radio.read(SimpleNamespace(tick=lambda: 0.0), SimpleNamespace(datagram_received=received))
+        radio.unicast(7, b"")
+        return sent
+
+    try:
+        assert answers("127.0.0.66", False) == ["127.0.0.66"]
+        assert answers("127.0.0.7", True) == ["127.0.0.7", "127.0.0.7"]
+        assert answers("127.0.0.66", False) == ["127.0.0.66", "127.0.0.7"]
+    finally:
+        radio.close()
+
+
+# ---- lives -----------------------------------------------------------------------------------------
+@pytest.mark.parametrize("host", [3, 0, DEVICE], ids=["publisher", "broker of the device", "device"])
+def test_a_life_with_a_lower_epoch_is_back_within_ten_seconds(host):
+    world = Walk()
+    assert world.delivers()
+    world.restart(host)
+    world.run(8.5)
+    assert world.delivers() and not world.kinds("identity_conflict")
+    event = world.publish(DEVICE, kind="a")
+    world.run(0.2)
+    assert world.got(0)[-1] == event
+
+
+def test_a_device_that_returns_elsewhere_with_a_lower_epoch_ends_its_old_session():
+    world = Walk()
+    world.hear(DEVICE, [2])
+    world.restart(DEVICE)
+    world.run(8.0)
+    assert broker_of(world) == 2 and DEVICE not in world.sim.brokers[0].sessions.of and world.delivers()
+
+
+def test_a_device_roams_without_loss():
+    world = Walk()
+    world.hear(DEVICE, [2])
+    events = published(world, 30, 0.5)
+    assert broker_of(world) == 2 and world.got(DEVICE) == events
+
+
+def test_a_key_does_not_delay_new_neighbors():
+    """The first beacon is dropped, but the reply repeats it."""
+    unkeyed = World(4, delay=0.002)
+    unkeyed.run(10.0)
+    worlds = (Walk(), unkeyed)
+    with_key, without = (sum(t for t, *_ in world.kinds("neighbor_up")) / 6 for world in worlds)
+    assert [len(world.kinds("neighbor_up")) for world in worlds] == [6, 6] and with_key < without + 0.3
+
+
+def test_proofs_are_renewed_without_a_gap():
+    world = Walk()
+    before, began, mark = world.drops(), world.clock.now(), len(world.tape)
+    world.run(challenge.LASTS + 10)
+    assert world.drops() == before and not world.news(began) and len(world.sent(3, wire.Challenge, mark)) == 1
+
+
+def prove(world: Walk, sender: Peer, counter: int, at: bytes, delay: float = 0.0, back: bytes | None = None) -> bool:
+    """A member speaks to host 0 and answers its challenge after `delay` s, from `back`. Whether that is accepted."""
+    mark = len(world.tape)
+    assert not forge(world, sender, counter, wire.Reset(1), at=at)
+    (asked,) = world.sent(0, wire.Challenge, mark)
+    world.run(delay)
+    return forge(world, sender, counter + 1, wire.Reply(asked.nonce), at=back or at)
+
+
+def test_a_reply_counts_if_it_comes_soon_from_where_the_challenge_went():
+    world = Walk()
+    assert not prove(world, Peer(7, 1), 1, b"a", delay=challenge.NONCE_LASTS + 0.1)
+    assert not prove(world, Peer(8, 1), 1, b"a", back=b"b")
+    assert not forge(world, Peer(8, 1), 3, wire.Reply(bytes(8)), at=b"a")
+    assert prove(world, Peer(9, 1), 1, b"a", delay=1.0)
+    assert not forge(world, Peer(9, 2), 1, wire.Reply(world.sent(0, wire.Challenge)[-1].nonce), at=b"a")
+
+
+def test_a_node_that_changes_its_address_is_not_led_back():
+    world, mover = Walk(), Peer(7, 1)
+    assert prove(world, mover, 1, b"old") and forge(world, mover, 9, wire.Reset(1), at=b"new")
+    assert not forge(world, mover, 7, wire.Reset(1), at=b"old") and forge(world, mover, 8, wire.Reset(1), at=b"new")
+
+
+def test_twins_are_recorded_and_do_not_take_turns():
+    world = Walk()
+    assert prove(world, Peer(7, 5), 1, b"a") and prove(world, Peer(7, 6), 1, b"b")
+    world.run(1.0)
+    assert not prove(world, Peer(7, 5), 3, b"a") and forge(world, Peer(7, 6), 3, wire.Reset(1), at=b"b")
+    assert not prove(world, Peer(0, 5), 1, b"c")
+    found = [(fields["other"], fields["epochs"]) for *_, fields in world.kinds("identity_conflict")]
+    assert found == [(7, [5, 6]), (0, [5, world.sim.brokers[0].me.epoch])]
+
+
+# ---- limits ----------------------------------------------------------------------------------------
+def test_one_sender_gets_few_challenges_and_replies():
+    world = Walk()
+    mark = len(world.tape)
+    for counter in range(1, 1001):
+        forge(world, Peer(7, 1), counter, wire.Challenge(bytes(8)))
+        world.run(0.01)
+    assert 5 <= len(world.sent(0, wire.Challenge, mark)) <= 8 and 90 <= len(world.sent(0, wire.Reply, mark)) <= 101
+    mark = len(world.tape)
+    for counter in range(1, 900, 50):
+        world.run(0.2)
+        forge(world, Peer(7, 1), counter, wire.Challenge(bytes(8)))
+    assert not world.sent(0, wire.Reply, mark)
+
+
+def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
+    world = Walk()
+    mark, challenges = len(world.tape), world.sim.brokers[0].station._challenges
+    for node in range(100, 3100):
+        forge(world, Peer(node, 1), 1, wire.Challenge(bytes(8)))
+        world.run(0.004)
+    for kind in (wire.Challenge, wire.Reply):
+        assert 12 * challenge.RATE <= len(world.sent(0, kind, mark)) <= 13 * challenge.RATE
+    assert len(challenges._questions) == len(challenges._answered) == challenge.REMEMBERED
+    assert sorted(fields["what"] for *_, fields in world.kinds("refused")) == [
+        "challenges a second",
+        "replies a second",
+    ]
+
+
+def test_nonces_never_repeat_and_follow_from_the_seed():
+    def nonces(seed: int) -> list[bytes]:
+        world = Walk(seed)
+        world.restart(1)
+        world.run(3.0)
+        return [one.nonce for host in HOSTS for one in world.sent(host, wire.Challenge)]
+
+    first = nonces(1)
+    assert len(set(first)) == len(first) >= 12 and nonces(1) == first and not set(nonces(2)) & set(first)
+
+
+# ---- several keys ----------------------------------------------------------------------------------
+ROTATION = (Keyring((OLD, NEW), 3), Keyring((OLD, NEW), 4), Keyring((NEW,), 4))
+
+
+def test_keys_rotate_without_loss():
+    world = Walk()
+    before, began, events = world.drops(), world.clock.now(), []
+    for keys in ROTATION:
+        for host in HOSTS:
+            world.sim.brokers[host].rekey(keys)
+            events += published(world, 4, 0.3)
+    assert world.got(0) == world.got(DEVICE) == events and world.drops() == before
+    assert not {"neighbor_down", "link_lost"} & set(world.news(began))
+    assert not forge(world, world.sim.brokers[1].me, 10**6, wire.Reset(1)) and world.drops() - before == {"key": 1}
+
+
+def test_a_journal_replays_exactly_with_the_keys_and_does_not_hold_them(tmp_path):
+    world = Walk(journaled=[1])
+    for keys in ROTATION:
+        for host in HOSTS:
+            world.sim.brokers[host].rekey(keys)
+        assert world.delivers()
+    path = tmp_path / "journal"
+    path.write_text(text := world.journals[1].getvalue())
+    assert "o" * 32 not in text and OLD.secret.hex() not in text and "ooo" not in repr(KEYS)
+    made = [
+        {"t": round(t, 6), "node": 1, "kind": kind, **fields} for t, host, kind, fields in world.records if host == 1
+    ]
+    assert json.dumps(list(replay(path, keys=ROTATION[0]))) == json.dumps(made)
+    with pytest.raises(JournalError, match="group key 4"):
+        list(replay(path, keys=KEYS))
+
+
+@pytest.mark.parametrize(
+    "make",
+    [lambda: Key(16, bytes(32)), lambda: Key(0, b"short"), lambda: Keyring((OLD, OLD), 3), lambda: Keyring((OLD,), 4)],
+)
+def test_keys_that_cannot_be_are_refused(make):
+    with pytest.raises(ValueError, match="key"):
+        make()
