@@ -89,7 +89,7 @@ class _Port:
 
     def __init__(self, watch: Involvement, env: Environment) -> None:
         self.random, self.now, self.record = env.random, env.now, env.record
-        self.broadcast, self.unicast = env.broadcast, env.unicast
+        self.broadcast, self.unicast, self.source = env.broadcast, env.unicast, env.source
         self._watch, self._call_later = watch, env.call_later
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
