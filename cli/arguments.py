@@ -133,8 +133,9 @@ def add_master(parser: argparse.ArgumentParser, of: str = "") -> None:
 
 def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] = {}) -> dict[str, object]:
     """The values of `--set KEY=VALUE` by key, added to those `given` by other options. Raises UserError."""
+    from node.schema.secret import STAND_IN
     from topologies import ScenarioError
-    from topologies.file import names_of, value_of
+    from topologies.file import has_secret, names_of, value_of
 
     found = dict(given)
     for text in texts:
@@ -154,6 +155,11 @@ def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] 
                 f"--set {key}: found {json.dumps(value)}; give a value as written in a scenario: 3, true, [1, 2], a "
                 "word, or a text in quotes ('\"a text\"')"
             ) from None
+    if has_secret(found):
+        raise UserError(
+            f"--set node.secret: found a secret, and other users can read arguments; "
+            f'put it into the scenario, or give "{STAND_IN}"'
+        )
     return found
 
 

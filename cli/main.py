@@ -24,7 +24,7 @@ GROUPS = {  # of commands, as the help lists them
     "Run and compare": ("run", "check", "sweep", "ingest", "analyse", "compare", "plot", "serve", "runs"),
     "Prepare movement": ("trace",),
     "Look closer": ("replay", "dissect", "frames", "capture", "exec"),
-    "On real hosts": ("node", "radio", "pub", "sub", "collect"),
+    "On real hosts": ("key", "node", "radio", "pub", "sub", "collect"),
     "Repeat the papers' evaluation": ("reproduce",),
     "Set up and develop": ("guest", "test", "completion"),
 }

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import argparse
 import time
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from node.keyring import Keyring
     from node.settings import File, Settings
 
 HELP = "run the node of this host on a real interface"
@@ -25,6 +27,7 @@ class Arguments(argparse.Namespace):
     control: Path | None
     records: Path | None
     journal: Path | None
+    keys: Path | None
     disk: int | None
     state: Path | None
     began: float | None
@@ -51,6 +54,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=Path,
         metavar="PATH",
         help="serve local programs at this socket: roamcast pub, roamcast sub, `from roamcast import Client`",
+    )
+    parser.add_argument(
+        "--keys", type=Path, metavar="FILE", help="group keys, from `roamcast key new`; SIGHUP reads the file again"
     )
     parser.add_argument("--records", type=Path, metavar="FILE", help="append the node's records to FILE, as JSON Lines")
     parser.add_argument(
@@ -115,6 +121,7 @@ def _settings(args: Arguments, file: File | None) -> Settings:
             "control",
             "records",
             "journal",
+            "keys",
             "disk",
             "state",
             "began",
@@ -147,7 +154,31 @@ def _settings(args: Arguments, file: File | None) -> Settings:
         raise UserError(f"{where}: {wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
     if file is not None and file.scenario:
         say(f"{args.config}: this is a scenario; only its [node] table is used")
-    return Settings(**keys) if file is None else Settings(**keys, config=file.config)
+    keys["key_file"] = keys.pop("keys", None)
+    chosen = Settings(**keys) if file is None else Settings(**keys, config=file.config)
+    return replace(chosen, keys=_keys(chosen, args.config))
+
+
+def _keys(chosen: Settings, config: Path | None) -> Keyring | None:
+    """The node's group keys, from its key file or its passphrase. Raises UserError."""
+    from cli.errors import UserError
+    from node.keyring import Keyring
+    from node.schema.secret import STAND_IN
+    from node.shell import keyfile, say
+
+    secret = chosen.config.secret
+    if secret and chosen.key_file is not None:
+        raise UserError(f"{config}: node.secret: found together with a key file; give only one of the two")
+    if secret == STAND_IN:
+        raise UserError(
+            f'{config}: node.secret: found "{STAND_IN}", which everybody knows; use `roamcast key new` and `keys`'
+        )
+    if secret and config is not None and config.stat().st_mode & 0o077:
+        say(f"{config}: node.secret: the file is open to other users; chmod 600 it")
+    try:
+        return Keyring.of_text(secret) if chosen.key_file is None else keyfile.read(chosen.key_file)
+    except keyfile.KeyFileError as error:
+        raise UserError(str(error)) from None
 
 
 def _refuse_flags(args: Arguments) -> None:
@@ -166,7 +197,7 @@ def _print_unit(config: Path | None, file: File | None) -> int:
 
     import node
     from cli.errors import UserError
-    from node.settings import PATHS
+    from node.settings import WRITTEN
 
     if config is None or file is None:
         raise UserError(
@@ -175,7 +206,7 @@ def _print_unit(config: Path | None, file: File | None) -> int:
     unit = Template(resources.files(node).joinpath("roamcast.service").read_text(encoding="utf-8"))
     installed, checkout = Path(sys.executable).parent / "roamcast", Path(__file__).parent.parent / "roamcast"
     command = installed if installed.is_file() else checkout
-    written = [file.keys[key] for key in PATHS if key in file.keys]
+    written = [file.keys[key] for key in WRITTEN if key in file.keys]
     folders = {STATE, *((STATE / str(path)).parent for path in written)} - {RUNTIME}
     print(
         unit.substitute(

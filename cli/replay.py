@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import json
 from collections.abc import Iterator, Mapping
 from itertools import zip_longest
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from cli.errors import UserError
 from cli.progress import say
+
+if TYPE_CHECKING:
+    from node.keyring import Keyring
 
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
@@ -24,6 +28,7 @@ class Arguments(argparse.Namespace):
     journal: Path
     until: float | None
     check: Path | None
+    keys: Path | None
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -34,6 +39,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=Path,
         metavar="RECORDS",
         help="compare with the original records (nodes/N.jsonl) instead of printing",
+    )
+    parser.add_argument(
+        "--keys",
+        type=Path,
+        metavar="FILE",
+        help="if the node had a group key: its key file, or the node.toml or scenario that has its secret",
     )
 
 
@@ -48,7 +59,7 @@ def run(args: Arguments) -> int:
     if not until >= 0:
         raise UserError(f"--until {until:g}: it takes a number of seconds, 0 or more")
     try:
-        replayed = _until(replay(args.journal, say), until)
+        replayed = _until(replay(args.journal, say, args.keys and _keys(args.keys)), until)
         if args.check is not None:
             return _check(replayed, _until(_read(args.check), until), args.check)
         for record in replayed:
@@ -61,6 +72,20 @@ def run(args: Arguments) -> int:
         what = f"; {JOURNALS}" if str(error.filename) == str(args.journal) else ""
         raise UserError(f"{error.filename}: {error.strerror}{what}") from None
     return 0
+
+
+def _keys(path: Path) -> Keyring:
+    from node import settings
+    from node.keyring import Keyring
+    from node.shell import keyfile
+
+    try:
+        return keyfile.read(path)
+    except keyfile.KeyFileError as error:
+        with contextlib.suppress(settings.SettingsError):
+            if keys := Keyring.of_text(settings.read(path).config.secret):
+                return keys
+        raise UserError(str(error)) from None
 
 
 def _until(records: Iterator[Record], until: float) -> Iterator[Record]:

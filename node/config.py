@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass
 from importlib import import_module
 from typing import Any
 
-from node.schema import config, stabilization
+from node.schema import config, secret, stabilization
 from node.schema.config import Finding
 from node.schema.keys import Keys
 
@@ -38,6 +38,8 @@ class NodeConfig(Keys):
         for names, without in config.idle(values):
             yield from ((key, f"has no effect without {without}") for key in names if values[key] != defaults[key])
         yield from stabilization.doubts(values, max(self.diameter + 1, 2))
+        if weak := secret.doubt(self.secret):
+            yield "secret", weak
         first = self.hello_interval * self.hello_up
         if first > LONG:
             yield (

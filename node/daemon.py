@@ -11,6 +11,7 @@ import random
 import signal
 import time
 from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +24,7 @@ from node.ids import Epoch
 from node.journal import JournaledBroker
 from node.roaming.device import Device
 from node.settings import MEGABYTE, Settings
-from node.shell import DaemonError, say
+from node.shell import DaemonError, keyfile, say
 from node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
 from node.shell.locks import Held, Lock
 from node.shell.logs import FieldRecords, Journal, Records
@@ -60,12 +61,15 @@ async def _main(settings: Settings) -> None:
         if settings.control is not None:
             control = Control(settings.control, broker, port.tick, port.records)
         radio.warn()
+        if not settings.keyed:
+            say("no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`")
         await serve(
             port,
             broker,
             control,
             port.watch_clock,
             lambda: radio.follow(port.tick),
+            *([partial(_follow_keys, settings.key_file, port, broker)] if settings.key_file else []),
             started=lambda: say(f"node {settings.node}, epoch {port.epoch}, on {radio.describe()}"),
         )
     finally:
@@ -77,6 +81,20 @@ async def _main(settings: Settings) -> None:
             port.records.close()
         for lock in locks:
             lock.release()
+
+
+async def _follow_keys(path: Path, port: Port, broker: Broker) -> None:
+    """Read the key file again at each SIGHUP."""
+    with trio.open_signal_receiver(signal.SIGHUP) as signals:
+        async for _ in signals:
+            try:
+                keys = keyfile.read(path)
+            except keyfile.KeyFileError as error:
+                say(f"{error}; the node keeps the keys that it has")
+                continue
+            port.tick()
+            broker.rekey(keys)
+            say(f"{path}: accepting the keys {', '.join(map(str, keys.numbers))}, and sending with key {keys.sending}")
 
 
 def hold(files: Mapping[str, Path | None]) -> list[Lock]:

@@ -13,7 +13,7 @@ dBm, if the radio reported it; source: base64, if the world has sources), rekey,
 the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
 stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A node that
 returns appends its next life. Of group keys that the node was given, the header and `rekey` hold only the numbers
-("keys", "sending"). The config holds the network's secret: a journal is as private as that.
+("keys", "sending"); the config's secret counts as key 0, and is not stored either.
 """
 
 from __future__ import annotations
@@ -38,6 +38,7 @@ from node.ids import Epoch, EventId, NodeId
 from node.injection import ORDERS, Injection
 from node.keyring import Keyring
 from node.lines import binary_in, binary_out
+from node.schema import secret
 from node.schema.config import defaults as config_defaults
 from node.schema.config import from_outside
 from node.schema.outside import PARTS
@@ -134,6 +135,8 @@ class JournaledBroker(Broker):
         keys: Keyring | None = None,
     ) -> None:
         self._journal = journal
+        if keys is None and secret.is_private(config.secret):
+            keys = Keyring.of_text(config.secret)
         parts = {key: {"name": part.name, "sha256": part.sha256} for key, part in from_outside(asdict(config)).items()}
         self._write(
             {
@@ -143,7 +146,7 @@ class JournaledBroker(Broker):
                 "epoch": epoch,
                 **({"parts": parts} if parts else {}),
                 **({} if keys is None else _numbers(keys)),
-                "config": asdict(config),
+                "config": asdict(config) | {"secret": secret.stored(config.secret)},
                 "random": env.random.getstate(),
             }
         )
@@ -475,7 +478,7 @@ def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:
     for number in line["keys"]:
         key = None if keys is None else keys.get(number)
         if key is None:
-            raise JournalError(f"the node had group key {str(number)[:8]}, which no journal holds; give that key")
+            raise JournalError(f"the node had group key {str(number)[:8]}, which no journal holds; give it with --keys")
         found.append(key)
     return Keyring(tuple(found), line["sending"])
 

@@ -7,7 +7,8 @@ carries the key's number, so a receiver computes one tag however many keys it ha
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from hashlib import blake2s
+from functools import lru_cache
+from hashlib import scrypt
 
 KEY_BYTES = 32
 NUMBERS = range(16)  # four bits of the header's flags
@@ -45,7 +46,7 @@ class Keyring:
     @classmethod
     def of_text(cls, secret: str) -> Keyring | None:
         """The ring of a configuration's `secret`, with one key of number 0; None for an empty text."""
-        return cls((Key(0, blake2s(secret.encode()).digest()),), 0) if secret else None
+        return cls((Key(0, _stretched(secret)),), 0) if secret else None
 
     @property
     def numbers(self) -> list[int]:
@@ -61,3 +62,10 @@ class Keyring:
             if key.number == number:
                 return key
         return None
+
+
+@lru_cache(maxsize=4)
+def _stretched(passphrase: str) -> bytes:
+    """RFC 7914, with 32 MiB: one captured datagram lets a stranger test guesses, so each must be expensive. The salt
+    is fixed, because nodes that have never met must derive the same key."""
+    return scrypt(passphrase.encode(), salt=b"roamcast group key", n=2**15, r=8, p=1, maxmem=2**26, dklen=KEY_BYTES)

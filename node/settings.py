@@ -40,9 +40,11 @@ OWN = {
     "records": str,
     "journal": str,
     "state": str,
+    "keys": str,
     "disk": int,
 }
-PATHS = ("control", "records", "journal", "state")
+WRITTEN = ("control", "records", "journal", "state")
+PATHS = (*WRITTEN, "keys")
 RADIO = {"ibss": str, "mesh": str, "channel": int, "addresses": list, "bssid": str, "country": str}
 _AN = {str: "a text", bool: "true or false", int: "a whole number", float: "a number", list: "a list of texts"}
 
@@ -68,6 +70,7 @@ class Settings:
     disk: int | None = None  # MB that records and journal may take together; default: what there is
     began: float | None = None  # unix time at which the run began; default: now
     config: NodeConfig = field(default_factory=NodeConfig)
+    key_file: Path | None = None  # where `keys` are from, to read them again
     keys: Keyring | None = None  # default: the key of the configuration's secret, if it has one
 
     @property
@@ -121,6 +124,9 @@ def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) ->
             f"{path}: {own[0]}: found together with [run] or [hosts], which mark a scenario, and a node reads only "
             "[node] from a scenario; leave those tables out"
         )
+    for name in document.keys() - {"node"}:
+        if get_close_matches(name.lower(), ["node"], cutoff=0.75):
+            raise SettingsError(f"{path}: {name}: no such table; did you mean [node]?")
     if "base" in document:
         raise SettingsError(
             f"{path}: base: found {document['base']!r}; give a self-contained scenario, such as the scenario.toml in "
@@ -238,7 +244,8 @@ def _config(path: Path, table: Mapping[str, Any]) -> NodeConfig:
         if key.python is float and type(value) is int:
             value = float(value)
         if type(value) is not key.python:
-            raise SettingsError(f"{path}: node.{name}: found {value!r}; it takes {_AN[key.python]}")
+            shown = "another type" if name == "secret" else repr(value)
+            raise SettingsError(f"{path}: node.{name}: found {shown}; it takes {_AN[key.python]}")
         found[name] = value
     config = NodeConfig(**found)
     for name, what, cure in config.faults():

@@ -47,7 +47,7 @@ NODE_EDGES = {
     "node/control.py",
     "node/client.py",
     "node/roaming/client.py",
-    *(f"node/shell/{name}.py" for name in ("epoch", "interface", "logs", "thinning", "radio", "signals")),
+    *(f"node/shell/{name}.py" for name in ("epoch", "interface", "keyfile", "logs", "thinning", "radio", "signals")),
 }
 # Within the node: its parts, and what a part may import besides its own package. The cores, which know the parts, are
 # node/broker.py and node/roaming/device.py. See node/seams.py.

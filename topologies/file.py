@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from node.schema import secret
 from topologies import inexact
 from topologies.problems import ScenarioError, line, show
 
@@ -271,3 +272,8 @@ def value_of(text: str) -> Any:
         raise ValueError(text)
     tomllib.loads(f"value = [{text}]")  # fails if # has turned the end of the text into a comment
     return tables["value"]
+
+
+def has_secret(values: Mapping[str, Any]) -> bool:
+    """Whether these values, under dotted keys or as tables, set a secret that others must not see."""
+    return any(list(names_of(key)) == ["node", "secret"] and secret.is_private(value) for key, value in flat(values))

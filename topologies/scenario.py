@@ -18,7 +18,7 @@ from pydantic import Field, TypeAdapter, ValidationError
 import mobility
 from mobility import Movement
 from mobility.models import RandomWaypoint
-from node.schema import config
+from node.schema import config, secret
 from topologies import check, file, fill
 from topologies.faults import Fault, Faults, HostFault, LinkFault
 from topologies.mininet import Mininet
@@ -126,7 +126,7 @@ class Scenario(Section):
         footprints: str | None = None,
         topology: str | None = None,
     ) -> str:
-        """The scenario with all its defaults, as TOML; loading it gives an equal scenario.
+        """The scenario with all its defaults, as TOML; loading it gives an equal scenario, but for the secret.
 
         It has the SHA-256 of parts from outside the checkout, so that only the same text runs again. `trace`: path of a
         copy of `movement()`, relative to where the text will be; a scenario that follows a trace, or has a
@@ -135,6 +135,7 @@ class Scenario(Section):
         """
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
         tables["hosts"].update(tables["hosts"].pop("each"))
+        tables["node"]["secret"] = secret.stored(self.node.secret)
         tables["parts"] = {part.name: part.sha256 for part in config.from_outside(tables["node"]).values()}
         if not tables["parts"]:
             del tables["parts"]

@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 
 from pydantic import Field, ValidationError
 
+from node.schema import secret
 from topologies import file
 from topologies.problems import ScenarioError, from_validation, line, show
 from topologies.scenario import Scenario, build
@@ -152,6 +153,9 @@ def _settings(path: Path, written: Written, numbers: int) -> list[tuple[str, dic
     for key in (key for _, one in values for key, _ in file.flat(one)):
         if key in RESERVED:
             raise ScenarioError([line(path, key, "a value for each setting", f"leave it out; {RESERVED[key]}")])
+    if any(file.has_secret(one) for _, one in values):
+        cure = f'give "" or "{secret.STAND_IN}", because a study\'s table shows its values'
+        raise ScenarioError([line(path, "node.secret", "a secret", cure)])
     short = _short(keys)
     labelled = [(label if label is not None else _label(one, short), one) for label, one in values]
     twice = [label for label, times in Counter(label for label, _ in labelled).items() if times > 1]

@@ -36,6 +36,7 @@ from emulation.realtime.fidelity import (
 from emulation.realtime.interfaces import Interfaces
 from emulation.realtime.plan import Plan
 from emulation.realtime.processes import Failed, Hosts, fork, reaped, wait_for
+from node.keyring import Keyring
 
 LEAD = 0.05, 0.002  # s from the word to the begin of the run: for all, and for each host besides
 PROBE_LEAD = 0.05, 0.0002  # the same of the self-check, for which nothing is to be prepared
@@ -50,6 +51,7 @@ MOST_NOTES, MOST_HOSTS = 40, 10
 class Supervisor:
     def __init__(self, plan: Plan, caller: Channel) -> None:
         self._plan = plan
+        Keyring.of_text(plan.scenario.node.secret)  # stretched once, before the fork, or every node would start late
         self._caller = caller
         self._began = float("inf")
         self._hosts = hosts = Hosts(plan, self._tell, self._now)

@@ -36,7 +36,7 @@ from node.ids import NodeId
 from node.roaming.device import Device
 from node.roaming.proofs import KEY_BYTES
 from node.settings import Settings
-from node.shell import DaemonError
+from node.shell import DaemonError, keyfile
 from node.shell.epoch import next_epoch, random_epoch
 from node.shell.locks import Lock
 from node.shell.radio import Radio
@@ -59,14 +59,16 @@ class RoamingClient:
         id: NodeId | None = None,
         port: int = wire.PORT,
         config: NodeConfig | None = None,
+        keys: str | Path | None = None,
         state: str | Path | None = None,
         records: str | Path | None = None,
     ) -> None:
         """Select the interface by name (`interface`) or by its IPv4 `address`.
 
         `id` must be unique among all devices and nodes; it is random by default. `config` is the network's
-        configuration, needed for its beacons and secret. `state` is a file that stores the epoch and key, so that a
-        restarted program is the same device. `records` is a file for the device's records (JSON Lines).
+        configuration, needed for its beacons and secret. `keys` is the network's key file, in place of a secret.
+        `state` is a file that stores the epoch and the device's own key, so that a restarted program is the same
+        device. `records` is a file for the device's records (JSON Lines).
         """
         if state is not None and id is None:
             raise ClientError("state belongs to one device: give its id, too")
@@ -74,6 +76,12 @@ class RoamingClient:
             raise ClientError(
                 'config: found advertisements = "on", with which brokers serve no roaming clients; use "off" everywhere'
             )
+        if keys is not None and config is not None and config.secret:
+            raise ClientError("keys: found together with config.secret; give only one of the two")
+        try:
+            ring = None if keys is None else keyfile.read(Path(keys))
+        except keyfile.KeyFileError as error:
+            raise ClientError(str(error)) from None
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
         self._events: queue.Queue[Received | None] = queue.Queue(WAITING)
@@ -83,6 +91,7 @@ class RoamingClient:
             address,
             port=port,
             config=config or NodeConfig(),
+            keys=ring,
             records=None if records is None else Path(records),
         )
         self._up = threading.Event()

@@ -15,7 +15,7 @@ class Keys:
     advertisements: str = "off"  # whether subscriptions are routed by what publishers advertise
     recovery: str = "none"  # how lost events are recovered
     optimize: str = "none"  # how the tree improves while it runs
-    secret: str = ""  # shared key for authenticating datagrams; empty: no authentication
+    secret: str = ""  # passphrase of the group key; `emulated` for an experiment; empty: no authentication
     hello_interval: float = 0.5  # s: beacon interval, +-10%
     hello_losses: int = 3  # consecutive missed beacons before a neighbor is dropped
     hello_up: int = 3  # beacons needed, out of the last hello_window, to accept a neighbor

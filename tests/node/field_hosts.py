@@ -18,7 +18,7 @@ import pytest
 from node.client import Client
 
 ROOT = Path(__file__).resolve().parents[2]
-QUICK = "[node]\nhello_interval = 0.1\nleader_interval = 0.2\nsecret = 'of the tests'\n"
+QUICK = "[node]\nhello_interval = 0.1\nleader_interval = 0.2\nsecret = 'only for these tests'\n"
 PATIENCE = 300.0  # s; a machine under load is slow
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
@@ -82,6 +82,7 @@ class Host:
         self.socket, self.records = folder / f"{node}.sock", folder / f"{node}.jsonl"
         self.process: subprocess.Popen | None = None
         folder.joinpath("quick.toml").write_text(QUICK)
+        folder.joinpath("quick.toml").chmod(0o600)
 
     def command(self, *more: str) -> list[str]:
         """`more` are options with their values; they take the place of the usual ones."""

@@ -345,7 +345,7 @@ def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
         f"radio up --config {tmp_path}/node.toml",
         f"node --config {tmp_path}/node.toml",
     ]
-    assert all(Path(program).is_file() for program, _ in starts) and "$" not in shown
+    assert all(Path(program).is_file() for program, _ in starts) and "$" not in shown.replace("$MAINPID", "")
 
 
 @pytest.mark.needs("systemd-analyze")

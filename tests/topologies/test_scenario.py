@@ -248,7 +248,7 @@ def tables(draw):
     fault = st.fixed_dictionaries(
         {"at": st.floats(0, 20), "host": host, "action": st.sampled_from(["stop", "crash", "start"])}
     )
-    node = some(hello_interval=st.floats(0.1, 9), secret=st.text(max_size=9), multicast=st.booleans())
+    node = some(hello_interval=st.floats(0.1, 9), secret=st.sampled_from(["", "emulated"]), multicast=st.booleans())
     return {
         "run": draw(runs()) | {"duration": draw(st.integers(30, 900))},
         "hosts": draw(st.sampled_from([{"count": count}, {"names": [f"n{k}" for k in range(count)]}])),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from node.schema import secret
 from topologies import corruption, idle, leases
 from topologies.churn import joining_late
 from topologies.faults import HostFault, LinkFault
@@ -114,6 +115,11 @@ def _order(scenario: Scenario) -> Iterator[str]:
         )
 
 
+def _secret(scenario: Scenario) -> Iterator[str]:
+    if weak := secret.doubt(scenario.node.secret):
+        yield f'node.secret: {weak}, or "{secret.STAND_IN}" for an experiment'
+
+
 def _faults(scenario: Scenario) -> Iterator[str]:
     if late := joining_late(scenario.faults):
         yield (
@@ -143,4 +149,4 @@ def _faults(scenario: Scenario) -> Iterator[str]:
             )
 
 
-KINDS = (_node, _recovery, _order, _faults, corruption.notes, leases.notes)
+KINDS = (_node, _recovery, _order, _secret, _faults, corruption.notes, leases.notes)

@@ -1,0 +1,20 @@
+"""The configuration's `secret`, a passphrase, and what stands for it wherever a configuration is stored."""
+
+from __future__ import annotations
+
+STAND_IN = "emulated"  # a public passphrase: experiments cost and behave the same with it, and real nodes refuse it
+SHORTEST = 16  # characters, below which there is a warning
+
+
+def is_private(secret: object) -> bool:
+    return secret not in ("", STAND_IN)
+
+
+def stored(secret: str) -> str:
+    return STAND_IN if secret else ""
+
+
+def doubt(secret: str) -> str | None:
+    if is_private(secret) and len(secret) < SHORTEST:
+        return f"has fewer than {SHORTEST} characters, so a stranger may guess it from one datagram; use a longer one"
+    return None
