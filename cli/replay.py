@@ -59,7 +59,7 @@ def run(args: Arguments) -> int:
     if not until >= 0:
         raise UserError(f"--until {until:g}: it takes a number of seconds, 0 or more")
     try:
-        replayed = _until(replay(args.journal, say, args.keys and _keys(args.keys)), until)
+        replayed = _until(replay(args.journal, say, _keys(args.keys) if args.keys else None), until)
         if args.check is not None:
             return _check(replayed, _until(_read(args.check), until), args.check)
         for record in replayed:
