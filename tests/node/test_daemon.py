@@ -232,8 +232,9 @@ def test_a_journal_of_the_field_replays_on_the_desk(three):
         one.subscribe('kind = "temp"')
         received(two, one, {"kind": "temp", "raw": b"\x00"})
     a.end()
+    keys = "--keys", a.folder / "quick.toml"
     replayed = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "replay", a.folder / "1.journal", "--check", a.records],
+        [sys.executable, "-P", "-m", "cli", "replay", a.folder / "1.journal", "--check", a.records, *keys],
         env=environment(),
         capture_output=True,
         text=True,
