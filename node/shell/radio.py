@@ -74,6 +74,7 @@ class Radio:
         self._known: Memory[NodeId, str] = Memory(MAX_ADDRESSES)
         self._echoes: dict[bytes, None] = {}
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
+        self._scope: tuple[int, ...] = ()
         self._seen = look(self.interface, self._family)
         self._check(self._seen)
         self._take(self._seen)

@@ -35,6 +35,8 @@ OLD, CURRENT, NEW = range(COLORS)
 class Broker:
     """The two parts and all their surroundings (`node.seams`), wired as in node/broker.py."""
 
+    keyed = False
+
     alive = True
     counter = 0
 
