@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Formula, Panel, Result, Series, Sweep
+from emulation.studies.evaluation import Panel, Result, Series, Sweep
 from emulation.studies.layered.runs import DAMAGE, LONGEST, bound, config
 
 SEED = "layered.seed"
@@ -14,7 +14,9 @@ PRINTED, OURS = "(4.1)", "ours"
 
 
 def scalar(name: str, result: Result) -> float:
-    """A number of one run. `misordered`: deliveries out of causal order, per 1,000."""
+    """A number of one run. `misordered`: deliveries out of causal order, per 1,000. `bound`: (4.3), in s."""
+    if name == "bound":
+        return bound(config(result["parameters"]["brokers"]))
     return float(1000 * result["causal"] / result["deliveries"] if name == "misordered" else result[name])
 
 
@@ -30,6 +32,7 @@ def _exchanging(figure: str, title: str, quantity: str, ylabel: str) -> Panel:
     return Panel(figure, "", title, quantity, ylabel, sweep, "proposed exchanges per period", series, seed=SEED)
 
 
+_HEALING = _healing("", "healing", "s")
 _ORDER = _exchanging("order", "Deliveries out of causal order, by node.order", "misordered", "per 1,000 deliveries")
 _DELAY = _exchanging("delay", "Mean time from publication to delivery, by node.order", "delay", "s")
 _TIMEOUTS = _ORDER._replace(
@@ -39,7 +42,7 @@ _TIMEOUTS = _ORDER._replace(
     drawn=False,
 )
 PANELS = (
-    _healing("", "healing", "s")._replace(formulas=(Formula("(4.3)", lambda size: bound(config(round(size)))),)),
+    _HEALING._replace(series=(*_HEALING.series, Series("the bound (4.3)", {"damage": "everything"}, "bound"))),
     _healing("-late", "late", "share of runs")._replace(drawn=False),
     _ORDER,
     *(_ORDER._replace(letter=f"-{name}", quantity=name, ylabel="per run", drawn=False) for name in COUNTS),
