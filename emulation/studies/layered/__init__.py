@@ -5,7 +5,7 @@ The section has no evaluation, so the figures are ours. They put its claims to t
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Evaluation, Quantities
+from emulation.studies.evaluation import Evaluation, Look, Quantities
 from emulation.studies.layered.claims import CLAIMS, RULE
 from emulation.studies.layered.figures import PANELS, scalar
 
@@ -16,7 +16,11 @@ LAYERED = Evaluation(
     panels=PANELS,
     quantities=Quantities(scalar, ()),
     claims=CLAIMS,
-    looks={},
+    looks={
+        **dict.fromkeys(("everything", "causal"), Look("#dc2626", "o")),
+        **dict.fromkeys(("the tree", "fifo"), Look("#2563eb", "s")),
+        **dict.fromkeys(("the tables", "none"), Look("#059669", "^")),
+    },
     expense=lambda given: 1.0,  # all runs are short
     readings={},
     rule=RULE,
