@@ -11,6 +11,7 @@ Use each client from one thread only. Its subscriptions and advertisements end w
 
 from __future__ import annotations
 
+import logging
 import socket
 import time
 from collections import deque
@@ -41,6 +42,15 @@ class Received(NamedTuple):
     recovered: bool = False
 
 
+def note_denied(denied: list[str], filter: str) -> None:
+    """Tell the program that a broker has no room for a subscription of its device."""
+    if filter not in denied:
+        denied.append(filter)
+        logging.getLogger("roamcast").warning(
+            "subscription %s: the broker has no room for it, so its events do not arrive; use fewer filters", filter
+        )
+
+
 class Client:
     """A connection to a node's control socket. Every method raises ClientError if it fails.
 
@@ -49,12 +59,14 @@ class Client:
     `lost` counts events that the node or this client dropped because they were read too slowly. It is as current as the
     events read so far, because the node reports missing events in their place in the stream or at its end.
     `unrecorded` counts events that were published while the node could not write their records (a full disk).
+    On a roaming host, `denied` lists the subscriptions that a broker had no room for; each also logs a warning.
     """
 
     def __init__(self, path: str | Path, timeout: float = 10.0, on_lost: Callable[[int], object] | None = None) -> None:
         """`timeout`: time (s) that the node may take to accept the connection and to answer; events may take longer.
         `on_lost(events)` is called with the number of lost events as soon as it is read."""
         self.lost = self.unrecorded = 0
+        self.denied: list[str] = []
         self._on_lost = on_lost
         self._path = path
         self._timeout = timeout
@@ -219,6 +231,8 @@ class Client:
                     line.get("recovered", False),
                 )
             )
+        elif "denied" in line:
+            note_denied(self.denied, str(line["denied"]))
         else:
             self._skipped(int(line.get("lost", 0)))
 

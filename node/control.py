@@ -26,7 +26,7 @@ from node import lines, wire
 from node.broker import Broker
 from node.clients import ClientError
 from node.event import id_of
-from node.filters import FilterError, parse
+from node.filters import Filter, FilterError, parse
 from node.ids import LinkId
 from node.roaming.device import Device
 from node.shell.locks import Held, Lock
@@ -59,6 +59,9 @@ class Control:
         self.broker, self.tick, self.records = broker, tick, records
         self.waiting = 0  # bytes, for all programs
         self.leaving = trio.Lock()  # whose subscriptions leave now
+        self.connections: dict[str, _Connection] = {}  # by the client's name
+        if isinstance(broker, Device):
+            broker.on_denied = self._denied
         self._path = path
         self._programs: Counter[int] = Counter()  # connections of each process, by its id
         self._names = 0
@@ -95,6 +98,10 @@ class Control:
         except OSError:
             pass  # taken away by someone else
         self._lock.release()
+
+    def _denied(self, client: str, wanted: Filter) -> None:
+        if client in self.connections:
+            self.connections[client].denied(wanted)
 
     def _is_full(self, program: int, connection: trio.socket.SocketType) -> bool:
         """Whether there is no room for this program, which is then told so, in one line, and the records, too."""
@@ -151,6 +158,7 @@ class _Connection:
         except ClientError as error:
             await self._stream.send_all(lines.encode({"ok": False, "error": str(error)}))
             return
+        self._control.connections[self._name] = self
         try:
             me = self._broker.me
             self._put(
@@ -165,6 +173,7 @@ class _Connection:
         finally:
             self._control.waiting -= self._waiting
             self._left = True
+            del self._control.connections[self._name]
             with trio.CancelScope(shield=True):
                 await self._leave()
 
@@ -295,6 +304,11 @@ class _Connection:
             return False
         self._put(raw)
         return True
+
+    def denied(self, wanted: Filter) -> None:
+        """The device's broker has no room for this subscription. A program that has stopped reading is not told."""
+        if self._waiting <= MAX_WAITING:
+            self._put(lines.encode({"denied": str(wanted)}))
 
     def _lose(self) -> None:
         """Count an event that finds no room, in its place among the others."""

@@ -22,7 +22,8 @@ for one more program, and between the answers tells of events:
 {"event", "attributes", "payload": BASE64, "hops", "published": s of the publisher's run, "recovered": whether it
 came late, from another's cache or a former broker, maybe behind later ones of its publisher}, and of those that it
 had to drop because the program read too slowly, in their place: {"lost": how many here, "lost_in_all": how many so
-far}. A key that a request does not know, or that it has twice, is a fault.
+far}. On a roaming host, {"denied": TEXT} names a subscription that the broker has no room for.
+A key that a request does not know, or that it has twice, is a fault.
 A value is text, a number, true or false, or bytes as {"bytes": BASE64}.
 """
 

@@ -86,6 +86,7 @@ __all__ = [
     "MovedOut",
     "Want",
     "Unwant",
+    "Denied",
     "MoveIn",
     "Ready",
     "Settled",
@@ -716,6 +717,12 @@ class _Unwant(NamedTuple):
 
 class Unwant(_Unwant, Message):
     """A device unsubscribes from these filters."""
+
+class _Denied(NamedTuple):
+    filters: tuple[bytes, ...]  # their hashes
+
+class Denied(_Denied, Message):
+    """The broker has no room for these filters of a WANT. The device tells its programs, and asks again when it next attaches."""
 
 class _MoveIn(NamedTuple):
     filters: int  # how many the device has

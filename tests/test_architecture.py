@@ -80,6 +80,8 @@ NOUNS = {
     "node.environment",
     "node.event",
     "node.filters",
+    "node.filters.candidates",
+    "node.filters.merging",
     "node.filters.zones",
     "node.ids",
     "node.memory",

@@ -1,6 +1,6 @@
 """The filter language, matching, covering and merging of filters."""
 
-from node.filters.covering import covers, merge, never, overlaps
+from node.filters.covering import cost, covers, merge, never, overlaps
 from node.filters.index import Index
 from node.filters.language import (
     Attributes,
@@ -23,6 +23,7 @@ __all__ = [
     "Value",
     "attributes_as_record",
     "check_attributes",
+    "cost",
     "covers",
     "merge",
     "mergers",

@@ -36,6 +36,20 @@ def covers(f: Filter, g: Filter) -> bool:
     )
 
 
+def cost(f: Filter, g: Filter) -> int:
+    """What it takes to compare two filters, in steps of about a microsecond."""
+    return 4 + 2 * len(f.constraints) * len(g.constraints) + (len(f.key) + len(g.key)) // 16
+
+
+def is_unusual(constraint: Constraint) -> bool:
+    """Whether it lies at the very end of the numbers, or allows only a few values without being an equality."""
+    if any(type(value) is float and abs(value) >= 1e308 for value in constraint.values):
+        return True
+    if constraint.op in ("=", "in", "exists"):
+        return False
+    return all(one.shape == "values" for one in _sets(constraint).values())
+
+
 def constraint_covers(wide: Constraint, narrow: Constraint) -> bool:
     """Whether whatever satisfies `narrow` satisfies `wide`; exact."""
     if wide.name != narrow.name:

@@ -6,41 +6,57 @@ possible one: filters are compared only within small groups, so that the work gr
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator
-from functools import lru_cache
+from collections.abc import Generator, Hashable, Iterable, Iterator
 
-from node.filters.covering import merge
+from node.filters.covering import cost, merge
 from node.filters.language import HASH_BYTES, MAX_CHOICES, Filter
 
 Group = tuple[Filter, ...]
+Merged = tuple[tuple[Filter, Group], ...]  # (merger, members)
+Known = dict[bytes, Merged]  # by the hashes of a group
 
 _MERGEABLE = ("=", "in", "<", ">")  # the operators whose unions `merge` can find
 
 
-def mergers(filters: Iterable[Filter]) -> dict[Filter, Group]:
+def mergers(filters: Iterable[Filter], known: Known | None = None) -> dict[Filter, Group]:
     """Each merger with its constituents; it matches exactly the events that any of them matches.
 
     Every distinct filter is a constituent of exactly one merger, which may be the filter itself. Covered filters are
-    not searched for, so pass a minimal cover.
+    not searched for, so pass a minimal cover. `known` carries the groups from one call to the next, since a change
+    leaves most of them alone.
     """
-    found: dict[Filter, Group] = {one: (one,) for one in sorted(filters, key=lambda one: one.hash)}
-    for position in range(max((len(one.constraints) for one in found), default=0)):
-        for alike in _differing_at(position, found):
-            merged = [
-                (merger, tuple(one for member in members for one in found.pop(member)))
-                for group in _split(alike)
-                for merger, members in _merge_group(group)
-            ]
-            for merger, constituents in merged:
-                found[merger] = found.get(merger, ()) + constituents
+    found: dict[Filter, Group] = {}
+    for _ in merging(filters, found, {} if known is None else known):
+        pass
     return found
 
 
-def _differing_at(position: int, filters: Iterable[Filter]) -> list[Group]:
+def merging(filters: Iterable[Filter], found: dict[Filter, Group], known: Known) -> Iterator[int]:
+    """`mergers` in steps: fills `found`, and yields the cost of each step (see `cost`)."""
+    before = dict(known)
+    known.clear()
+    for one in sorted(filters, key=lambda one: one.hash):
+        found[one] = (one,)
+        yield 1
+    for position in range(max((len(one.constraints) for one in found), default=0)):
+        for alike in (yield from _differing_at(position, found)):
+            merged = []
+            for group in _split(alike):
+                yield 2 * len(group)
+                name = b"".join([one.hash for one in group])
+                known[name] = before.get(name) or (yield from _merge_group(group))
+                for merger, members in known[name]:
+                    merged.append((merger, tuple(one for member in members for one in found.pop(member))))
+            for merger, constituents in merged:
+                found[merger] = found.get(merger, ()) + constituents
+
+
+def _differing_at(position: int, filters: Iterable[Filter]) -> Generator[int, None, list[Group]]:
     """The groups of filters that differ only in their constraint at this position, which is on one attribute."""
     groups: dict[Hashable, list[Filter]] = {}
     for one in filters:
         own = one.constraints
+        yield 1 + len(own) // 3
         if position < len(own) and own[position].op in _MERGEABLE:
             groups.setdefault((own[:position], own[position].name, own[position + 1 :]), []).append(one)
     return [tuple(group) for group in groups.values() if len(group) > 1]
@@ -56,12 +72,12 @@ def _split(group: Group, bit: int = 0) -> Iterator[Group]:
         yield from _split(tuple(one for one in group if one.hash[byte] >> shift & 1 == side), bit + 1)
 
 
-@lru_cache(maxsize=256)  # enough for the groups of a full link, most of which a change leaves alone
-def _merge_group(group: Group) -> tuple[tuple[Filter, Group], ...]:
-    """(merger, members): each filter joins the first merger that can take it."""
+def _merge_group(group: Group) -> Generator[int, None, Merged]:
+    """Each filter joins the first merger that can take it."""
     found: list[tuple[Filter, Group]] = []
     for one in group:
         for place, (merger, members) in enumerate(found):
+            yield 4 * cost(merger, one)
             if (wider := merge(merger, one)) is not None:
                 found[place] = wider, (*members, one)
                 break

@@ -27,7 +27,7 @@ from typing import Self, TypeVar
 import trio
 
 from node import daemon, wire
-from node.client import LOOK, WAITING, ClientError, Received
+from node.client import LOOK, WAITING, ClientError, Received, note_denied
 from node.clients import ClientError as Refused
 from node.config import NodeConfig
 from node.event import id_of
@@ -49,6 +49,7 @@ class RoamingClient:
     """A device and its only client. Its methods raise ClientError.
 
     `id` identifies it in the network; `lost` counts the events that it dropped because they were read too slowly.
+    `denied` lists the subscriptions that a broker had no room for; each also logs a warning.
     """
 
     def __init__(
@@ -84,6 +85,7 @@ class RoamingClient:
             raise ClientError(str(error)) from None
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
+        self.denied: list[str] = []
         self._events: queue.Queue[Received | None] = queue.Queue(WAITING)
         self._settings = Settings(
             self.id,
@@ -217,6 +219,7 @@ class RoamingClient:
         self._device = Device(
             self.id, self._epoch, self._settings.config, port, key=self._key, keys=self._settings.keys
         )
+        self._device.on_denied = lambda _, wanted: note_denied(self.denied, str(wanted))
         self._token = trio.lowlevel.current_trio_token()
         port.tick()
         self._device.start()

@@ -24,6 +24,7 @@ from node.keyring import Keyring
 from node.links import Links
 from node.roaming.beacons import Beacons
 from node.roaming.question import Question
+from node.roaming.shares import OWN
 from node.roaming.uplink import Uplink
 from node.routes import Route
 from node.seams import HopMessages
@@ -120,6 +121,7 @@ class Device:
         self.links = Links(self.station, Nobody(), self)
         self.uplink = Uplink(self.station, self.links, self)
         self.clients = Clients(self.station, self.uplink)
+        self.on_denied: Callable[[str, Filter], object] = lambda client, wanted: None  # the shell tells the program
         self._beacons = Beacons(config, env)
         self._question = Question(config, env, self._beacons, self.station.unicast, self._unanswered)
         self._at: Attachment | None = None
@@ -138,6 +140,7 @@ class Device:
         self._link: dict[type[wire.Message], Callable[[Attachment, Any], None]] = {
             wire.Ready: self._ready,
             wire.Settled: self._settled,
+            wire.Denied: self._denied,
             wire.HandOut: self._handed_out,
         }
 
@@ -346,6 +349,13 @@ class Device:
     def _settled(self, at: Attachment, message: wire.Settled) -> None:
         gone = message.holder, message.session
         self._holders = [one for one in self._holders if (one.broker, one.session) != gone or one is at.holding]
+
+    def _denied(self, at: Attachment, message: wire.Denied) -> None:
+        news = self.uplink.denied(message.filters)
+        if news:
+            self.env.record("refused", what=f"filters for which broker {at.broker.node} has no room", limit=OWN)
+        for client, wanted in news:
+            self.on_denied(client, wanted)
 
     def _handed_out(self, at: Attachment, message: wire.HandOut) -> None:
         one = held(message.event, self.env.now())

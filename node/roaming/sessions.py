@@ -10,7 +10,6 @@ from __future__ import annotations
 import math
 
 from node import wire
-from node.clients import MAX_FILTERS_PER_CLIENT
 from node.event import Held, id_of
 from node.filters import Filter
 from node.ids import LinkId, NodeId, Peer
@@ -18,6 +17,7 @@ from node.memory import Memory
 from node.roaming.handoff import Handoffs
 from node.roaming.question import ALIVE_BEACONS
 from node.roaming.session import CHANGES_A_SECOND, Phase, Session
+from node.roaming.shares import Shares
 from node.routes import Route
 from node.seams import DeviceChannels, FencedRouter, HopMessages, LinkMessages, Neighborhood, Placed, Radio, Watcher
 
@@ -46,6 +46,7 @@ class Sessions:
         self.hops: dict[str, Session] = {}
         self._barred: Memory[NodeId, float] = Memory(MAX_SESSIONS)  # device -> until when
         self._full_recorded = -math.inf
+        self._shares = Shares()
         self._sweeping = False
         self._watcher: Watcher = lambda *_: None
         self.handoffs = Handoffs(station, channels, routing, tree, self)
@@ -204,18 +205,20 @@ class Sessions:
             session.told.update(wanted.hash for wanted in message.filters)
         if not self._unhurried(session, len(fresh)):
             return
-        for wanted in fresh:
-            if len(session.filters) >= MAX_FILTERS_PER_CLIENT:
-                self._station.dropped("too_many_filters")
+        denied = []
+        for wanted in {wanted.hash: wanted for wanted in fresh}.values():
+            if exceeded := self._shares.take(session.device, wanted):
+                denied.append(wanted.hash)
                 if not session.refused_filters:
                     session.refused_filters = True
-                    self._env.record(
-                        "refused", what=f"filters of device {session.device}", limit=MAX_FILTERS_PER_CLIENT
-                    )
-                return
+                    self._env.record("refused", what=f"{exceeded[0]} of device {session.device}", limit=exceeded[1])
+                continue
             session.filters[wanted.hash] = wanted
             self._routing.subscribe(session.hop, wanted)
             self._watcher(session.hop, wanted, True)
+        if denied:
+            self._station.dropped("too_many_filters")
+            self._channels.send([link], wire.Denied(tuple(denied)))
 
     def _unwant(self, link: LinkId, message: wire.Unwant) -> None:
         session = self.links[link]
@@ -238,6 +241,7 @@ class Sessions:
 
     def _take_back(self, session: Session, key: bytes) -> None:
         if (wanted := session.filters.pop(key, None)) is not None:
+            self._shares.give_back(session.device, wanted)
             self._routing.unsubscribe(session.hop, key)
             self._watcher(session.hop, wanted, False)
 

@@ -6,6 +6,7 @@ what is published waits until a broker serves the device, and until that broker 
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Protocol
 
 from node import wire
@@ -35,6 +36,7 @@ class Uplink:
         self._outbox = Buffer(config.client_buffer, config.client_age, self._unpublished)
         self._link: LinkId | None = None  # the channel, while the device is attached
         self._serving = False
+        self._denied: set[bytes] = set()  # by the current broker
 
     @property
     def unsent(self) -> int:
@@ -45,6 +47,7 @@ class Uplink:
     def open(self, link: LinkId) -> None:
         """The device is attached: tell all that is wanted."""
         self._link = link
+        self._denied.clear()
         filters = [wanted for _, wanted in self._table]
         for part in parts(filters):
             self._channels.send([link], wire.Want(part))
@@ -66,6 +69,12 @@ class Uplink:
             self._outbox.acknowledged(self._channels.acknowledged_position(self._link))
             self._send()
 
+    def denied(self, keys: Iterable[bytes]) -> list[tuple[str, Filter]]:
+        """The broker has no room for these filters; returns each (client, filter) that does not know yet."""
+        news = [key for key in dict.fromkeys(keys) if key not in self._denied and self._table.hops_of(key)]
+        self._denied.update(news)
+        return [(str(client), self._table.filter(key)) for key in news for client in self._table.hops_of(key)]
+
     def expire(self) -> None:
         """Drop what has waited for a broker for too long."""
         self._outbox.expire(self._env.now())
@@ -77,14 +86,18 @@ class Uplink:
 
     # ---- what clients do ------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
-        fresh = not self._table.hops_of(wanted.hash)
+        fresh = not self._table.hops_of(wanted.hash) or wanted.hash in self._denied
+        self._denied.discard(wanted.hash)
         self._table.add(client, wanted)
         if fresh and self._link is not None:
             self._channels.send([self._link], wire.Want((wanted,)))
 
     def unsubscribe(self, client: str, key: bytes) -> None:
         self._table.remove(client, key)
-        if not self._table.hops_of(key) and self._link is not None:
+        if self._table.hops_of(key):
+            return
+        self._denied.discard(key)
+        if self._link is not None:
             self._channels.send([self._link], wire.Unwant((key,)))
 
     def publish(self, event: wire.Event) -> None:

@@ -13,10 +13,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from node import wire
-from node.filters import Filter, overlaps
+from node.filters import Filter, cost, overlaps
 from node.ids import LinkId, NodeId
 from node.reconcile import Everything
 from node.routing.advertisements import AdvertisementForwarding
+from node.routing.backlog import Job
+from node.routing.comparing import Comparing, Question
 from node.routing.damage import Damage, Entries
 from node.routing.forwarding import MAX_DIGESTS, SubscriptionForwarding
 from node.routing.strategy import Surroundings
@@ -31,9 +33,11 @@ class AdvertisedForwarding(SubscriptionForwarding):
     def __init__(self, around: Surroundings) -> None:
         super().__init__(around)
         self.advertisements = AdvertisementForwarding(around, self._pull, self._withdrawn)
+        self.advertisements.budget = self.budget
+        self._compares = True
         self.link_messages |= dict.fromkeys(self.advertisements.link_messages, self._advertisements_received)
         self._beacons = 0
-        self._gone: list[Filter] = []  # the advertisements that the current message has withdrawn
+        self._gone = False  # whether the current message has withdrawn an advertisement
 
     # ---- advertisements ---------------------------------------------------------------------------
     def advertise(self, offered: Filter) -> None:
@@ -45,7 +49,8 @@ class AdvertisedForwarding(SubscriptionForwarding):
     def _advertisements_received(self, link: LinkId, message: wire.Message) -> None:
         self.advertisements.link_messages[type(message)](link, message)
         if self._gone:
-            self._retract(link)
+            self._gone, state = False, self.links[link]
+            self._begin(link, state, "retract", self._retracting(link, state))
         self.flush()
 
     def _pull(self, link: LinkId, offered: Filter) -> None:
@@ -53,37 +58,45 @@ class AdvertisedForwarding(SubscriptionForwarding):
         state = self.links[link]
         # No broker knows how long the advertisement took to get here, so ask for the whole window.
         since = self._env.now() - self._window if self._window else None
-        for key, wanted in self.table:
-            if super().is_wanted(link, key) and overlaps(wanted, offered):
-                super().more_wanted(link, state, key, wanted, since)
-        for key, told in state.filters.items():
-            if since is not None and overlaps(told, offered) and state.ask(key, since):
-                self.unsent[link] = state
+        job = self._pulling(link, state, offered, since)
+        self._begin(link, state, ("pull", offered.hash), job, urgent=True, since=since)
+
+    def _pulling(self, link: LinkId, state: Told, offered: Filter, since: float | None) -> Job:
+        jobs = Comparing(self, link, state)
+        for wanted in self.table.distinct():
+            yield cost(wanted, offered)
+            if overlaps(wanted, offered):
+                yield from jobs.offer(wanted, since, offered=True)
+        if since is not None:
+            for told in list(state.filters.values()):
+                yield cost(told, offered)
+                if overlaps(told, offered):
+                    state.ask(told.hash, since)
+            if state.sheltered:
+                state.shelter(self._env.now(), since)
 
     def _withdrawn(self, link: LinkId, offered: Filter) -> None:
         if link in self.links:
-            self._gone.append(offered)
+            self.links[link].backlog.drop(("pull", offered.hash))
+            self._gone = True
 
-    def _retract(self, link: LinkId) -> None:
+    def _retracting(self, link: LinkId, state: Told) -> Job:
         """Withdraw the subscriptions that have lost their last advertisement. This may compare every subscription with
         every advertisement, so it runs once per message."""
-        state, gone, self._gone = self.links[link], self._gone, []
-        for key, wanted in self.table:
-            if any(overlaps(wanted, offered) for offered in gone) and not self._is_advertised(link, wanted):
-                self.less_wanted(link, state, key)
+        jobs = Comparing(self, link, state)
+        for wanted in self.table.distinct():
+            yield 1
+            yield from jobs.review(wanted.hash)
 
     # ---- subscriptions ----------------------------------------------------------------------------
-    def _is_advertised(self, link: LinkId, wanted: Filter) -> bool:
-        return any(overlaps(wanted, offered) for offered in self.advertisements.table.filters_of(link).values())
-
-    def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
-        return super().is_wanted(link, key) and self._is_advertised(link, self.table.filter(key))
-
-    def more_wanted(
-        self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
-    ) -> None:
-        if self._is_advertised(link, wanted):
-            super().more_wanted(link, state, key, wanted, since)
+    def is_offered(self, link: LinkId, wanted: Filter) -> Question:
+        advertisements = list(self.advertisements.table.filters_of(link).values())
+        yield len(advertisements) // 64
+        for offered in advertisements:
+            yield cost(wanted, offered)
+            if overlaps(wanted, offered):
+                return True
+        return False
 
     # ---- both layers ------------------------------------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
@@ -98,8 +111,17 @@ class AdvertisedForwarding(SubscriptionForwarding):
         return super().kept(lost) + self.advertisements.kept(lost)
 
     def let_go(self, lost: LinkId, flush: bool = True) -> None:
-        super().let_go(lost, flush)
+        for key in self.holding.let_go(lost):  # even if others want it, its advertisements may have gone meanwhile
+            for link, state in self.links.items():
+                if key in state.filters:
+                    self._begin(link, state, ("kept", key), Comparing(self, link, state).review(key))
+        if flush:
+            self.flush()
         self.advertisements.let_go(lost)
+
+    def discard(self) -> None:
+        super().discard()
+        self.advertisements.discard()
 
     def digests(self) -> list[Digest]:
         if 2 * len(self.links) <= MAX_DIGESTS:

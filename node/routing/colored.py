@@ -95,6 +95,7 @@ class ColoredRouting(Strategy):
         coloring = self._tree.coloring()
         turns, self._turn = min(coloring.turn - self._turn, COLORS), coloring.turn
         for _ in range(turns):
+            self.old.inner.discard()
             self.old, self.current, self.new = self.current, self.new, self._empty()
         self.old.retired = True
         for age, table, links in zip((2, 1, 0), self.tables, coloring.links):

@@ -7,33 +7,39 @@ cover), less what a reconciler holds back on the link, plus what it does not wit
 was told is remembered and the difference is sent, SUB before UNSUB. Figure 2's rule (the first
 subscriber of a filter is told to all others, the second to the first) is what falls out of it:
 a filter's hops change what is wanted only when they go from none to one, from one to two, or back.
-So with identity the work is in proportion to the change. With covering a filter that comes is compared with
-all that a link was told, and one that goes with the whole table, for what it stood for.
+So with identity the work is in proportion to the change. Covering and advertisements compare filters
+(comparing.py), in slices if that takes long (backlog.py). A filter that waits travels at once under the umbrella
+(told.py), so only withdrawals are ever late, and whatever follows a subscription in a channel still fences it.
 Simple forwarding (simple.py) builds on identity, and merging (merged.py) on covering.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Hashable, Iterable, Sequence
 
 from node import wire
 from node.config import NodeConfig
+from node.environment import Timer
 from node.event import AnyEvent
-from node.filters import Filter, covers
+from node.filters import Filter
+from node.filters.candidates import Candidates
 from node.ids import LinkId, NodeId
 from node.reconcile import EVERYTHING, Everything
+from node.routing.backlog import PAUSE, Backlog, Budget, Job
+from node.routing.comparing import Comparing, Question
 from node.routing.holding import Holding
 from node.routing.merged import MergedTold
 from node.routing.replaying import Replaying
 from node.routing.resync import Resync
 from node.routing.simple import Owners, owned
 from node.routing.strategy import Surroundings
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, digest_of, parts
+from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
 from node.routing.told import Told
 from node.seams import Digest
 
 MAX_UNSUB = 96  # hashes in one UNSUB, which then fits a datagram
 MAX_DIGESTS = 16  # in a HELLO
+MANY_TO_TELL, MANY_TO_REMOVE = 1024, 256  # filters; beyond these, a new or lost link is handled in slices
 
 
 class SubscriptionForwarding(Replaying):
@@ -46,7 +52,14 @@ class SubscriptionForwarding(Replaying):
         super().__init__(around, config.replay_window)
         forwarding = config.forwarding
         self._covering = forwarding in ("covering", "merging")
-        self._new_told = MergedTold if forwarding == "merging" else Told
+        self._merging = forwarding == "merging"
+        self._compares = self._covering
+        if self._covering:
+            self.table.cover = Candidates()
+        self.budget = Budget(self._env)
+        self._behind: dict[LinkId, Told] = {}  # the links that wait for a slice, in turn
+        self._removals = Backlog()  # of the entries of lost links
+        self._slicing: Timer | None = None
         self._owners: Owners | None = None
         if forwarding == "simple":
             self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
@@ -64,18 +77,34 @@ class SubscriptionForwarding(Replaying):
             wire.Snapshot: self._resync.snapshot_received,
         }
 
+    def _new_told(self, missed_since: float | None) -> Told:
+        return MergedTold(missed_since, self.budget) if self._merging else Told(missed_since, self._covering)
+
     # ---- links come and go: what reconcilers ask ------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
         """A link opened: tell it all that is wanted, except the filters `held` back until `release`."""
         if link in self.links:
             return
+        if link in self.table.lost:  # a colored tree can take a link back
+            self._remove_entries(link)
         state = self.links[link] = self._new_told(self._missed_since(link))
         self.holding.hold(link, held)
         if held is not EVERYTHING:
+            self._tell_all(link, state)
+
+    def _tell_all(self, link: LinkId, state: Told) -> None:
+        if self._compares or len(self.table) > MANY_TO_TELL:
+            self._begin(link, state, "all", self._offering(link, state), urgent=True, since=state.missed_since)
+        else:
             for key, wanted in self.table:
                 if self.is_wanted(link, key):
                     self.more_wanted(link, state, key, wanted, state.missed_since)
-            self.flush()
+        self.flush()
+
+    def _offering(self, link: LinkId, state: Told) -> Job:
+        jobs = Comparing(self, link, state)
+        for wanted in self.table.distinct():
+            yield from jobs.offer(wanted, state.missed_since)
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         """A link closed: its filters leave the table. With `keep`, what was told to others because
@@ -84,15 +113,33 @@ class SubscriptionForwarding(Replaying):
             return
         self.holding.forget(link)
         self.unsent.pop(link, None)
+        self._behind.pop(link, None)
         self._resync.forget(link)
         if self._replay is not None:
             self._replay.forget(link)
         filters = dict(self.table.filters_of(link))
         if keep:
             self.holding.keep(link, filters)
-        for key in filters:
-            self.leave(link, key)
+        if len(filters) > MANY_TO_REMOVE:
+            self.table.lost.add(link)
+            self._removals.add(link, self._removing(link), self.budget)
+        else:
+            self._remove_entries(link)
         self.flush()
+
+    def _remove_entries(self, link: LinkId) -> None:
+        for key in list(self.table.filters_of(link)):
+            self.leave(link, key)
+        self.table.lost.discard(link)
+
+    def _removing(self, link: LinkId) -> Job:
+        for wanted in list(self.table.filters_of(link).values()):
+            yield 16 + len(wanted.key) // 2
+            if link not in self.table.lost:
+                return
+            self.leave(link, wanted.hash)
+        if not self.table.filters_of(link):  # else it came back and was lost again, and another job follows
+            self.table.lost.discard(link)
 
     def release(self, link: LinkId, still: Iterable[FilterHash] = ()) -> None:
         """Tell the link what was held back on it and is still wanted, except what is `still` held."""
@@ -145,9 +192,7 @@ class SubscriptionForwarding(Replaying):
         if state is None:
             return
         for wanted in filters:
-            if wanted.hash not in state.filters:
-                state.filters[wanted.hash] = wanted
-                state.digest ^= digest_of(wanted.hash)
+            state.assume(wanted)
 
     def prune(self, link: LinkId) -> None:
         """Withdraw all that the link was told and need not know."""
@@ -158,9 +203,7 @@ class SubscriptionForwarding(Replaying):
             if key in state.filters and not self.is_wanted(link, key):
                 self.less_wanted(link, state, key)
         if self._covering:
-            for key, told in list(state.filters.items()):
-                if any(dominates(other, told) for other in state.filters.values()):
-                    state.withdraw(key)
+            self._begin(link, state, "thin", Comparing(self, link, state).thin())
         self.unsent[link] = state
 
     def erase(self, link: LinkId, keys: Iterable[FilterHash]) -> None:
@@ -202,15 +245,13 @@ class SubscriptionForwarding(Replaying):
     def add_planned_link(self, link: LinkId) -> None:
         """Like `add_link`, for a link whose far end has missed nothing."""
         state = self.links[link] = self._new_told(None)
-        for key, wanted in self.table:
-            self.more_wanted(link, state, key, wanted)
-        self.flush()
+        self._tell_all(link, state)
 
     def redirected(self, link: LinkId) -> None:
         """Other publishers come to lie behind this link. Having told it a filter long ago no longer means that their
         events came here, so a request for replay must be passed on."""
         if (state := self.links.get(link)) is not None:
-            state.asked = dict.fromkeys(state.filters, self._env.now())
+            state.asked = dict.fromkeys(state.whole(), self._env.now())
 
     def restated(self, link: LinkId) -> list[wire.Message]:
         """The SUBs that would give a link the entries of this one."""
@@ -336,15 +377,14 @@ class SubscriptionForwarding(Replaying):
         for link, state in self.links.items():
             if link == hop:
                 continue
-            told = (
-                [key]
-                if key in state.filters
-                else [other for other, one in state.filters.items() if dominates(one, wanted)]
-                if self._covering
-                else []
-            )
-            for one in told:
-                if state.ask(one, since):
+            if key in state.filters:
+                if state.ask(key, since):
+                    self.unsent[link] = state
+            elif self._covering or state.sheltered:
+                unsure = state.sheltered or bool(state.backlog)  # of what stands for the filter
+                if unsure or not self.budget.run(Comparing(self, link, state).ask(wanted, since)):
+                    state.shelter(self._env.now(), since)
+                if state.since is not None or state.sheltered:
                     self.unsent[link] = state
 
     def leave(self, hop: Hop, key: FilterHash) -> bool:
@@ -386,20 +426,35 @@ class SubscriptionForwarding(Replaying):
         self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
     ) -> None:
         """The filter became wanted on the link."""
-        held = self.holding.back
-        if key in state.filters or held and self._is_held(link, key):
+        if self.holding.back and self.is_held(link, key):
             return
-        if self._covering:
-            if any(dominates(told, wanted) for told in state.filters.values()):
-                return
-            for other in [k for k, told in state.filters.items() if dominates(wanted, told)]:
-                state.withdraw(other)
-        if since is None and held.get(link):  # it may stand for one that is held back, whose events were missed
-            since = state.missed_since
-        state.tell(key, wanted, self._env.now(), since)
-        self.unsent[link] = state
+        if not self._compares:
+            if key not in state.filters:
+                self.tell(link, state, wanted, since)
+        elif key not in state.filters or state.backlog:  # a job may be about to withdraw it
+            self._begin(link, state, key, Comparing(self, link, state).offer(wanted, since), urgent=True, since=since)
 
-    def _is_held(self, link: LinkId, key: FilterHash) -> bool:
+    def tell(self, link: LinkId, state: Told, wanted: Filter, since: float | None) -> None:
+        """Tell the link a filter, or the umbrella if there is no room."""
+        if since is None and self.holds_back(link):  # it may stand for one that is held back, whose events were missed
+            since = state.missed_since
+        self.unsent[link] = state
+        if state.has_room(wanted):
+            state.tell(wanted.hash, wanted, self._env.now(), since)
+            return
+        state.defer(wanted)
+        state.shelter(self._env.now(), since)
+        if not state.overflowed:
+            state.overflowed = True
+            what = f"filters told over link {link}, which is asked for all events instead"
+            self._env.record("refused", what=what, limit=len(state.filters))
+
+    def is_offered(self, link: LinkId, wanted: Filter) -> Question:
+        """Whether matching events may come over the link; only advertisements can rule that out."""
+        yield 0
+        return True
+
+    def is_held(self, link: LinkId, key: FilterHash) -> bool:
         """Whether a reconciler holds the filter back: no filter of a local client, unless it holds everything."""
         held = self.holding.back.get(link, ())
         return key in held and (held is EVERYTHING or not self.table.is_local(key))
@@ -407,21 +462,58 @@ class SubscriptionForwarding(Replaying):
     def less_wanted(self, link: LinkId, state: Told, key: FilterHash) -> None:
         """The filter is no longer wanted on the link."""
         self.holding.no_more_wanted(link, key)
-        if key not in state.filters or self.holding.keeps(key):
-            return
-        gone = state.filters[key]
-        state.withdraw(key)
-        self.unsent[link] = state
-        if self._covering:
-            for other, wanted in self.table:  # what it stood for must be told now
-                if dominates(gone, wanted) and self.is_wanted(link, other):
-                    self.more_wanted(link, state, other, wanted)
+        if self._compares:
+            if key in state.filters or key in state.excess:
+                self._begin(link, state, key, Comparing(self, link, state).review(key))
+            else:
+                state.backlog.drop(key)
+        elif key in state.filters and not self.holding.keeps(key):
+            state.withdraw(key)
+            self.unsent[link] = state
+        elif key in state.excess:
+            state.withdraw(key)
+            self.unsent[link] = state
+
+    # ---- work in slices -------------------------------------------------------------------------------
+    def _begin(
+        self, link: LinkId, state: Told, subject: Hashable, job: Job, urgent: bool = False, since: float | None = None
+    ) -> None:
+        """Run the job, now if possible. An `urgent` one adds filters: if it has to wait, the umbrella stands in."""
+        if not state.backlog.add(subject, job, self.budget) and urgent:
+            state.shelter(self._env.now(), state.missed_since if since is None and self.holds_back(link) else since)
+        if state.backlog or state.to_sub or state.to_unsub or state.again or state.sheltered:
+            self.unsent[link] = state
+
+    def _slice(self) -> None:
+        """Continue to remove the entries of lost links, or else with the link whose turn it is."""
+        self._slicing = None
+        if self._removals.advance(self.budget) and self._behind:
+            self._catch_up()
+        self.flush()
+
+    def _catch_up(self) -> None:
+        link = next(iter(self._behind))
+        state = self.unsent[link] = self._behind.pop(link)
+        if state.backlog.advance(self.budget):
+            if state.next_excess() is not None:
+                state.backlog.add("refill", Comparing(self, link, state).refill(), self.budget)
+            if not state.backlog and not state.excess:
+                state.unshelter()
+
+    def discard(self) -> None:
+        """The table is no longer in use: drop its unfinished work."""
+        self._behind.clear()
+        self._removals = Backlog()
 
     # ---- sending the difference -----------------------------------------------------------------------
     def flush(self) -> None:
         """Send every link its difference: SUB before UNSUB, and equal ones as one message to several."""
-        if not self.unsent:
-            return
+        if self.unsent:
+            self._send_unsent()
+        if self._slicing is None and (self._behind or self._removals):
+            self._slicing = self._env.call_later(PAUSE, self._slice)
+
+    def _send_unsent(self) -> None:
         subs: dict[tuple[int | None, tuple[FilterHash, ...]], tuple[list[LinkId], dict[FilterHash, Filter]]] = {}
         unsubs: dict[tuple[FilterHash, ...], list[LinkId]] = {}
         for link, state in self.unsent.items():
@@ -446,13 +538,10 @@ class SubscriptionForwarding(Replaying):
                 self._channels.send(links, message)
         for link, state in sent.items():
             state.position = self._channels.sent_position(link)
+            if state.is_behind():
+                self._behind[link] = state
 
 
 def withdrawals(keys: tuple[FilterHash, ...]) -> list[wire.Unsub]:
     """The UNSUB messages for these filters, each small enough for a datagram."""
     return [wire.Unsub(keys[i : i + MAX_UNSUB]) for i in range(0, len(keys), MAX_UNSUB)]
-
-
-def dominates(f: Filter, g: Filter) -> bool:
-    """f makes telling g needless: it covers g; of two that cover each other the lower hash counts."""
-    return f is not g and covers(f, g) and (f.hash < g.hash or not covers(g, f))

@@ -15,6 +15,7 @@ from node.filters import Filter
 from node.ids import LinkId
 from node.reconcile import Everything
 from node.rhythm import Periodic
+from node.routing.backlog import PAUSE, Budget
 from node.routing.damage import Damage
 from node.routing.forwarding import withdrawals
 from node.routing.hierarchical import EVERYTHING
@@ -37,6 +38,8 @@ class Leased(Replaying):
         self._flooding = config.forwarding == "flooding"
         self.leases = Leases(self.table)
         self.renewals: dict[LinkId, Renewals] = {}  # of the links that subscriptions are forwarded over
+        self._budget = Budget(self._env)
+        self._slicing = False
         self.clock = Periodic(self._env, config.lease, self._overrun)
         self.rounds = Periodic(self._env, config.refresh, self._next_round)
         if not self._flooding:
@@ -82,7 +85,8 @@ class Leased(Replaying):
         """Send all subscriptions now, so that a repaired tree does not wait for the next refresh."""
         common = link, told, self.leases, self._env
         covering = self._config.forwarding in ("covering", "merging")
-        renewals = self.renewals[link] = CoveringRenewals(*common, self._config) if covering else Renewals(*common)
+        renewals = CoveringRenewals(*common, self._config, self._budget) if covering else Renewals(*common)
+        self.renewals[link] = renewals
         keys = [key for key, _ in self.table]
         renewals.changed(keys)
         renewals.settle(keys)
@@ -160,8 +164,18 @@ class Leased(Replaying):
             renewals.next_round()
         self._flush()
 
+    def _slice(self) -> None:
+        self._slicing = False
+        if behind := next((one for one in self.renewals.values() if one.is_behind()), None):
+            behind.changed(())
+            behind.settle(())
+        self._flush()
+
     def _flush(self) -> None:
         """Send what is due on each link, subscriptions before withdrawals."""
+        if not self._slicing and any(one.is_behind() for one in self.renewals.values()):
+            self._slicing = True
+            self._env.call_later(PAUSE, self._slice)
         for link, told in self.links.items():
             if told.again:
                 filters, since = told.take_subscriptions()

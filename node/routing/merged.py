@@ -1,41 +1,78 @@
 """Merging-based forwarding (jaeger-self-managing-thesis, section 2.2.3).
 
 Forwarding chooses a link's filters as it does with covering. Only when they are sent are they replaced by their
-canonical mergers, so holding back, keeping and replay all work on the constituents.
+canonical mergers, so holding back, keeping and replay all work on the constituents. If merging takes more than one
+slice (backlog.py), new constituents travel unmerged meanwhile, and withdrawals wait.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from node.filters import Filter, mergers
-from node.routing.table import FilterHash, digest_of
-from node.routing.told import Told
+from node.filters import Filter
+from node.filters.merging import Group, Known, merging
+from node.routing.backlog import Budget, Job
+from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, digest_of
+from node.routing.told import UMBRELLA, Told
 
 
 class MergedTold(Told):
     """`filters` are the constituents. Messages and the digest are about their mergers."""
 
-    __slots__ = ("_mergers",)
+    __slots__ = ("_budget", "_digest", "_job", "_known", "_late", "_merged", "_mergers", "_stale")
 
-    def __init__(self, missed_since: float | None = None) -> None:
-        super().__init__(missed_since)
-        self._mergers: dict[FilterHash, Filter] = {}
+    def __init__(self, missed_since: float | None, budget: Budget) -> None:
+        super().__init__(missed_since, covering=True)
+        self._budget = budget
+        self._mergers: dict[FilterHash, Filter] = {}  # what the far end holds
+        self._digest = 0  # of these
+        self._job: Job | None = None
+        self._merged: dict[Filter, Group] = {}  # its result
+        self._known: Known = {}
+        self._late: dict[FilterHash, Filter] = {}  # the constituents that came after it began
+        self._stale = False  # another job must follow
 
     def as_sent(self) -> Mapping[FilterHash, Filter]:
         return self._mergers
 
+    def is_behind(self) -> bool:
+        return self._stale or self._job is not None or super().is_behind()
+
     def take_subscriptions(self) -> tuple[dict[FilterHash, Filter], float | None]:
         """The new mergers, and those with a constituent that asks for replay. Obsolete ones go to `to_unsub`."""
         changed, since = super().take_subscriptions()
-        merged = mergers(self.filters.values())
-        before, self._mergers = self._mergers, {merger.hash: merger for merger in merged}
-        self.to_unsub = {key: None for key in before if key not in self._mergers}
-        self.digest = 0
-        for key in self._mergers:
-            self.digest ^= digest_of(key)
-        return {
-            merger.hash: merger
-            for merger, constituents in merged.items()
-            if merger.hash not in before or since is not None and any(one.hash in changed for one in constituents)
-        }, since
+        self._stale |= bool(changed or self.to_unsub)
+        for key in self.to_unsub:
+            self._late.pop(key, None)
+        self.to_unsub = {}
+        if self._job is not None:
+            self._late |= changed
+        elif self._stale:
+            self._merged, self._late, self._stale = {}, {}, False
+            self._job = merging(list(self.whole().values()), self._merged, self._known)
+        due = changed
+        if self._job is not None and self._budget.run(self._job):
+            self._job = None
+            merged = self._merged | {one: (one,) for one in self._late.values()}
+            hashes = {merger.hash for merger in merged}
+            self.to_unsub = {key: None for key in self._mergers if key not in hashes}
+            due = {
+                merger.hash: merger
+                for merger, group in merged.items()
+                if merger.hash not in self._mergers or since is not None and any(one.hash in changed for one in group)
+            }
+        return self._sent(due), since
+
+    def _sent(self, due: dict[FilterHash, Filter]) -> dict[FilterHash, Filter]:
+        """The far end holds the new mergers before it drops the old. Without room for both, the umbrella steps in."""
+        held = len(self._mergers) - (UMBRELLA.hash in self._mergers)
+        if held + sum(key not in self._mergers and key != UMBRELLA.hash for key in due) >= MAX_FILTERS_PER_LINK:
+            due, self._stale = {UMBRELLA.hash: UMBRELLA}, True
+            self.to_unsub.pop(UMBRELLA.hash, None)
+        for key in [*(key for key in due if key not in self._mergers), *self.to_unsub]:
+            self._digest ^= digest_of(key)
+        self._mergers |= due
+        for key in self.to_unsub:
+            del self._mergers[key]
+        self.digest = self._digest
+        return due

@@ -15,10 +15,11 @@ from collections import deque
 from collections.abc import Collection
 
 from node.event import AnyEvent, size_of
-from node.filters import Filter
+from node.filters import Filter, Index
 from node.ids import LinkId
 
 MOST_BYTES = 262144  # of events remembered, about
+FEW = 8  # filters that are matched one by one; more go into an index
 
 
 class Passed:
@@ -63,11 +64,18 @@ class Recent:
         """What came since then (s), matches any of the filters and has not been at the link's far end as far as is
         known here, in the order in which it came. What is given out counts as gone over the link."""
         found: list[Passed] = []
+        index: Index | None = None
         for one in reversed(self._events):
             if one.arrived < since:
                 break
+            if link in one.links:
+                continue
+            if index is None and len(filters) > FEW:
+                index = Index()
+                for wanted in filters:
+                    index.add(wanted, link)
             attributes = one.event.attributes
-            if link not in one.links and any(wanted.matches(attributes) for wanted in filters):
+            if index.match(attributes) if index else any(wanted.matches(attributes) for wanted in filters):
                 one.links.add(link)
                 found.append(one)
         found.reverse()

@@ -15,6 +15,7 @@ from node.config import NodeConfig
 from node.environment import Runtime
 from node.filters import Filter
 from node.ids import LinkId
+from node.routing.backlog import Budget
 from node.routing.leases import Leases
 from node.routing.summary import Summary
 from node.routing.table import FilterHash
@@ -33,6 +34,10 @@ class Renewals:
 
     def changed(self, keys: Collection[FilterHash]) -> None:
         """Take note that entries with these ids came or went. Queues nothing."""
+
+    def is_behind(self) -> bool:
+        """Whether comparisons are left over; `changed` continues them."""
+        return False
 
     def renewed(self, wanted: Filter, since: float | None) -> None:
         """Another hop has subscribed or renewed, and may have missed events from `since` (s) on."""
@@ -86,15 +91,20 @@ class CoveringRenewals(Renewals):
     therefore never silence a real subscription.
     """
 
-    def __init__(self, link: LinkId, told: Told, leases: Leases, env: Runtime, config: NodeConfig) -> None:
+    def __init__(
+        self, link: LinkId, told: Told, leases: Leases, env: Runtime, config: NodeConfig, budget: Budget
+    ) -> None:
         super().__init__(link, told, leases, env)
         self._cautious = config.variant == 1
-        self._summary = Summary(config.forwarding == "merging")
+        self._summary = Summary(config.forwarding == "merging", budget)
         self._before = self._summary.constituents  # before the latest change
 
     def changed(self, keys: Collection[FilterHash]) -> None:
         self._before = self._summary.constituents
         self._summary.update({key: self._leases.wanted(self._link, key) for key in keys})
+
+    def is_behind(self) -> bool:
+        return bool(self._summary.backlog)
 
     def renewed(self, wanted: Filter, since: float | None) -> None:
         key = wanted.hash

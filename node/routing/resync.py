@@ -118,8 +118,9 @@ class Resync:
     def send(self, link: LinkId) -> None:
         """Tell a link all that it was told, in parts."""
         told = self._routing.links[link]
-        # the receiver holds no more than its limit, whatever it is sent
-        filters = [told.as_sent()[key] for key in sorted(told.as_sent())[:MAX_FILTERS_PER_LINK]]
+        sent = told.as_sent()
+        # Only what REC assumes can exceed the limit. Then the oldest stay, whatever their hashes.
+        filters = [sent[key] for key in sorted(list(sent)[:MAX_FILTERS_PER_LINK])]
         pieces = list(parts(filters)) or [()]
         for number, piece in enumerate(pieces, 1):
             self._channels.send([link], wire.Snapshot(number - 1, number == len(pieces), piece))

@@ -12,12 +12,14 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import cast
 
 from node.filters import Attributes, Filter, Index
+from node.filters.candidates import Candidates
 from node.ids import LinkId
 
 Hop = LinkId | str
 FilterHash = bytes  # Filter.hash, 8 bytes
 
 MAX_FILTERS_PER_LINK = 4096  # held for one link; more are refused and recorded
+MAX_TOLD_BYTES = 196608  # of the filters told over one link, so that they fit its channel's queue all at once
 MAX_PART = 64  # filters in one message (schema/messages.toml)
 PART_BYTES = 900  # of filters in one message, which then fits a datagram; a longer filter goes alone
 
@@ -56,6 +58,8 @@ class SubscriptionTable:
         # entries beyond the first with the same hop and filter; simple forwarding gives each its own hash
         self._repeats: dict[tuple[Hop, Filter], int] = {}
         self._by_filter: Index | None = None  # answers with hashes; made when first asked
+        self.lost: set[LinkId] = set()  # closed links whose entries are still being removed; they match nothing
+        self.cover: Candidates | None = None  # the distinct filters; covering sets it while the table is empty
 
     def __len__(self) -> int:
         """Distinct filters."""
@@ -63,6 +67,10 @@ class SubscriptionTable:
 
     def __iter__(self) -> Iterator[tuple[FilterHash, Filter]]:
         return iter(self._filters.items())
+
+    def distinct(self) -> list[Filter]:
+        """A copy of the filters."""
+        return list(self._filters.values())
 
     def add(self, hop: Hop, wanted: Filter) -> bool:
         """Enter the pair; False if it was there."""
@@ -73,6 +81,8 @@ class SubscriptionTable:
             self._hops[key] = {hop: None}
             if self._by_filter is not None:
                 self._by_filter.add(wanted, key)
+            if self.cover is not None:
+                self.cover.add(wanted)
         elif hop in hops:
             return False
         else:
@@ -105,6 +115,8 @@ class SubscriptionTable:
             del self._hops[key], self._filters[key]
             if self._by_filter is not None:
                 self._by_filter.remove(known, key)
+            if self.cover is not None:
+                self.cover.discard(known)
         repeats = self._repeats.pop((hop, known), 0) if self._repeats else 0
         if not repeats:
             self.index.remove(known, hop)
@@ -148,10 +160,10 @@ class SubscriptionTable:
         links: list[LinkId] = []
         clients: list[str] = []
         for hop in cast("set[Hop]", self.index.match(attributes)):
-            if type(hop) is LinkId:
-                links.append(hop)
-            else:
+            if type(hop) is not LinkId:
                 clients.append(hop)
+            elif hop not in self.lost:
+                links.append(hop)
         # the index answers with a set, whose order hangs on the process's string hashes
         links.sort()
         clients.sort()

@@ -1,12 +1,21 @@
 """What the far end of a link was told, and what is still to be sent: the *told* of wanted against told
-(forwarding.py)."""
+(forwarding.py).
+
+The teller keeps the link's limits. While a wanted filter finds no room, or has to wait for its comparisons, the link is
+told the *umbrella* `*` as well. That attracts needless events, but loses none and displaces no other filter.
+"""
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Collection, Mapping
 
 from node.filters import Filter
-from node.routing.table import FilterHash, digest_of
+from node.filters.candidates import Candidates
+from node.routing.backlog import Backlog
+from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_BYTES, FilterHash, digest_of
+
+UMBRELLA = Filter()
 
 
 class Told:
@@ -23,11 +32,17 @@ class Told:
         "asked",
         "to_unsub",
         "refused",
+        "cover",
+        "bytes",
+        "excess",
+        "overflowed",
+        "backlog",
+        "sheltered",
     )
 
-    def __init__(self, missed_since: float | None = None) -> None:
+    def __init__(self, missed_since: float | None = None, covering: bool = False) -> None:
         self.filters: dict[FilterHash, Filter] = {}  # as the far end will know them once all is sent
-        self.digest = 0  # of `filters`
+        self.digest = 0  # of `as_sent`
         self.position = 0  # of the channel, behind the last message about filters
         self.missed_since = missed_since  # s; what was published from then until the link opened may have been missed
         self.to_sub: dict[FilterHash, Filter] = {}
@@ -36,14 +51,78 @@ class Told:
         self.asked: dict[FilterHash, float] = {}  # from when on (s) the far end was asked for events
         self.to_unsub: dict[FilterHash, None] = {}
         self.refused = False  # its far end went past MAX_FILTERS_PER_LINK
+        self.cover = Candidates() if covering else None  # of `filters` and `excess`
+        self.bytes = 0  # of `filters`
+        self.excess: OrderedDict[FilterHash, Filter] = OrderedDict()  # wanted, but without room
+        self.overflowed = False  # there has been excess
+        self.backlog = Backlog()
+        self.sheltered = False  # the umbrella is up; it is in `filters` only if somebody wants `*`
+
+    def whole(self) -> Mapping[FilterHash, Filter]:
+        """`filters` and the umbrella."""
+        return {UMBRELLA.hash: UMBRELLA} | self.filters if self.sheltered else self.filters
 
     def as_sent(self) -> Mapping[FilterHash, Filter]:
         """The filters in the form in which the far end holds them."""
-        return self.filters
+        return self.whole()
+
+    def has_room(self, wanted: Filter) -> bool:
+        """One place is reserved for `*`. SUB goes before UNSUB, so unsent withdrawals still take theirs."""
+        return wanted.hash == UMBRELLA.hash or (
+            len(self.filters) + len(self.to_unsub) < MAX_FILTERS_PER_LINK - 1
+            and self.bytes + len(wanted.key) <= MAX_TOLD_BYTES
+        )
+
+    def defer(self, wanted: Filter) -> None:
+        """Remember a filter that has no room. It stands for narrower ones all the same, which frees their room."""
+        self.excess[wanted.hash] = wanted
+        if self.cover is not None:
+            self.cover.add(wanted)
+
+    def next_excess(self) -> Filter | None:
+        """The filter that has waited longest for room, if it fits now."""
+        first = next(iter(self.excess.values()), None)
+        return first if first is not None and self.has_room(first) else None
+
+    def is_behind(self) -> bool:
+        """Whether a slice would find work."""
+        return bool(self.backlog) or self.next_excess() is not None or self.sheltered and not self.excess
+
+    def shelter(self, now: float, since: float | None) -> None:
+        """Put up the umbrella, and ask for the events from `since` (s) on with it."""
+        if not self.sheltered and UMBRELLA.hash not in self.filters:
+            self._announce(UMBRELLA.hash, UMBRELLA, now, since)
+        elif since is not None:
+            self.ask(UMBRELLA.hash, since)
+        self.sheltered = True
+
+    def unshelter(self) -> None:
+        if self.sheltered and UMBRELLA.hash not in self.filters:
+            self._recall(UMBRELLA.hash)
+        self.sheltered = False
 
     def tell(self, key: FilterHash, wanted: Filter, now: float, since: float | None) -> None:
         """`since`: from when on events may have been missed (s), None for none."""
+        if self._add(key, wanted):
+            self._announce(key, wanted, now, since)
+        elif since is not None:
+            self.ask(key, since)
+
+    def assume(self, wanted: Filter) -> None:
+        """The far end holds this filter without a SUB."""
+        if wanted.hash not in self.filters and self._add(wanted.hash, wanted):
+            self.digest ^= digest_of(wanted.hash)
+
+    def _add(self, key: FilterHash, wanted: Filter) -> bool:
+        """Returns whether the filter is new to the far end."""
         self.filters[key] = wanted
+        self.bytes += len(wanted.key)
+        self.excess.pop(key, None)
+        if self.cover is not None:
+            self.cover.add(wanted)
+        return not (self.sheltered and key == UMBRELLA.hash)
+
+    def _announce(self, key: FilterHash, wanted: Filter, now: float, since: float | None) -> None:
         self.digest ^= digest_of(key)
         self.asked[key] = now if since is None else since
         self._ask(since)
@@ -61,7 +140,7 @@ class Told:
         self.asked[key] = since
         self._ask(since)
         if key not in self.to_sub:
-            self.again[key] = self.filters[key]
+            self.again[key] = self.filters.get(key, UMBRELLA)
         return True
 
     def _ask(self, since: float | None) -> None:
@@ -69,7 +148,20 @@ class Told:
             self.since = since if self.since is None else min(since, self.since)
 
     def withdraw(self, key: FilterHash) -> None:
-        del self.filters[key]
+        """Remove a filter from `filters` or `excess`."""
+        told = key in self.filters
+        if not told and key not in self.excess:  # a memory fault has left it in `cover` alone
+            return
+        gone = self.filters.pop(key) if told else self.excess.pop(key)
+        if self.cover is not None:
+            self.cover.discard(gone)
+        if not told:
+            return
+        self.bytes -= len(gone.key)
+        if not (self.sheltered and key == UMBRELLA.hash):
+            self._recall(key)
+
+    def _recall(self, key: FilterHash) -> None:
         self.digest ^= digest_of(key)
         self.asked.pop(key, None)
         self.again.pop(key, None)
@@ -80,10 +172,11 @@ class Told:
 
     def retell(self, held: Collection[FilterHash], whole: bool, since: float | None) -> None:
         """The far end holds these: the difference is still to be sent, or with `whole` every filter."""
-        self.to_sub = {key: wanted for key, wanted in self.filters.items() if whole or key not in held}
-        self.to_unsub = dict.fromkeys(sorted(key for key in held if key not in self.filters))
+        filters = self.whole()
+        self.to_sub = {key: wanted for key, wanted in filters.items() if whole or key not in held}
+        self.to_unsub = dict.fromkeys(sorted(key for key in held if key not in filters))
         if since is not None:
-            self.asked = dict.fromkeys(self.filters, since)
+            self.asked = dict.fromkeys(filters, since)
             self._ask(since)
 
     def take_subscriptions(self) -> tuple[dict[FilterHash, Filter], float | None]:

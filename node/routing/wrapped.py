@@ -114,6 +114,7 @@ class Wrapped(Replaying):
         now = self._env.now()
         if now - self.newer.begun < self._config.refresh and self._catch_ups.take(1, now):
             self._catch_up()
+        self.older.inner.discard()
         self.older, self.newer = self.newer, Table(self._around, self)
         if onward := [link for link in self.links if link != arrival]:
             self._channels.send(onward, wire.Switch(tag))

@@ -6,28 +6,29 @@ from tests.mutants import Mutant
 
 SUBSCRIPTIONS, ADVERTISEMENTS = "node/routing/advertised.py", "node/routing/advertisements.py"
 LOCAL, CLIENTS, FILTERS = "node/advertising.py", "node/clients.py", "node/filters/covering.py"
+COMPARING = "node/routing/comparing.py"
 
 MUTANTS = [
     Mutant(
         "everywhere",
-        SUBSCRIPTIONS,
-        "if self._is_advertised(link, wanted):",
-        "if True:",
+        COMPARING,
+        "if not offered and not (yield from routing.is_offered(link, wanted)):",
+        "if False:",
         "subscriptions ignore advertisements",
     ),
     Mutant("no pull", ADVERTISEMENTS, "self._added(hop, wanted)", "pass", "a later advertisement pulls nothing"),
     Mutant(
         "pull all",
         SUBSCRIPTIONS,
-        "key) and overlaps(wanted, offered):",
-        "key):",
+        "if overlaps(wanted, offered):\n                yield from",
+        "if True:\n                yield from",
         "an advertisement pulls subscriptions that it does not overlap",
     ),
     Mutant(
         "pull back",
-        SUBSCRIPTIONS,
-        "if super().is_wanted(link, key) and overlaps",
-        "if overlaps",
+        COMPARING,
+        "return self._routing.is_wanted(self._link, wanted.hash) and not",
+        "return not",
         "a subscription is sent back to where it came from",
     ),
     Mutant(
@@ -40,8 +41,8 @@ MUTANTS = [
     Mutant(
         "no second request",
         SUBSCRIPTIONS,
-        "and state.ask(key, since)",
-        "and False",
+        "state.ask(told.hash, since)",
+        "pass",
         "a covering subscription hides the request for replay",
     ),
     Mutant(
@@ -49,9 +50,9 @@ MUTANTS = [
     ),
     Mutant(
         "early retraction",
-        SUBSCRIPTIONS,
-        " and not self._is_advertised(link, wanted):",
-        ":",
+        COMPARING,
+        "if routing.is_wanted(link, key) and (yield from routing.is_offered(link, gone)):",
+        "if False:",
         "a subscription goes although another advertisement overlaps it",
     ),
     Mutant(

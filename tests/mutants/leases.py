@@ -46,7 +46,7 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("nothing is merged", 'config.forwarding == "merging"', "False"),
     ],
     "routing/summary": [
-        ("a wider filter absorbs nothing", "if widest is wanted:", "if False:"),
+        ("a wider filter absorbs nothing", "self._join(other, wanted)", "pass"),
         ("covered filters go with their cover", "self._add(uncovered)", "pass"),
     ],
     "routing/leased": [

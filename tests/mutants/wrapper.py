@@ -63,8 +63,8 @@ _FORWARDINGS = {
         ("large groups are not split", "in _split(alike)", "in [alike]"),
     ],
     "routing/merged": [
-        ("obsolete mergers stay", "for key in before if", "for key in () if"),
-        ("the digest includes the constituents", "self.digest = 0", "pass"),
+        ("obsolete mergers stay", "for key in self._mergers if", "for key in () if"),
+        ("the digest includes the constituents", "self.digest = self._digest", "pass"),
         ("a merger asks for replay only when it is new", "since is not None and any", "False and any"),
     ],
     "routing/simple": [

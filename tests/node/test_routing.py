@@ -169,6 +169,9 @@ def test_long_unsubscriptions_are_cut():
     core.receive(links[1], wire.Sub(tuple(filters), None))
     core.sent.clear()
     core.routing.remove_link(links[1])
+    while core.timers:  # so many go in slices
+        core.env.time += 0.01
+        core.timers[0].run()
     hashes = [key for to, message in core.sent for key in message.filters]
     assert hashes == [f.hash for f in filters]
     assert all(len(to) == 2 and len(message.filters) <= forwarding.MAX_UNSUB for to, message in core.sent)
@@ -240,7 +243,9 @@ def test_filters_over_a_link_are_bounded_and_the_refusal_is_recorded_once():
     for part in parts(many):
         core.receive(links[1], wire.Sub(part, None))
     assert len(core.routing.table.filters_of(links[1])) == MAX_FILTERS_PER_LINK
-    assert core.env.of_kind("refused") == [{"what": f"filters over link {links[1]}", "limit": MAX_FILTERS_PER_LINK}]
+    *told, held = core.env.of_kind("refused")
+    assert held == {"what": f"filters over link {links[1]}", "limit": MAX_FILTERS_PER_LINK}
+    assert [one["what"].split(",")[0] for one in told] == [f"filters told over link {links[far]}" for far in (2, 3)]
     core.clients.subscribe("c", many[-1])
     core.receive(links[2], wire.Sub((many[-2],), None))
     assert len(core.routing.table) == MAX_FILTERS_PER_LINK + 2

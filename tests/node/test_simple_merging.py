@@ -8,7 +8,7 @@ import pytest
 
 from node import wire
 from node.broker import RECONCILERS
-from node.filters import mergers, merging, parse
+from node.filters import mergers, parse
 from tests.node import histories
 from tests.node.radio_world import RadioWorld
 from tests.node.test_transient import exchange
@@ -59,11 +59,12 @@ def test_long_overlapping_choices_merge_without_exceeding_the_limits_of_a_filter
 
 def test_one_more_among_many_filters_changes_and_recomputes_only_its_own_merger():
     filters = [parse(f"x = {x}") for x in range(700)]
-    before = mergers(filters[1:])
-    computed = merging._merge_group.cache_info().misses
-    after = mergers(filters)
+    known = {}
+    before = mergers(filters[1:], known)
+    computed = dict(known)
+    after = mergers(filters, known)
     assert len(after) < len(filters) / 12 and len(before.keys() - after.keys()) == 1
-    assert merging._merge_group.cache_info().misses - computed <= 2
+    assert 1 <= sum(merged is not computed.get(group) for group, merged in known.items()) <= 2
 
 
 @BOTH

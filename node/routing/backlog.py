@@ -1,0 +1,70 @@
+"""Comparisons of filters that do not fit into one input, and are finished in slices (docs/security.md).
+
+A job is a generator that yields the cost of each step. The jobs of one link run strictly in order. All links share one
+budget per instant. It counts steps instead of time, so that simulations and journals stay deterministic.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import OrderedDict
+from collections.abc import Hashable, Iterator
+
+from node.environment import Runtime
+
+STEPS = 4000  # per instant; a step takes about a microsecond
+PAUSE = 0.01  # s from one slice to the next
+
+Job = Iterator[int]
+
+
+class Budget:
+    """The steps that are left at this instant. `now()` is constant during an input, so this bounds each input."""
+
+    def __init__(self, env: Runtime) -> None:
+        self._env = env
+        self._instant = -math.inf
+        self._left = 0
+
+    def run(self, job: Job) -> bool:
+        """Advance the job until it ends (True) or the budget does (False)."""
+        if (now := self._env.now()) != self._instant:
+            self._instant, self._left = now, STEPS
+        while self._left > 0:
+            steps = next(job, None)
+            if steps is None:
+                return True
+            self._left -= steps
+        return False
+
+
+class Backlog:
+    """The unfinished jobs of one link. Each has a subject, and only the latest job of a subject waits."""
+
+    __slots__ = ("_running", "_waiting")
+
+    def __init__(self) -> None:
+        self._running: Job | None = None
+        self._waiting: OrderedDict[Hashable, Job] = OrderedDict()
+
+    def __len__(self) -> int:
+        return len(self._waiting) + (self._running is not None)
+
+    def add(self, subject: Hashable, job: Job, budget: Budget) -> bool:
+        """Run the job now if it is first in line; returns whether it has finished."""
+        self.drop(subject)
+        self._waiting[subject] = job
+        return len(self) == 1 and self.advance(budget)
+
+    def drop(self, subject: Hashable) -> None:
+        """Forget the subject's job, unless it has begun."""
+        self._waiting.pop(subject, None)
+
+    def advance(self, budget: Budget) -> bool:
+        """Work until all jobs are done (True) or the budget is spent (False)."""
+        while self._running or self._waiting:
+            self._running = self._running or self._waiting.popitem(last=False)[1]
+            if not budget.run(self._running):
+                return False
+            self._running = None
+        return True

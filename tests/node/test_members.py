@@ -1,0 +1,280 @@
+"""What a member can do with filters: it displaces nobody's subscriptions, and no input makes a broker work for long."""
+
+from __future__ import annotations
+
+from itertools import count, islice
+from random import Random
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from node import wire
+from node.filters import Constraint, Filter, covers, mergers, merging, overlaps, parse
+from node.filters.candidates import Candidates
+from node.ids import LinkId
+from node.roaming import shares
+from node.routing import advertised, backlog, comparing
+from node.routing.advertised import AdvertisedForwarding
+from node.routing.comparing import dominates
+from node.routing.forwarding import SubscriptionForwarding
+from node.routing.summary import Summary
+from node.routing.table import MAX_FILTERS_PER_LINK, parts
+from node.routing.told import UMBRELLA
+from tests.node import roaming_world
+from tests.node.filter_strategies import filters
+from tests.node.radio_world import RadioWorld
+from tests.node.roaming_world import APP
+from tests.node.tree_world import Env, TreeWorld
+
+HONEST = parse('kind = "alarm"')
+
+
+def low_hashes(number):
+    """Filters that sort before the honest one."""
+    return list(islice((one for n in count() if (one := parse(f"n = {n}")).hash < HONEST.hash), number))
+
+
+# ---- room ----------------------------------------------------------------------------------------------
+def test_four_devices_with_chosen_hashes_displace_nobody_and_are_told():
+    world = roaming_world.World(2, devices=5, delay=0.002)
+    world.run(5.0)
+    nodes, denied, junk = world.sim.brokers, [], low_hashes(4096)
+    nodes[0].subscribe(APP, HONEST)
+    for device in range(2, 6):
+        nodes[device].on_denied = lambda client, wanted: denied.append(wanted)
+        for wanted in junk[(device - 2) * 1024 :][:1024]:
+            nodes[device].subscribe(APP, wanted)
+        world.hear(device, [0])
+    world.run(6.0)
+    nodes[6].subscribe(APP, 'kind = "late"')
+    world.hear(6, [0])
+    world.run(4.0)
+    nodes[0].routing.send_snapshot(next(iter(nodes[0].routing.links)))
+    world.run(2.0)
+    nodes[1].publish(APP, {"kind": "alarm"})
+    nodes[1].publish(APP, {"kind": "late"})
+    world.run(1.0)
+    assert len(world.delivered[0]) == len(world.delivered[6]) == 1
+    held = {key for session in nodes[0].sessions.of.values() for key in session.filters}
+    assert len(held) == shares.POOL + 4 * shares.OWN + 1
+    assert sorted(one.hash for one in denied) == sorted({one.hash for one in junk} - held)
+
+
+def test_a_device_that_leaves_gives_its_room_back():
+    pool, large = shares.Shares(), [parse(f'x = "{n:01000}"') for n in range(200)]
+    taken = [one for one in large if pool.take(1, one) is None]
+    assert 0 < len(taken) < len(large) and pool.take(1, large[-1]) == ("bytes of pooled filters", shares.POOL_BYTES)
+    assert pool.take(2, HONEST) is None
+    for one in taken:
+        pool.give_back(1, one)
+    assert all(pool.take(3, one) is None for one in taken)
+
+
+def test_a_full_link_of_a_member_displaces_nobody_not_even_through_a_snapshot():
+    world = TreeWorld(3, edges=[(0, 1), (1, 2)])
+    _, middle, far = world.cores
+    inward, onward = sorted(world.links.values())
+    middle.attach("c")
+    middle.clients.subscribe("c", HONEST)
+    junk = low_hashes(MAX_FILTERS_PER_LINK)
+    for part in parts(junk):
+        middle.receive(inward, wire.Sub(part, None))
+    middle.clients.subscribe("c", 'kind = "late"')
+    middle.routing.send_snapshot(onward)
+    world.settle()
+    table = far.routing.table
+    assert HONEST.hash in table.filters_of(onward) and table.match({"kind": "late"})[0] == [onward]
+    assert not far.env.records and table.digest(onward) == middle.routing.links[onward].digest
+    middle.receive(inward, wire.Unsub(tuple(one.hash for one in junk[:96])))
+    world.settle()
+    assert table.filters_of(onward).keys() == {key for key, _ in middle.routing.table}
+
+
+def test_large_filters_do_not_overflow_the_channel_of_a_new_link():
+    world = RadioWorld(2)
+    got = []
+    for client in "ab":
+        world.brokers[0].attach(client, got.append)
+        for number in range(200):
+            world.brokers[0].subscribe(client, f'{client} = "{number:01000}"')
+    world.link(0, 1)
+    world.run(12.0)
+    world.brokers[1].attach("p", got.append)
+    world.brokers[1].publish("p", {"b": f"{199:01000}"})
+    world.run(1.0)
+    assert len(got) == 1 and not world.of_kind("queue_overflow")
+
+
+# ---- work ----------------------------------------------------------------------------------------------
+EDGES = [("<", ""), ("<=", ""), ("!=", True), (">=", 1.7976931348623157e308), ("=", 1.7976931348623157e308), (">", 0)]
+EDGES += [("<=", -1.7976931348623157e308), (">=", -1.7976931348623157e308), ("<", 1), ("=", ""), ("=", False)]
+EDGE_FILTERS = [Filter([Constraint("a", op, [value])]) for op, value in EDGES]
+
+
+@settings(max_examples=40)
+@given(st.lists(filters(), max_size=12), st.integers(0, 3))
+def test_the_index_misses_no_cover(drawn, gone):
+    index, all_of = Candidates(), list(dict.fromkeys(drawn + EDGE_FILTERS))
+    for one in all_of:
+        index.add(one)
+    for one in all_of[:gone]:
+        index.discard(one)
+    there = all_of[gone:]
+    for one in all_of:
+        assert [f for f in index.wider(one)[0] if covers(f, one)] == [f for f in there if covers(f, one)]
+        assert [g for g in index.narrower(one)[0] if covers(one, g)] == [g for g in there if covers(one, g)]
+
+
+@pytest.fixture
+def compared(monkeypatch):
+    """Grows by one with each comparison of two filters."""
+    calls = []
+    for module, name in (comparing, "covers"), (advertised, "overlaps"), (merging, "merge"):
+        real = getattr(module, name)
+        monkeypatch.setattr(module, name, lambda f, g, real=real: calls.append(None) or real(f, g))
+    return calls
+
+
+@pytest.mark.parametrize("text", ["x = {0}", 'x contains "{0:04}"'])
+@pytest.mark.parametrize("setting", ["covering", "merging", "advertisements"])
+def test_no_input_compares_more_than_the_budget_allows(setting, text, compared):
+    ads = setting == "advertisements"
+    strategy = AdvertisedForwarding if ads else SubscriptionForwarding
+    world = TreeWorld(3, "identity" if ads else setting, edges=[(0, 1), (0, 2)], strategy=strategy)
+    core, (member, other) = world.cores[0], sorted(world.links.values())
+    wide, narrow = parse("x exists"), [parse(text.format(number)) for number in range(1024)]
+    inputs = [(member, wire.Sub(part, None)) for part in parts([wide, *narrow])]
+    inputs += [(other, wire.Adv(part)) for part in parts(narrow[:128]) if ads]
+    inputs += [(member, wire.Unsub((wide.hash,))), (member, wire.Unsub(tuple(one.hash for one in narrow[:96])))]
+    inputs += [(other, wire.Unadv(tuple(one.hash for one in narrow[:96])))] * ads
+    actions = [lambda given=given: core.receive(*given) for given in inputs]
+    actions += [lambda: core.routing.add_link(LinkId.between(0, 9, 9)), lambda: core.routing.remove_link(member)]
+    most = 0
+    for action in actions:
+        for step in (action, lambda: core.timers and core.timers[0].run()):
+            core.env.time += backlog.PAUSE
+            compared.clear()
+            step()
+            most = max(most, len(compared))
+    assert 0 < most <= backlog.STEPS // 3
+
+
+@pytest.mark.parametrize("text", ["x = {0}", "x > {0} and x < {0}.5", 'kind = "a" and x = {0}'])
+def test_one_change_among_many_usual_filters_needs_no_umbrella(text, compared):
+    world = TreeWorld(2, "covering", edges=[(0, 1)])
+    core = world.cores[0]
+    core.attach("c")
+    for number in range(500):
+        core.env.time += 0.001
+        core.clients.subscribe("c", text.format(number))
+    core.clients.unsubscribe("c", text.format(7))
+    assert len(core.sent) == 501 and len(compared) < 1500 and not core.timers
+
+
+# ---- slices lose nothing ---------------------------------------------------------------------------------
+TEXTS = ["*", "x exists", "x > 2", "x > 5", "x < 4", "y = 1", "x > 2 and y = 1", *(f"x = {n}" for n in range(9))]
+EVENTS = [{"x": x, "y": y} for x in range(9) for y in (0, 1)] + [{"z": 1}]
+
+
+def history(seed, forwarding, ads, limit):
+    """One broker between three links. After each message, the far ends must attract all that the others want."""
+    chance = Random(seed)
+    strategy = AdvertisedForwarding if ads else SubscriptionForwarding
+    world = TreeWorld(4, forwarding, edges=[(0, 1), (0, 2), (0, 3)], strategy=strategy)
+    core, links, pool = world.cores[0], sorted(world.links.values()), [parse(text) for text in TEXTS]
+    routing, held = core.routing, {link: {} for link in links}
+
+    def offers(link):
+        return list(routing.advertisements.table.filters_of(link).values()) if ads else [UMBRELLA]
+
+    def wanted(link):
+        others = {one for hop in links if hop != link for one in routing.table.filters_of(hop).values()}
+        return {one for one in others if any(overlaps(one, offered) for offered in offers(link))}
+
+    def attracted(link, some):
+        possible = [(n, event) for n, event in enumerate(EVENTS) if any(one.matches(event) for one in offers(link))]
+        return {n for n, event in possible if any(one.matches(event) for one in some)}
+
+    def check():
+        sent, core.sent = core.sent, []
+        for link in links:
+            needed = attracted(link, wanted(link))
+            for message in (message for to, message in sent if link in to):
+                if type(message) is wire.Sub:
+                    held[link] |= {one.hash: one for one in message.filters}
+                    assert len(held[link]) <= limit, seed
+                elif type(message) is wire.Unsub:
+                    for key in message.filters:
+                        del held[link][key]
+                    assert needed <= attracted(link, held[link].values()), seed
+            assert needed <= attracted(link, held[link].values()), seed
+            assert routing.links[link].digest == xor(held[link]), seed
+
+    def one_slice():
+        core.env.time += backlog.PAUSE
+        core.timers[0].run()
+        check()
+
+    for _ in range(40):
+        link, some = chance.choice(links), tuple(chance.sample(pool[chance.random() < 0.7 :], chance.randint(1, 4)))
+        keys = tuple(one.hash for one in some)
+        core.env.time += chance.choice([0, 0.001])
+        if chance.random() < 0.05:
+            routing.remove_link(link)
+            assert not any(link in routing.table.match(event)[0] for event in EVENTS), seed
+            new = links[links.index(link)] = link._replace(nonce=link.nonce + chance.choice([0, 100]))
+            held[new] = {}
+            routing.add_link(new)
+        else:
+            messages = [wire.Sub(some, None), wire.Unsub(keys), wire.Adv(some[:1]), wire.Unadv(keys)]
+            core.receive(link, chance.choice(messages[: 4 if ads else 2]))
+        check()
+        while core.timers and chance.random() < 0.7:
+            one_slice()
+    for _ in range(2000):
+        if core.timers:
+            one_slice()
+    assert not core.timers and set(routing.table.by_hop()) <= set(links), seed
+    for link in links:
+        right = wanted(link)
+        if forwarding != "identity":
+            right = {one for one in right if not any(dominates(other, one) for other in right)}
+        if len(right - {UMBRELLA}) < limit:
+            assert set(held[link].values()) == (set(mergers(right)) if forwarding == "merging" else right), seed
+
+
+def test_a_leased_summary_covers_everything_between_slices_and_is_minimal_at_rest(monkeypatch):
+    monkeypatch.setattr(backlog, "STEPS", 30)
+    pool = [parse(text) for text in TEXTS]
+    for seed in range(100):
+        chance, env, there = Random(seed), Env([]), set()
+        summary = Summary(False, backlog.Budget(env))
+        for turn in range(200):
+            env.time += backlog.PAUSE
+            flipped = chance.sample(pool, chance.randrange(4) if turn < 30 else 0)
+            there ^= set(flipped)
+            summary.update({one.hash: one if one in there else None for one in flipped})
+            if turn < 30:
+                assert all(covers(summary.filters[summary.widest[one.hash].hash], one) for one in there), seed
+        assert set(summary.filters.values()) == {g for g in there if not any(dominates(f, g) for f in there)}, seed
+
+
+def xor(keys):
+    digest = 0
+    for key in keys:
+        digest ^= int.from_bytes(key, "big")
+    return digest
+
+
+@pytest.mark.parametrize("limit", [4, 4096])
+@pytest.mark.parametrize("ads", [False, True])
+@pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
+def test_slices_lose_no_event_and_end_at_the_oracle(forwarding, ads, limit, monkeypatch):
+    for module in ("told", "merged"):
+        monkeypatch.setattr(f"node.routing.{module}.MAX_FILTERS_PER_LINK", limit)
+    for many in ("MANY_TO_TELL", "MANY_TO_REMOVE"):
+        monkeypatch.setattr(f"node.routing.forwarding.{many}", 3)
+    for seed in range(12):
+        monkeypatch.setattr(backlog, "STEPS", (15, 60, 300)[seed % 3])
+        history(seed, forwarding, ads, limit)
