@@ -161,7 +161,7 @@ def test_a_refusal_that_comes_before_the_trees_notice_counts():
             held.append((node, name, arguments)) if arguments[-1] == "old_far" else tell(node, name, arguments)
         ),
     )
-    world.script._notify = world._notify
+    world.script.notify = world._notify
     world.cores[A].reconciler.reservation.take_part(Course(LinkId(A, X, 77), LinkId(A, E, 78), (A, E, X), 0, 0, None))
     world.exchange((A, B), C, D)
     world.run(world.time + T_REP + 0.01)
