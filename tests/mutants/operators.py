@@ -21,6 +21,7 @@ FILES = {
     "wrapper": "node/routing/wrapped.py",
     "forwardings": "node/filters/merging.py",
     "faults": "analysis/flaws.py",
+    "key": "node/challenge.py",
     "associativity": "node/optimize/associativity.py",
     "turn": "node/trees/turn.py",
     "fading": "node/fading.py",

@@ -36,7 +36,7 @@ MUTANTS = [
     _in(
         "sessions",
         "any turn",
-        "if (sender.epoch, message.turn) <= (session.epoch, session.turn):",
+        "if not restarted and (sender.epoch, message.turn) <= (session.epoch, session.turn):",
         "if False:",
         "a late ATTACH opens an old turn again",
     ),
@@ -145,8 +145,8 @@ MUTANTS = [
     _in(
         "handoff",
         "a late STOP",
-        "elif session is not None and (message.epoch, message.turn) <= (session.epoch, session.turn):",
-        "elif False:",
+        "return (message.epoch, message.turn) <= (known.epoch, known.turn)",
+        "return False",
         "a STOP of an earlier turn ends the present one",
     ),
     _in(
