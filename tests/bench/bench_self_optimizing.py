@@ -64,7 +64,7 @@ def seconds(given: Given, done: list[dict]) -> float:
 
     if same := alike():
         return float(np.mean([result["cpu"] for result in same]))
-    swept = "ttl" if "ttl" in given else "cache"
+    swept = next(name for name in POINTS if name in given)
     known = sorted(((DEFAULTS | result["parameters"])[swept], result["cpu"]) for result in alike(swept))
     return float(np.interp((DEFAULTS | given)[swept], *zip(*known)))
 
@@ -80,8 +80,8 @@ def costs(evaluation: Evaluation, plan: dict[tuple[str, ...], int], folder: Path
         counted |= whole.keys()
         cpu = sum(done[key]["cpu"] for key in keys)
         spent, needed = spent + cpu, needed + per_seed
-        name, values = evaluation.of(figures)[0].sweep
-        points = f"{name} {', '.join(map(str, values))}" if evaluation is SAMPLE and name in POINTS else "all"
+        thinned = dict(one.sweep for one in evaluation.of(figures) if one not in SELF_OPTIMIZING.panels)
+        points = "; ".join(f"{name} {', '.join(f'{x:g}' for x in xs)}" for name, xs in thinned.items()) or "all"
         rows += f"| {', '.join(figures)} | {seeds} | {points} | {len(keys)} | {cpu:,.0f} s | {per_seed:,.0f} s |\n"
     return (
         "| figures | seeds | points | runs | processor time | all points, per seed |\n|---|---|---|---|---|---|\n"
@@ -97,17 +97,19 @@ def main() -> None:
     parser.add_argument("--keep", type=Path, default=ROOT / "reproduction" / "self-optimizing", metavar="FOLDER")
     args = parser.parse_args()
     evaluation, plan = (SELF_OPTIMIZING, dict.fromkeys(SEEDS, args.seeds)) if args.seeds else (SAMPLE, SEEDS)
-    stamp, verdicts = measured.stamp(load=False), []
+    stamp, kept, verdicts = measured.stamp(load=False), "", []
     for figures, seeds in plan.items():
         with for_runs(sys.stderr) as report:
             outcome = reproduce(evaluation, args.keep, figures, seeds, report=report)
-        if outcome.tables.missing or outcome.tables.other_code:
-            sys.exit(f"{outcome.page}: some runs failed or come from other code")
+        if outcome.tables.missing:
+            sys.exit(f"{outcome.page}: some runs failed")
+        if outcome.tables.other_code:  # hours of runs are not repeated for every change in node/
+            kept = "The runs were kept from an earlier commit.\n"
         verdicts += outcome.verdicts
     verdicts.sort(key=lambda one: evaluation.figures.index(one.figure))
     counts = ", ".join(f"{count} {name}" for name, count in Counter(one.verdict for one in verdicts).most_common())
     text = (
-        f"{stamp}\n{costs(evaluation, plan, args.keep / 'results')}\n"
+        f"{stamp}{kept}\n{costs(evaluation, plan, args.keep / 'results')}\n"
         + "".join(f"![Figure {name}]({FIGURES}/{name}.svg)\n" for name in SHOWN)
         + f"\nVerdicts: {counts}.\n\n| figure | claim | ours | verdict |\n|---|---|---|---|\n"
         + "".join(f"| {' | '.join(one)} |\n" for one in verdicts)

@@ -52,6 +52,18 @@ def _shares(tables: Tables, figure: str, ticks: Ticks) -> dict[str, Point]:
     return {name: _mean(tables, figure, name, "share", ticks) for name in HEURISTICS}
 
 
+def _swept(tables: Tables, figure: str, name: str) -> list[Point]:
+    """The points of a curve. A single one would fit any claim about its shape."""
+    points = [point for _, point in curve(tables, figure, name)]
+    if len(points) < 2:
+        raise Unmeasured(f"only one point of {name} in figure {figure}")
+    return points
+
+
+def _runs(point: Point) -> str:
+    return "one run" if point.runs == 1 else f"{point.runs} runs"
+
+
 def _listed(points: dict[str, Point], unit: str = " %") -> str:
     return ", ".join(f"{name} {told(point)}{unit}" for name, point in points.items())
 
@@ -64,7 +76,7 @@ def _sequence(points: Sequence[Point], digits: int = 1) -> str:
 
 
 def _by_ttl(tables: Tables, part: str) -> list[Point]:
-    return [point for _, point in curve(tables, "5.6", part)]
+    return _swept(tables, "5.6", part)
 
 
 def _best_ttl(tables: Tables) -> Judged:
@@ -95,9 +107,10 @@ def _enough_cache(tables: Tables) -> Judged:
     points = curve(tables, "5.7", "CI")
     vanished = [(size, point) for size, point in points if not point.mean]
     if not vanished:
-        return f"never; the least difference is {min(point.mean for _, point in points):,.0f}", "differs"
+        size, point = min(points, key=lambda pair: pair[1].mean)
+        return f"never; the least difference is {point.mean:,.0f}, at {size:,.0f}", "differs"
     size, point = vanished[0]
-    return f"at {size:,.0f} in {point.runs} of {point.runs} runs", _extreme(4608, size, point.runs)
+    return f"at {size:,.0f} in {_runs(point)}", _extreme(4608, size, point.runs)
 
 
 def _extreme(stated: float, value: float, runs: int) -> str:
@@ -139,7 +152,7 @@ def _overtakes(tables: Tables) -> Judged:
     behind = [time for k, (time, one) in enumerate(own) if any(one.mean >= other[k][1].mean for other in others)]
     since = [time for time, _ in own if time > max(behind, default=0)]
     if not since:
-        return "it is not the lowest at the end", "differs"
+        return "it is not the lowest at the end", worst(*(rising([own[-1][1], one[-1][1]]) for one in others))
     return f"from {since[0]:,.0f} on", near(12_000, _exactly(since[0]))
 
 
@@ -224,7 +237,7 @@ def _mostly_small(tables: Tables) -> Judged:
 
 def _highest_degree(name: str, stated: int, tables: Tables) -> Judged:
     degree, point = max((degree, point) for degree, point in curve(tables, "5.12", name) if point.mean)
-    return f"{degree:g} in {point.runs} runs", _extreme(stated, degree, point.runs)
+    return f"{degree:g} in {_runs(point)}", _extreme(stated, degree, point.runs)
 
 
 def _calm(tables: Tables, name: str) -> list[Point]:
@@ -283,17 +296,13 @@ def _characteristics() -> Iterator[Claim]:
 # ---- 5.6.5: variations --------------------------------------------------------------------------------
 
 
-def _saved(tables: Tables, figure: str, name: str) -> list[Point]:
-    return [point for _, point in curve(tables, figure, name)]
-
-
 def _falls(tables: Tables) -> Judged:
-    points = _saved(tables, "5.15", "lMST")
+    points = _swept(tables, "5.15", "lMST")
     return f"{_sequence(points)} %", rising(points[::-1])
 
 
 def _constant(figure: str, names: Sequence[str], within: float, tables: Tables) -> Judged:
-    curves = {name: _saved(tables, figure, name) for name in names}
+    curves = {name: _swept(tables, figure, name) for name in names}
     found = "; ".join(f"{name} {_sequence(points)} %" for name, points in curves.items())
     return found, worst(*(_alike(min(points), max(points), within) for points in curves.values()))
 
@@ -362,7 +371,12 @@ def _associativity() -> Iterator[Claim]:
         ("our question: it saves more messages than it sends (per 1,000 ticks)", "all messages", ["static"]),
         ("our question: it gives fewer hops than CI and lMIT", "hops per event", ["CI", "lMIT"]),
         ("our question: an event crosses fewer links than with CI and lMIT", "messages per event", ["CI", "lMIT"]),
-        ("our question: it sends fewer control messages than CI and lMIT", "control messages", ["CI", "lMIT"]),
+        ("our question: by (5.2), it costs less than CI and lMIT (% of static)", "share", ["CI", "lMIT"]),
+        (
+            "our question: it sends fewer control messages than they do (per 1,000 ticks)",
+            "control messages",
+            ["CI", "lMIT"],
+        ),
     ):
         yield "associativity", says, partial(_less, quantity, rivals)
 
