@@ -1,7 +1,7 @@
 """The figures, verdicts and processor times of "Self-optimizing trees" in docs/reproduction.md.
 
 Run by name: python tests/bench/bench_self_optimizing.py [--write] [--seeds N] [--keep FOLDER]
-Without --seeds it does the sample below, in about half an hour of processor time. With it, it does all points. A second
+Without --seeds it does the sample below, in about 15 minutes of processor time. With it, it does all points. A second
 start does only the runs that the folder lacks.
 """
 
@@ -29,16 +29,16 @@ from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_optimizing.py --write"
 FIGURES = "figures/self-optimizing"
-SHOWN = ("5.9", "5.10", "5.13", "5.15", "associativity")
+SHOWN = ("5.10", "5.13", "5.15")
 SEEDS = {  # of the sample, by figures that share runs or claims
     ("5.6",): 1,
     ("5.7",): 1,
-    ("5.8", "5.9", "5.12"): 3,
-    ("5.10", "5.11", "5.13", "5.14"): 2,
+    ("5.8", "5.9", "5.12"): 2,
+    ("5.10", "5.11", "5.13", "5.14"): 1,
     ("5.15", "5.16"): 1,
-    ("associativity",): 3,
+    ("associativity",): 2,
 }
-POINTS = {"ttl": (3, 4, 6, 9, 12), "cache": (256, 512, 2048, 4608, 8704)}  # of the sample; other sweeps are whole
+POINTS = {"ttl": (3, 4, 6), "cache": (256, 512, 4608), "alpha": (0.0, 0.5, 1.0), "locality": (0.0, 1.0)}
 SAMPLE = replace(
     SELF_OPTIMIZING,
     panels=tuple(
@@ -54,7 +54,10 @@ def runs(evaluation: Evaluation, figures: tuple[str, ...], seeds: int) -> list[G
 
 
 def seconds(given: Given, done: list[dict]) -> float:
-    """The processor time of a run: the mean of the same run over seeds, or interpolated along a thinned sweep."""
+    """The processor time of a run: the mean of the same run over seeds, or interpolated along a thinned sweep.
+
+    Beyond the last point it is that of the last, which is too little for higher TTLs.
+    """
 
     def alike(*but: str) -> list[dict]:
         def rest(one: Given) -> Given:
@@ -83,10 +86,11 @@ def costs(evaluation: Evaluation, plan: dict[tuple[str, ...], int], folder: Path
         thinned = dict(one.sweep for one in evaluation.of(figures) if one not in SELF_OPTIMIZING.panels)
         points = "; ".join(f"{name} {', '.join(f'{x:g}' for x in xs)}" for name, xs in thinned.items()) or "all"
         rows += f"| {', '.join(figures)} | {seeds} | {points} | {len(keys)} | {cpu:,.0f} s | {per_seed:,.0f} s |\n"
+    least = "at least " if evaluation is SAMPLE else ""
     return (
         "| figures | seeds | points | runs | processor time | all points, per seed |\n|---|---|---|---|---|---|\n"
         f"{rows}| all | | | {len(done)} | {spent:,.0f} s | {needed:,.0f} s |\n\n"
-        f"At this speed, all points with 50 seeds take {50 * needed / 2 / 3600:.1f} hours on 2 cores.\n"
+        f"At this speed, all points with 50 seeds take {least}{50 * needed / 2 / 3600:.1f} hours on 2 cores.\n"
     )
 
 
