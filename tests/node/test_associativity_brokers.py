@@ -72,7 +72,7 @@ def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(
 
     assert publish(world, clients, chance, check) == received
     assert alike(edges) < alike(world.edges()) == BROKERS - GROUPS
-    assert world.drops.keys() <= {"dead_link", "late"}  # what was under way on a link that an exchange removed
+    assert world.drops.keys() <= {"exchanged", "late"}  # what was under way on a link that an exchange removed
 
 
 @pytest.mark.parametrize("seed", SEEDS)
