@@ -12,7 +12,7 @@ MUTANTS = listed(
         ],
         "routing/forwarding": [
             ("a filter waits without the umbrella", "self.budget) and urgent:", "self.budget) and False:"),
-            ("the umbrella goes too early", "if not state.backlog and not state.excess:", "if not state.excess:"),
+            ("the umbrella goes too early", "if not state.backlog and not state.excess:", "if not state.backlog:"),
         ],
         "routing/backlog": [("steps cost nothing", "self._left -= steps", "pass")],
         "routing/table": [("a lost link attracts events", "elif hop not in self.lost:", "else:")],

@@ -6,10 +6,13 @@ from itertools import count, islice
 from random import Random
 
 import pytest
+import trio
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from node import wire
+from node.client import Client
+from node.control import Control
 from node.filters import Constraint, Filter, covers, mergers, merging, overlaps, parse
 from node.filters.candidates import Candidates
 from node.ids import LinkId
@@ -59,6 +62,32 @@ def test_four_devices_with_chosen_hashes_displace_nobody_and_are_told():
     held = {key for session in nodes[0].sessions.of.values() for key in session.filters}
     assert len(held) == shares.POOL + 4 * shares.OWN + 1
     assert sorted(one.hash for one in denied) == sorted({one.hash for one in junk} - held)
+
+
+def test_a_program_on_a_device_hears_of_the_refusal(tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(shares, "POOL", 0)
+    world = roaming_world.World(1, devices=1)
+    world.hear(1, [0])
+    world.run(5.0)
+    control = Control(tmp_path / "node.sock", world.sim.brokers[1], lambda: world.run(0.2))
+
+    def program():
+        with Client(tmp_path / "node.sock") as client:
+            for number in range(shares.OWN + 1):
+                client.subscribe(f"x = {number}")
+            client.publish({"kind": "time passes"})
+            return client.denied
+
+    async def both():
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(control.serve)
+            denied = await trio.to_thread.run_sync(program)
+            nursery.cancel_scope.cancel()
+        control.close()
+        return denied
+
+    assert trio.run(both) == [f"x = {shares.OWN}"]
+    assert f"subscription x = {shares.OWN}: the broker has no room" in caplog.text
 
 
 def test_a_device_that_leaves_gives_its_room_back():
