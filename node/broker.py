@@ -98,7 +98,9 @@ class Broker:
         )
         gate = Gate(self.links) if "exchanges" in supplied(asdict(config)) else None
         self.routing = strategy(
-            Surroundings(self.station, gate or self.links, self.tree, self, table, seen, self.recovery)
+            Surroundings(
+                self.station, gate or self.links, self.tree, self, table, seen, self.recovery, False, self.neighbors
+            )
         )
         self.exchange = None if gate is None else self._exchange(gate)
         self.reconciler = self._reconciler()

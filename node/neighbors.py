@@ -20,7 +20,7 @@ from node.neighbor import BEACONS, Neighbor
 from node.rhythm import Rhythm
 from node.seams import HopMessages, NeighborNotices, Radio
 
-PEERS = 256  # lives of nodes remembered; more are turned away
+PEERS = 256  # lives of nodes remembered; one more takes the place of another
 LISTED = 64  # of them named by one beacon
 DIGESTS = 16  # likewise
 FORGET = 600.0  # s of silence after which a life is no longer remembered
@@ -163,18 +163,23 @@ class Neighbors:
         return not self._station.keyed and self._env.now() - entry.heard_at > entry.patience
 
     def _make_room(self, now: float) -> bool:
-        """Forget whoever is silent longest, of those that are no neighbors; False if all are heard now."""
+        """Forget whoever is silent longest, except neighbors that are heard now; False if all are such."""
         if now < self._refusing_until:
             return False
-        silent = [e for e in self._table.values() if not e.two_way and now - e.heard_at > e.patience]
-        if silent:
-            del self._table[min(silent, key=lambda e: e.heard_at).peer.node]
-            return True
-        self._refusing_until = now + self._config.hello_interval / 4
-        if now - self._refusal_recorded >= CONFLICT_PAUSE:
+        # by our own interval: a stranger claims a long one
+        lately = now - (self._config.hello_losses + 0.25) * self._config.hello_interval
+        spare = (e for e in self._table.values() if not e.two_way or e.heard_at < lately)
+        oldest = min(spare, key=lambda e: e.heard_at, default=None)
+        living = oldest is None or now - oldest.heard_at <= oldest.patience
+        if living and now - self._refusal_recorded >= CONFLICT_PAUSE:
             self._refusal_recorded = now
             self._env.record("refused", what="neighbors", limit=PEERS)
-        return False
+        if oldest is None:
+            self._refusing_until = now + self._config.hello_interval / 4
+            return False
+        self._down(oldest, "silent")
+        del self._table[oldest.peer.node]
+        return True
 
     def _conflict(self, node: NodeId, one: Epoch, other: Epoch) -> None:
         now = self._env.now()
@@ -213,15 +218,28 @@ class Neighbors:
         now = self._env.now()
         for node in [n for n, e in self._table.items() if not e.two_way and now - e.heard_at > FORGET]:
             del self._table[node]
-        heard = [
-            (e.peer.node, e.peer.epoch) for e in self._table.values() if e.beacons and now - e.heard_at <= e.patience
-        ]
-        hearing = len(heard)
-        if hearing > most:
-            start = self._rotation % hearing
-            self._rotation = start + most
-            heard = (heard + heard)[start : start + most]
-        return heard, hearing
+        heard = [e for e in self._table.values() if e.beacons and now - e.heard_at <= e.patience]
+        named = heard if len(heard) <= most else self._chosen(heard, most)
+        return [(e.peer.node, e.peer.epoch) for e in named], len(heard)
+
+    def _chosen(self, heard: list[Neighbor], most: int) -> list[Neighbor]:
+        """Whom to name of too many. A crowd of strangers must not keep neighbors and newcomers waiting for their turn,
+        so few neighbors are always named, and then those who were heard since our last beacon."""
+        always = [e for e in heard if e.two_way]
+        if len(always) > most // 2:
+            return self._in_turn(heard, most)
+        lately = self._env.now() - 1.1 * self._config.hello_interval
+        fresh = [e for e in heard if not e.two_way and e.heard_at >= lately]
+        others = [e for e in heard if not e.two_way and e.heard_at < lately]
+        named = always + self._in_turn(fresh, most - len(always))
+        return named + self._in_turn(others, most - len(named))
+
+    def _in_turn(self, entries: list[Neighbor], most: int) -> list[Neighbor]:
+        if not 0 < most < len(entries):
+            return entries[:most]
+        start = self._rotation % len(entries)
+        self._rotation = start + most
+        return (entries + entries)[start : start + most]
 
     def _hello(self, sender: Peer, hello: wire.Hello) -> None:
         entry = self._table[sender.node]  # `heard` has seen to that

@@ -4,23 +4,36 @@ The baseline of all routing in mobile ad hoc networks: no tree, no subscriptions
 broadcast per node and event, after a random while so that those who heard the same broadcast do not all
 answer it at once (Ni, Tseng, Chen and Sheu, MobiCom 1999, call what happens otherwise a broadcast storm).
 What was seen is known by (source, epoch, sequence), as everywhere.
+
+Only two-way neighbors are believed, and each has a rate. A host that has just come into range is none yet, so what it
+floods is held until it is one.
 """
 
 from __future__ import annotations
 
 from node import wire
 from node.event import AnyEvent, id_of
-from node.ids import LinkId, Peer
+from node.ids import EventId, LinkId, NodeId, Peer
+from node.memory import Memory
+from node.quota import Quota
 from node.routing.strategy import MAX_HOPS, Strategy, Surroundings
 
 JITTER = 0.01  # s a node waits at most before it repeats an event
 MAX_EVENT = 1150  # bytes of one, which is one datagram: nothing puts broadcasts together again
 WAITING = 256  # events that wait to be repeated
+OF_NEIGHBOR = 512, 100  # new events from one neighbor that are repeated: at once, and per second
+HELD = 256  # events that wait for their sender to become a neighbor
+HOLD = 10  # beacon intervals for which they do
 
 
 class Flooding(Strategy):
     def __init__(self, around: Surroundings) -> None:
         super().__init__(around)
+        assert around.neighbors is not None, "flooding needs a radio"
+        self._two_way = around.neighbors.two_way
+        self._interval = around.station.config.hello_interval
+        self._quota = Quota(self._env, "flooded events from neighbor {}", *OF_NEIGHBOR)
+        self._held: Memory[tuple[NodeId, EventId], tuple[wire.Event, float]] = Memory(HELD)  # and until when
         self._waiting = 0
         self.link_messages = {}
         self.hop_messages = {wire.Flood: self._flood_received}
@@ -42,11 +55,32 @@ class Flooding(Strategy):
         event = message.event
         if type(event) is not wire.Event:
             self._station.dropped("misplaced")
-            return
+        elif sender.node in self._two_way:
+            self._take(sender.node, event)
+        elif not self._seen.contains(event.source, event.epoch, event.sequence):
+            if not self._held:
+                self._env.call_later(self._interval / 4, self._release)
+            if self._held.remember((sender.node, id_of(event)), (event, self._env.now() + HOLD * self._interval)):
+                self._station.dropped("not_neighbor")
+
+    def _release(self) -> None:
+        """Take the held events whose senders have become neighbors, and drop those that have waited too long."""
+        for key, (event, until) in list(self._held.items()):
+            if key[0] in self._two_way or self._seen.contains(event.source, event.epoch, event.sequence):
+                self._take(key[0], event)
+            elif self._env.now() < until:
+                continue
+            else:
+                self._station.dropped("not_neighbor")
+            del self._held[key]
+        if self._held:
+            self._env.call_later(self._interval / 4, self._release)
+
+    def _take(self, neighbor: NodeId, event: wire.Event) -> None:
         if not self._seen.first_time(event.source, event.epoch, event.sequence):
             return  # every neighbor repeats it: no record
         self._route(event, None)
-        if event.hops >= MAX_HOPS or self._waiting >= WAITING:
+        if event.hops >= MAX_HOPS or self._waiting >= WAITING or not self._quota.allows(neighbor):
             self._station.dropped("not_repeated")
             return
         self._waiting += 1

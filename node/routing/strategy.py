@@ -21,7 +21,7 @@ from node.routing.duplicates import SeenEvents
 from node.routing.recent import Recent
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, SubscriptionTable
 from node.routing.told import Told
-from node.seams import AcknowledgedChannels, Delivery, Digest, HopMessages, LinkMessages, Rooted, Sender
+from node.seams import AcknowledgedChannels, Delivery, Digest, HopMessages, LinkMessages, Neighborhood, Rooted, Sender
 
 MAX_HOPS = 255  # an event's hop count is a u8
 
@@ -38,6 +38,7 @@ class Surroundings(NamedTuple):
     recovery: Recovery | None
     # a world that counts messages itself asks for no records of events, which take most of the time
     quiet: bool = False
+    neighbors: Neighborhood | None = None  # in a world with a radio
 
 
 class Strategy:

@@ -25,6 +25,7 @@ from node import wire
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Once
+from node.quota import Quota
 from node.routes import Route, has_come, place
 from node.seams import HopMessages
 from node.state import Changes, State, changed
@@ -37,6 +38,8 @@ HOPS = 18  # ids of a request's way, both trees together
 CANDIDATES = 16  # replies that are kept
 TRIES = 4  # joins through replies to one request
 SEEN = 128  # requests of others that are remembered
+OF_SEEKER = 16, 2  # requests of one seeker that are handled: at once, and per second
+OF_NEIGHBOR = 64, 8  # likewise through one neighbor, who may make up seekers
 FORWARD_JITTER = 0.004  # s, so that those who heard one broadcast do not all answer at once
 SETTLE = 0.03  # s after the first reply for a better one
 
@@ -104,6 +107,8 @@ class Search:
         self._join = join
         self._request = self._first_request = self._env.random.getrandbits(31)  # of this repair
         self._seen: Once[tuple[NodeId, int]] = Once(SEEN)
+        self._of_seeker = Quota(self._env, "route requests of node {}", *OF_SEEKER)
+        self._of_neighbor = Quota(self._env, "route requests from neighbor {}", *OF_NEIGHBOR)
         self._phase = Phase.IDLE
         self._rid: LinkId | None = None
         self._former: tuple[NodeId, ...] = ()
@@ -305,7 +310,14 @@ class Search:
         return has_come(hops, self._me, sender.node) and len(hops) < HOPS and sender.node in self._neighbors.two_way
 
     def _first(self, message: wire.Rreq) -> bool:
-        return self._seen.first_time((message.hops[0], message.request))
+        """Whether a request is new and within the rates: one request makes a whole tree send."""
+        seeker, neighbor = message.hops[0], message.hops[-1]
+        if not self._seen.first_time((seeker, message.request)):
+            return False
+        if self._of_seeker.allows(seeker) and self._of_neighbor.allows(neighbor):
+            return True
+        self._station.dropped("many_requests")
+        return False
 
 
 def _text(rid: LinkId | None) -> str | None:

@@ -73,6 +73,7 @@ class RadioWorld:
         self.radio = random.Random(f"{seed} radio")
         self.hears = {node: set() for node in range(nodes)}
         self.envs, self.brokers, self.epochs = {}, {}, {}
+        self.addresses = {}
         self.records = []
         self.decode = lru_cache(4096)(wire.decode)
         for node in range(nodes):
@@ -116,8 +117,8 @@ class RadioWorld:
         return True
 
     def source(self, node):
-        """A host's address. Only a key needs one."""
-        return b"host %d" % node if self.config.secret else b""
+        """A host's address. Without a key it has none, unless a test gives it one."""
+        return self.addresses.get(node, b"host %d" % node if self.config.secret else b"")
 
     def arrive(self, sender, receiver, datagram):
         if receiver in self.brokers and receiver in self.hears[sender]:

@@ -1,0 +1,84 @@
+"""Crowds of made-up ids keep nobody out, and route requests and flooded events have rates (docs/security.md)."""
+
+from __future__ import annotations
+
+import pytest
+
+from node import wire
+from node.ids import Peer
+from node.routing import flooding
+from node.trees import search
+from tests.node.attacked_chain import Field, hello
+
+KEYS = pytest.mark.parametrize("secret", ["", "emulated"], ids=["keyless", "member"])
+
+
+@pytest.mark.parametrize("listing", [(), ((1, 1),)], ids=["list nobody", "list the victim"])
+def test_a_newcomer_is_in_at_once_among_300_strangers(listing):
+    field = Field(2)
+
+    def stranger(i):
+        turn = 1 + i // 300
+        field.forge(1, Peer(1000 + i % 300, 1), turn, hello(turn, *listing, interval=2000))
+
+    field.every(1 / 85, 12.0, stranger)
+    field.run(8.0)
+    field.hears[2], field.addresses[2] = set(), b"host 2"
+    field.boot(2)
+    field.link(1, 2)
+    field.run(2.5)  # three beacons, and one that lists them
+    assert 2 in field.brokers[1].neighbors.two_way and 1 in field.brokers[2].neighbors.two_way
+    field.run(1.5)
+    assert not field.of_kind("neighbor_down")
+    assert [r["what"] for r in field.of_kind("refused")] == ["neighbors"]
+
+
+@KEYS
+@pytest.mark.parametrize("made_up", [False, True], ids=["its own", "of made-up seekers"])
+def test_route_requests_of_the_root_have_a_rate(secret, made_up):
+    field = Field(4, secret=secret)
+    (root,) = field.leaders()
+
+    def request(i):
+        hops = (1000 + i, root) if made_up else (root,)
+        field.brokers[root].station.broadcast(wire.Rreq(None, i, 2, 0, (), hops, None))
+
+    field.every(0.01, 4.0, request)
+    assert field.stream(4.0) == 1
+    most, a_second = search.OF_NEIGHBOR if made_up else search.OF_SEEKER
+    assert 3 * most <= field.sent("RREQ") - 400 <= 3 * (most + 4 * a_second)
+    assert {r["limit"] for r in field.of_kind("refused")} == {a_second}
+
+
+def flood(sequence):
+    return wire.Flood(wire.Event(9, 1, sequence, 0.0, 1, {"x": sequence}, b""))
+
+
+def test_what_a_stranger_floods_is_neither_delivered_nor_repeated():
+    field = Field(strategy="flood", tree="none")
+    field.every(0.005, 2.0, lambda i: field.forge(1, Peer(9, 1), 1 + i, flood(i)))
+    field.run(8.0)
+    assert not field.got and field.sent("FLOOD") == 0
+    dropped = [row for r in field.of_kind("traffic") for row in r["dropped"] if row["reason"] == "not_neighbor"]
+    assert sum(row["datagrams"] for row in dropped) == 400
+
+
+def test_what_a_host_floods_as_it_comes_into_range_is_not_lost():
+    field = Field(strategy="flood", tree="none")
+    field.unlink(0, 1)
+    field.run(10.0)
+    field.link(0, 1)
+    assert field.stream(2.0) == 1
+
+
+@KEYS
+def test_what_a_neighbor_floods_is_repeated_at_a_rate(secret):
+    field = Field(2, strategy="flood", tree="none", secret=secret)
+    field.every(0.001, 1.0, lambda i: field.brokers[0].station.broadcast(flood(i)))
+    field.run(2.0)
+    most, a_second = flooding.OF_NEIGHBOR
+    assert len(field.got) == 1000
+    assert [r["limit"] for r in field.of_kind("refused", 1)] == [a_second]
+    field.brokers[1].flush_records()
+    repeated = sum(w["messages"] for r in field.of_kind("traffic", 1) for w in r["sent"] if w["type"] == "FLOOD")
+    assert most <= repeated <= most + a_second + 1
