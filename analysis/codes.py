@@ -13,6 +13,7 @@ LINK_LOST = {
     "channel": "the reliable channel gave up: too many retransmissions, or too long without an acknowledgement",
     "reset": "the far end reported that it does not know the link",
     "malformed": "the channel delivered data that was not a valid message",
+    "forged": "somebody acknowledged messages that the receiving end lacks",
     "unanswered": "the far end did not answer a relayed message or a probe",
     "left": "the far end reported that it closed the link",
     "no_leader": "the parent forwarded no leader beacon, or no RECOLOR, for too long",

@@ -30,6 +30,13 @@ def _identities(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return f"two running nodes used one identity: {_some(told)}"
 
 
+def _forged(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+    return (
+        f"{_names(table['node'], hosts)} gave up a link {_times(table['n'].sum())} because of forged acknowledgements: "
+        "events may have been lost on it without a record; use a group key"
+    )
+
+
 def _refused(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     found = sorted(table.groupby(["what", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
     told = [
@@ -111,6 +118,7 @@ def _slow_disks(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 
 _TELL = {
     "identity_conflict": _identities,
+    "acknowledgement_forged": _forged,
     "refused": _refused,
     "queue_overflow": _queues,
     "radio_overflow": _radios,

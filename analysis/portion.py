@@ -56,6 +56,7 @@ KEPT = {
 # Kinds whose records are counted for incidents.py, by node and these fields, with the sums and the most of others.
 COUNTED = {
     "identity_conflict": (["other", "epochs"], [], []),
+    "acknowledgement_forged": ([], [], []),
     "refused": (["what", "limit"], [], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),

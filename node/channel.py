@@ -89,10 +89,11 @@ class Parcel:
 class Flight:
     """A parcel sent and not acknowledged."""
 
-    __slots__ = ("broadcast", "first_order", "order", "parcel", "sent_at", "sequence", "tries")
+    __slots__ = ("broadcast", "first_order", "floor", "order", "parcel", "sent_at", "sequence", "tries")
 
-    def __init__(self, parcel: Parcel, sequence: int) -> None:
+    def __init__(self, parcel: Parcel, sequence: int, floor: int) -> None:
         self.parcel = parcel
+        self.floor = floor  # the far end had acknowledged all below this before it was first sent
         self.sequence = sequence
         self.sent_at = 0.0
         self.order = 0  # counts the transmissions of the channel; of the latest one
@@ -118,6 +119,9 @@ class Channel:
         self.flights: dict[int, Flight] = {}  # by sequence number, ascending
         self.lost: list[Flight] = []  # of the flights, those to send again
         self._waiting: dict[int, str] = {}  # events that came there out of order, and are not delivered yet
+        self._floor = 0  # the highest `expected` of an ACK
+        # the latest that were acknowledged: sequence number, floor, event
+        self._acknowledged: deque[tuple[int, int, str | None]] = deque(maxlen=2 * SPAN)
         self.next_sequence = 0
         self.queued_bytes = 0  # waiting and in flight
         self.missing = 0.0  # share of broadcasts that did not reach the far end
@@ -149,7 +153,7 @@ class Channel:
         oldest = next(iter(self.flights)) if self.flights else self.next_sequence
         taken = []
         while self.queue and self.next_sequence - oldest < self._window:
-            flight = Flight(self.queue.popleft(), self.next_sequence)
+            flight = Flight(self.queue.popleft(), self.next_sequence, self._floor)
             self.flights[self.next_sequence] = flight
             self.next_sequence += 1
             taken.append(flight)
@@ -189,10 +193,12 @@ class Channel:
         told = [s for s in flights if s < expected or (s > expected and beyond >> s - expected - 1 & 1)]
         if not told:
             return False
+        self._floor = max(self._floor, expected)
         latest: Flight | None = None
         for sequence in told:
             flight = flights.pop(sequence)
             self.queued_bytes -= flight.parcel.size
+            self._acknowledged.append((sequence, flight.floor, flight.parcel.event))
             if sequence > expected and flight.parcel.event is not None:
                 self._waiting[sequence] = flight.parcel.event
             if flight.broadcast:
@@ -212,6 +218,19 @@ class Channel:
         self._since = self._progress_at = now
         # what was sent before something that has come is lost: one hop keeps the order
         self.lost = [f for f in flights.values() if f.order < self._told_order]
+        return True
+
+    def exposes_forgery(self, expected: int, beyond: int) -> bool:
+        """Whether this ACK and an earlier one cannot both be the far end's: it lacks what was acknowledged, and is not
+        merely late, because it has something that was sent after that. What it lacks then counts as undelivered."""
+        if expected >= self._floor or not beyond:
+            return False
+        newest = expected + beyond.bit_length()
+        flight = self.flights.get(newest)
+        floor = flight.floor if flight else next((f for s, f, _ in self._acknowledged if s == newest), 0)
+        if floor <= expected:
+            return False
+        self._waiting |= {s: event for s, _, event in self._acknowledged if s >= expected and event is not None}
         return True
 
     def timed_out(self, now: float, room: int) -> bool:
@@ -318,6 +337,7 @@ class Channel:
         self.queue.clear()
         self.flights.clear()
         self._waiting.clear()
+        self._acknowledged.clear()
         self.held.clear()
         self.lost = []
         self._pieces.clear()

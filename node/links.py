@@ -363,7 +363,15 @@ class Links:
         return None
 
     def _arrived(self, channel: Channel, sequence: int, message: wire.Data | wire.Fragment) -> None:
-        self._take_in(channel, channel.arrived(sequence, message))
+        if channel.expected + SPAN <= sequence < channel.expected + 2 * SPAN:
+            self._forged(channel)  # its window has moved past what we lack, so it will never send that again
+        else:
+            self._take_in(channel, channel.arrived(sequence, message))
+
+    def _forged(self, channel: Channel) -> None:
+        """Somebody has acknowledged in the name of one end. The gap cannot be filled, so the tree makes a new link."""
+        self._env.record("acknowledgement_forged", link=str(channel.link), neighbor=channel.far)
+        self._fail(channel, "forged")
 
     def _take_in(self, channel: Channel, contents: Iterable[Carrier]) -> None:
         """Deliver what has come and is in order, and acknowledge it soon."""
@@ -434,7 +442,9 @@ class Links:
         channel = self._channels.get((sender.node, message.nonce))
         if channel is None or channel.closed:
             return
-        if channel.acknowledged(message.expected, message.beyond, self._env.now()):
+        if channel.exposes_forgery(message.expected, message.beyond):
+            self._forged(channel)
+        elif channel.acknowledged(message.expected, message.beyond, self._env.now()):
             if channel.lost or channel.queue:
                 self._wake(channel)
             else:

@@ -17,10 +17,11 @@ tries where few datagrams get lost.
 from __future__ import annotations
 
 import math
+from typing import NamedTuple
 
 from node.beacon import TURN, Known
 from node.environment import Timer
-from node.ids import Peer
+from node.ids import Epoch, Peer
 from node.relay import WAITS
 from node.window import slid
 
@@ -66,27 +67,42 @@ def patience(loss: float, least: int) -> int:
     return max(least, min(PATIENCE_MOST, math.ceil(math.log(RUN_ODDS) / math.log(loss))))
 
 
+class Elder(NamedTuple):
+    """A neighbor whose id another life or source has taken."""
+
+    peer: Peer
+    source: bytes
+    ousted_at: float
+
+
 class Neighbor:
     """What is known of one life of one node in range."""
 
     __slots__ = (
         "beacon_at",
         "beacons",
+        "contested",
         "counter",
+        "elder",
         "exact",
         "guessed",
         "heard_at",
         "interval",
         "known",
         "lasting",
+        "listed_at",
         "loss",
         "newest",
+        "overruled",
         "patience",
         "peer",
+        "repeats",
+        "rival",
         "samples",
         "seen",
         "sequence",
         "since",
+        "source",
         "strange",
         "suspected_at",
         "suspicion",
@@ -97,8 +113,14 @@ class Neighbor:
         "unlisted",
     )
 
-    def __init__(self, peer: Peer, counter: int, now: float, interval: float) -> None:
+    def __init__(self, peer: Peer, counter: int, now: float, interval: float, source: bytes = b"") -> None:
         self.peer = peer
+        self.source = source  # of its first datagram
+        self.elder: Elder | None = None  # who gets the id back if it speaks again
+        self.rival: tuple[Epoch, float] | None = None  # of a datagram in its name that was refused, and when
+        self.contested = False  # somebody else seems to send in its name from its source
+        self.repeats = -math.inf, -math.inf  # when the latest run of repeated counters began and ended
+        self.listed_at = now  # when a beacon last listed us
         self.since = now
         self.counter = counter  # the highest of its datagrams
         self.seen = 1  # bit i: the datagram `counter - i` has come
@@ -123,6 +145,7 @@ class Neighbor:
         self.loss = PRIOR_LOSS
         self.samples = PRIOR_BEACONS
         self.unlisted = 0  # latest beacons in a row that do not list us
+        self.overruled = False  # they would have ended the link, but it is contested
         self.patience = PATIENCE_MOST * self.interval  # s of silence until it is gone
         self.suspicion = self.patience  # s of silence until it is asked
         self.tries = PROBES  # of the question
@@ -161,6 +184,19 @@ class Neighbor:
         if self.sequence is not None and (not self.exact or self.guessed and sequence <= self.sequence):
             self.sequence = sequence - ((sequence - self.sequence) % TURN or TURN)
         self.exact, self.guessed = True, False
+
+    def elder_after(self, lasting: float, now: float) -> Elder | None:
+        """The elder of whoever takes this one's place. One that was heard for less than `lasting` (s) may be forged
+        itself, and does not displace its own elder."""
+        if self.heard_at - self.since >= lasting or self.elder is None and self.two_way:
+            return Elder(self.peer, self.source, now)
+        return self.elder
+
+    def repeats_for(self, now: float) -> float:
+        """Note a counter that has come before; for how long that has been going on, s."""
+        began, ended = self.repeats
+        self.repeats = (now if now - ended > self.patience else began), now
+        return now - self.repeats[0]
 
     def accepts(self, counter: int) -> bool:
         """Slide the window over this life's datagrams; False for one that has come before."""

@@ -5,6 +5,9 @@ design's: only two-way links count, a lossy link does not flap, a new epoch repl
 
 A neighbor comes up when `hello_up` of its last `hello_window` beacons arrived and the latest of them lists
 us. How long it may be silent before it is suspected, and gone, is in `neighbor`.
+
+Without a key anyone can send in a neighbor's name (docs/security.md). So a living node is bound to its source, and what
+would end its link is not believed while the node itself says otherwise.
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ from node.beacon import Listing, Said, rotates
 from node.environment import Timer
 from node.ids import Epoch, NodeId, Peer
 from node.memory import Memory
-from node.neighbor import BEACONS, Neighbor
+from node.neighbor import BEACONS, PATIENCE_MOST, REPLAY_WINDOW, Neighbor
 from node.rhythm import Rhythm
 from node.seams import HopMessages, NeighborNotices, Radio
 
@@ -28,6 +31,7 @@ STRANGE = 4  # datagrams of a superseded life that make a second living node of 
 CONFLICT_PAUSE = 60.0  # s between two records of one conflict
 
 MISSED = 16  # neighbors whose beacons were missed that one beacon names
+HASTY = 0.6  # intervals; a forged beacon is always closer than this to a true one
 UNKNOWN = 16  # beacons in a row that do not fit what is known until they no longer count as listing us
 
 BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)  # bytes that a beacon may take
@@ -78,18 +82,21 @@ class Neighbors:
             if entry.timer is not None:
                 entry.timer.cancel()
 
-    def heard(self, sender: Peer, counter: int) -> bool:
-        """Note a valid datagram; False if it is to be dropped: replayed, of a past life, or of our own id."""
-        entry = self._table.get(sender.node)
-        if entry is None or entry.peer != sender:
-            return self._heard_unfamiliar(entry, sender, counter)
-        if not entry.accepts(counter):
-            if entry.strange < STRANGE:
-                return False
-            entry.strange = 0
-            self._conflict(sender.node, sender.epoch, sender.epoch)
-            return self._was_forged(entry) and self._begin(entry, sender, counter, "silent")
-        entry.heard_at = self._env.now()
+    def heard(self, sender: Peer, counter: int, source: bytes = b"") -> bool:
+        """Note a valid datagram; False if it is to be dropped: replayed, of a past life, of our own id, or from
+        another source than that of the living node that it names."""
+        entry, now = self._table.get(sender.node), self._env.now()
+        if entry is None or entry.peer != sender or entry.source != source and not self._station.keyed:
+            return self._heard_unfamiliar(entry, sender, counter, source)
+        if not entry.accepts(counter) and (self._station.keyed or not self._despite_counter(entry, counter)):
+            return False
+        entry.heard_at = now
+        if entry.rival is not None and now - entry.rival[1] > self._config.hello_interval:
+            # it has not moved there, so two senders use its id
+            self._conflict(sender.node, sender.epoch, entry.rival[0])
+            entry.rival = None
+        if entry.contested:
+            entry.newest = True  # its counters tell nothing
         return True
 
     def loss(self, node: NodeId) -> float:
@@ -126,7 +133,7 @@ class Neighbors:
         return [bool(came >> age & 1) for age in reversed(range(came.bit_length()))]
 
     # ---- lives ------------------------------------------------------------------------------
-    def _heard_unfamiliar(self, entry: Neighbor | None, sender: Peer, counter: int) -> bool:
+    def _heard_unfamiliar(self, entry: Neighbor | None, sender: Peer, counter: int, source: bytes) -> bool:
         now = self._env.now()
         if sender.node == self._me.node:
             # one of our own that came back is no twin's, several are: a copied card has our epoch, too, and begins
@@ -136,31 +143,52 @@ class Neighbors:
                 self._strange = 0
                 self._conflict(sender.node, self._me.epoch, sender.epoch)
             return False
+        fresh = Neighbor(sender, counter, now, self._config.hello_interval, source)
         if entry is None:
             if len(self._table) >= PEERS and not self._make_room(now):
                 return False
-        elif sender.epoch < entry.peer.epoch and not self._station.keyed:
-            # late datagrams of the life before are no wonder for a moment; afterwards somebody lives it
-            entry.strange += now - entry.since > 2 * entry.interval
-            if entry.strange < STRANGE:
-                return False
-            entry.strange = 0
-            self._conflict(sender.node, sender.epoch, entry.peer.epoch)
-            return self._was_forged(entry) and self._begin(entry, sender, counter, "silent")
-        return self._begin(entry, sender, counter, "restarted")
-
-    def _begin(self, entry: Neighbor | None, sender: Peer, counter: int, reason: str) -> bool:
-        """A life is heard for the first time; `entry`, another life of its id, is over for this reason."""
-        if entry is not None:
-            self._down(entry, reason)
-        self._table[sender.node] = Neighbor(sender, counter, self._env.now(), self._config.hello_interval)
+        elif self._station.keyed or self._gives_way(entry, fresh, now):
+            if not fresh.contested:  # an elder that is back yields to nobody
+                fresh.elder = entry.elder_after(PATIENCE_MOST * self._config.hello_interval, now)
+            self._down(entry, "restarted" if self._station.keyed or sender.epoch > entry.peer.epoch else "silent")
+        else:
+            return False
+        self._table[sender.node] = fresh
         return True
 
-    def _was_forged(self, entry: Neighbor) -> bool:
-        """Whether the counter or epoch that makes a living node look old may be a stranger's: nothing that fits
-        it has come for as long as a neighbor may be silent. With a secret it cannot be, and what looks old is
-        a replay."""
-        return not self._station.keyed and self._env.now() - entry.heard_at > entry.patience
+    def _gives_way(self, entry: Neighbor, fresh: Neighbor, now: float) -> bool:
+        """Without a key: whether another life or source takes this id. Of two that both speak, the elder keeps it."""
+        sender, elder, interval = fresh.peer, entry.elder, self._config.hello_interval
+        if elder is not None and (sender, fresh.source) == elder[:2] and now - elder.ousted_at > interval / 2:
+            # too late for a straggler: it lives, and what took its place was forged or a twin
+            if sender.epoch != entry.peer.epoch:
+                self._conflict(sender.node, sender.epoch, entry.peer.epoch)
+            fresh.contested = True
+            return True
+        silence = now - entry.heard_at
+        if fresh.source != entry.source or entry.contested and sender.epoch > entry.peer.epoch:
+            entry.rival = entry.rival or (sender.epoch, now)
+            return silence > (entry.patience if entry.two_way else (self._config.hello_losses + 0.25) * interval)
+        if sender.epoch > entry.peer.epoch:
+            return True
+        # late datagrams of the life before are no wonder for a moment; afterwards somebody lives it
+        entry.strange += now - entry.since > 2 * entry.interval
+        if entry.strange < STRANGE:
+            return False
+        entry.strange = 0
+        self._conflict(sender.node, sender.epoch, entry.peer.epoch)
+        return silence > entry.patience
+
+    def _despite_counter(self, entry: Neighbor, counter: int) -> bool:
+        """Without a key: whether to take a datagram whose counter looks old. A forger may have used the counter up, and
+        a repeat does no harm, because every part knows what it has had."""
+        if counter <= entry.counter - REPLAY_WINDOW:
+            entry.counter, entry.seen = counter, 1
+            if entry.strange >= STRANGE:
+                entry.strange, entry.contested = 0, True
+                self._conflict(entry.peer.node, entry.peer.epoch, entry.peer.epoch)
+            return True
+        return entry.contested or entry.repeats_for(self._env.now()) > self._config.hello_interval
 
     def _make_room(self, now: float) -> bool:
         """Forget whoever is silent longest, except neighbors that are heard now; False if all are such."""
@@ -270,15 +298,27 @@ class Neighbors:
     ) -> None:
         """A beacon, whatever its form. `heard`: whom its sender hears; None if something was missed."""
         entry.beacon(sequence, interval, self._config.hello_losses)
-        entry.beacon_at = self._env.now()
+        now = self._env.now()
+        hasty, entry.beacon_at = now - entry.beacon_at < HASTY * self._config.hello_interval, now
         hello = entry.known.hello
         entry.unknown = entry.unknown + 1 if hello is None else 0
         # the first beacon ever is no wonder: its sender says all as soon as it hears us
         if entry.unknown > (not entry.two_way) and len(self._missed) < MISSED:
             self._missed[sender.node] = None
+        unlisted = entry.unlisted
         listed = self._listed(entry, heard)
+        if listed:
+            entry.listed_at = now
         if entry.two_way:
-            if not listed and entry.unlisted >= self._rotations(hello):
+            if hasty and (unlisted or entry.unlisted) and not self._station.keyed:
+                entry.contested = True  # more beacons than one node sends, and they disagree about us
+            if listed and entry.overruled:
+                entry.overruled = False
+                self._conflict(sender.node, sender.epoch, sender.epoch)
+            elif not listed and entry.unlisted >= self._rotations(hello):
+                if entry.contested and now - entry.listed_at < PATIENCE_MOST * self._config.hello_interval:
+                    entry.overruled = True
+                    return
                 self._down(entry, "one_way")
         elif listed and (entry.beacons & self._window).bit_count() >= self._config.hello_up:
             self._up(entry)

@@ -20,6 +20,7 @@ DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
 MOST_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
 
 Decode = Callable[[bytes, bool], wire.Datagram]
+Heard = Callable[[Peer, int, bytes], bool]
 
 
 class Station:
@@ -70,9 +71,9 @@ class Station:
         self._keys = keys
 
     # ---- what comes ---------------------------------------------------------------------------
-    def received(self, datagram: bytes, source: bytes, heard: Callable[[Peer, int], bool]) -> wire.Datagram | None:
+    def received(self, datagram: bytes, source: bytes, heard: Heard) -> wire.Datagram | None:
         """What the radio heard; None for what is nothing to this node, which is counted and changes nothing else.
-        `heard(sender, counter)` says whether the datagram is new."""
+        `heard(sender, counter, source)` says whether the datagram is new, and its sender's."""
         if not self.running:
             return None
         try:
@@ -88,7 +89,7 @@ class Station:
             if admitted is None:
                 return None
             opened = wire.Datagram(sender, counter, admitted)
-        if not heard(sender, counter):
+        if not heard(sender, counter, source):
             self.dropped("own" if sender.node == self.me.node else "stale")
             return None
         self.traffic.received(messages, len(datagram))

@@ -134,11 +134,6 @@ def decode(datagram: bytes, tagged: bool = False) -> Datagram:
     return _make(Datagram, (_make(Peer, (node, epoch)), counter, messages))
 
 
-def is_tagged(datagram: bytes) -> bool:
-    """Whether a datagram of our own carries a tag."""
-    return bool(_LAYOUT.unpack_from(datagram)[2] & _AUTHENTICATED)
-
-
 def _header(datagram: bytes, tagged: bool) -> tuple[int, NodeId, int, int]:
     """(flags, sender, epoch, counter) of a datagram whose size and header are right."""
     if len(datagram) > MAX_DATAGRAM:

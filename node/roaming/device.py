@@ -179,7 +179,7 @@ class Device:
                 handler(sender, message)
         return True
 
-    def _heard(self, sender: Peer, counter: int) -> bool:
+    def _heard(self, sender: Peer, counter: int, _source: bytes) -> bool:
         return sender.node != self.me.node and self._beacons.heard(sender, counter, self.station.keyed)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:

@@ -18,7 +18,7 @@ from typing import Protocol
 
 import trio
 
-from node import schema, wire
+from node import schema
 from node.ids import NodeId
 from node.memory import Memory
 from node.settings import Settings
@@ -107,10 +107,7 @@ class Radio:
     def _send(self, datagram: bytes, address: str) -> bool:
         """Whether the kernel took it."""
         try:
-            if wire.is_tagged(datagram):
-                self._socket.sendmsg([datagram], [self._pinned()], 0, (address, self._port, *self._scope))
-            else:
-                self._socket.sendto(datagram, (address, self._port, *self._scope))
+            self._socket.sendmsg([datagram], [self._pinned()], 0, (address, self._port, *self._scope))
         except OSError as error:  # a full queue, an interface that is down, a route that went
             if not self.unsent and not isinstance(error, BlockingIOError):
                 say(f"{self.interface}: cannot send to {address} ({error.strerror}); the node continues")
@@ -120,7 +117,7 @@ class Radio:
         return True
 
     def _pinned(self) -> tuple[int, int, bytes]:
-        """Tell the kernel to send from the address that is under the tag; an interface may have several."""
+        """Tell the kernel to send from the one address that neighbors and the tag know; an interface may have several."""
         if self._family == "ipv6":
             return socket.IPPROTO_IPV6, socket.IPV6_PKTINFO, struct.pack("16sI", _packed(self.address), self._scope[-1])
         return socket.IPPROTO_IP, IP_PKTINFO, struct.pack("I4s4s", 0, _packed(self.address), bytes(4))

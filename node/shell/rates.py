@@ -11,6 +11,7 @@ from node.bucket import Bucket
 PROVOKED = {
     "datagram_heard": "other",
     "identity_conflict": "other",
+    "acknowledgement_forged": "neighbor",
     "settings_differ": "neighbor",
     "neighbor_up": "neighbor",
     "neighbor_down": "neighbor",

@@ -229,7 +229,7 @@ def test_two_living_nodes_of_one_id_are_named_and_nothing_flaps():
     assert {(c["other"], tuple(c["epochs"])) for c in conflicts} == {(2, (1, 3))}
     assert 1 <= len(conflicts) <= 8
     assert [c for c in changes(a) if c[0] == "down"] == [("down", 2, "restarted")]
-    assert a.two_way() == {2: Peer(2, 3)}
+    assert a.two_way() == {2: Peer(2, 1)}  # the elder, or one forged epoch would shut a node out
     # and the two of them know it themselves: from hearing each other, or from whom others hear
     for twin in (one, other):
         assert twin.recorded("identity_conflict")[0]["epochs"] == [1, 3]

@@ -1,0 +1,147 @@
+"""Without a key, anyone can send in a neighbor's name: from another address, or from the neighbor's own."""
+
+from __future__ import annotations
+
+import pytest
+
+from node import wire
+from node.channel import SPAN
+from node.ids import Peer
+from tests.node.attacked_chain import ATTACKER, Field, hello
+
+MIDDLE = b"host 1"
+SOURCES = pytest.mark.parametrize("source", [ATTACKER, MIDDLE], ids=["own address", "forged address"])
+TOP = 2**32 - 1
+FORGERIES = {
+    "highest counter": lambda i, counter: (1, TOP),
+    "next counters": lambda i, counter: (1, counter + 1 + i % 2),
+    "highest epoch": lambda i, counter: (TOP, 1 + i),
+    "rising epochs": lambda i, counter: (2 + i, TOP),
+}
+
+
+def conflicts(field):
+    return {record["other"] for record in field.of_kind("identity_conflict")}
+
+
+@SOURCES
+@pytest.mark.parametrize("pause", [12.0, 3.0, 0.05], ids=["once", "now and then", "all the time"])
+@pytest.mark.parametrize("forgery", FORGERIES)
+def test_a_forged_counter_or_epoch_costs_at_most_5_s(forgery, pause, source):
+    field = Field()
+
+    def attack(i):
+        epoch, counter = FORGERIES[forgery](i, field.brokers[1].station.counter)
+        for receiver in (0, 2):
+            field.forge(receiver, Peer(1, epoch), counter, wire.Reset(0), source=source)
+
+    field.every(pause, 12.0, attack)
+    share = field.stream(12.0)
+    if source == MIDDLE and "epoch" in forgery:
+        assert field.longest_gap() <= 5.0 and conflicts(field) == {1}
+        assert len(field.of_kind("neighbor_down", 0)) == 1, "only the first forgery is believed"
+    else:
+        assert share == 1 and field.longest_gap() < 1.0 and not field.of_kind("neighbor_down")
+
+
+@SOURCES
+@pytest.mark.parametrize("rate", [1.0, 5.6, 50.0])
+@pytest.mark.parametrize("ahead", [1, 1000])
+def test_hellos_that_list_nobody_end_no_link(ahead, rate, source):
+    field = Field(loss=0.05)
+    victim = field.brokers[1]
+
+    def attack(i):
+        beacon = hello(victim.neighbors._sequence + ahead + i)
+        for receiver in (0, 2):
+            field.forge(receiver, victim.me, victim.station.counter + ahead, beacon, source=source)
+
+    field.every(1 / rate, 15.0, attack)
+    share = field.stream(15.0)
+    assert share == 1 and conflicts(field) == {1}
+
+
+def acknowledge(field, source, seconds):
+    """The attacker acknowledges to node 0, in the name of node 1, whatever node 0 has sent."""
+    sender, victim = field.brokers[0], field.brokers[1]
+
+    def attack(i):
+        for link in list(sender.routing.links):
+            ack = wire.Ack(0, link.nonce, sender.links.sent_position(link), 0)
+            field.forge(0, victim.me, victim.station.counter + 1, ack, source=source)
+
+    field.every(1 / 15, seconds, attack)
+
+
+def lose_unicasts(field, when):
+    """Node 0's unicasts do not arrive while `when()`."""
+    env = field.envs[0]
+    unicast = env.unicast
+    env.unicast = lambda to, datagram: when() or unicast(to, datagram)
+
+
+def test_a_man_in_the_middle_gets_neither_the_address_nor_the_acknowledgements():
+    field = Field()
+    receive, learned = field.brokers[0].datagram_received, [MIDDLE]
+
+    def as_the_shell_does(datagram, signal, source):
+        if receive(datagram, signal, source):
+            learned.append(source)
+
+    field.brokers[0].datagram_received = as_the_shell_does
+    lose_unicasts(field, lambda: learned[-1] != MIDDLE)
+    acknowledge(field, ATTACKER, 12.0)
+    assert field.stream(10.0) == 1
+    assert set(learned) == {MIDDLE} and conflicts(field) == {1}
+
+
+def test_acknowledgements_from_a_forged_address_are_exposed_and_the_lost_events_recorded():
+    field = Field()
+    began = field.time
+    lose_unicasts(field, lambda: 2.0 < field.time - began < 2.5)
+    acknowledge(field, MIDDLE, 12.0)
+    field.stream(10.0)
+    lost = {event for x, event in enumerate(field.published) if x not in field.got}
+    dropped = {record["event"] for record in field.of_kind("event_dropped", 0)}
+    assert dropped and lost <= dropped and field.longest_gap() < 2.0
+    assert [record["neighbor"] for record in field.of_kind("acknowledgement_forged")] == [1]
+
+
+def test_the_receiver_exposes_them_if_its_own_acknowledgements_are_jammed():
+    field = Field()
+    began, env = field.time, field.envs[1]
+    lose_unicasts(field, lambda: 2.0 < field.time - began < 2.5)
+    unicast = env.unicast
+    env.unicast = lambda to, datagram: (
+        (any(type(message) is wire.Ack for message in field.decode(datagram, False).messages) and to == 0)
+        or unicast(to, datagram)
+    )
+    acknowledge(field, MIDDLE, 14.0)
+    field.stream(12.0)
+    assert len(field.published) - len(field.got) <= SPAN + 1
+    assert field.of_kind("acknowledgement_forged", 1)
+
+
+@pytest.mark.parametrize("restart", [False, True], ids=["same life", "restarted"])
+def test_a_node_that_changes_its_address_is_followed(restart):
+    field = Field()
+    for address in (b"elsewhere", MIDDLE):
+        field.addresses[1] = address
+        if restart:
+            field.crash(1)
+            field.boot(1)
+        field.got.clear()
+        field.stream(8.0)
+        assert field.longest_gap() <= 5.0
+    assert not conflicts(field)
+
+
+def test_a_neighbor_that_was_away_gets_its_id_back_from_an_impostor():
+    field = Field()
+    field.unlink(0, 1)
+    field.every(0.2, 20.0, lambda i: field.forge(0, Peer(1, 1), 1 + i, hello(1 + i, (0, 1))))
+    field.run(10.0)
+    assert field.brokers[0].neighbors._table[1].source == ATTACKER
+    field.link(0, 1)
+    field.stream(8.0)
+    assert field.longest_gap() <= 5.0 and conflicts(field) == {1}
