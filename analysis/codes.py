@@ -27,7 +27,7 @@ LINK_LOST = {
 
 DROPPED = {
     "own": "a datagram with this node's own id",
-    "stale": "a repeated datagram, or one from an earlier life of its sender",
+    "stale": "a repeated datagram, one from an earlier life of its sender, or one in its name from another address",
     "oversize": "exceeds the size limit for a datagram or message",
     "short": "cut off",
     "magic": "belongs to another protocol",
