@@ -26,6 +26,7 @@ SEQUENCES = 2**32  # a channel that has used them up fails; at a thousand a seco
 GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
 FEWEST_TRIES, MOST_TRIES = 3, 10
+PAST = 4  # consecutive numbers beyond SPAN that are no stray ones
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 
@@ -135,6 +136,7 @@ class Channel:
         # receiving
         self.expected = 0
         self.held: dict[int, Carrier] = {}  # came before its turn; at most SPAN, a datagram each
+        self._past = 0, 0  # the latest run of numbers beyond SPAN: its first, and the next
         self.paused = False  # what comes is held, in its turn or not
         self.pause_timer: Timer | None = None
         self.unacknowledged = 0  # arrivals that no ACK has told
@@ -285,6 +287,13 @@ class Channel:
         yield from self._in_turn()
         if self.held or self.unacknowledged >= ACK_AT:
             self.ack_now = True
+
+    def left_behind(self, sequence: int) -> bool:
+        """Note a number beyond SPAN. Whether the far end's window has moved past what is missing here, which only
+        forged acknowledgements can make it do."""
+        first, following = self._past
+        self._past = (first if sequence == following else sequence), sequence + 1
+        return sequence + 1 - self._past[0] >= PAST
 
     def resumed(self) -> Iterator[Carrier]:
         """The pause is over: yields what is in order, as `arrived` does."""

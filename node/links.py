@@ -363,8 +363,8 @@ class Links:
         return None
 
     def _arrived(self, channel: Channel, sequence: int, message: wire.Data | wire.Fragment) -> None:
-        if channel.expected + SPAN <= sequence < channel.expected + 2 * SPAN:
-            self._forged(channel)  # its window has moved past what we lack, so it will never send that again
+        if sequence >= channel.expected + SPAN and channel.left_behind(sequence):
+            self._forged(channel)
         else:
             self._take_in(channel, channel.arrived(sequence, message))
 

@@ -88,6 +88,7 @@ NOUNS = {
     "node.neighbor",
     "node.parts",
     "node.quality",
+    "node.quota",
     "node.reconcile",
     "node.recovery",
     "node.rhythm",

@@ -117,7 +117,7 @@ class Radio:
         return True
 
     def _pinned(self) -> tuple[int, int, bytes]:
-        """Tell the kernel to send from the one address that neighbors and the tag know; an interface may have several."""
+        """Tell the kernel to send from the address that neighbors and the tag know; an interface may have several."""
         if self._family == "ipv6":
             return socket.IPPROTO_IPV6, socket.IPV6_PKTINFO, struct.pack("16sI", _packed(self.address), self._scope[-1])
         return socket.IPPROTO_IP, IP_PKTINFO, struct.pack("I4s4s", 0, _packed(self.address), bytes(4))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from node import wire
-from node.channel import SPAN
+from node.channel import PAST, SPAN
 from node.ids import Peer
 from tests.node.attacked_chain import ATTACKER, Field, hello
 
@@ -118,7 +118,7 @@ def test_the_receiver_exposes_them_if_its_own_acknowledgements_are_jammed():
     )
     acknowledge(field, MIDDLE, 14.0)
     field.stream(12.0)
-    assert len(field.published) - len(field.got) <= SPAN + 1
+    assert len(field.published) - len(field.got) <= SPAN + PAST
     assert field.of_kind("acknowledgement_forged", 1)
 
 
