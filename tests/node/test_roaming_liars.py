@@ -68,6 +68,7 @@ def test_an_impostor_gets_nothing_and_disturbs_nothing():
     world = begun()
     liar = Liar(world, 5, 0)
     liar.host = DEVICE  # what it says it is
+    world.sim.sources[liar.radio] = world.sim.sources[DEVICE]  # from its own address it would not even be heard
     liar.counter = 100_000
     liar.attach(turn=9)
     assert world.drops()["attach_identity"] == 1
@@ -154,6 +155,7 @@ def test_only_its_broker_answers_a_device():
 def test_nobody_is_a_broker_that_is_heard():
     world, liar = liar_world()
     liar.host = 1  # a neighbor of broker 0
+    world.sim.sources[liar.radio] = world.sim.sources[1]
     liar.counter = 100_000
     liar.attach()
     assert world.drops()["attach_identity"] == 1 and not world.sim.brokers[0].sessions.of
