@@ -270,7 +270,8 @@ def _cells(row: Row, runs: int) -> list[str]:
     """The line of a row; it says when it stands on fewer than `runs`."""
     means = [row.left.mean, row.right.mean]
     factor, unit, *_ = FORMS[row.metric.form]
-    if row.metric.form == "seconds" and np.nanmax(np.abs(means)) < 1:
+    # by the smaller one, which would otherwise be rounded away
+    if row.metric.form == "seconds" and (np.nanmax(np.abs(means)) < 1 or any(0 < mean < 0.1 for mean in means)):
         factor, unit = 1000, " ms"
     d = row.difference
     halves = [row.left.half, row.right.half, *([] if math.isnan(d.low) else [(d.high - d.low) / 2])]

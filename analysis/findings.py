@@ -501,14 +501,14 @@ def _facts(whole: Findings) -> list[object]:
             run.ended,
         ),
         whole.order.facts if whole.order else None,
-        tree.exchanges(whole.ingest.sums["exchange_ended"]),
+        tree.exchanges(whole.ingest.sums["exchange_ended"], run.exchanges),
         whole.healed,
         signals.facts(whole.heard),
         signals.fade_facts(whole.heard),
         roaming.facts(whole.moves, whole.sent, whole.ingest.counts),
         recovery.facts(whole.recoveries, whole.sent),
     ]
-    if not run.treeless:
+    if not run.treeless and run.scenario.get("node", {}).get("tree") != "colored":  # which records no repairs
         groups += [
             Repairs(_ended(whole.repairs, "repair")),
             Tree(_ended(whole.repairs, "merge"), whole.links.elections, whole.links.gained, whole.seeking_times),

@@ -147,6 +147,12 @@ class Run:
         return asked if asked in ORDERS else None
 
     @property
+    def exchanges(self) -> bool:
+        """Whether a part was chosen that exchanges links on purpose."""
+        node = self.scenario.get("node", {})
+        return bool(node.get("make_before_break") == "on" or node.get("optimize", "none") != "none")
+
+    @property
     def roaming(self) -> tuple[int, ...]:
         """Hosts that are clients only, by the scenario."""
         roam = self.scenario.get("workload", {}).get("roam", ())

@@ -66,10 +66,10 @@ def link_changes(tables: dict[str, pd.DataFrame]) -> LinkChanges:
     )
 
 
-def exchanges(ended: pd.DataFrame) -> Exchanges | None:
-    """From the counted records `exchange_ended` (portion.COUNTED); None for a run without any."""
+def exchanges(ended: pd.DataFrame, possible: bool) -> Exchanges | None:
+    """From the counted records `exchange_ended` (portion.COUNTED); None for a run in which none was `possible`."""
     if ended.empty:
-        return None
+        return Exchanges(0, 0, 0, 0.0, 0, 0.0) if possible else None
     own = ended[ended["initiator"]]
     done, refused = own["outcome"] == "done", own["outcome"].isin(_REFUSED)
     return Exchanges(

@@ -5,6 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from cli.errors import UserError
+
 HELP = "check scenarios without running them"
 
 
@@ -17,23 +19,33 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
+    problems = []
+    for path in args.scenarios:
+        try:
+            _check(path)
+        except UserError as error:
+            problems.append(str(error))
+    if problems:
+        raise UserError("\n".join(problems))
+    return 0
+
+
+def _check(path: Path) -> None:
     from cli.run import commands, load
     from emulation import runner
     from emulation.studies import savings
     from emulation.workload import expected
     from topologies.leases import promise
 
-    for path in args.scenarios:
-        scenario = load(path, {})
-        print(
-            f"{path}: OK: {len(scenario.names)} hosts, {scenario.run.duration:g} s in {scenario.run.world}, "
-            f"{expected(scenario)}"
-        )
-        for line in promise(scenario):
-            print(f"{path}: {line}")
-        print(f"{path}: {savings.describe(scenario)}")
-        for command in commands(scenario):
-            print(f"{path}: {command}; `roamcast run` starts it only with --allow-commands")
-        for note in runner.notes(scenario):
-            print(f"{path}: note: {note}")
-    return 0
+    scenario = load(path, {})
+    print(
+        f"{path}: OK: {len(scenario.names)} hosts, {scenario.run.duration:g} s in {scenario.run.world}, "
+        f"{expected(scenario)}"
+    )
+    for line in promise(scenario):
+        print(f"{path}: {line}")
+    print(f"{path}: {savings.describe(scenario)}")
+    for command in commands(scenario):
+        print(f"{path}: {command}; `roamcast run` starts it only with --allow-commands")
+    for note in runner.notes(scenario):
+        print(f"{path}: note: {note}")

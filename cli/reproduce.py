@@ -142,6 +142,8 @@ def _repeat(paper: str, out: Path, figures: list[str], seeds: int, readings: dic
     except AnalysisError as error:
         raise UserError(str(error)) from None
     _tell(found, evaluation, time.monotonic() - began)
+    if seeds == 1:
+        print("note: one seed gives no intervals, so a verdict on measured numbers may be chance")
     return SHORT if found.tables.missing else 0
 
 

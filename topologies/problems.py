@@ -104,6 +104,8 @@ def nearest(word: str, known: Iterable[str]) -> str:
 def _tell(path: Path | str, problem: Mapping[str, Any], schema: type[BaseModel]) -> str:
     kind, context, found = problem["type"], problem.get("ctx", {}), show(problem["input"])
     key = key_text(problem["loc"]).replace("hosts.each.", "hosts.")
+    if kind == "extra_forbidden" and key in ("keys", "node.keys"):
+        return line(path, key, "a key of a field node's node.toml", 'in a scenario, set node.secret = "emulated"')
     if kind == "extra_forbidden":
         return line(path, key, "an unknown key", _unknown(problem["loc"], schema))
     if kind == "missing" and isinstance(problem["loc"][-1], int):  # of a pair: the list is too short

@@ -61,7 +61,7 @@ class Keys:
     refresh: float = 10.0  # s: interval at which every subscription is renewed
     variant: int = 1  # of leased covering and merging; 2 sends fewer renewals, but a wrong entry can cut off intact subscriptions
     hierarchical: bool = False  # with leased or wrapped routing, subscriptions go only up to the root, and so do all events
-    diameter: int = 0  # hops on the longest path that the tree will ever have; 0: one less than the scenario's brokers
+    diameter: int = 0  # hops on the longest path that the tree will ever have; 0: one less than the scenario's brokers, which the colored tree does not accept
     root: int = 0  # id of the colored tree's root
     max_children: int = 8  # a broker of the colored tree with this many children points newcomers to one of them
     hop_delay_min: float = 0.0  # s: shortest time that a message takes over one tree link

@@ -31,7 +31,7 @@ from analysis.compare import (
 from analysis.errors import AnalysisError
 from analysis.metrics import METRICS
 from analysis.sides import flat
-from analysis.statistics import difference, holm
+from analysis.statistics import difference, estimate, holm
 from analysis.summary import SAFETY
 from cli.main import main
 
@@ -522,3 +522,10 @@ def test_strategies_name_the_sides_and_healing_verdicts_are_compared(tmp_path):
     found = compare([default, leased])
     assert (found.left.label, found.right.label) == ("subscription", "leased")
     assert [row(found, key).difference.mean for key in ("heal_never", "heal_healed")] == [-1, 1]
+
+
+def test_a_short_time_beside_a_long_one_is_not_rounded_away():
+    metric = next(metric for metric in METRICS if metric.key == "latency_p99")
+    between = difference({1: 1.51}, {1: 0.0018}, paired=True)
+    row = comparing.Row(metric, estimate([1.51]), estimate([0.0018]), between, math.nan, "-", 1)
+    assert {"1,510 ms", "2 ms"} <= set(comparing._cells(row, 1))

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import math
+from pathlib import Path
 
 import pytest
 
+import topologies
 from analysis import run as runs
 from analysis.findings import findings
 from analysis.local import Local
 from tests.analysis.rundirs import Log
+from tests.cli.command import here
 
 
 def triangle() -> Log:
@@ -47,3 +50,19 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
 
 def test_a_run_without_exchanges_says_nothing_of_them(tmp_path):
     assert math.isnan(findings(Local(), runs.read(triangle().write(tmp_path / "run"))).numbers["exchanges"])
+
+
+def test_a_run_that_could_have_exchanged_counts_zero_so_that_means_over_seeds_are_right(tmp_path):
+    log = triangle()
+    log.scenario["node"]["optimize"] = "mst"
+    assert findings(Local(), runs.read(log.write(tmp_path / "run"))).numbers["exchanges"] == 0
+
+
+def test_check_goes_on_after_a_wrong_file_and_doubts_hasty_timers(tmp_path):
+    base = f'base = "{Path(topologies.__file__).with_name("park-12.toml")}"\n[node]\n'
+    (tmp_path / "a.toml").write_text(base + 'order = "casual"\n')
+    (tmp_path / "b.toml").write_text(base + 'optimize = "ci"\noptimize_interval = 0.001\nexchange_wait = 0.001\n')
+    (tmp_path / "c.toml").write_text(base + 'keys = "walk.keys"\n')
+    done = here("check", "a.toml", "b.toml", "c.toml", cwd=tmp_path)
+    assert done.returncode == 2 and "a.toml: node.order" in done.stderr and 'secret = "emulated"' in done.stderr
+    assert all(said in done.stdout + done.stderr for said in ("b.toml: OK", "exchange_wait: 0.001", "interval: 0.001"))

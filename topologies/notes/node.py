@@ -108,10 +108,24 @@ def _recovery(scenario: Scenario) -> Iterator[str]:
 
 
 def _order(scenario: Scenario) -> Iterator[str]:
-    if scenario.node.order != "none":
+    if scenario.node.order != "none" and scenario.node.tree != "colored":  # which replays nothing
         yield (
             f'node.order: "{scenario.node.order}" is kept while links are exchanged on purpose; when a link breaks, '
             "replayed or recovered events may come out of order, and the analysis names each one"
+        )
+
+
+def _exchanges(scenario: Scenario) -> Iterator[str]:
+    node = scenario.node
+    if node.exchange_wait < node.rto_initial and "node.exchange_wait" not in idle.keys(scenario):
+        yield (
+            f"node.exchange_wait: {node.exchange_wait:g} s is less than rto_initial = {node.rto_initial:g} s, so an "
+            "exchange falls back after one lost frame, or before its LOCK has gone round"
+        )
+    if node.optimize != "none" and node.optimize_interval < node.hello_interval:
+        yield (
+            f"node.optimize_interval: {node.optimize_interval:g} s is less than hello_interval = "
+            f"{node.hello_interval:g} s, so the optimizer's messages may fill the air"
         )
 
 
@@ -149,4 +163,4 @@ def _faults(scenario: Scenario) -> Iterator[str]:
             )
 
 
-KINDS = (_node, _recovery, _order, _secret, _faults, corruption.notes, leases.notes)
+KINDS = (_node, _recovery, _order, _exchanges, _secret, _faults, corruption.notes, leases.notes)
