@@ -56,6 +56,7 @@ class SubscriptionForwarding(Replaying):
         self._compares = self._covering
         if self._covering:
             self.table.cover = Candidates()
+        self._slices_links = around.slices_links
         self.budget = Budget(self._env)
         self._behind: dict[LinkId, Told] = {}  # the links that wait for a slice, in turn
         self._removals = Backlog()  # of the entries of lost links
@@ -93,7 +94,7 @@ class SubscriptionForwarding(Replaying):
             self._tell_all(link, state)
 
     def _tell_all(self, link: LinkId, state: Told) -> None:
-        if self._compares or len(self.table) > MANY_TO_TELL:
+        if self._compares or self._slices_links and len(self.table) > MANY_TO_TELL:
             self._begin(link, state, "all", self._offering(link, state), urgent=True, since=state.missed_since)
         else:
             for key, wanted in self.table:
@@ -120,7 +121,7 @@ class SubscriptionForwarding(Replaying):
         filters = dict(self.table.filters_of(link))
         if keep:
             self.holding.keep(link, filters)
-        if len(filters) > MANY_TO_REMOVE:
+        if self._slices_links and len(filters) > MANY_TO_REMOVE:
             self.table.lost.add(link)
             self._removals.add(link, self._removing(link), self.budget)
         else:

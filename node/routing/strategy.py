@@ -39,6 +39,8 @@ class Surroundings(NamedTuple):
     # a world that counts messages itself asks for no records of events, which take most of the time
     quiet: bool = False
     neighbors: Neighborhood | None = None  # in a world with a radio
+    # the papers' dispatchers handle a new or lost link in one step, however many filters it has
+    slices_links: bool = True
 
 
 class Strategy:

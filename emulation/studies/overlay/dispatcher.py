@@ -112,7 +112,7 @@ class Dispatcher:
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](recovery.Surroundings(self, self, courier, table, seen, self))
         self.routing = (reading.routing or STRATEGIES[config.strategy])(
-            Surroundings(self, self, self, self, table, seen, self.recovery, quiet=True)
+            Surroundings(self, self, self, self, table, seen, self.recovery, quiet=True, slices_links=False)
         )
         if isinstance(self.routing, SubscriptionForwarding):
             self.reconciler: Reconciler = (reading.reconciler or RECONCILERS[config.reconcile])(
