@@ -166,6 +166,8 @@ class Challenges:
                 self._conflict(sender, standing.epoch)
                 return None
             replaced = standing.replaced if standing.epoch == sender.epoch else standing.epoch
+            if standing.epoch == sender.epoch:  # a stranger may have held the reply back while later datagrams came
+                counter = max(counter, standing.counter)
         life = _Life(sender.epoch, replaced, source, counter, now, now)
         self._lives.remember(sender.node, life)
         return life

@@ -302,6 +302,21 @@ def test_a_reply_counts_if_it_comes_soon_from_where_the_challenge_went():
     assert not forge(world, Peer(9, 2), 1, wire.Reply(world.sent(0, wire.Challenge)[-1].nonce), at=b"a")
 
 
+def test_a_reply_that_was_held_back_until_the_proof_ended_does_not_reopen_the_window():
+    world, member = Walk(), Peer(7, 1)
+    assert prove(world, member, 1, b"a")
+    for counter in range(3, 3 + int(challenge.LASTS) // 10):  # a stranger jams its replies meanwhile
+        world.run(9.95)
+        assert forge(world, member, counter, wire.Reset(1), at=b"a")
+    held = wire.Reply(world.sent(0, wire.Challenge)[-1].nonce)
+    admit = world.sim.brokers[0].station._challenges.admit
+    later = wire.Datagram(member, 101, (wire.Reset(1),))
+    assert admit(later, b"a")
+    world.run(2.0)
+    admit(wire.Datagram(member, 100, (held,)), b"a")
+    assert admit(later, b"a") is None and admit(later._replace(counter=102), b"a")
+
+
 def test_a_node_that_changes_its_address_is_not_led_back():
     world, mover = Walk(), Peer(7, 1)
     assert prove(world, mover, 1, b"old") and forge(world, mover, 9, wire.Reset(1), at=b"new")
