@@ -163,7 +163,8 @@ class Radio:
     def _signal(self) -> int | None:
         if self._signals is None or self._seen is None:
             return None
-        return self._signals.of(self._seen.number, self._from.partition("%")[0])
+        known = self._asker is not None and self._known.get(self._asker) == self._from
+        return self._signals.of(self._seen.number, self._from.partition("%")[0], known)
 
     def _resolve(self, address: str) -> None:
         """The kernel looks up an address only in order to send to it."""

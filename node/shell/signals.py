@@ -38,14 +38,15 @@ class Signals:
         self._ethernet: Memory[str, bytes] = Memory(ADDRESSES)  # outlives the kernel's entries, which expire
         self._resolved: Memory[str, float] = Memory(ADDRESSES)
 
-    def of(self, interface: int, address: str) -> int | None:
-        """The latest signal (dBm) of the sender with this address; None if the radio does not report it."""
+    def of(self, interface: int, address: str, known: bool = True) -> int | None:
+        """The latest signal (dBm) of the sender with this address; None if the radio does not report it. Only an
+        address that is `known` is looked up, or strangers could fill the air and the kernel's table with lookups."""
         now = time.monotonic()
         if now - self._asked_at >= FRESH:
             self._asked_at = now
             self._ask(interface)
         signal = self._stations.get(self._ethernet.get(address, b""))
-        if signal is None and self._stations and now - self._resolved.get(address, -math.inf) >= RESOLVE:
+        if signal is None and known and self._stations and now - self._resolved.get(address, -math.inf) >= RESOLVE:
             self._resolved.remember(address, now)
             self._resolve(address)
         return signal
