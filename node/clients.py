@@ -149,6 +149,11 @@ class Clients:
             raise ClientError(
                 f"payload: found {len(payload)} bytes; expected at most {MAX_PAYLOAD}, or publish a reference instead"
             )
+        if payload and (size := wire.event_bytes(checked, payload)) > wire.MAX_EVENT:
+            raise ClientError(
+                f"found {size} bytes of attributes and payload; expected at most {wire.MAX_EVENT} together, or publish "
+                "a reference instead"
+            )
         self._check_advertised(client, checked)
         self._sequence += 1
         name = EventId(*self._me, self._sequence)

@@ -24,7 +24,12 @@ class Courier:
 
     def send(self, route: Route, message: wire.Message) -> None:
         """From this node, the first of the route, to the last."""
-        for part in self._parts.cut(message):
+        try:
+            parts = list(self._parts.cut(message))
+        except wire.TooLong:
+            self._station.dropped("oversize")
+            return
+        for part in parts:
             self._pass_on(1, wire.Routed(route, part))
 
     def _pass_on(self, at: int, message: wire.Routed) -> None:

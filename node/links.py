@@ -45,6 +45,14 @@ S = TypeVar("S", Send, tuple[Channel, None])  # or one that is sent once
 Item = tuple[wire.Message, int, list[Send]]  # a message on its way out, its size at most, what it carries
 
 
+def _event_in(message: wire.Message) -> str | None:
+    """The id of the event that a message is or carries."""
+    inner = message.event if type(message) is wire.Late else message
+    if type(message) is wire.Gray or type(message) is wire.InColor:
+        inner = message.message
+    return str(id_of(inner)) if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
+
+
 class Links:
     """All channels of a node."""
 
@@ -102,9 +110,15 @@ class Links:
 
         What is LOOSE is then dropped on that link. Anything else fails the link, because neither end may go on
         as if the other had been told. Without `retransmission` what is LOOSE and fits a datagram is sent once, beside
-        the channels. ValueError for a message larger than a channel carries.
+        the channels. A message that is too long finds no room anywhere. ValueError for a field out of bounds.
         """
-        parcels = self._parcels(message)
+        try:
+            parcels = self._parcels(message)
+        except wire.TooLong:
+            for link in links:
+                if link in self._links:
+                    self._overflow(self._links[link], message, _event_in(message))
+            return
         size = sum(p.size for p in parcels)
         event, loose = parcels[0].event, type(message) in LOOSE
         limit = self._config.channel_queue + (0 if loose else CONTROL_RESERVE)
@@ -156,11 +170,7 @@ class Links:
     # ---- queueing ---------------------------------------------------------------------------
     @staticmethod
     def _parcels(message: wire.Message) -> list[Parcel]:
-        inner = message.event if type(message) is wire.Late else message
-        if type(message) is wire.Gray or type(message) is wire.InColor:
-            inner = message.message
-        event = str(id_of(inner)) if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
-        encoded = wire.encode_message(message)
+        event, encoded = _event_in(message), wire.encode_message(message)
         size = len(encoded)
         if size <= PIECE:
             return [Parcel(message, b"", True, size, event)]

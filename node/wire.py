@@ -40,6 +40,7 @@ _HEADER = schema.header()
 _LAYOUT = _HEADER.layout
 MAX_DATAGRAM = _HEADER.max_datagram  # bytes, header and tag included
 MAX_MESSAGE = 65536  # bytes of one encoded message, put together from fragments
+MAX_EVENT = 60000  # bytes of an event's payload, names and values; the rest is for whatever carries it
 PORT = _HEADER.port
 _AUTHENTICATED, _ADDRESSED = 1, 2  # bits of the header's flags
 _UNUSED, _KEY_SHIFT = 0x0C, 4  # likewise; the key's number is in the upper four
@@ -71,6 +72,10 @@ class Malformed(Exception):
     def __init__(self, reason: str, detail: str = "") -> None:
         super().__init__(f"{reason}: {detail}" if detail else reason)
         self.reason = reason
+
+
+class TooLong(ValueError):
+    """A message of more than MAX_MESSAGE bytes. One that just fitted can grow when a broker passes it on."""
 
 
 class Datagram(NamedTuple):
@@ -181,7 +186,7 @@ def _messages(datagram: bytes) -> tuple[Message, ...]:
 
 
 def encode_message(message: Message) -> bytes:
-    """One message of the reliable channels, to be cut into fragments. ValueError beyond MAX_MESSAGE."""
+    """One message of the reliable channels, to be cut into fragments. TooLong beyond MAX_MESSAGE."""
     try:
         out = bytearray()
         _INSIDE_WRITERS[type(message)](out, message)
@@ -189,7 +194,7 @@ def encode_message(message: Message) -> bytes:
     except codec.UNUSUAL:
         encoded = cbor2.dumps(_pack(message, "inside"))
     if len(encoded) > MAX_MESSAGE:
-        raise ValueError(f"{len(encoded)} bytes of {message.name}; a message has at most {MAX_MESSAGE}")
+        raise TooLong(f"{len(encoded)} bytes of {message.name}; a message has at most {MAX_MESSAGE}")
     return encoded
 
 
@@ -208,6 +213,12 @@ def decode_message(encoded: bytes) -> Message:
     if len(encoded) > MAX_MESSAGE:
         raise Malformed("oversize", f"{len(encoded)} bytes")
     return _unpack(_loads(encoded), "inside")
+
+
+def event_bytes(attributes: Attributes, payload: bytes) -> int:
+    """What counts against MAX_EVENT. Unlike the encoded size, it is the same on every hop."""
+    texts = [*attributes, *(value for value in attributes.values() if isinstance(value, (str, bytes)))]
+    return len(payload) + sum(len(text.encode() if isinstance(text, str) else text) for text in texts)
 
 
 def overhead(tagged: bool = False) -> int:
@@ -465,9 +476,12 @@ def _unpack(item: Any, place: str) -> Message:
     if len(item) != len(kind.inward) + 1:
         raise Malformed("field", f"{kind.cls.name} has {len(kind.inward)} fields, not {len(item) - 1}")
     try:
-        return _make(kind.cls, [check(value) for check, value in zip(kind.inward, item[1:])])
+        message = _make(kind.cls, [check(value) for check, value in zip(kind.inward, item[1:])])
     except _Wrong:
         raise Malformed("field", _first_fault(kind.cls, kind.inward, item[1:])) from None
+    if isinstance(message, (Event, TaggedEvent)) and event_bytes(message.attributes, message.payload) > MAX_EVENT:
+        raise Malformed("oversize", f"an event of more than {MAX_EVENT} bytes")
+    return message
 
 
 def _first_fault(cls: Any, checks: tuple[Check, ...], values: Iterable[Any]) -> str:

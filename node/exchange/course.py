@@ -36,6 +36,7 @@ from node.trees import Plan
 FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what changes the table of a link
 FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
+LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
 MOST_EARLY = 64  # messages of the tree that wait for the commit
 
 
@@ -54,6 +55,12 @@ CHANGES: Changes[Phase] = {
     Phase.COMMITTED: {Phase.OVER},
     Phase.OVER: set(),
 }
+
+
+def _fits_relayed(message: wire.Message) -> bool:
+    """Whether the wire still takes it inside a RELAYED. Otherwise it would break the next link, not its sender's."""
+    nested = isinstance(message, wire.Owned) and not isinstance(message.message, (wire.Sub, wire.Snapshot))
+    return not nested and len(wire.encode_message(message)) <= LONGEST_RELAYED
 
 
 class Course:
@@ -124,7 +131,10 @@ class Course:
         elif not self._is_shut(link) or type(message) not in FILTERS | {wire.Stop}:
             return False
         elif type(message) in FILTERS and not self._relaying_ended:
-            self._relay(message)  # rule 4
+            if _fits_relayed(message):
+                self._relay(message)  # rule 4
+            else:
+                self._station.dropped("oversize")
         else:  # a roaming client's STOP would overtake the relayed filters; it is sent again
             self._station.dropped("exchanging")
         return True

@@ -71,6 +71,11 @@ def bounded(filters: Iterable[Filter]) -> Zone:
     return frozenset(kept)
 
 
+def is_zone(filters: Sequence[Filter]) -> bool:
+    """Whether a broker can have listed these. Repeats would let a message grow beyond what can be passed on."""
+    return len(bounded(filters)) == len(filters)
+
+
 def listed(zone: Zone) -> tuple[Filter, ...]:
     return tuple(sorted(zone, key=lambda one: one.key))
 
@@ -162,7 +167,7 @@ class Associativity:
     def _on_zone(self, link: LinkId, message: wire.Zone) -> None:
         """A neighbor whose zone shrinks triggers a search (4.4), and so does a new neighbor."""
         zone, before = frozenset(message.filters), self._zones.get(link)
-        if zone != bounded(zone):
+        if not is_zone(message.filters):
             self._host.dropped("bad_zone")
             return
         self._zones[link] = zone
@@ -190,7 +195,8 @@ class Associativity:
             route[-1:] == (link.far_end(self._me),)
             and len(set(route)) == len(route) < MAX_ROUTE
             and 0 <= message.threshold <= 1
-            and (zone, known) == (bounded(zone), bounded(known))
+            and is_zone(message.zone)
+            and is_zone(message.known)
         ):
             self._host.dropped("bad_discovery")
             return
@@ -270,7 +276,7 @@ class Associativity:
             and cycle[: len(request.route) + 1] == (*request.route, link.far_end(self._me))
             and len(set(cycle)) == len(cycle) == len(request.route) + 1 + len(message.shared)
             and all(0 <= size <= 1 for size in message.shared)
-            and zone == bounded(zone)
+            and is_zone(message.zone)
         ):
             self._host.dropped("bad_discovery")
             return
