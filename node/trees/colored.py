@@ -189,6 +189,7 @@ class ColoredTree:
 
     def link_heard(self, link: LinkId) -> None:
         self._gain(link)
+        self._close_unwanted("superseded")  # such as the link of a broker that was asked before, and granted no place
 
     def _gain(self, link: LinkId) -> None:
         if link not in self._open:
@@ -214,14 +215,19 @@ class ColoredTree:
 
     def _settle(self, reason: str = "superseded") -> None:
         """Open and close links to match the pointers, and let the routing follow."""
-        wanted = {link for layer in self.layers for link in layer.links()}
-        for link in sorted(wanted):
+        for link in sorted(self._wanted()):
             self._gain(link)
         if (status := self.status()) != self._recorded:
             self._recorded = status
             self._env.record("tree_state", **status._asdict())
         self._notices.tree_changed()
-        for link in sorted(self._open - wanted):
+        self._close_unwanted(reason)
+
+    def _wanted(self) -> set[LinkId]:
+        return {link for layer in self.layers for link in layer.links()}
+
+    def _close_unwanted(self, reason: str) -> None:
+        for link in sorted(self._open - self._wanted()):
             if not self.link_pending(link):
                 self._open.remove(link)
                 self._notices.lost(link, reason)

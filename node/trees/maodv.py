@@ -22,7 +22,7 @@ from collections.abc import Callable
 
 from node import wire
 from node.ids import Epoch, LinkId, NodeId, Peer
-from node.memory import Once
+from node.memory import Memory, Once
 from node.rhythm import Rhythm
 from node.routes import has_come
 from node.seams import HopMessages, LinkMessages
@@ -32,7 +32,7 @@ from node.trees.join import Join
 from node.trees.merge import Merge
 from node.trees.position import CHANGES, SEEKING, SETTLED, Standing
 from node.trees.search import Search
-from node.trees.turn import Turn
+from node.trees.turn import BROKEN, Turn
 
 PATH = 64  # ids of a root path that are known; a deeper node knows the nearest
 FORMER = 64  # links lost by this life that are remembered
@@ -58,6 +58,7 @@ class Maodv:
         self.depth = 0
         self.root_path: tuple[NodeId, ...] = (self.me,)  # this node, its parent and so on, at most PATH
         self._former: Once[LinkId] = Once(FORMER)  # links that this life had and lost
+        self._contrary: Memory[LinkId, float] = Memory(FORMER)  # since when a child has sent beacons like a parent
         self._own_sequence = 0
         self._rhythm = Rhythm(self._env)
         self._news_at = 0.0  # when the leader was last heard anew
@@ -133,6 +134,7 @@ class Maodv:
     def set_parent(self, node: NodeId) -> None:
         """Turn the pointer to the far end of an open link; until it tells, nothing above is known."""
         self.parent = node
+        self._contrary.clear()
         self._turn.moved()
         self._enter(Standing.TURNED)
         self._news_at = self._env.now()
@@ -272,6 +274,7 @@ class Maodv:
         far = link.far_end(self.me)
         if far != self.parent or self.links.get(far) != link:
             self._station.dropped("not_parent")
+            self._contradicted(link)
             return
         path = message.path
         if (
@@ -299,6 +302,15 @@ class Maodv:
         self.root_path = root_path
         self._enter(standing)
         self._changed()
+
+    def _contradicted(self, link: LinkId) -> None:
+        """A link whose ends both take the other for a child closes a cycle that no missing beacon reveals. Only a liar
+        in a planned exchange can make one. A single such beacon may just have been under way."""
+        now = self._env.now()
+        if link not in self._contrary:
+            self._contrary.remember(link, now)
+        elif now - self._contrary[link] > self._config.leader_interval * self._config.leader_losses:
+            self.lose(link, BROKEN, tell=True)
 
     def _record(self) -> None:
         status = self.status()
