@@ -11,6 +11,7 @@ import pytest
 from cli.pub import parse_attributes
 from node import filters
 from node.filters import language, parser
+from node.wire import MAX_EVENT
 
 PAGE = (Path(__file__).resolve().parents[2] / "docs" / "filters.md").read_text(encoding="utf-8")
 
@@ -70,6 +71,7 @@ def test_the_bounds_are_the_codes():
         for cells in rows("Bounds")
     }
     assert told == {
+        "an event's names, values and payload together": [MAX_EVENT],
         "an event": [language.MAX_ATTRIBUTES],
         "a name": [language.MAX_NAME, 8],
         "a text or bytes value": [language.MAX_VALUE],
