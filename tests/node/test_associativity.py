@@ -294,8 +294,9 @@ def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop, seed
             least = min(pairwise(cycle), key=lambda link: network.shared(*link))
             allowed = [cycle[:2]] if drop == "first" else [least] if metric == "intersection" else [least, cycle[:2]]
             assert removed in [edge(*link) for link in allowed], seed
-        visits = [(message.route[0], message.number, far) for _, far, message in network.of(wire.Dreq)]
-        assert len(set(visits)) == len(visits) and all(initiator != far for initiator, _, far in visits), seed
+        # An exchange can bend a request's way back to a broker (seed 83), which must not pass it on again.
+        visits = [(message.route[0], message.number, near) for near, _, message in network.of(wire.Dreq)]
+        assert len(set(visits)) == len(visits), seed
         steps += len(network.steps)
     assert steps > 2 * len(seeds)
 

@@ -11,7 +11,7 @@ import pytest
 from node import optimize
 from node.optimize.associativity import Associativity
 from tests.node.exchange_world import Core, ExchangeWorld
-from tests.node.optimize_world import is_tree
+from tests.node.optimize_world import is_tree, paths_from
 from tests.node.radio_world import RadioWorld
 
 BROKERS, GROUPS = 12, 3
@@ -94,4 +94,7 @@ def test_over_radio_like_minded_neighbors_link_up_and_no_event_is_lost(seed):
     assert publish(world, clients, chance) == received
     assert is_tree(edges(), BROKERS) and len(world.leaders()) == 1 and all(b in world.hears[a] for a, b in edges())
     done = [one for one in world.of_kind("exchange_ended") if one["initiator"] and one["outcome"] == "done"]
-    assert alike(edges()) - alike(before) == len(done) > 0
+    assert alike(edges()) - alike(before) == len(done)
+    alike_in_range = {(a, b) for a in world.hears for b in world.hears[a] if a % GROUPS == b % GROUPS}
+    most = BROKERS - len({min(paths_from(alike_in_range, node)) for node in range(BROKERS)})
+    assert done or alike(before) == most
