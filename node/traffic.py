@@ -29,6 +29,9 @@ _FILTERS = {
     wire.Rec: ("add", "remove"),
     wire.Want: ("filters",),
     wire.Unwant: ("filters",),
+    wire.Zone: ("filters",),
+    wire.Dreq: ("zone", "known"),
+    wire.Prep: ("zone",),
 }
 
 
