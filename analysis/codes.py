@@ -48,6 +48,7 @@ DROPPED = {
     "malformed": "a channel delivered data that was not a valid message",
     "bad_switch": "a SWITCH that did not come from the parent, or has a reserved tag",
     "bad_recolor": "a RECOLOR that is not from the parent or has an impossible color or depth, or a needless answer",
+    "many_places": "an ASK_PLACE beyond the rate at which a broker grants places in the colored tree",
     "bad_place": "a PLACED or POINTER that this broker is not waiting for, or with an impossible color",
     "no_exchange": "a PROPOSE or PROPOSED that is late, overlaps another, or does not follow the colored tree",
     "unknown_table": "for a table of the wrapper, or of a color, that this broker does not have, or has just discarded",

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from functools import partial
 
 from node import wire
+from node.bucket import Bucket
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.rhythm import Periodic
@@ -24,6 +25,7 @@ from node.trees.places import MARGIN, Places
 from node.trees.proposals import Proposals
 
 DEEPEST = 255  # that a HELLO can state
+GRANTS = 128, 4.0  # places at once, and per second: each opens a link, which costs records and a table
 
 
 class ColoredTree:
@@ -48,6 +50,7 @@ class ColoredTree:
         self.patience = config.lease + config.diameter * config.hop_delay_max + MARGIN  # s
         self._timer: Timer | None = None
         self.places, self.proposals = Places(around), Proposals(around, self)
+        self._grants = Bucket(*GRANTS, self._env.now())
         self.hop_messages: HopMessages = {}
         self.relayed_messages: HopMessages = {
             wire.AskPlace: self._asked_for_place,
@@ -165,6 +168,9 @@ class ColoredTree:
         elif len(children) >= self._config.max_children:
             child = self._env.random.choice(children).far_end(self._me)
             self._relay.send(sender.node, wire.Pointer(message.nonce, child))
+        elif not self._grants.take(1, self._env.now()):
+            self._station.dropped("many_places")
+            self._relay.send(sender.node, wire.Pointer(message.nonce, None))
         else:
             link = LinkId.between(self._me, sender.node, message.nonce)
             for layer in self.layers:

@@ -150,6 +150,18 @@ def test_a_broker_that_never_grants_a_place_leaves_no_links_behind():
     assert len(world.of_kind("link_gained", 1)) > 20 and len(seeker.routing.links) <= 1
 
 
+def test_places_are_granted_at_a_rate():
+    world = RadioWorld(2, tree="colored", strategy="colored", diameter=8)
+    world.link(0, 1)
+    world.run(4)
+    for nonce in range(1, 500):
+        world.brokers[1].relay.send(0, wire.AskPlace(nonce))
+        world.run(0.004)
+    world.run(40)
+    assert 128 < len(world.of_kind("link_gained", 0)) < 150 and drops(world, "many_places") > 300
+    assert len(world.brokers[0].routing.links) == 1
+
+
 def test_only_the_address_of_an_accepted_sender_is_looked_up(monkeypatch):
     monkeypatch.setattr(signals, "stations", lambda interface: {b"member": -50})
     monkeypatch.setattr(signals, "neighbors", lambda interface: ())
