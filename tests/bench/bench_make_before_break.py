@@ -3,7 +3,7 @@
 Run by name: python tests/bench/bench_make_before_break.py [--write] [--times N] [--keep FOLDER] [ROW ...]
 Random waypoint without pauses at park-30's density and workload, on a log-distance radio that loses half of its frames
 at 150 m. --write puts the table into docs/exchange.md; --times multiplies the seeds of every row. Time is virtual, so
-the machine's load changes nothing. All rows take about a quarter of a processor hour.
+the machine's load changes nothing. All rows take about 20 processor minutes.
 """
 
 from __future__ import annotations
@@ -68,9 +68,10 @@ class Row(NamedTuple):
 ROWS = [
     *(Row(30, speed, 3, 45) for speed in (1, 5, 10, 20)),
     *(Row(100, speed, 2, 30) for speed in (1, 5, 20)),
-    *(Row(300, speed, 1, 30) for speed in (1, 5, 20)),
+    *(Row(300, speed, 1, 30) for speed in (1, 5)),
     *(Row(30, 10, 3, 45, variant) for variant in VARIANTS if variant),
 ]
+BY_NAME = [Row(300, 20, 1, 30)]  # not in the page: it takes too long
 
 
 def numbers(given: dict[str, object], folder: Path) -> dict[str, Any]:
@@ -116,7 +117,7 @@ def main() -> None:
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the results here, and reuse them")
     parser.add_argument("rows", nargs="*", help="such as 30/10 or '30/10/no replay'; default: all")
     args = parser.parse_args()
-    named = {row.name: row for row in ROWS}
+    named = {row.name: row for row in ROWS + BY_NAME}
     if args.rows and (args.write or not named.keys() >= set(args.rows)):
         parser.error(f"--write takes no rows, and the rows are {', '.join(named)}")
     text = f"{measured.stamp(load=False)}\n{HEAD}\n"
@@ -124,7 +125,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as scratch:
         folder = args.keep or Path(scratch)
         folder.mkdir(parents=True, exist_ok=True)
-        for name in args.rows or named:
+        for name in args.rows or [row.name for row in ROWS]:
             text += (one := line(named[name], args.times, folder))
             print(one, end="", flush=True)
     if args.write:
