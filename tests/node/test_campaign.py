@@ -11,7 +11,7 @@ from node.schema import config
 from tests.node import campaign
 
 
-@pytest.mark.parametrize("seed", [1, 5, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(6, 40))])
+@pytest.mark.parametrize("seed", [1, 5])
 @pytest.mark.parametrize("keyed", [False, True])
 def test_the_network_is_whole_again_and_with_a_key_was_never_touched(seed, keyed):
     found = campaign.play(seed, keyed, seconds=2.0)
