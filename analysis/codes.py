@@ -81,6 +81,8 @@ DROPPED = {
     "flooded": "gossip, requests or answers over the node's limit per gossip interval",
     "not_repeated": "a flooded event over the hop limit, its neighbor's rate or the limit on pending rebroadcasts",
     "attach_identity": "an attach request with an id that belongs to another device or a broker",
+    "attach_unproven": "an attach request that was altered or replayed, or answers no challenge",
+    "attach_busy": "a knock or an attach request beyond the broker's rate for all devices together",
     "attach_full": "an attach request to a broker that has reached its device limit",
     "attach_moved": "an outdated attach request",
     "attach_too_often": "an attach request too soon after the previous one",
@@ -88,7 +90,7 @@ DROPPED = {
     "too_many_filters": "a device's filters over the limit per client, or a neighbor's leases over the limit per link",
     "flood": "a device's filter changes over the rate limit",
     "not_its_own": "an event that a device published under another id",
-    "bad_proof": "a message about a device from a broker that lacks its key, or on behalf of an impostor",
+    "bad_proof": "a message to or about a device from a sender that lacks its key, or on behalf of an impostor",
     "too_often": "a request about a device over the forwarding rate limit",
     "too_much": "more events for a device than its former broker can have held",
 }

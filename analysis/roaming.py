@@ -19,6 +19,8 @@ from analysis.run import Run
 
 # Messages of a move; ALIVE, SERVED, events and what they cost the routing (SUB, UNSUB) are not among them.
 CONTROL = (
+    "KNOCK",
+    "INVITE",
     "ATTACH",
     "ATTACHED",
     "MOVE_OUT",

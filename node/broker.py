@@ -69,7 +69,10 @@ class Broker:
         env: Environment,
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
+        entropy: bytes = b"",
     ) -> None:
+        """`entropy`: secret random bytes of this life, which keep the keys of devices from listeners. Only a
+        simulation, where nobody listens, may leave it out."""
         for wrong in config.mismatches():
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config = config
@@ -108,7 +111,8 @@ class Broker:
         self.optimizer = self._optimizer()
         router: FencedRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
         self.clients = Clients(self.station, router, self.routing if advertised else None)
-        self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree)
+        secret = entropy + self.station.first_secret  # a journal holds the first, but never the second
+        self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree, secret)
         self._agreement = Agreement(self.station, self.links)
         self.fading = self._fading()
         self._injector: Injector | None = None

@@ -7,6 +7,7 @@ surrounds it, the radio, the files and the boot epoch, is in `node.shell`.
 from __future__ import annotations
 
 import heapq
+import os
 import random
 import signal
 import time
@@ -145,9 +146,12 @@ async def serve(
 
 def make_broker(settings: Settings, port: Port, journal: Journal | None = None) -> Broker:
     """The node's broker on its port, with a journal where there is one."""
+    entropy = os.urandom(32)
     if journal is None:
-        return Broker(settings.node, port.epoch, settings.config, port, keys=settings.keys)
-    return JournaledBroker(journal, settings.node, port.epoch, settings.config, port, keys=settings.keys)
+        return Broker(settings.node, port.epoch, settings.config, port, keys=settings.keys, entropy=entropy)
+    return JournaledBroker(
+        journal, settings.node, port.epoch, settings.config, port, keys=settings.keys, entropy=entropy
+    )
 
 
 class _Timer:

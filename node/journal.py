@@ -13,7 +13,8 @@ dBm, if the radio reported it; source: base64, if the world has sources), rekey,
 the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
 stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A node that
 returns appends its next life. Of group keys that the node was given, the header and `rekey` hold only the numbers
-("keys", "sending"); the config's secret counts as key 0, and is not stored either.
+("keys", "sending"); the config's secret counts as key 0, and is not stored either. The header of a real host also has
+the life's "entropy" (base64). With that and the group key, if there is one, a reader can open the keys of devices.
 """
 
 from __future__ import annotations
@@ -105,14 +106,14 @@ class _NumberedTimers:
 
 def open_journal(path: str | Path) -> TextIO:
     """Open a journal for appending, line by line to the disk. A last line that a dying node left cut short
-    is taken off, so that the next life begins on a line of its own."""
+    is taken off, so that the next life begins on a line of its own. Only its owner may read a new one."""
     path = Path(path)
     if path.exists():
         with path.open("rb+") as file:
             start = max(file.seek(0, os.SEEK_END) - LONGEST_LINE, 0)
             file.seek(start)
             file.truncate(start + file.read().rfind(b"\n") + 1)
-    return path.open("a", encoding="utf-8", buffering=1)
+    return open(path, "a", encoding="utf-8", buffering=1, opener=partial(os.open, mode=0o600))
 
 
 class Writable(Protocol):
@@ -133,6 +134,7 @@ class JournaledBroker(Broker):
         env: Environment,
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
+        entropy: bytes = b"",
     ) -> None:
         self._journal = journal
         if keys is None and secret.is_private(config.secret):
@@ -148,9 +150,10 @@ class JournaledBroker(Broker):
                 **({} if keys is None else _numbers(keys)),
                 "config": asdict(config) | {"secret": secret.stored(config.secret)},
                 "random": env.random.getstate(),
+                **({"entropy": binary_out(entropy)} if entropy else {}),
             }
         )
-        super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys)
+        super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, entropy)
 
     def _write(self, line: Mapping[str, object]) -> None:
         self._journal.write(json.dumps(line, separators=(",", ":")) + "\n")
@@ -309,7 +312,7 @@ KEYS = {
     "publish": ("client", "attributes", "payload"),
     "untaken": ("client", "event"),
 }  # of an input, beside t and in
-HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending")
+HEADER = ("journal", "version", "node", "epoch", "config", "random", "entropy", "parts", "keys", "sending")
 MOST_SAID = 10
 
 
@@ -469,7 +472,8 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, _Repla
     _same_parts(header)
     env = _Replayed(node, header["random"])
     ring = _ring(header, keys) if "keys" in header else None
-    return Broker(node, epoch, NodeConfig(**header["config"]), env, keys=ring), env
+    entropy = binary_in("entropy", header.get("entropy", ""))
+    return Broker(node, epoch, NodeConfig(**header["config"]), env, keys=ring, entropy=entropy), env
 
 
 def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:

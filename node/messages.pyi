@@ -78,6 +78,8 @@ __all__ = [
     "Counters",
     "Part",
     "Once",
+    "Knock",
+    "Invite",
     "Attach",
     "Attached",
     "Alive",
@@ -661,12 +663,28 @@ class _Once(NamedTuple):
 class Once(_Once, Message):
     """A message over one or more tree links that bypasses their channels: sent once, unacknowledged and unordered."""
 
+class _Knock(NamedTuple):
+    nonce: int  # nonce of the ATTACH that will follow
+
+class Knock(_Knock, Message):
+    """A device asks a broker for a challenge, in order to attach. Repeated until INVITE arrives."""
+
+class _Invite(NamedTuple):
+    nonce: int  # nonce of the KNOCK
+    challenge: bytes  # never used before
+    public: bytes  # the broker's Diffie-Hellman value in the group ffdhe2048, big-endian
+
+class Invite(_Invite, Message):
+    """The answer to KNOCK. It admits one ATTACH of that sender, within 5 s."""
+
 class _Attach(NamedTuple):
     nonce: int  # nonce of the channel to open between the two
     turn: int  # increases by one per attachment of (device, epoch)
-    key: bytes  # chosen at the first attachment; a sender without this key is a different device
     holders: tuple[tuple[NodeId, int, int], ...]  # brokers that may hold events for the device, earliest first: id, session, serial of the last event received from that broker
     paths: tuple[tuple[NodeId, ...], ...]  # the last path that each holder reported; empty: none
+    public: bytes  # the device's Diffie-Hellman value, as in INVITE
+    sealed: bytes  # the device's key, XOR a hash of the shared secret, both lives, the INVITE and the fields above; a sender with another key is a different device
+    proof: bytes  # BLAKE2s of that hash under the key
 
 class Attach(_Attach, Message):
     """A device (a host without a broker) asks this broker to serve it, which starts moveIn. Repeated until ATTACHED arrives."""
@@ -676,6 +694,7 @@ class _Attached(NamedTuple):
     session: int  # identifies the device's session at this broker; 0 if refused
     refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, too_often, advertisements
     path: tuple[NodeId, ...]  # the broker, its parent in the tree and so on: how the next broker finds it
+    proof: bytes  # BLAKE2s of both lives, the turn and the fields above under the device's key
 
 class Attached(_Attached, Message):
     """The answer to ATTACH."""

@@ -22,8 +22,10 @@ from node.filters import Attributes, Filter
 from node.ids import Epoch, EventId, LinkId, NodeId, Peer
 from node.keyring import Keyring
 from node.links import Links
+from node.roaming import proofs
 from node.roaming.beacons import Beacons
 from node.roaming.question import Question
+from node.roaming.sealing import Sealer, is_public
 from node.roaming.shares import OWN
 from node.roaming.uplink import Uplink
 from node.routes import Route
@@ -32,14 +34,14 @@ from node.state import Changes, State, changed
 from node.station import Decode, Station
 
 HOLDERS = 8  # brokers that may hold events for this device
-ASK_WAITS = (0.05, 0.1, 0.2, 0.4)  # s for the answer to each ATTACH
+ASK_WAITS = (0.05, 0.1, 0.2, 0.4)  # s for the answer to each KNOCK, and then to each ATTACH
 LEAVE_WAITS = (0.05, 0.1)  # s for the answer to each MOVE_OUT but the last
 
 
 class Phase(State):
     """Of one turn at one broker."""
 
-    ASKING = auto()  # ATTACH is out
+    ASKING = auto()  # KNOCK or ATTACH is out
     ATTACHED = auto()  # the channel is open
     SERVED = auto()  # READY came
     LEAVING = auto()  # the channel is closed, MOVE_OUT is out
@@ -70,7 +72,7 @@ class Holding:
 class Attachment:
     """One turn at one broker."""
 
-    __slots__ = ("broker", "holding", "link", "nonce", "phase", "since", "tries", "turn")
+    __slots__ = ("broker", "holding", "link", "nonce", "phase", "request", "since", "tries", "turn")
 
     def __init__(self, broker: Peer, turn: int, nonce: int, link: LinkId, now: float) -> None:
         self.broker = broker
@@ -78,7 +80,8 @@ class Attachment:
         self.nonce = nonce
         self.link = link
         self.phase = Phase.ASKING
-        self.tries = 0
+        self.request: wire.Knock | wire.Attach = wire.Knock(nonce)
+        self.tries = 0  # of the request
         self.holding = Holding(broker.node, 0)  # as the broker names it, once attached
         self.since = now
 
@@ -110,13 +113,16 @@ class Device:
         key: bytes = b"",
         keys: Keyring | None = None,
     ) -> None:
-        """`key`: 16 bytes, the same in all lives of the device; drawn for this life if none is given. `keys`: the
-        group keys."""
+        """`key`: 16 bytes, the same in all lives of the device, and not from `env.random`, which listeners can
+        predict; ValueError for another length. `keys`: the group keys."""
+        if len(key) != proofs.KEY_BYTES:
+            raise ValueError(f"a device's key has {proofs.KEY_BYTES} bytes, not {len(key)}")
         self.config = config
         self.env = env
         self.station = Station(node, epoch, config, env, decode, keys)
         self.me = self.station.me
-        self._key = key or env.random.randbytes(16)
+        self._key = key
+        self._sealer = Sealer(self.me, key)
         self._resting = False  # moved out by its program: attach to nobody
         self.links = Links(self.station, Nobody(), self)
         self.uplink = Uplink(self.station, self.links, self)
@@ -133,6 +139,7 @@ class Device:
             wire.Hello: self._beacons.hello,
             wire.News: self._beacons.short,
             wire.Beat: self._beacons.short,
+            wire.Invite: self._invited,
             wire.Attached: self._attached,
             wire.MovedOut: self._moved_out,
             wire.Served: self._served,
@@ -289,10 +296,10 @@ class Device:
         nonce = self.env.random.getrandbits(32)
         link = LinkId.between(self.me.node, broker.node, nonce)
         self._at = Attachment(broker, self._turn, nonce, link, self.env.now())
-        self._ask_again(self._at)
+        self._ask_again(self._at, self._at.request)
 
-    def _ask_again(self, at: Attachment) -> None:
-        if self._at is not at or at.phase is not Phase.ASKING:
+    def _ask_again(self, at: Attachment, request: wire.Message) -> None:
+        if self._at is not at or at.phase is not Phase.ASKING or request is not at.request:
             return
         if at.tries == len(ASK_WAITS):
             self._beacons.bar(at.broker.node)
@@ -300,15 +307,30 @@ class Device:
             return
         wait = ASK_WAITS[at.tries] * self.env.random.uniform(0.85, 1.15)
         at.tries += 1
+        self.station.unicast(at.broker.node, request)
+        self.env.call_later(wait, lambda: self._ask_again(at, request))
+
+    def _invited(self, sender: Peer, message: wire.Invite) -> None:
+        """Only the first sound invite of a turn counts, so a turn costs one exponentiation."""
+        at = self._at
+        if at is None or type(at.request) is not wire.Knock or (sender, message.nonce) != (at.broker, at.nonce):
+            return
+        if not is_public(message.public):
+            self.station.dropped("bad_proof")
+            return
         holders = tuple((one.broker, one.session, one.had) for one in self._holders)
         paths = tuple(one.path for one in self._holders)
-        self.station.unicast(at.broker.node, wire.Attach(at.nonce, at.turn, self._key, holders, paths))
-        self.env.call_later(wait, lambda: self._ask_again(at))
+        plain = wire.Attach(at.nonce, at.turn, holders, paths, b"", b"", b"")
+        at.request, at.tries = self._sealer.seal(self._key, sender, message, plain), 0
+        self._ask_again(at, at.request)
 
     def _attached(self, sender: Peer, message: wire.Attached) -> None:
         at = self._at
         if at is None or at.phase is not Phase.ASKING or (sender, message.nonce) != (at.broker, at.nonce):
             return  # the answer to a repetition, or to what is over
+        if not proofs.holds(message.proof, proofs.of_attached(self._key, self.me, at.turn, sender, message)):
+            self.station.dropped("bad_proof")
+            return
         if message.refused:
             self.station.dropped("refused")
             self._beacons.bar(sender.node)

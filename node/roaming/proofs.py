@@ -1,7 +1,7 @@
-"""Who knows a device's key: proofs that go with what brokers tell each other about it.
+"""Who knows a device's key: proofs that go with an attachment, and with what brokers tell each other about it.
 
-A key is chosen by the device and told to each broker that it attaches to. Through the tree goes no key, but a
-BLAKE2s of the message's fields under it, so that neither a stranger's STOP nor a stranger's answer counts.
+A device chooses its key and seals it for each broker that it attaches to (sealing.py). Through the tree goes no key,
+but a BLAKE2s of the message's fields under it, so that neither a stranger's STOP nor a stranger's answer counts.
 """
 
 from __future__ import annotations
@@ -13,9 +13,18 @@ from hmac import compare_digest
 import cbor2
 
 from node import wire
-from node.ids import NodeId
+from node.ids import NodeId, Peer
 
 KEY_BYTES = 16
+
+
+def of_attach(key: bytes, pad: bytes) -> bytes:
+    """`pad` hides the key, and depends on everything else in the ATTACH."""
+    return _proof(key, ["attach", pad])
+
+
+def of_attached(key: bytes, device: Peer, turn: int, broker: Peer, answer: wire.Attached) -> bytes:
+    return _proof(key, ["attached", *device, turn, *broker, *answer._replace(proof=b"")])
 
 
 def of_stop(

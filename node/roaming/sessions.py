@@ -14,6 +14,8 @@ from node.event import Held, id_of
 from node.filters import Filter
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory
+from node.roaming import proofs
+from node.roaming.door import Door
 from node.roaming.handoff import Handoffs
 from node.roaming.question import ALIVE_BEACONS
 from node.roaming.session import CHANGES_A_SECOND, Phase, Session
@@ -32,8 +34,15 @@ class Sessions:
     """All sessions of a broker."""
 
     def __init__(
-        self, station: Radio, neighbors: Neighborhood, channels: DeviceChannels, routing: FencedRouter, tree: Placed
+        self,
+        station: Radio,
+        neighbors: Neighborhood,
+        channels: DeviceChannels,
+        routing: FencedRouter,
+        tree: Placed,
+        secret: bytes,
     ) -> None:
+        """`secret`: see `Door`."""
         self._station = station
         self._env, self._config = station.env, station.config
         self._me = station.me.node
@@ -49,8 +58,10 @@ class Sessions:
         self._shares = Shares()
         self._sweeping = False
         self._watcher: Watcher = lambda *_: None
+        self._door = Door(station, secret)
         self.handoffs = Handoffs(station, channels, routing, tree, self)
         self.hop_messages: HopMessages = {
+            wire.Knock: self._door.knock,
             wire.Attach: self._attach,
             wire.Alive: self._alive,
             wire.MoveOut: self._move_out,
@@ -84,34 +95,42 @@ class Sessions:
             and session.link is not None
         ):
             # our answer was lost
-            self._station.unicast(device, wire.Attached(message.nonce, session.id, "", self._path()))
+            self._answer(sender, message, session.key, session.id)
             return
-        refused = self._refusal(sender, message, session)
+        key = self._door.admit(sender, message)
+        if key is None:
+            return
+        refused = self._refusal(sender, message, key, session)
         if refused:
             self._station.dropped(f"attach_{refused}")
-            self._station.unicast(device, wire.Attached(message.nonce, 0, refused, ()))
+            self._answer(sender, message, key, 0, refused)
             return
         if session is not None and sender.epoch != session.epoch:
             self.end(session, "restarted")
             session = None
         if session is None:
             held = self.handoffs.take_back(sender, message)
-            session = Session(self._station, self._channels, device, sender.epoch, message.key)
+            session = Session(self._station, self._channels, device, sender.epoch, key)
             self.of[device] = self.hops[session.hop] = session
             session.merge(held)
         else:
             self._begin_again(session, message)
         self._open(session, message)
 
-    def _refusal(self, sender: Peer, message: wire.Attach, session: Session | None) -> str:
+    def _answer(self, device: Peer, message: wire.Attach, key: bytes, session: int, refused: str = "") -> None:
+        answer = wire.Attached(message.nonce, session, refused, () if refused else self._path(), b"")
+        proof = proofs.of_attached(key, device, message.turn, self._station.me, answer)
+        self._station.unicast(device.node, answer._replace(proof=proof))
+
+    def _refusal(self, sender: Peer, message: wire.Attach, key: bytes, session: Session | None) -> str:
         """Why a device may not attach; empty if it may."""
         if self._station.config.advertisements == "on":  # a handoff does not carry them
             return "advertisements"
         device, now = sender.node, self._env.now()
         if device in self._neighbors.two_way or now < self._barred.get(device, -math.inf):
             return "identity"
-        key = self.handoffs.key_of(device) if session is None else session.key
-        if key is not None and key != message.key:
+        known = self.handoffs.key_of(device) if session is None else session.key
+        if known is not None and not proofs.holds(key, known):
             return "identity"
         if session is None:
             return "" if len(self.of) < MAX_SESSIONS or self._make_room() else "full"
@@ -157,7 +176,7 @@ class Sessions:
             resumed=session.resumed,
             holders=[node for node, _, _ in session.holders],
         )
-        self._station.unicast(session.device, wire.Attached(message.nonce, session.id, "", self._path()))
+        self._answer(Peer(session.device, session.epoch), message, session.key, session.id)
         for node, held, _ in message.holders:
             if node == me and held != session.id:
                 self._channels.send([session.link], wire.Settled(node, held))

@@ -25,7 +25,13 @@ MUTANTS = [
         "session.buffer.rewind()",
         "a device that is back gets again what it had",
     ),
-    _in("sessions", "any key", "if key is not None and key != message.key:", "if False:", "an impostor is let in"),
+    _in(
+        "sessions",
+        "any key",
+        "if known is not None and not proofs.holds(key, known):",
+        "if False:",
+        "an impostor is let in",
+    ),
     _in(
         "sessions",
         "a broker as a device",
@@ -99,10 +105,8 @@ MUTANTS = [
     _in(
         "sessions",
         "an answer lost",
-        '# our answer was lost\n            self._station.unicast(device, wire.Attached(message.nonce, session.id, "", '
-        "self._path()))",
-        '# our answer was lost\n            self._station.unicast(device, wire.Attached(message.nonce, 0, "moved", '
-        "()))",
+        "self._answer(sender, message, session.key, session.id)",
+        'self._answer(sender, message, session.key, 0, "moved")',
         "who asks again because the answer was lost is refused",
     ),
     _in(
@@ -133,6 +137,14 @@ MUTANTS = [
         "late)",
         "an event that comes late is handed out as if in order",
     ),
+    # ---- the seal
+    _in("sealing", "no pad", "bytes(a ^ b for a, b", "bytes(a for a, b", "the key travels in the clear"),
+    _in("sealing", "no shared secret", '["pad", shared, ', '["pad", ', "a listener computes the pad"),
+    _in("sealing", "fields unbound", "*broker, *said]", "*broker, said[0]]", "an ATTACH can be altered"),
+    _in("sealing", "any value", ' and 1 < int.from_bytes(value, "big") < PRIME - 1', "", "1 is a public value"),
+    _in("door", "one challenge", 'self._challenges.update(b"\\0")', "pass", "a replayed KNOCK admits the old ATTACH"),
+    _in("door", "invite kept", "del self._invites[sender, message.nonce]", "pass", "an ATTACH counts twice"),
+    _in("door", "no rate", "if quota.allows(self._station.me.node):", "if True:", "anyone keeps a broker computing"),
     # ---- handoff
     _in(
         "handoff",

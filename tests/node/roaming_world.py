@@ -18,9 +18,12 @@ import mobility
 from emulation.clock import Clock
 from emulation.devices import maker
 from emulation.worlds.sim.simulation import Simulation
+from node import wire
 from node.broker import Broker
 from node.config import NodeConfig
 from node.ids import EventId
+from node.roaming import proofs
+from node.roaming.device import Attachment, Device
 from node.roaming.session import Session
 from topologies.radio import UnitDiskRadio
 
@@ -216,6 +219,12 @@ def begun(hears=(0,), **config) -> World:
 
 def broker_of(world: World, device: int = DEVICE) -> int | None:
     return world.sim.brokers[device].broker
+
+
+def attached(device: Device, at: Attachment, session: int) -> wire.Attached:
+    """The broker's true answer in this turn."""
+    answer = wire.Attached(at.nonce, session, "", (), b"")
+    return answer._replace(proof=proofs.of_attached(device._key, device.me, at.turn, at.broker, answer))
 
 
 def published(world: World, count: int, seconds: float = 0.1, host: int = 3) -> list:

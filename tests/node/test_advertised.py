@@ -8,6 +8,7 @@ from functools import partial
 
 import pytest
 
+from emulation.devices import maker
 from node import allowance, wire
 from node.advertising import MAX_ADVERTISEMENTS
 from node.broker import Broker
@@ -17,7 +18,6 @@ from node.config import NodeConfig
 from node.filters import FilterError, parse
 from node.journal import JournaledBroker, open_journal, replay
 from node.roaming.client import RoamingClient
-from node.roaming.device import Device
 from node.routing.advertised import AdvertisedForwarding
 from node.routing.damage import Damage
 from node.routing.forwarding import MAX_DIGESTS
@@ -251,7 +251,7 @@ def test_advertisements_need_replay():
 def test_devices_are_refused():
     with pytest.raises(ProgramError, match="brokers serve no roaming clients"):
         RoamingClient("lo", config=NodeConfig(advertisements="on"))
-    world = RadioWorld(2, advertisements="on", make=lambda node, *rest: (Device if node else Broker)(node, *rest))
+    world = RadioWorld(2, advertisements="on", make=maker(1, frozenset([1])))
     world.link(0, 1)
     world.run(6)
     reasons = {drop["reason"] for record in world.of_kind("traffic", 0) for drop in record["dropped"]}

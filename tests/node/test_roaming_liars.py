@@ -10,7 +10,20 @@ from node.config import NodeConfig
 from node.filters import parse
 from node.ids import LinkId, Peer
 from node.roaming import handoff, proofs, sessions
+from node.roaming.sealing import Sealer
 from tests.node.roaming_world import APP, DEVICE, World, begun, broker_of, one, published
+
+
+def overheard(node) -> list[wire.Message]:
+    """All that the node sends to single hosts from now on, as a radio in range hears it."""
+    said, unicast = [], node.station.unicast
+
+    def tapped(to: int, *messages: wire.Message) -> None:
+        said.extend(messages)
+        unicast(to, *messages)
+
+    node.station.unicast = tapped
+    return said
 
 
 class Liar:
@@ -26,6 +39,7 @@ class Liar:
         world.sim.brokers[host] = self
         world.hear(host, [near])
         self.nonce = 77
+        self.overheard = overheard(world.sim.brokers[near])
 
     def datagram_received(self, datagram: bytes, *_: object) -> None:
         self.heard += wire.decode(datagram).messages
@@ -45,10 +59,20 @@ class Liar:
         self.say(wire.Data(((self.near, self.nonce, self.sequence),), message))
         self.sequence += 1
 
+    def request(self, nonce: int, turn: int, holders=()) -> wire.Attach:
+        """Knock, and make the ATTACH that answers the invite; one without a seal if none comes."""
+        self.say(wire.Knock(nonce))
+        plain = wire.Attach(nonce, turn, tuple(holders), (), b"", b"", b"")
+        invites = [m for m in self.overheard if type(m) is wire.Invite and m.nonce == nonce]
+        if not invites:
+            return plain
+        sealer = Sealer(Peer(self.host, self.epoch), b"of the liar")
+        return sealer.seal(self.key, self.world.sim.brokers[self.near].me, invites[-1], plain)
+
     def attach(self, turn: int = 1, holders=(), filters=(), nonce: int = 77) -> str | None:
         """Why it is refused; None if it hears no answer, as when it says that it is another."""
         self.nonce, self.sequence = nonce, 0
-        self.say(wire.Attach(nonce, turn, self.key, tuple(holders), ()))
+        self.say(self.request(nonce, turn, holders))
         answers = [m for m in self.heard if type(m) is wire.Attached and m.nonce == nonce]
         if not answers or not answers[-1].refused:
             if filters:
@@ -95,8 +119,8 @@ def test_an_impostor_at_a_far_broker_is_found_by_its_stop():
     assert world.got(DEVICE) == events and broker_of(world) == 0
 
 
-def test_who_overheard_the_key_takes_the_place_of_the_device():
-    """What the page's limits say: the key goes in the clear, and is all that tells the device from another. The
+def test_who_has_the_key_takes_the_place_of_the_device():
+    """What the page's limits say: a false broker learns the key, which is all that tells the device from another. The
     device is turned out, comes back, and goes on beside the other, of whose later turn it is not told."""
     world = begun()
     device = world.sim.brokers[DEVICE]
@@ -252,7 +276,7 @@ def test_an_old_turn_and_a_hasty_one_are_refused():
     world, liar = liar_world()
     assert liar.attach(turn=5) == ""
     assert liar.attach(turn=4, nonce=1) == "moved"
-    liar.say(wire.Attach(2, 6, liar.key, (), ()), wire.Attach(3, 7, liar.key, (), ()))
+    liar.say(liar.request(2, 6), liar.request(3, 7))
     assert world.drops()["attach_too_often"] == 1 and world.drops()["attach_moved"] == 1
 
 
@@ -379,5 +403,5 @@ def test_where_no_device_comes_nothing_is_drawn_for_one():
     """Or runs of a seed would differ from those of a node that knew no devices."""
     station = SimpleNamespace(me=Peer(0, 1), config=NodeConfig(), env=SimpleNamespace(random=Random(1)))
     before = station.env.random.getstate()
-    sessions.Sessions(station, None, None, None, None)
+    sessions.Sessions(station, None, None, None, None, b"")
     assert station.env.random.getstate() == before

@@ -11,7 +11,7 @@ from node.roaming.buffer import ON_THE_AIR, Buffer
 from node.roaming.device import HOLDERS, Attachment, Holding
 from node.roaming.handoff import PART_EVENTS, Handoff, Stopped
 from node.roaming.session import Phase
-from tests.node.roaming_world import DEVICE, begun, published
+from tests.node.roaming_world import DEVICE, attached, begun, published
 
 EVENT = wire.Event(3, 1, 977, 0.0, 0, {"kind": "a"}, b"")
 
@@ -66,7 +66,7 @@ def test_a_device_that_is_back_names_what_it_had_and_does_not_get_it_again():
     for serial in (1, 2):
         session.buffer.add(held(serial), 9.0)
         session.buffer.sent(serial, serial)
-    sessions._begin_again(session, wire.Attach(7, 9, session.key, ((0, session.id, 1),), ()))
+    sessions._begin_again(session, wire.Attach(7, 9, ((0, session.id, 1),), (), b"", b"", b""))
     assert numbers(session.buffer) == [2]
 
 
@@ -103,7 +103,7 @@ def test_who_asks_again_because_the_answer_was_lost_is_answered_again():
     device, sessions = world.sim.brokers[DEVICE], world.sim.brokers[0].sessions
     session, said = sessions.of[DEVICE], []
     sessions._station.unicast = lambda to, *messages: said.extend(messages)
-    sessions._attach(device.me, wire.Attach(session.nonce, session.turn, session.key, (), ()))
+    sessions._attach(device.me, device._at.request)
     assert [(type(one), one.session, one.refused) for one in said] == [(wire.Attached, session.id, "")]
 
 
@@ -173,7 +173,7 @@ def test_a_holder_keeps_all_until_the_last_part_is_fetched():
 def test_who_is_back_before_its_new_broker_fetched_finds_what_was_held():
     world = begun()
     handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].me
-    session, message = handoffs._sessions.of[DEVICE], wire.Attach(7, 9, bytes(16), (), ())
+    session, message = handoffs._sessions.of[DEVICE], wire.Attach(7, 9, (), (), b"", b"", b"")
     for epoch, found in ((device.epoch, [held(1)]), (device.epoch + 1, [])):
         handoffs._stopped.remember(DEVICE, Stopped(session, device.epoch, 2, [held(1)], 99.0))
         assert handoffs.take_back(device._replace(epoch=epoch), message) == found and DEVICE not in handoffs._stopped
@@ -218,7 +218,7 @@ def test_it_names_the_latest_holders_and_no_more():
     device.move_out()
     device._holders = [Holding(100 + number, 1) for number in range(HOLDERS)]
     device._at = at = Attachment(Peer(0, 1), 9, 7, LinkId.between(0, DEVICE, 7), 0.0)
-    device._attached(at.broker, wire.Attached(7, 5, "", ()))
+    device._attached(at.broker, attached(device, at, 5))
     assert [one.broker for one in device._holders] == [*range(101, 100 + HOLDERS), 0]
 
 

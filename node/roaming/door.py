@@ -1,0 +1,73 @@
+"""A broker's challenges to devices: KNOCK gets an INVITE, and each invite admits one ATTACH.
+
+After RFC 8967, section 4.3, as `node.challenge`, but for a device's own key. Anyone may knock, so the long answers and
+the exponentiations have a rate.
+"""
+
+from __future__ import annotations
+
+from hashlib import blake2s
+
+import cbor2
+
+from node import wire
+from node.ids import Peer
+from node.memory import Memory
+from node.quota import Quota
+from node.roaming.sealing import Sealer, is_public
+from node.seams import Radio
+
+CHALLENGE_BYTES = 16
+LASTS = 5.0  # s in which an invite may be answered
+INVITES, INVITES_A_SECOND = 128, 64  # to all devices together: at once, and on and on
+OPENINGS, OPENINGS_A_SECOND = 32, 16  # of seals, likewise; each may take an exponentiation
+REMEMBERED = 512  # invites; more than the rate allows in LASTS, so that knocking pushes out none that stands
+
+
+class Door:
+    """It sends only in answer to a KNOCK, and sets no timer."""
+
+    def __init__(self, station: Radio, secret: bytes) -> None:
+        """`secret`: the source of the exponent and the challenges."""
+        self._station, self._env = station, station.env
+        self._sealer = Sealer(station.me, secret)
+        self._challenges = blake2s(cbor2.dumps(["challenge", *station.me, secret]), digest_size=CHALLENGE_BYTES)
+        self._invites: Memory[tuple[Peer, int], tuple[wire.Invite, float]] = Memory(REMEMBERED)  # and when it was made
+        self._inviting = Quota(self._env, "invites to devices", INVITES, INVITES_A_SECOND)
+        self._opening = Quota(self._env, "sealed keys of devices", OPENINGS, OPENINGS_A_SECOND)
+
+    def knock(self, sender: Peer, message: wire.Knock) -> None:
+        """Make an invite, or repeat the one that stands."""
+        if not self._allows(self._inviting):
+            return
+        invite = self._standing(sender, message.nonce)
+        if invite is None:
+            self._challenges.update(b"\0")
+            invite = wire.Invite(message.nonce, self._challenges.digest(), self._sealer.public)
+            self._invites.remember((sender, message.nonce), (invite, self._env.now()))
+        self._station.unicast(sender.node, invite)
+
+    def admit(self, sender: Peer, message: wire.Attach) -> bytes | None:
+        """The key that the sender has proved; None if the ATTACH is dropped, which is counted. An altered copy does
+        not use up the invite."""
+        invite, key = self._standing(sender, message.nonce), None
+        if invite is not None and is_public(message.public):
+            if not self._allows(self._opening):
+                return None
+            key = self._sealer.open(sender, invite, message)
+        if key is None:
+            self._station.dropped("attach_unproven")
+        else:
+            del self._invites[sender, message.nonce]
+        return key
+
+    def _standing(self, sender: Peer, nonce: int) -> wire.Invite | None:
+        invite, made = self._invites.get((sender, nonce), (None, 0.0))
+        return invite if self._env.now() - made <= LASTS else None
+
+    def _allows(self, quota: Quota) -> bool:
+        """One rate for all senders, because an id costs nothing."""
+        if quota.allows(self._station.me.node):
+            return True
+        self._station.dropped("attach_busy")
+        return False

@@ -1,0 +1,170 @@
+"""A listener learns no device's key, and can neither replay nor alter an attachment."""
+
+from __future__ import annotations
+
+import json
+from random import Random
+from types import SimpleNamespace
+
+import pytest
+
+from emulation.devices import maker
+from node import daemon, wire
+from node.broker import Broker
+from node.config import NodeConfig
+from node.ids import Peer
+from node.journal import JournaledBroker, open_journal, replay
+from node.roaming import door, sealing
+from node.roaming.sealing import PRIME, Sealer
+from tests.node.roaming_world import DEVICE, World, attached, begun, broker_of, one
+from tests.node.test_roaming_liars import liar_world, overheard
+
+WEAK = [value.to_bytes(256, "big") for value in (0, 1, PRIME - 1, PRIME, PRIME + 1)] + [b"", b"\2"]
+
+
+def test_the_prime_is_that_of_the_rfc():
+    """By its definition in appendix A.1, with e from its series."""
+    term, e, k = 1 << 1918 + 64, 0, 0
+    while term:
+        e, k = e + term, k + 1
+        term //= k
+    assert PRIME == 2**2048 - 2**1984 + ((e >> 64) + 560316) * 2**64 - 1
+
+
+@pytest.mark.parametrize("secret", ["", "emulated"])
+def test_the_key_is_in_no_datagram(secret, monkeypatch):
+    air, encode = [], wire.encode
+    monkeypatch.setattr(wire, "encode", lambda *parts: air.append(encode(*parts)) or air[-1])
+    world = begun(secret=secret)
+    world.hear(DEVICE, [3])
+    world.run(6.0)
+    key = world.sim.brokers[DEVICE]._key
+    assert one(world, "handed_over", to=3) and world.sim.brokers[3].sessions.of[DEVICE].key == key
+    assert air and not any(key in datagram for datagram in air)
+
+
+def test_only_the_broker_opens_a_seal_and_only_for_its_sender():
+    device, broker, key = Peer(4, 1), Peer(0, 1), b"k" * 16
+    opener = Sealer(broker, b"right")
+    invite = wire.Invite(7, b"c" * 16, opener.public)
+    message = Sealer(device, key).seal(key, broker, invite, wire.Attach(7, 1, (), (), b"", b"", b""))
+    assert opener.open(device, invite, message) == key
+    assert Sealer(broker, b"a listener's guess").open(device, invite, message) is None
+    assert opener.open(Peer(4, 2), invite, message) is None and opener.open(Peer(5, 1), invite, message) is None
+
+
+def test_the_largest_attach_fits_a_datagram():
+    most = 2**32 - 1
+    holders, paths = ((most, most, 2**64 - 1),) * 8, ((most,) * 16,) * 8
+    message = wire.Attach(most, most, holders, paths, bytes(256), bytes(16), bytes(16))
+    assert wire.encoded_size(message) + wire.overhead(tagged=True) <= wire.MAX_DATAGRAM
+
+
+def test_a_recorded_attach_opens_nothing():
+    """Not at once, not behind its own KNOCK, and not at another broker; the session that it opened is gone."""
+    world, liar = liar_world()
+    recorded = liar.request(77, 1)
+    liar.say(recorded)
+    liar.say(wire.MoveOut(77, True))
+    liar.say(recorded)
+    for liar.near in (0, 1):
+        world.hear(5, [liar.near])
+        liar.say(wire.Knock(77))
+        liar.say(recorded)
+    assert len(world.kinds("session_opened")) == 1 and world.drops()["attach_unproven"] == 3
+
+
+def test_an_attach_that_was_held_back_opens_nothing():
+    world, liar = liar_world()
+    recorded = liar.request(77, 1)
+    world.run(door.LASTS)
+    liar.say(recorded)
+    assert not world.kinds("session_opened") and world.drops()["attach_unproven"] == 1
+
+
+def test_an_altered_attach_opens_nothing_and_leaves_the_invite_to_the_true_one():
+    world, liar = liar_world()
+    true = liar.request(77, 1)
+    changes = {
+        "nonce": 78,
+        "turn": 2,
+        "holders": ((1, 2, 3),),
+        "paths": ((1,),),
+        "public": (PRIME - int.from_bytes(true.public, "big")).to_bytes(256, "big"),
+        "sealed": bytes([true.sealed[0] ^ 1]) + true.sealed[1:],
+        "proof": bytes(16),
+    }
+    assert set(changes) == set(true._fields)
+    for name, value in [*changes.items(), ("sealed", b"")]:
+        liar.say(true._replace(**{name: value}))
+    assert not world.kinds("session_opened") and world.drops()["attach_unproven"] == len(changes) + 1
+    liar.say(true)
+    assert world.sim.brokers[0].sessions.of[5].key == liar.key
+
+
+def test_a_device_takes_no_weak_value_and_no_altered_answer():
+    world = begun(hears=())
+    device = world.sim.brokers[DEVICE]
+    said = overheard(device)
+    device._ask(Peer(0, 1))
+    at = device._at
+    for weak in WEAK:
+        device._invited(at.broker, wire.Invite(at.nonce, bytes(16), weak))
+    assert said == [wire.Knock(at.nonce)]
+    for secret in (b"first", b"second"):
+        device._invited(at.broker, wire.Invite(at.nonce, bytes(16), Sealer(at.broker, secret).public))
+    assert [type(message) for message in said] == [wire.Knock, wire.Attach]
+    true = attached(device, at, 5)
+    for change in ({"session": 6}, {"refused": "full"}, {"path": (9,)}, {"proof": b""}):
+        device._attached(at.broker, true._replace(**change))
+    assert broker_of(world) is None and world.drops()["bad_proof"] == len(WEAK) + 4
+    device._attached(at.broker, true)
+    assert broker_of(world) == 0
+
+
+def test_invites_and_exponentiations_have_a_rate_and_weak_values_cost_none(monkeypatch):
+    world, liar = liar_world()
+    true, powers = liar.request(77, 1), []
+    with monkeypatch.context() as patch:
+        patch.setattr(sealing, "_power", lambda *numbers: powers.append(numbers) or bytes(256))
+        for weak in WEAK:
+            liar.say(true._replace(public=weak))
+        assert not powers
+        for _ in range(100):
+            world.sim.brokers[0].sessions._attach(Peer(5, 1), true._replace(turn=2))
+        assert len(powers) == door.OPENINGS
+    for host in range(1000, 2000):
+        world.sim.brokers[0].sessions._door.knock(Peer(host, 1), wire.Knock(1))
+    assert len(liar.overheard) == 1 + door.INVITES and len(world.kinds("refused")) == 2
+    assert world.drops()["attach_busy"] == 1100 - door.OPENINGS - door.INVITES
+    world.run(1.0)
+    liar.say(true)
+    assert 5 in world.sim.brokers[0].sessions.of, "the knocks have not pushed its invite out"
+
+
+def test_a_real_broker_takes_its_secret_from_the_system_and_not_from_its_random_stream():
+    invites = []
+    for _ in range(2):
+        port = SimpleNamespace(epoch=1, random=Random(1), now=lambda: 0.0)
+        broker = daemon.make_broker(SimpleNamespace(node=0, config=NodeConfig(), keys=None), port)
+        said = overheard(broker)
+        broker.sessions._door.knock(Peer(4, 1), wire.Knock(7))
+        invites += said
+    assert invites[0].public != invites[1].public and invites[0].challenge != invites[1].challenge
+
+
+def test_a_journal_replays_an_attachment_and_is_private(tmp_path):
+    path = tmp_path / "journal"
+    with open_journal(path) as file:
+
+        def make(host: int, *rest) -> Broker:
+            return JournaledBroker(file, host, *rest, entropy=b"e" * 32)
+
+        world = World(1, make=maker(1, frozenset([1]), make))
+        world.hear(1, [0])
+        world.run(5.0)
+    made = [
+        {"t": round(t, 6), "node": 0, "kind": kind, **fields} for t, host, kind, fields in world.records if not host
+    ]
+    assert one(world, "session_opened") and json.dumps(list(replay(path))) == json.dumps(made)
+    assert path.stat().st_mode & 0o077 == 0
