@@ -291,6 +291,8 @@ class Channel:
     def left_behind(self, sequence: int) -> bool:
         """Note a number beyond SPAN. Whether the far end's window has moved past what is missing here, which only
         forged acknowledgements can make it do."""
+        if self.expected in self.held:  # nothing is missing: it waits out a pause, and may have been acknowledged
+            return False
         first, following = self._past
         self._past = (first if sequence == following else sequence), sequence + 1
         return sequence + 1 - self._past[0] >= PAST
