@@ -62,8 +62,6 @@ async def _main(settings: Settings) -> None:
         if settings.control is not None:
             control = Control(settings.control, broker, port.tick, port.records)
         radio.warn()
-        if not settings.keyed:
-            say("no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`")
         await serve(
             port,
             broker,
@@ -71,7 +69,7 @@ async def _main(settings: Settings) -> None:
             port.watch_clock,
             lambda: radio.follow(port.tick),
             *([partial(_follow_keys, settings.key_file, port, broker)] if settings.key_file else []),
-            started=lambda: say(f"node {settings.node}, epoch {port.epoch}, on {radio.describe()}"),
+            started=lambda: _announce(settings, port),
         )
     finally:
         if control is not None:
@@ -82,6 +80,12 @@ async def _main(settings: Settings) -> None:
             port.records.close()
         for lock in locks:
             lock.release()
+
+
+def _announce(settings: Settings, port: Port) -> None:
+    say(f"node {settings.node}, epoch {port.epoch}, on {port.radio.describe()}")
+    if not settings.keyed:
+        say("no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`")
 
 
 async def _follow_keys(path: Path, port: Port, broker: Broker) -> None:

@@ -166,4 +166,4 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
 def test_a_node_without_a_key_says_so(three, tmp_path):  # noqa: F811
     (tmp_path / "quick.toml").write_text("")
     three[0].start()
-    assert "no group key" in three[0].process.stderr.readline()
+    assert "node 1" in three[0].process.stderr.readline() and "no group key" in three[0].process.stderr.readline()
