@@ -76,6 +76,8 @@ DROPPED = {
     "unasked": "the answer to a request that was not made, or for a link that is not known",
     "many_offers": "a link to a neighboring tree, beyond the number that a leader considers at once",
     "many_replies": "a route to a new link, beyond the number that a seeking node considers at once",
+    "many_scouts": "a SCOUT beyond the rate at which a broker serves them",
+    "bad_signal": "a signal strength that no radio can have; the datagram itself is taken",
     "many_requests": "a route request over the rate of its seeker, or of the neighbor that sent it",
     "digest": "gossip or a request that lists too many events",
     "flooded": "gossip, requests or answers over the node's limit per gossip interval",
