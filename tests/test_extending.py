@@ -240,7 +240,8 @@ def test_parts_from_outside_run_in_namespaces(folder):
         pytest.skip(done.stderr)
     assert done.returncode in (0, 3), done.stderr  # 3: a busy machine, which says nothing of parts
     lines = [json.loads(line) for text in records(folder / "netns").values() for line in text.splitlines()]
-    assert 0 < max(line["hops"] for line in lines if line["kind"] == "delivered") <= 3
+    routed = [line for line in lines if line["kind"] == "delivered" and not line["recovered"]]  # replay knows no limit
+    assert 0 < max(line["hops"] for line in routed) <= 3
     assert (folder / "netns" / "parts" / "hasty.py").is_file()
 
 

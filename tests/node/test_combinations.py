@@ -114,10 +114,12 @@ def test_forged_messages_crash_nothing_and_leases_outlast_them(chosen):
         world.check_delivery()
 
 
-def comparisons(broker, link, message):
-    """How many pairs of filters the broker compares to handle this message."""
+def comparisons(world, link, message):
+    """How many pairs of filters are compared for this message to broker 1, in all its slices."""
+    world.run(0.3)
     with cProfile.Profile() as profile:
-        broker.link_message(link, message)
+        world.brokers[1].link_message(link, message)
+        world.run(0.3)
     return sum(one.callcount for one in profile.getstats() if one.code in (covers.__code__, overlaps.__code__))
 
 
@@ -133,10 +135,11 @@ def test_withdrawing_many_wide_filters_takes_no_cubic_time(chosen):
     if "advertisements" in chosen:
         broker.link_message(left, wire.Sub(narrow, None))
         broker.link_message(right, wire.Adv(unrelated + wide))
-        assert count < comparisons(broker, right, wire.Unadv(hashes)) <= 2 * count**2
+        assert count < comparisons(world, right, wire.Unadv(hashes)) <= 2 * count**2
     else:
-        broker.link_message(left, wire.Sub(wide[-1:] + narrow + wide, None))
-        assert count < comparisons(broker, left, wire.Unsub(hashes)) <= 2 * count**2
+        heirs = [parse("x > 0"), parse("x > 5")]  # without them, the index leaves nothing to compare
+        broker.link_message(left, wire.Sub(wide[-1:] + narrow + heirs + wide, None))
+        assert count < comparisons(world, left, wire.Unsub(hashes)) <= 2 * count**2
 
 
 @pytest.mark.slow

@@ -239,15 +239,18 @@ def test_a_run_that_fails_is_one_missing_point(tmp_path):
 
 @pytest.mark.parametrize("given", [{}, {"hosts.count": 3}, {"seed": 1, "run.seed": 1}, {"seed": 1, "scenario": {}}])
 def test_parameters_that_do_not_say_what_does_the_run_are_refused(given):
-    with pytest.raises(ValueError, match="exactly one of scenario, run.seed, seed, hierarchy.seed must be among them"):
+    with pytest.raises(
+        ValueError, match="exactly one of scenario, run.seed, seed, .*hierarchy.seed.* must be among them"
+    ):
         simulators.command(given)
 
 
 def doomed(given: dict) -> dict:
     """A run in a worker of Spark, whose process may go with it, or which never ends."""
     if given.get("how") == "forever":
-        simulators.LONGEST = 1
-        return simulators.result_of(simulators.Simulator(forever, "code"), given)
+        with pytest.MonkeyPatch.context() as patch:  # the worker goes on to other tests' runs
+            patch.setattr(simulators, "LONGEST", 1)
+            return simulators.result_of(simulators.Simulator(forever, "code"), given)
     if "how" in given:
         os.kill(os.getpid(), given["how"])
     return {"of": given["at"], "by": os.getpid()}
