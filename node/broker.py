@@ -36,6 +36,7 @@ from node.reconcile.strawman import Strawman
 from node.recovery import Recovery
 from node.relay import Relay
 from node.rhythm import Periodic
+from node.roaming import proofs
 from node.roaming.sessions import Sessions
 from node.routes import Route
 from node.routing.advertised import AdvertisedForwarding
@@ -111,8 +112,7 @@ class Broker:
         self.optimizer = self._optimizer()
         router: FencedRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
         self.clients = Clients(self.station, router, self.routing if advertised else None)
-        secret = entropy + self.station.first_secret  # a journal holds the first, but never the second
-        self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree, secret)
+        self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree, entropy, self._holds)
         self._agreement = Agreement(self.station, self.links)
         self.fading = self._fading()
         self._injector: Injector | None = None
@@ -136,6 +136,10 @@ class Broker:
             self._link |= self.recovery.link_messages
         if self.optimizer is not None:
             self._link |= self.optimizer.link_messages
+
+    def _holds(self, proof: bytes, right: bytes) -> bool:
+        """Every verdict on a device's key passes here, so that a journal can note it and a replay repeat it."""
+        return proofs.holds(proof, right)
 
     def _exchange(self, gate: Gate) -> Exchange:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""

@@ -13,8 +13,11 @@ dBm, if the radio reported it; source: base64, if the world has sources), rekey,
 the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
 stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A node that
 returns appends its next life. Of group keys that the node was given, the header and `rekey` hold only the numbers
-("keys", "sending"); the config's secret counts as key 0, and is not stored either. The header of a real host also has
-the life's "entropy" (base64). With that and the group key, if there is one, a reader can open the keys of devices.
+("keys", "sending"); the config's secret counts as key 0, and is not stored either.
+
+Nor does a journal hold the life's entropy, so a replay cannot open the keys of devices. It takes the verdicts from the
+journal instead: behind an input stands a `disproved` (number: a life's checks count from 0) for each key or proof that
+was wrong. All others were right.
 """
 
 from __future__ import annotations
@@ -25,6 +28,7 @@ import random
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import asdict, fields
 from functools import partial
+from itertools import count
 from pathlib import Path
 from typing import Any, Protocol, TextIO
 
@@ -137,6 +141,7 @@ class JournaledBroker(Broker):
         entropy: bytes = b"",
     ) -> None:
         self._journal = journal
+        self._checks = count()
         if keys is None and secret.is_private(config.secret):
             keys = Keyring.of_text(config.secret)
         parts = {key: {"name": part.name, "sha256": part.sha256} for key, part in from_outside(asdict(config)).items()}
@@ -150,7 +155,6 @@ class JournaledBroker(Broker):
                 **({} if keys is None else _numbers(keys)),
                 "config": asdict(config) | {"secret": secret.stored(config.secret)},
                 "random": env.random.getstate(),
-                **({"entropy": binary_out(entropy)} if entropy else {}),
             }
         )
         super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, entropy)
@@ -163,6 +167,12 @@ class JournaledBroker(Broker):
 
     def _timer_fired(self, number: int) -> None:
         self._input("timer", number=number)
+
+    def _holds(self, proof: bytes, right: bytes) -> bool:
+        number, verdict = next(self._checks), super()._holds(proof, right)
+        if not verdict:
+            self._input("disproved", number=number)
+        return verdict
 
     def start(self) -> None:
         self._input("start")
@@ -261,8 +271,16 @@ class _Replayed:
         self.records: list[dict[str, object]] = []
         self.timers: dict[int, Callable[[], None]] = {}
         self.untaken: set[tuple[str, str]] = set()  # (client, event) of the input at hand
+        self.disproved: set[int] = set()  # likewise, the numbers of its failed checks
         self._node = node
         self._set = 0
+
+    def note(self, line: Mapping[str, Any]) -> None:
+        """Take a line that tells an outcome of the input at hand."""
+        if line["in"] == "untaken":
+            self.untaken.add((line["client"], line["event"]))
+        else:
+            self.disproved.add(int(line["number"]))
 
     def now(self) -> float:
         return self.time
@@ -284,6 +302,17 @@ class _Replayed:
 
     def record(self, kind: str, **values: object) -> None:
         self.records.append({"t": round(self.time, 6), "node": self._node, "kind": kind, **values})
+
+
+class _ReplayedBroker(Broker):
+    """It has other entropy than the journaled one, so the keys that it opens are noise."""
+
+    def __init__(self, node: NodeId, epoch: Epoch, config: NodeConfig, env: _Replayed, keys: Keyring | None) -> None:
+        self._checks, self._disproved = count(), env.disproved
+        super().__init__(node, epoch, config, env, keys=keys)
+
+    def _holds(self, proof: bytes, right: bytes) -> bool:
+        return next(self._checks) not in self._disproved
 
 
 class _ReplayedTimer:
@@ -311,8 +340,9 @@ KEYS = {
     "unadvertise": ("client", "filter"),
     "publish": ("client", "attributes", "payload"),
     "untaken": ("client", "event"),
+    "disproved": ("number",),
 }  # of an input, beside t and in
-HEADER = ("journal", "version", "node", "epoch", "config", "random", "entropy", "parts", "keys", "sending")
+HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending")
 MOST_SAID = 10
 
 
@@ -365,17 +395,17 @@ def replay(
     fired). An exception of the node's own code comes out as it is: finding it is what a replay is for.
     """
     life: tuple[Broker, _Replayed] | None = None
-    # the input before, and whose it was, until it is known what clients did not take of it
+    # the input before, and whose it was, until the lines that tell its outcome have been read
     before: tuple[Callable[[], object], _Replayed] | None = None
     doubts = _Doubts(say)
     for where, line in read_lines(path, "a line of a journal", say):
         doubts.look(where, line)
-        if before is not None and line.get("in") != "untaken":
+        if before is not None and line.get("in") not in ("untaken", "disproved"):
             yield from _done(*before)
             before = None
         try:
             if before is not None:
-                before[1].untaken.add((line["client"], line["event"]))
+                before[1].note(line)
                 continue
             if "journal" in line:
                 life = _begin(line, keys)
@@ -417,6 +447,7 @@ def _done(action: Callable[[], object], env: _Replayed) -> list[dict[str, object
     action()
     records, env.records = env.records, []
     env.untaken.clear()
+    env.disproved.clear()
     return records
 
 
@@ -472,8 +503,7 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, _Repla
     _same_parts(header)
     env = _Replayed(node, header["random"])
     ring = _ring(header, keys) if "keys" in header else None
-    entropy = binary_in("entropy", header.get("entropy", ""))
-    return Broker(node, epoch, NodeConfig(**header["config"]), env, keys=ring, entropy=entropy), env
+    return _ReplayedBroker(node, epoch, NodeConfig(**header["config"]), env, ring), env
 
 
 def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:

@@ -46,7 +46,6 @@ class Station:
         self._decode = decode  # a world of many nodes brings one that remembers
         self._keys = keys or Keyring.of_text(config.secret)
         self.keyed = self._keys is not None
-        self.first_secret = b"" if self._keys is None else self._keys.sender.secret  # `rekey` leaves it
         self._challenges = None if self._keys is None else Challenges(self, self._keys.sender)
         self._spent = False  # that they are all sent was recorded
 

@@ -14,6 +14,7 @@ from node import wire
 from node.ids import Peer
 from node.memory import Memory
 from node.quota import Quota
+from node.roaming.proofs import Holds
 from node.roaming.sealing import Sealer, is_public
 from node.seams import Radio
 
@@ -27,9 +28,10 @@ REMEMBERED = 512  # invites; more than the rate allows in LASTS, so that knockin
 class Door:
     """It sends only in answer to a KNOCK, and sets no timer."""
 
-    def __init__(self, station: Radio, secret: bytes) -> None:
+    def __init__(self, station: Radio, secret: bytes, holds: Holds) -> None:
         """`secret`: the source of the exponent and the challenges."""
         self._station, self._env = station, station.env
+        self._holds = holds
         self._sealer = Sealer(station.me, secret)
         self._challenges = blake2s(cbor2.dumps(["challenge", *station.me, secret]), digest_size=CHALLENGE_BYTES)
         self._invites: Memory[tuple[Peer, int], tuple[wire.Invite, float]] = Memory(REMEMBERED)  # and when it was made
@@ -54,7 +56,7 @@ class Door:
         if invite is not None and is_public(message.public):
             if not self._allows(self._opening):
                 return None
-            key = self._sealer.open(sender, invite, message)
+            key = self._sealer.open(sender, invite, message, self._holds)
         if key is None:
             self._station.dropped("attach_unproven")
         else:

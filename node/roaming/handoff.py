@@ -91,7 +91,13 @@ class Handoffs:
     """All handoffs of a broker, on either side."""
 
     def __init__(
-        self, station: Radio, channels: DeviceChannels, routing: FencedRouter, tree: Placed, sessions: Owner
+        self,
+        station: Radio,
+        channels: DeviceChannels,
+        routing: FencedRouter,
+        tree: Placed,
+        sessions: Owner,
+        holds: proofs.Holds,
     ) -> None:
         self._station = station
         self._env, self._config = station.env, station.config
@@ -99,6 +105,7 @@ class Handoffs:
         self._routing = routing
         self._tree = tree
         self._sessions = sessions
+        self._holds = holds
         self._me = station.me.node
         self._open: dict[NodeId, Handoff] = {}
         self._stopped: Memory[NodeId, Stopped] = Memory(STOPPED)
@@ -204,7 +211,7 @@ class Handoffs:
             self._station.dropped("unasked")
         elif message.status == "unknown":
             self._settle(handoff, holder, "unknown")
-        elif not proofs.holds(
+        elif not self._holds(
             message.proof,
             proofs.of_handed(
                 session.key,
@@ -331,7 +338,7 @@ class Handoffs:
         right = proofs.of_stop(
             known.key, message.device, message.epoch, message.turn, message.request, message.holders, message.route[0]
         )
-        if not proofs.holds(message.proof, right):
+        if not self._holds(message.proof, right):
             self._station.dropped("bad_proof")
             self._answer(message, "refused")
         elif self._is_late(message, known, bool(named)):
@@ -405,7 +412,7 @@ class Handoffs:
         stopped, new = self._stopped.get(message.device), message.route[0]
         if stopped is None:
             self._station.dropped("unasked")
-        elif not proofs.holds(
+        elif not self._holds(
             message.proof, proofs.of_fetch(stopped.key, message.device, message.request, message.serial, new, self._me)
         ):
             self._station.dropped("bad_proof")

@@ -6,7 +6,7 @@ but a BLAKE2s of the message's fields under it, so that neither a stranger's STO
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from hashlib import blake2s
 from hmac import compare_digest
 
@@ -16,6 +16,10 @@ from node import wire
 from node.ids import NodeId, Peer
 
 KEY_BYTES = 16
+
+# A broker compares keys and proofs only through one of these. Nothing else that it does depends on a device's key, so
+# a journal of the verdicts replays its life without any secret.
+Holds = Callable[[bytes, bytes], bool]
 
 
 def of_attach(key: bytes, pad: bytes) -> bytes:

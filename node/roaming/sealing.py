@@ -54,13 +54,13 @@ class Sealer:
         pad = self._pad(invite.public, self._me, broker, invite, message)
         return message._replace(sealed=_xor(key, pad), proof=proofs.of_attach(key, pad))
 
-    def open(self, device: Peer, invite: wire.Invite, message: wire.Attach) -> bytes | None:
+    def open(self, device: Peer, invite: wire.Invite, message: wire.Attach, holds: proofs.Holds) -> bytes | None:
         """The broker's side: the key; None if the ATTACH was altered, or made for another invite, broker or sender."""
         if len(message.sealed) != proofs.KEY_BYTES:
             return None
         pad = self._pad(message.public, device, self._me, invite, message)
         key = _xor(message.sealed, pad)
-        return key if proofs.holds(message.proof, proofs.of_attach(key, pad)) else None
+        return key if holds(message.proof, proofs.of_attach(key, pad)) else None
 
     def _pad(self, theirs: bytes, device: Peer, broker: Peer, invite: wire.Invite, message: wire.Attach) -> bytes:
         shared = _power(int.from_bytes(theirs, "big"), self._exponent)

@@ -41,6 +41,7 @@ class Sessions:
         routing: FencedRouter,
         tree: Placed,
         secret: bytes,
+        holds: proofs.Holds,
     ) -> None:
         """`secret`: see `Door`."""
         self._station = station
@@ -58,8 +59,9 @@ class Sessions:
         self._shares = Shares()
         self._sweeping = False
         self._watcher: Watcher = lambda *_: None
-        self._door = Door(station, secret)
-        self.handoffs = Handoffs(station, channels, routing, tree, self)
+        self._holds = holds
+        self._door = Door(station, secret, holds)
+        self.handoffs = Handoffs(station, channels, routing, tree, self, holds)
         self.hop_messages: HopMessages = {
             wire.Knock: self._door.knock,
             wire.Attach: self._attach,
@@ -130,7 +132,7 @@ class Sessions:
         if device in self._neighbors.two_way or now < self._barred.get(device, -math.inf):
             return "identity"
         known = self.handoffs.key_of(device) if session is None else session.key
-        if known is not None and not proofs.holds(key, known):
+        if known is not None and not self._holds(key, known):
             return "identity"
         if session is None:
             return "" if len(self.of) < MAX_SESSIONS or self._make_room() else "full"

@@ -28,7 +28,7 @@ MUTANTS = [
     _in(
         "sessions",
         "any key",
-        "if known is not None and not proofs.holds(key, known):",
+        "if known is not None and not self._holds(key, known):",
         "if False:",
         "an impostor is let in",
     ),
@@ -149,7 +149,7 @@ MUTANTS = [
     _in(
         "handoff",
         "STOP without proof",
-        "if not proofs.holds(message.proof, right):",
+        "if not self._holds(message.proof, right):",
         "if False:",
         "a stranger stops a session",
     ),

@@ -403,5 +403,5 @@ def test_where_no_device_comes_nothing_is_drawn_for_one():
     """Or runs of a seed would differ from those of a node that knew no devices."""
     station = SimpleNamespace(me=Peer(0, 1), config=NodeConfig(), env=SimpleNamespace(random=Random(1)))
     before = station.env.random.getstate()
-    sessions.Sessions(station, None, None, None, None, b"")
+    sessions.Sessions(station, None, None, None, None, b"", proofs.holds)
     assert station.env.random.getstate() == before

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import io
 import json
+from base64 import b64encode
+from contextlib import ExitStack
 from random import Random
 from types import SimpleNamespace
 
@@ -15,10 +18,12 @@ from node.config import NodeConfig
 from node.ids import Peer
 from node.journal import JournaledBroker, open_journal, replay
 from node.roaming import door, sealing
+from node.roaming.proofs import holds
 from node.roaming.sealing import PRIME, Sealer
-from tests.node.roaming_world import DEVICE, World, attached, begun, broker_of, one
-from tests.node.test_roaming_liars import liar_world, overheard
+from tests.node.roaming_world import DEVICE, World, attached, begun, broker_of, one, published
+from tests.node.test_roaming_liars import Liar, liar_world, overheard
 
+PORT = ("random", "now", "broadcast", "unicast", "record", "source", "call_later")
 WEAK = [value.to_bytes(256, "big") for value in (0, 1, PRIME - 1, PRIME, PRIME + 1)] + [b"", b"\2"]
 
 
@@ -48,9 +53,12 @@ def test_only_the_broker_opens_a_seal_and_only_for_its_sender():
     opener = Sealer(broker, b"right")
     invite = wire.Invite(7, b"c" * 16, opener.public)
     message = Sealer(device, key).seal(key, broker, invite, wire.Attach(7, 1, (), (), b"", b"", b""))
-    assert opener.open(device, invite, message) == key
-    assert Sealer(broker, b"a listener's guess").open(device, invite, message) is None
-    assert opener.open(Peer(4, 2), invite, message) is None and opener.open(Peer(5, 1), invite, message) is None
+    assert opener.open(device, invite, message, holds) == key
+    assert Sealer(broker, b"a listener's guess").open(device, invite, message, holds) is None
+    assert (
+        opener.open(Peer(4, 2), invite, message, holds) is None
+        and opener.open(Peer(5, 1), invite, message, holds) is None
+    )
 
 
 def test_the_largest_attach_fits_a_datagram():
@@ -153,18 +161,58 @@ def test_a_real_broker_takes_its_secret_from_the_system_and_not_from_its_random_
     assert invites[0].public != invites[1].public and invites[0].challenge != invites[1].challenge
 
 
-def test_a_journal_replays_an_attachment_and_is_private(tmp_path):
-    path = tmp_path / "journal"
-    with open_journal(path) as file:
+def forms(secret: bytes) -> list[bytes]:
+    """As it is, in hex, as a number, and in base64 at each of the three offsets."""
+    shifted = [b64encode(secret[skip:])[:-4] for skip in range(3)]
+    return [secret, secret.hex().encode(), str(int.from_bytes(secret, "big")).encode(), *shifted]
+
+
+def test_journals_replay_handoffs_and_lies_but_no_output_holds_a_secret(tmp_path):
+    entropies = [Random(host).randbytes(32) for host in range(4)]
+    paths = [tmp_path / f"{host}.journal" for host in range(4)]
+    with ExitStack() as stack:
 
         def make(host: int, *rest) -> Broker:
-            return JournaledBroker(file, host, *rest, entropy=b"e" * 32)
+            return JournaledBroker(stack.enter_context(open_journal(paths[host])), host, *rest, entropy=entropies[host])
+
+        world = begun(make=maker(1, frozenset([DEVICE, 5]), make))
+        world.hear(DEVICE, [])
+        events = published(world, 3)
+        world.hear(DEVICE, [2])
+        world.run(6.0)
+        liar = Liar(world, 5, 3)
+        liar.say(liar.request(76, 1)._replace(proof=bytes(16)))
+        liar.host, liar.counter = DEVICE, 100_000
+        liar.attach(turn=9, holders=[(2, 1, 0)])
+        world.run(1.0)
+        drops = world.drops()
+    assert world.got(DEVICE) == events and one(world, "handed_over", to=2)
+    assert drops["attach_unproven"] == drops["bad_proof"] == 1
+    for host, path in enumerate(paths):
+        made = [
+            {"t": round(t, 6), "node": at, "kind": kind, **more} for t, at, kind, more in world.records if at == host
+        ]
+        assert json.dumps(list(replay(path, pytest.fail))) == json.dumps(made)
+        assert path.stat().st_mode & 0o077 == 0
+
+    device = world.sim.brokers[DEVICE]
+    sealers = [device._sealer, *(world.sim.brokers[host].sessions._door._sealer for host in range(4))]
+    secrets = [device._key, *entropies, *(sealer._exponent.to_bytes(32, "big") for sealer in sealers)]
+    secrets += [sealing._power(int.from_bytes(sealer.public, "big"), device._sealer._exponent) for sealer in sealers]
+    outputs = b"".join(path.read_bytes() for path in paths) + repr(world.records).encode()
+    assert not [form for secret in secrets for form in forms(secret) if form in outputs]
+
+
+def test_the_journal_of_a_real_broker_does_not_depend_on_its_secret():
+    """So nothing in it leads to the secret, in whatever encoding."""
+    journals, publics = [io.StringIO(), io.StringIO()], set()
+    for journal in journals:
+
+        def make(host, epoch, config, env, decode, journal=journal) -> Broker:
+            port = SimpleNamespace(epoch=epoch, **{name: getattr(env, name) for name in PORT})
+            return daemon.make_broker(SimpleNamespace(node=host, config=config, keys=None), port, journal)
 
         world = World(1, make=maker(1, frozenset([1]), make))
-        world.hear(1, [0])
-        world.run(5.0)
-    made = [
-        {"t": round(t, 6), "node": 0, "kind": kind, **fields} for t, host, kind, fields in world.records if not host
-    ]
-    assert one(world, "session_opened") and json.dumps(list(replay(path))) == json.dumps(made)
-    assert path.stat().st_mode & 0o077 == 0
+        world.run(2.0)
+        publics.add(world.sim.brokers[0].sessions._door._sealer.public)
+    assert len(publics) == 2 and journals[0].getvalue() == journals[1].getvalue() != ""
