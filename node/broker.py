@@ -90,7 +90,7 @@ class Broker:
             trees.Surroundings(self.station, self.neighbors, self.relay, self.links, self)
         )
         self.relay.begin({**self.tree.relayed_messages, **self.courier.relayed_messages})
-        table, seen = SubscriptionTable(), SeenEvents()
+        table, seen = SubscriptionTable(), SeenEvents(env.now)
         self.recovery: Recovery | None = None
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](

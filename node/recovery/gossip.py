@@ -39,7 +39,7 @@ class Gossip:
         self.cache = Cache(config.cache_bytes, config.cache_lifetime, config.cache_eviction, env.now, env.random)
         self._answers = Answers(self._station, self._courier)
         # apart from what the tree brought: that must be passed on whatever was recovered
-        self._recovered = SeenEvents()
+        self._recovered = SeenEvents(env.now)
         self._interval = Interval(config.gossip_interval, config.gossip_adaptive, env.random)
         self._timer: Timer | None = None
         self._useful = False  # something was missing, here or elsewhere, since the last round
@@ -74,15 +74,17 @@ class Gossip:
         self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
         self.cache.add(event, arrival is None or bool(clients), born)
-        return event, self._not_recovered(event, arrival, clients)
+        return event, self._not_recovered(event, arrival, clients, born)
 
     def told(self, link: LinkId, key: bytes) -> None: ...
     def withdrawn(self, wanted: Filter) -> None: ...
     def unsubscribed(self, key: bytes) -> None: ...
 
-    def _not_recovered(self, event: AnyEvent, arrival: LinkId | None, clients: list[str]) -> list[str]:
+    def _not_recovered(
+        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None
+    ) -> list[str]:
         """The clients, unless they have had this event from a cache."""
-        if clients and self._recovered.contains(*event[:3]):
+        if clients and self._recovered.has(*event[:4], born is not None):
             self._env.record("duplicate", event=str(id_of(event)), link=str(arrival))
             return []
         return clients
@@ -168,7 +170,7 @@ class Gossip:
         elif asked is None:
             self._station.dropped("unasked")
         else:
-            self._recovered.first_time(*name)
+            self._recovered.first_time(*event[:4], late=True)
             born = self._env.now() - message.age / 1000
             self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, True, born)
             since, rounds = asked

@@ -50,7 +50,7 @@ class Pull(Gossip):
             arrival is None or bool(clients),
             born,
         )
-        return event, self._not_recovered(event, arrival, clients)
+        return event, self._not_recovered(event, arrival, clients, born)
 
     def _tagged(self, event: AnyEvent) -> wire.TaggedEvent:
         """An event of this node with the numbers that others will miss it by."""

@@ -32,7 +32,7 @@ class Uplink:
         self._channels = channels
         self._delivery = delivery
         self._table = SubscriptionTable()
-        self._seen = SeenEvents()
+        self._seen = SeenEvents(self._env.now)
         self._outbox = Buffer(config.client_buffer, config.client_age, self._unpublished)
         self._link: LinkId | None = None  # the channel, while the device is attached
         self._serving = False
@@ -110,7 +110,7 @@ class Uplink:
         """Deliver an event to the clients that want it, and wanted it when it was published if it comes late; False if
         it was here before."""
         event, born = held
-        if not self._seen.first_time(*id_of(event)):
+        if not self._seen.first_time(*event[:4], born is not None):
             return False
         for client in self._table.match(event.attributes)[1]:
             if born is None or self._delivery.wanted_at(client, event.attributes, born):

@@ -160,7 +160,7 @@ class ColoredRouting(Strategy):
 
     # ---- events ---------------------------------------------------------------------------------
     def publish(self, event: wire.Event) -> None:
-        if not self._seen.first_time(event.source, event.epoch, event.sequence):
+        if not self._seen.first_time(*event[:4]):
             return
         if None in self._waiting:
             self._waiting[None].add(size_of(event), partial(self._route_by, self.current, event, None))
@@ -173,7 +173,7 @@ class ColoredRouting(Strategy):
             self._station.dropped("misplaced")
         elif table is None:
             self._station.dropped("unknown_table")
-        elif self._seen.first_time(event.source, event.epoch, event.sequence):
+        elif self._seen.first_time(*event[:4]):
             self._route_by(table, event, link)
         else:
             self._env.record("duplicate", event=str(id_of(event)), link=str(link))

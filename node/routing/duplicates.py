@@ -1,67 +1,143 @@
 """Which events were seen: the memory that keeps an event from being handled twice.
 
-jaeger-self-managing-thesis, definition 5 (nothing twice). An event is known by (source, boot
-epoch, sequence). Bounded on all sides: a window of sequence numbers for each source, one more
-where they jumped, and the sources heard of last. What is older than its source's window counts
-as seen, so a source that was not evicted, nor jumped twice, is never delivered twice.
+jaeger-self-managing-thesis, definition 5 (nothing twice). An event's id is (source, boot epoch, sequence). Each source
+has a window of sequence numbers, and one more if they jumped. What is older than the windows counts as seen, so a
+source that was not evicted, and did not jump twice, is never delivered twice.
 
-A number far ahead is either what is left of many events that did not come here, or forged by
-whoever passed it on; so the window that it leaves behind stays, and the source's next event is
-found new in one or the other. To silence a source a forger has to be heard more often than it.
+Whoever passes events on can forge them. Three rules keep a forger from silencing a source once he has stopped:
+
+- A number far ahead leaves the old window in place, so the source's next event is new in one or the other.
+- A window keeps a mark of each event's publication time, which a forger cannot know in advance. An event with a known
+  id and another mark is a *rival*, and is new once.
+- If nothing new has come from a source for STALE seconds, a timely event that is too old to tell starts a window. No
+  honest copy travels that long without being marked as late.
 """
 
 from __future__ import annotations
 
+from array import array
+from collections.abc import Callable
+
 from node.ids import Epoch, NodeId
-from node.window import Window, slid
+from node.memory import Once
+from node.window import slid
 
 WINDOW = 4096  # sequence numbers remembered per (source, epoch)
 MASK = (1 << WINDOW) - 1
 MAX_SOURCES = 4096
+MAX_MARKS = 1 << 23  # of two bytes each, for all sources together
+MAX_RIVALS = 4096
+STALE = 20.0  # s
+PRIME = 65521  # the largest of 16 bits
+
+
+class _Window:
+    """The latest sequence numbers that have come, as in node/window.py, and their marks."""
+
+    __slots__ = ("bits", "first", "highest", "marks")
+
+    def __init__(self, sequence: int) -> None:
+        self.first, self.highest, self.bits = sequence, sequence, 0
+        self.marks = array("H")  # a ring that starts at `first` and grows as it is used
+
+    def holds(self, sequence: int) -> bool:
+        return sequence <= self.highest and bool(self.bits >> self.highest - sequence & 1)
+
+    def place(self, sequence: int) -> int:
+        # late events lie just below the first, so leave them room
+        return (sequence - self.first + 32) % WINDOW
+
+
+class _Source:
+    __slots__ = ("before", "floor", "heard", "window")
+
+    def __init__(self, sequence: int) -> None:
+        self.window = _Window(sequence)
+        self.before: _Window | None = None  # from before the numbers jumped
+        self.floor = 0  # the highest number that belongs to `before`
+        self.heard = 0.0  # s, when its last new event came
+
+    def window_of(self, sequence: int) -> _Window | None:
+        if -WINDOW < sequence - self.window.highest < WINDOW:
+            return self.window
+        if self.before is not None and sequence <= self.floor and -WINDOW < sequence - self.before.highest < WINDOW:
+            return self.before
+        return None
+
+    def size(self) -> int:
+        return len(self.window.marks) + (0 if self.before is None else len(self.before.marks))
 
 
 class SeenEvents:
-    def __init__(self) -> None:
-        # (source, epoch) -> its window, where that begins, and the one below, from before the numbers
-        # jumped; oldest use first
-        self._sources: dict[tuple[NodeId, Epoch], tuple[Window, int, Window | None]] = {}
+    def __init__(self, now: Callable[[], float] = float) -> None:
+        """`now`: the clock (s). A world without forgers needs none."""
+        self._now = now
+        self._sources: dict[tuple[NodeId, Epoch], _Source] = {}  # oldest use first
+        self._rivals: Once[tuple[NodeId, Epoch, int, float]] = Once(MAX_RIVALS)
+        self._marks = 0
 
-    def first_time(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
-        """Remember the event; False if it was seen or is too old to tell."""
+    def first_time(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
+        """Remember the event; False if it was seen or is too old to tell. `late`: it comes from a cache or a replay."""
         key = (source, epoch)
-        known = self._sources.pop(key, None)
-        if known is None:
-            if len(self._sources) >= MAX_SOURCES:
-                del self._sources[next(iter(self._sources))]
-            self._sources[key] = (sequence, 1), 0, None
-            return True
-        window, floor, before = known
-        highest, bits = window
-        if -WINDOW < sequence - highest < WINDOW:
-            moved = slid(highest, bits, sequence, MASK)
-            self._sources[key] = moved or window, floor, before
-            return moved is not None
-        if before is not None and sequence <= floor and -WINDOW < sequence - before[0] < WINDOW:
-            moved = slid(*before, sequence, MASK)
-            self._sources[key] = window, floor, moved or before
-            return moved is not None
-        if sequence < highest:
-            self._sources[key] = known
-            return False
-        # of the two that are left behind, the one in which more was seen is rather the source's own
-        if before is None or bits.bit_count() >= before[1].bit_count():
-            before = window
-        self._sources[key] = (sequence, 1), sequence - WINDOW, before
+        known = self._sources[key] = self._sources.pop(key, None) or _Source(sequence)
+        window = known.window_of(sequence)
+        if window is None:
+            if self._too_old(known, sequence, late):
+                return False
+            window = self._start_window(known, sequence)
+        mark, place = hash(published) % PRIME, window.place(sequence)
+        moved = slid(window.highest, window.bits, sequence, MASK)
+        if moved is None:
+            return window.marks[place] != mark and self._rivals.first_time((source, epoch, sequence, published))
+        window.highest, window.bits = moved
+        if place >= len(window.marks):
+            self._grow(window, place)
+        window.marks[place] = mark
+        known.heard = self._now()
         return True
 
-    def contains(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
-        """Whether the event was seen or is too old to tell; changes nothing."""
+    def has(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
+        """Whether `first_time` would say False; changes nothing."""
         known = self._sources.get((source, epoch))
         if known is None:
             return False
-        window, floor, before = known
-        if -WINDOW < sequence - window[0] < WINDOW:
-            return slid(*window, sequence, MASK) is None
-        if before is not None and sequence <= floor and -WINDOW < sequence - before[0] < WINDOW:
-            return slid(*before, sequence, MASK) is None
-        return sequence < window[0]
+        window = known.window_of(sequence)
+        if window is None:
+            return self._too_old(known, sequence, late)
+        return window.holds(sequence) and (
+            window.marks[window.place(sequence)] == hash(published) % PRIME
+            or (source, epoch, sequence, published) in self._rivals
+        )
+
+    def contains(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
+        """Whether an event with this id was seen, or the id is too old to tell; changes nothing."""
+        known = self._sources.get((source, epoch))
+        if known is None:
+            return False
+        window = known.window_of(sequence)
+        return sequence < known.window.highest if window is None else window.holds(sequence)
+
+    def _too_old(self, known: _Source, sequence: int, late: bool) -> bool:
+        return sequence < known.window.highest and (late or self._now() - known.heard < STALE)
+
+    def _start_window(self, known: _Source, sequence: int) -> _Window:
+        self._marks -= known.size()
+        new, old = _Window(sequence), known.window
+        if sequence < old.highest:
+            known.before = new
+        else:
+            # of the two that are left behind, the fuller one is more likely the source's own
+            if known.before is None or old.bits.bit_count() >= known.before.bits.bit_count():
+                known.before = old
+            known.window = new
+        known.floor = known.window.highest - WINDOW
+        self._marks += known.size()
+        return new
+
+    def _grow(self, window: _Window, place: int) -> None:
+        """Make room for a mark. Every new source comes through here, so this also enforces the limits."""
+        more = min(place + 32, WINDOW) - len(window.marks)
+        window.marks.frombytes(bytes(2 * more))
+        self._marks += more
+        while len(self._sources) > MAX_SOURCES or self._marks > MAX_MARKS:
+            self._marks -= self._sources.pop(next(iter(self._sources))).size()

@@ -57,7 +57,7 @@ class Flooding(Strategy):
             self._station.dropped("misplaced")
         elif sender.node in self._two_way:
             self._take(sender.node, event)
-        elif not self._seen.contains(event.source, event.epoch, event.sequence):
+        elif not self._seen.has(*event[:4]):
             if not self._held:
                 self._env.call_later(self._interval / 4, self._release)
             if self._held.remember((sender.node, id_of(event)), (event, self._env.now() + HOLD * self._interval)):
@@ -66,7 +66,7 @@ class Flooding(Strategy):
     def _release(self) -> None:
         """Take the held events whose senders have become neighbors, and drop those that have waited too long."""
         for key, (event, until) in list(self._held.items()):
-            if key[0] in self._two_way or self._seen.contains(event.source, event.epoch, event.sequence):
+            if key[0] in self._two_way or self._seen.has(*event[:4]):
                 self._take(key[0], event)
             elif self._env.now() < until:
                 continue
@@ -77,7 +77,7 @@ class Flooding(Strategy):
             self._env.call_later(self._interval / 4, self._release)
 
     def _take(self, neighbor: NodeId, event: wire.Event) -> None:
-        if not self._seen.first_time(event.source, event.epoch, event.sequence):
+        if not self._seen.first_time(*event[:4]):
             return  # every neighbor repeats it: no record
         self._route(event, None)
         if event.hops >= MAX_HOPS or self._waiting >= WAITING or not self._quota.allows(neighbor):

@@ -115,7 +115,7 @@ class Strategy:
 
     def publish(self, event: wire.Event) -> None:
         """Publish a local client's event. A device may resend an unconfirmed event; it is published only once."""
-        if self._seen.first_time(event.source, event.epoch, event.sequence):
+        if self._seen.first_time(*event[:4]):
             self._route(event, None)
 
     # ---- the HELLO's digests --------------------------------------------------------------------
@@ -176,7 +176,7 @@ class Strategy:
         if link not in self.links:
             self._station.dropped("dead_link")
             return
-        if not self._seen.first_time(event[0], event[1], event[2]):
+        if not self._seen.first_time(event[0], event[1], event[2], event[3], born is not None):
             if not self._quiet:
                 self._env.record("duplicate", event=str(id_of(event)), link=str(link))
             return

@@ -381,8 +381,8 @@ MUTANTS = [
     _in(
         "uplink",
         "delivered twice",
-        "if not self._seen.first_time(*id_of(event)):",
-        "self._seen.first_time(*id_of(event))\n        if False:",
+        "if not self._seen.first_time(*event[:4], born is not None):",
+        "self._seen.first_time(*event[:4], born is not None)\n        if False:",
         "an event that comes twice is delivered twice",
     ),
     _in(

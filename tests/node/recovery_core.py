@@ -110,7 +110,7 @@ class Core:
 
     def passes(self, message, arrival=None, clients=()):
         """An event goes through, as the routing has it."""
-        self.seen.first_time(*message[:3])
+        self.seen.first_time(*message[:4])
         return self.recovery.passing(message, None if arrival is None else link(arrival), list(clients))
 
     def over(self, neighbor, message):

@@ -209,31 +209,31 @@ def test_an_event_that_has_crossed_255_links_goes_no_further():
 def test_own_events_that_come_back_are_duplicates():
     core, links = star()
     core.clients.subscribe("c", GRAY)
-    name = core.clients.publish("c", {"kind": "gray"})
+    core.clients.publish("c", {"kind": "gray"})
     assert len(core.delivered) == 1
-    core.receive(links[1], wire.Event(*name, 0.0, 2, {"kind": "gray"}, b""))
+    core.receive(links[1], core.delivered[0][1]._replace(hops=2))
     assert len(core.delivered) == 1 and len(core.env.of_kind("duplicate")) == 1
 
 
 def test_seen_events_remember_a_window_of_each_source():
     seen = SeenEvents()
-    assert seen.first_time(1, 1, 10) and not seen.first_time(1, 1, 10)
-    assert seen.first_time(1, 2, 10), "another epoch"
-    assert seen.first_time(1, 1, 8) and not seen.first_time(1, 1, 8) and seen.first_time(1, 1, 9)
-    assert seen.first_time(1, 1, 10 + WINDOW)
-    assert not seen.first_time(1, 1, 10), "too old to tell"
-    assert seen.first_time(1, 1, 11)
-    assert seen.first_time(1, 1, 2**32 - 1) and not seen.first_time(1, 1, 10 + WINDOW)
+    assert seen.first_time(1, 1, 10, 0.0) and not seen.first_time(1, 1, 10, 0.0)
+    assert seen.first_time(1, 2, 10, 0.0), "another epoch"
+    assert seen.first_time(1, 1, 8, 0.0) and not seen.first_time(1, 1, 8, 0.0) and seen.first_time(1, 1, 9, 0.0)
+    assert seen.first_time(1, 1, 10 + WINDOW, 0.0)
+    assert not seen.first_time(1, 1, 10, 0.0), "too old to tell"
+    assert seen.first_time(1, 1, 11, 0.0)
+    assert seen.first_time(1, 1, 2**32 - 1, 0.0) and not seen.first_time(1, 1, 10 + WINDOW, 0.0)
 
 
 def test_seen_events_forget_the_source_heard_of_least_recently():
     seen = SeenEvents()
     for source in range(MAX_SOURCES):
-        seen.first_time(source, 1, 1)
-    seen.first_time(0, 1, 2)
-    seen.first_time(MAX_SOURCES, 1, 1)
-    assert not seen.first_time(0, 1, 1)
-    assert seen.first_time(1, 1, 1), "evicted"
+        seen.first_time(source, 1, 1, 0.0)
+    seen.first_time(0, 1, 2, 0.0)
+    seen.first_time(MAX_SOURCES, 1, 1, 0.0)
+    assert not seen.first_time(0, 1, 1, 0.0)
+    assert seen.first_time(1, 1, 1, 0.0), "evicted"
 
 
 # ---- bounds ------------------------------------------------------------------------------------------

@@ -31,9 +31,9 @@ def sent(core, kind):
 def test_an_event_that_slid_out_of_the_window_of_a_jump_is_not_new_again():
     seen = SeenEvents()
     jump = 10 + WINDOW
-    assert seen.first_time(1, 1, 10) and seen.first_time(1, 1, jump) and seen.first_time(1, 1, 100)
-    assert seen.first_time(1, 1, jump + 200)
-    assert seen.contains(1, 1, 100) and not seen.first_time(1, 1, 100)
+    assert seen.first_time(1, 1, 10, 0.0) and seen.first_time(1, 1, jump, 0.0) and seen.first_time(1, 1, 100, 0.0)
+    assert seen.first_time(1, 1, jump + 200, 0.0)
+    assert seen.contains(1, 1, 100) and not seen.first_time(1, 1, 100, 0.0)
 
 
 def test_what_is_taken_back_and_wanted_anew_while_held_is_told_at_once():
