@@ -82,7 +82,7 @@ class Broker:
         self._longest_path = config.diameter if self._renews else 0  # hops; 0: not watched
         self.station = Station(node, epoch, config, env, decode, keys)
         self.me = self.station.me
-        self.neighbors = Neighbors(self.station, self)
+        self.neighbors = Neighbors(self.station, self, self._is_attached)
         self.relay = Relay(self.station, self.neighbors)
         self.courier = Courier(self.station, self.relay, self)
         self.links = self.channels(self.station, self.neighbors, self)
@@ -136,6 +136,9 @@ class Broker:
             self._link |= self.recovery.link_messages
         if self.optimizer is not None:
             self._link |= self.optimizer.link_messages
+
+    def _is_attached(self, device: Peer) -> bool:
+        return self.sessions.is_attached(device)
 
     def _holds(self, proof: bytes, right: bytes) -> bool:
         """Every verdict on a device's key passes here, so that a journal can note it and a replay repeat it."""

@@ -185,10 +185,10 @@ class Neighbor:
             self.sequence = sequence - ((sequence - self.sequence) % TURN or TURN)
         self.exact, self.guessed = True, False
 
-    def elder_after(self, lasting: float, now: float) -> Elder | None:
+    def elder_after(self, lasting: float, now: float, partner: bool) -> Elder | None:
         """The elder of whoever takes this one's place. One that was heard for less than `lasting` (s) may be forged
         itself, and does not displace its own elder."""
-        if self.heard_at - self.since >= lasting or self.elder is None and self.two_way:
+        if self.heard_at - self.since >= lasting or self.elder is None and partner:
             return Elder(self.peer, self.source, now)
         return self.elder
 

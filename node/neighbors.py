@@ -6,20 +6,21 @@ design's: only two-way links count, a lossy link does not flap, a new epoch repl
 A neighbor comes up when `hello_up` of its last `hello_window` beacons arrived and the latest of them lists
 us. How long it may be silent before it is suspected, and gone, is in `neighbor`.
 
-Without a key anyone can send in a neighbor's name (docs/security.md). So a living node is bound to its source, and what
-would end its link is not believed while the node itself says otherwise.
+Without a key anyone can send in a neighbor's name (docs/security.md). So a living node is bound to its source
+(`binding`), and what would end its link is not believed while the node itself says otherwise.
 """
 
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 
 from node import wire
 from node.beacon import Listing, Said, rotates
+from node.binding import CONFLICT_PAUSE, STRANGE, Binding
 from node.environment import Timer
 from node.ids import Epoch, NodeId, Peer
-from node.memory import Memory
-from node.neighbor import BEACONS, PATIENCE_MOST, REPLAY_WINDOW, Neighbor
+from node.neighbor import BEACONS, PATIENCE_MOST, Neighbor
 from node.rhythm import Rhythm
 from node.seams import HopMessages, NeighborNotices, Radio
 
@@ -27,8 +28,6 @@ PEERS = 256  # lives of nodes remembered; one more takes the place of another
 LISTED = 64  # of them named by one beacon
 DIGESTS = 16  # likewise
 FORGET = 600.0  # s of silence after which a life is no longer remembered
-STRANGE = 4  # datagrams of a superseded life that make a second living node of the same id
-CONFLICT_PAUSE = 60.0  # s between two records of one conflict
 
 MISSED = 16  # neighbors whose beacons were missed that one beacon names
 HASTY = 0.6  # intervals; a forged beacon is always closer than this to a true one
@@ -42,14 +41,18 @@ MISSED_BYTES, MISSED_ENTRY = 2, 5  # likewise
 class Neighbors:
     """The neighbor set of a node: sends its beacons and judges those of others."""
 
-    def __init__(self, station: Radio, notices: NeighborNotices) -> None:
+    def __init__(
+        self, station: Radio, notices: NeighborNotices, attached: Callable[[Peer], bool] = lambda peer: False
+    ) -> None:
+        """`attached(peer)`: whether that life is a device with a channel to this node."""
         self._station = station
         self._env = station.env
         self._config = station.config
         self._me = station.me
         self._notices = notices
         self._table: dict[NodeId, Neighbor] = {}
-        self._conflicts: Memory[NodeId, float] = Memory(PEERS)  # id -> when last recorded
+        self._attached = attached
+        self._binding = Binding(station, lambda entry: entry.two_way or attached(entry.peer))
         self._refusing_until = -math.inf
         self._refusal_recorded = -math.inf
         self._strange = 0  # datagrams of our own id
@@ -85,19 +88,10 @@ class Neighbors:
     def heard(self, sender: Peer, counter: int, source: bytes = b"") -> bool:
         """Note a valid datagram; False if it is to be dropped: replayed, of a past life, of our own id, or from
         another source than that of the living node that it names."""
-        entry, now = self._table.get(sender.node), self._env.now()
+        entry = self._table.get(sender.node)
         if entry is None or entry.peer != sender or entry.source != source and not self._station.keyed:
             return self._heard_unfamiliar(entry, sender, counter, source)
-        if not entry.accepts(counter) and (self._station.keyed or not self._despite_counter(entry, counter)):
-            return False
-        entry.heard_at = now
-        if entry.rival is not None and now - entry.rival[1] > self._config.hello_interval:
-            # it has not moved there, so two senders use its id
-            self._conflict(sender.node, sender.epoch, entry.rival[0])
-            entry.rival = None
-        if entry.contested:
-            entry.newest = True  # its counters tell nothing
-        return True
+        return self._binding.goes_on(entry, counter)
 
     def loss(self, node: NodeId) -> float:
         """The share of a two-way neighbor's beacons that get lost, on a long average."""
@@ -141,63 +135,27 @@ class Neighbors:
             self._strange += 1
             if sender.epoch != self._me.epoch or counter > self._station.counter or self._strange >= STRANGE:
                 self._strange = 0
-                self._conflict(sender.node, self._me.epoch, sender.epoch)
+                self._binding.conflict(sender.node, self._me.epoch, sender.epoch)
             return False
         fresh = Neighbor(sender, counter, now, self._config.hello_interval, source)
         if entry is None:
             if len(self._table) >= PEERS and not self._make_room(now):
                 return False
-        elif self._station.keyed or self._gives_way(entry, fresh, now):
-            if not fresh.contested:  # an elder that is back yields to nobody
-                fresh.elder = entry.elder_after(PATIENCE_MOST * self._config.hello_interval, now)
+        elif self._binding.succeeds(fresh, entry):
             self._down(entry, "restarted" if self._station.keyed or sender.epoch > entry.peer.epoch else "silent")
         else:
             return False
         self._table[sender.node] = fresh
         return True
 
-    def _gives_way(self, entry: Neighbor, fresh: Neighbor, now: float) -> bool:
-        """Without a key: whether another life or source takes this id. Of two that both speak, the elder keeps it."""
-        sender, elder, interval = fresh.peer, entry.elder, self._config.hello_interval
-        if elder is not None and (sender, fresh.source) == elder[:2] and now - elder.ousted_at > interval / 2:
-            # too late for a straggler: it lives, and what took its place was forged or a twin
-            if sender.epoch != entry.peer.epoch:
-                self._conflict(sender.node, sender.epoch, entry.peer.epoch)
-            fresh.contested = True
-            return True
-        silence = now - entry.heard_at
-        if fresh.source != entry.source or entry.contested and sender.epoch > entry.peer.epoch:
-            entry.rival = entry.rival or (sender.epoch, now)
-            return silence > (entry.patience if entry.two_way else (self._config.hello_losses + 0.25) * interval)
-        if sender.epoch > entry.peer.epoch:
-            return True
-        # late datagrams of the life before are no wonder for a moment; afterwards somebody lives it
-        entry.strange += now - entry.since > 2 * entry.interval
-        if entry.strange < STRANGE:
-            return False
-        entry.strange = 0
-        self._conflict(sender.node, sender.epoch, entry.peer.epoch)
-        return silence > entry.patience
-
-    def _despite_counter(self, entry: Neighbor, counter: int) -> bool:
-        """Without a key: whether to take a datagram whose counter looks old. A forger may have used the counter up, and
-        a repeat does no harm, because every part knows what it has had."""
-        if counter <= entry.counter - REPLAY_WINDOW:
-            entry.counter, entry.seen = counter, 1
-            if entry.strange >= STRANGE:
-                entry.strange, entry.contested = 0, True
-                self._conflict(entry.peer.node, entry.peer.epoch, entry.peer.epoch)
-            return True
-        return entry.contested or entry.repeats_for(self._env.now()) > self._config.hello_interval
-
     def _make_room(self, now: float) -> bool:
-        """Forget whoever is silent longest, except neighbors that are heard now; False if all are such."""
+        """Forget whoever is silent longest, attached devices last. False if all are neighbors that are heard now."""
         if now < self._refusing_until:
             return False
         # by our own interval: a stranger claims a long one
         lately = now - (self._config.hello_losses + 0.25) * self._config.hello_interval
         spare = (e for e in self._table.values() if not e.two_way or e.heard_at < lately)
-        oldest = min(spare, key=lambda e: e.heard_at, default=None)
+        oldest = min(spare, key=lambda e: (self._attached(e.peer), e.heard_at), default=None)
         living = oldest is None or now - oldest.heard_at <= oldest.patience
         if living and now - self._refusal_recorded >= CONFLICT_PAUSE:
             self._refusal_recorded = now
@@ -208,13 +166,6 @@ class Neighbors:
         self._down(oldest, "silent")
         del self._table[oldest.peer.node]
         return True
-
-    def _conflict(self, node: NodeId, one: Epoch, other: Epoch) -> None:
-        now = self._env.now()
-        if now - self._conflicts.get(node, -math.inf) < CONFLICT_PAUSE:
-            return
-        self._conflicts.remember(node, now)
-        self._env.record("identity_conflict", other=node, epochs=sorted((one, other)))
 
     # ---- beacons ----------------------------------------------------------------------------
     def _beacon(self) -> None:
@@ -271,13 +222,8 @@ class Neighbors:
 
     def _hello(self, sender: Peer, hello: wire.Hello) -> None:
         entry = self._table[sender.node]  # `heard` has seen to that
-        entry.align(hello.sequence)
-        if entry.sequence is not None and hello.sequence <= entry.sequence:
-            if not entry.newest:
-                return  # merely late
-            # its datagrams go forward and its beacons back: two lives in one; the latest datagram counts
-            self._conflict(sender.node, sender.epoch, sender.epoch)
-            entry.sequence = None
+        if self._is_no_beacon(entry) or self._binding.is_late(entry, hello.sequence):
+            return
         own = self._config.hello_interval
         interval = min(max(hello.interval / 1000, own / 4), own * 4)  # whatever it claims
         entry.known.whole(hello)
@@ -285,6 +231,8 @@ class Neighbors:
 
     def _short(self, sender: Peer, message: wire.News | wire.Beat) -> None:
         entry = self._table[sender.node]
+        if self._is_no_beacon(entry):
+            return
         sequence = entry.counted(message.sequence, self._env.now())
         if sequence is None:
             return  # merely late
@@ -292,6 +240,13 @@ class Neighbors:
         hello = entry.known.hello
         heard = hello.heard if hello is not None else message.heard if type(message) is wire.News else None
         self._beacon_came(sender, entry, sequence, entry.interval, heard)
+
+    def _is_no_beacon(self, entry: Neighbor) -> bool:
+        """Devices send none. Forged ones would make a device a neighbor, which may not attach again."""
+        if entry.two_way or not self._attached(entry.peer):
+            return False
+        self._station.dropped("misplaced")
+        return True
 
     def _beacon_came(
         self, sender: Peer, entry: Neighbor, sequence: int, interval: float, heard: Listing | None
@@ -314,7 +269,7 @@ class Neighbors:
                 entry.contested = True  # more beacons than one node sends, and they disagree about us
             if listed and entry.overruled:
                 entry.overruled = False
-                self._conflict(sender.node, sender.epoch, sender.epoch)
+                self._binding.conflict(sender.node, sender.epoch, sender.epoch)
             elif not listed and entry.unlisted >= self._rotations(hello):
                 if entry.contested and now - entry.listed_at < PATIENCE_MOST * self._config.hello_interval:
                     entry.overruled = True
@@ -339,7 +294,7 @@ class Neighbors:
                     entry.unlisted = 0
                     return True
                 if epoch > self._me.epoch and not self._station.keyed:
-                    self._conflict(me, self._me.epoch, epoch)
+                    self._binding.conflict(me, self._me.epoch, epoch)
                 break
         entry.unlisted += 1
         return False

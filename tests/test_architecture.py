@@ -74,6 +74,7 @@ NOUNS = {
     "node.airtime",
     "node.allowance",
     "node.beacon",
+    "node.binding",
     "node.bucket",
     "node.channel",
     "node.config",

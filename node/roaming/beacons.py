@@ -11,10 +11,10 @@ from __future__ import annotations
 import math
 
 from node import wire
-from node.config import NodeConfig
-from node.environment import Runtime
+from node.binding import Binding
 from node.ids import NodeId, Peer
 from node.neighbor import Neighbor
+from node.seams import Radio
 
 BROKERS = 64  # heard and remembered
 WINDOW = 16  # beacons that count
@@ -63,34 +63,34 @@ class Heard:
 class Beacons:
     """The brokers in range of a device."""
 
-    def __init__(self, config: NodeConfig, env: Runtime) -> None:
-        self._config = config
-        self._env = env
+    def __init__(self, station: Radio) -> None:
+        self._station = station
+        self._env, self._config = station.env, station.config
         self._of: dict[NodeId, Heard] = {}
+        self._binding = Binding(station, lambda entry: entry.beacons != 0)
+        self._serving: NodeId | None = None  # the broker that answered last; no crowd pushes it out of the table
         self._better_since: tuple[NodeId, float] | None = None
 
-    def heard(self, sender: Peer, counter: int, proven: bool = False) -> bool:
-        """Note a sound datagram; False for a replay, or one of a life that is over. `proven`: the sender has answered a
-        challenge, so its life is the current one whatever its epoch."""
+    def heard(self, sender: Peer, counter: int, source: bytes) -> bool:
+        """Note a sound datagram; False if it is to be dropped: replayed, of a past life, of our own id, or from another
+        source than that of the living node that it names."""
+        if sender.node == self._station.me.node:
+            return False
         known, now = self._of.get(sender.node), self._env.now()
-        if known is not None and known.peer == sender:
-            if not known.entry.accepts(counter):
-                return False
-            known.entry.heard_at = now
-            return True
-        if known is not None and sender.epoch < known.peer.epoch and not proven:
+        if known is not None and known.peer == sender and (known.entry.source == source or self._station.keyed):
+            return self._binding.goes_on(known.entry, counter)
+        fresh = Neighbor(sender, counter, now, self._config.hello_interval, source)
+        if known is not None and not self._binding.succeeds(fresh, known.entry):
             return False
         if known is None and len(self._of) >= BROKERS:
-            del self._of[min(self._of, key=lambda node: self._of[node].entry.heard_at)]
-        entry = Neighbor(sender, counter, now, self._config.hello_interval)
-        self._of[sender.node] = Heard(entry, now)
+            del self._of[min(self._of, key=lambda node: (node == self._serving, self._of[node].entry.heard_at))]
+        self._of[sender.node] = Heard(fresh, now)
         return True
 
     def hello(self, sender: Peer, hello: wire.Hello) -> None:
         """A beacon of a broker from which `heard` took the datagram."""
-        entry, own = self._of[sender.node].entry, self._config.hello_interval
-        entry.align(hello.sequence)
-        if entry.sequence is None or hello.sequence > entry.sequence:
+        own = self._config.hello_interval
+        if not self._binding.is_late(self._of[sender.node].entry, hello.sequence):
             self._came(sender, hello.sequence, min(max(hello.interval / 1000, own / 4), own * 4))
 
     def short(self, sender: Peer, message: wire.News | wire.Beat) -> None:
@@ -102,7 +102,9 @@ class Beacons:
 
     def _came(self, sender: Peer, sequence: int, interval: float) -> None:
         known = self._of[sender.node]
-        before = known.entry.sequence
+        before, silence = known.entry.sequence, self._env.now() - known.beacon_at
+        if before is not None and sequence - before > LATEST + 2 * silence / known.entry.interval:
+            before = known.entry.sequence = sequence - 1  # too many to have been missed so soon: one number was forged
         known.slots += 1 if before is None else min(sequence - before, WINDOW)
         known.entry.beacon(sequence, interval, self._config.hello_losses)
         known.beacon_at = known.entry.beacon_at = self._env.now()
@@ -170,6 +172,7 @@ class Beacons:
 
     def serves(self, node: NodeId) -> None:
         """It answered."""
+        self._serving = node
         known = self._of.get(node)
         if known is not None:
             known.pause = BARRED_FIRST

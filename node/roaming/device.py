@@ -128,7 +128,7 @@ class Device:
         self.uplink = Uplink(self.station, self.links, self)
         self.clients = Clients(self.station, self.uplink)
         self.on_denied: Callable[[str, Filter], object] = lambda client, wanted: None  # the shell tells the program
-        self._beacons = Beacons(config, env)
+        self._beacons = Beacons(self.station)
         self._question = Question(config, env, self._beacons, self.station.unicast, self._unanswered)
         self._at: Attachment | None = None
         self._turn = 0
@@ -176,7 +176,7 @@ class Device:
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
         """What the radio heard. Most of it is between brokers, and nothing to a device; nor does it use the signal."""
-        opened = self.station.received(datagram, source, self._heard)
+        opened = self.station.received(datagram, source, self._beacons.heard)
         if opened is None:
             return False
         sender, _, messages = opened
@@ -185,9 +185,6 @@ class Device:
             if handler is not None:
                 handler(sender, message)
         return True
-
-    def _heard(self, sender: Peer, counter: int, _source: bytes) -> bool:
-        return sender.node != self.me.node and self._beacons.heard(sender, counter, self.station.keyed)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Bring a program of this host in; see `Clients` for these five and what they raise."""

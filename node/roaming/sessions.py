@@ -87,6 +87,10 @@ class Sessions:
                 )
         self.handoffs.stop()
 
+    def is_attached(self, device: Peer) -> bool:
+        session = self.of.get(device.node)
+        return session is not None and session.link is not None and session.epoch == device.epoch
+
     # ---- attaching ------------------------------------------------------------------------------
     def _attach(self, sender: Peer, message: wire.Attach) -> None:
         device = sender.node

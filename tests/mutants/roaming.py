@@ -406,8 +406,8 @@ MUTANTS = [
     _in(
         "beacons",
         "replays",
-        "if not known.entry.accepts(counter):",
-        "if False:",
+        "return self._binding.goes_on(known.entry, counter)",
+        "return self._binding.goes_on(known.entry, counter) or True",
         "a repeated datagram counts as a beacon",
     ),
     _in(

@@ -278,11 +278,11 @@ def test_of_many_conflicts_the_one_recorded_longest_ago_is_forgotten():
     air = Air()
     (a,) = hosts(air, 1)
     for node in range(2, PEERS + 2):
-        a.neighbors._conflict(node, 1, 2)
+        a.neighbors._binding.conflict(node, 1, 2)
     air.run(70.0)
-    a.neighbors._conflict(2, 1, 2)
-    a.neighbors._conflict(10_000, 1, 2)  # makes 3 be forgotten
-    a.neighbors._conflict(2, 1, 2)
+    a.neighbors._binding.conflict(2, 1, 2)
+    a.neighbors._binding.conflict(10_000, 1, 2)  # makes 3 be forgotten
+    a.neighbors._binding.conflict(2, 1, 2)
     assert [r["other"] for r in a.recorded("identity_conflict")][PEERS:] == [2, 10_000]
 
 
@@ -327,8 +327,8 @@ def test_strangers_without_end_do_not_displace_neighbors_nor_grow_memory(seed):
     assert [c for c in changes(a) if c[0] == "down"] == []
     assert a.neighbors.heard(Peer(1000, 1), 1) or air.run(60.0) or a.neighbors.heard(Peer(1000, 1), 1)
     for node in range(2000):  # conflicts without end
-        a.neighbors._conflict(node, 1, 2)
-    assert len(a.neighbors._conflicts) <= PEERS
+        a.neighbors._binding.conflict(node, 1, 2)
+    assert len(a.neighbors._binding._conflicts) <= PEERS
 
 
 def test_a_forger_cannot_stretch_patience():

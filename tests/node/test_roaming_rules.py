@@ -230,14 +230,14 @@ def test_who_does_not_answer_is_barred_ever_longer_and_a_repeated_datagram_is_no
         beacons.bar(0)
         pauses.append(beacons._of[0].barred_until - now)
     assert pauses == [BARRED_FIRST * 2**tries for tries in range(5)] + [BARRED_LAST]
-    peer = beacons._of[0].peer
-    assert beacons.heard(peer, 1 << 20) and not beacons.heard(peer, 1 << 20)
+    peer, source = beacons._of[0].peer, beacons._of[0].entry.source
+    assert beacons.heard(peer, 1 << 20, source) and not beacons.heard(peer, 1 << 20, source)
 
 
 def test_it_leaves_a_broker_that_has_started_anew_as_soon_as_it_hears_so():
     world = begun()
     device = world.sim.brokers[DEVICE]
     life = device._at.broker
-    device._beacons.heard(life._replace(epoch=life.epoch + 1), 1)
+    device._beacons.heard(life._replace(epoch=life.epoch + 1), 1, world.sim.sources[life.node])
     device._look()
     assert world.kinds("moved_out")[-1][3]["reason"] == "restarted"
