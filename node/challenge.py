@@ -8,40 +8,52 @@ The RFC's index is our epoch, which a real host draws at random when it has a ke
 that answers is the current one.
 
 A stranger can record what a node did not hear and play it there later, from the sender's address. A proof therefore
-ends after QUIET beacon intervals of silence, and after LASTS seconds in any case.
+ends after QUIET beacon intervals of silence, and after LASTS seconds in any case. Renewing it so often must be cheap,
+so a node *calls*: one challenge to all rides on its beacon, and the replies ride on theirs.
+
+Recordings of many senders use up the rate of challenges. The node then calls in a broadcast of its own, which costs the
+same however many seem to be there, and which only those answer who are. Replies beyond their rate wait
+for the next beacon.
 """
 
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from hashlib import blake2s
 
 from node import wire
 from node.bucket import Bucket
 from node.ids import Epoch, NodeId, Peer
 from node.keyring import Key
-from node.memory import Memory
+from node.memory import Memory, Once
 from node.seams import Radio
 from node.window import slid
 
 REMEMBERED = 1024  # entries of each table
 WINDOW = 64  # counters behind the newest that are still told apart
 QUIET = 20  # beacon intervals; longer than a neighbor or a device may be silent
-RENEWED, LASTS = 240.0, 300.0  # s after a proof: it is asked for again; it ends
+CALLED = 15.0  # s between two calls on beacons
+RENEWED, LASTS = 18.0, 30.0  # s after a proof: no call has renewed it, so we ask its sender alone; it ends
+PACED, SLOWEST = 0.5, 10.0  # these three grow with a beacon interval above PACED s, up to SLOWEST times
 STANDS = 3  # beacon intervals of silence before a life gives way to the twin that it replaced
 
 NONCE_BYTES = 8
 NONCE_ASKED, NONCE_LASTS = 3.0, 5.0  # s for which one nonce is sent; for which it may come back
 PAUSE_FIRST, PAUSE_LAST = 0.25, 2.0  # s between two challenges to one id at one source; it doubles
 REPLY_PAUSE = 0.1  # s between two replies to one life
-RATE = 100  # challenges at once and per second, to all together; replies likewise
+CALL_PAUSE = 1.0  # s between two calls that stand in for refused challenges
+# Challenges at once and per second, to all proven lives and to all others; replies likewise. A unicast to a recorded
+# sender is never acknowledged, so the radio repeats it, and many of them would block our own queue.
+RATES = {True: (100, 100), False: (32, 8)}
 RECORD_PAUSE = 60.0  # s between two records of one conflict or limit
 
 _MASK = (1 << WINDOW) - 1
+_RATED = ("challenges", "replies")
 _HANDSHAKE = (wire.Challenge, wire.Reply)
 _BEACONS = (wire.Hello, wire.News, wire.Beat)
 _BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)
+_RIDER_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))  # a challenge has as many
 
 Messages = tuple[wire.Message, ...]
 
@@ -80,6 +92,15 @@ class _Question:
     pause: float = 0.0
 
 
+@dataclass(slots=True)
+class _Call:
+    """The latest challenge to all in range."""
+
+    nonce: bytes | None
+    made_at: float
+    answered: Once[NodeId] = field(default_factory=lambda: Once(REMEMBERED))
+
+
 class Challenges:
     """Stands between the tag and the rest of the node. It sends only in answer to a datagram, and sets no timer."""
 
@@ -88,18 +109,27 @@ class Challenges:
         self._station = station
         self._env = env = station.env
         self._interval = station.config.hello_interval
+        self._pace = min(max(self._interval / PACED, 1.0), SLOWEST)
         self._nonces = blake2s(env.random.randbytes(16), key=key.secret, digest_size=NONCE_BYTES, person=b"nonce")
         self._lives: Memory[NodeId, _Life] = Memory(REMEMBERED)
         self._questions: Memory[tuple[NodeId, bytes], _Question] = Memory(REMEMBERED)
         self._answered: Memory[Peer, tuple[int, float]] = Memory(REMEMBERED)  # the challenge's counter, and when
         self._recorded: Memory[NodeId | str, float] = Memory(REMEMBERED)
-        self._rates = {what: Bucket(RATE, RATE, env.now()) for what in ("challenges", "replies")}
+        self._rates = {(what, proven): Bucket(*RATES[proven], env.now()) for what in _RATED for proven in RATES}
+        self._call = _Call(None, env.now())
+        self._owed: Memory[Peer, wire.Reply] = Memory(_BODY // _RIDER_BYTES)  # replies that wait for our next beacon
         self._beacon: wire.Message | None = None
 
-    def broadcasting(self, messages: Messages) -> None:
-        """Note our latest beacon. A reply repeats it, because the challenger had to drop it."""
-        if type(messages[0]) in _BEACONS:
-            self._beacon = messages[0]
+    def riders(self, messages: Messages) -> Messages:
+        """What to add to a broadcast. A beacon carries the call and the replies to those of others, as far as they fit.
+        It is noted, too: a reply to a single challenger repeats it, because the challenger had to drop it."""
+        if type(messages[0]) not in _BEACONS:
+            return ()
+        self._beacon = messages[0]
+        due = self._env.now() - self._call.made_at >= CALLED * self._pace
+        riders = (*([self._new_call()] if due else []), *self._owed.values())
+        self._owed.clear()
+        return riders and riders[: max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0) // _RIDER_BYTES]
 
     def admit(self, datagram: wire.Datagram, source: bytes) -> Messages | None:
         """The messages to handle of a datagram with a right tag; None if it is dropped, which is counted."""
@@ -110,13 +140,14 @@ class Challenges:
         now, life = self._env.now(), self._lives.get(sender.node)
         if life is not None and (life.epoch != sender.epoch or now - life.heard_at > QUIET * self._interval):
             life = None
-        if life is None or now - life.proved_at > LASTS:
+        if life is None or now - life.proved_at > LASTS * self._pace:
             return self._handshake(datagram, source, None, unheard=life is None)
         if not life.accepts(counter, source):
             self._station.dropped("stale")
             return None
         life.heard_at = now
-        if type(messages[0]) not in _HANDSHAKE and now - life.proved_at < RENEWED:
+        plain = type(messages[0]) not in _HANDSHAKE and type(messages[-1]) not in _HANDSHAKE
+        if plain and now - life.proved_at < RENEWED * self._pace:
             return messages
         return self._handshake(datagram, source, life, unheard=False)
 
@@ -125,29 +156,46 @@ class Challenges:
         proof holds. `unheard`: the beacon in a reply cannot have come before."""
         sender, counter, messages = datagram
         now = self._env.now()
-        nonces = {type(one): one.nonce for one in messages if isinstance(one, _HANDSHAKE)}
-        if wire.Reply in nonces and self._came_back(sender.node, source, nonces[wire.Reply]):
+        if any(type(one) is wire.Reply and self._came_back(sender.node, source, one.nonce) for one in messages):
             life = life or self._begin(sender, counter, source)
             if life is not None:
                 life.proved_at = now
-        out: list[wire.Message] = []
-        if (life is None or now - life.proved_at >= RENEWED) and (nonce := self._nonce(sender.node, source)):
-            out.append(wire.Challenge(nonce))
-        if wire.Challenge in nonces and self._may_reply(sender, counter):
-            out.append(wire.Reply(nonces[wire.Challenge]))
-            if self._beacon is not None and sum(map(wire.encoded_size, (*out, self._beacon))) <= _BODY:
-                out.append(self._beacon)
+        proven, out = life is not None, self._answer(datagram, life is not None)
+        due = life is None or now - life.proved_at >= RENEWED * self._pace
+        if due and (nonce := self._nonce(sender.node, source, proven)):
+            out.insert(0, wire.Challenge(nonce))
         if out:
             self._station.unicast(sender.node, *out)
-        if life is None:
+        if not proven:
             self._station.dropped("unproven")
             return None
-        if nonces and not unheard:
+        if type(messages[0]) in _HANDSHAKE and not unheard:
             return ()
         return tuple(one for one in messages if not isinstance(one, _HANDSHAKE))
 
+    def _answer(self, datagram: wire.Datagram, proven: bool) -> list[wire.Message]:
+        """What to send at once for the challenge in a datagram, if it has one."""
+        sender, counter, messages = datagram
+        reply = next((wire.Reply(one.nonce) for one in messages if type(one) is wire.Challenge), None)
+        riding = type(messages[0]) not in _HANDSHAKE
+        if reply is None or riding and not proven:  # or every recorded beacon with a call would cost a reply
+            return []
+        if riding and self._beacon is not None and self._interval < NONCE_ASKED:
+            self._owed.remember(sender, reply)
+            return []
+        if not self._is_unanswered(sender, counter):
+            return []
+        if not self._within_rate("replies", proven):
+            self._owed.remember(sender, reply)
+            return []
+        if self._beacon is None or 2 * _RIDER_BYTES + wire.encoded_size(self._beacon) > _BODY:
+            return [reply]
+        return [reply, self._beacon]
+
     def _came_back(self, node: NodeId, source: bytes, nonce: bytes) -> bool:
-        """Whether this is the nonce that we sent there a moment ago. It counts once."""
+        """Whether this is the nonce that we sent there, or to all, a moment ago. It counts once."""
+        if nonce == self._call.nonce:
+            return self._env.now() - self._call.made_at <= NONCE_LASTS and self._call.answered.first_time(node)
         question = self._questions.get((node, source))
         if question is None or question.nonce != nonce or self._env.now() - question.drawn_at > NONCE_LASTS:
             return False
@@ -172,36 +220,49 @@ class Challenges:
         self._lives.remember(sender.node, life)
         return life
 
-    def _nonce(self, node: NodeId, source: bytes) -> bytes | None:
+    def _nonce(self, node: NodeId, source: bytes, proven: bool) -> bytes | None:
         """The nonce to challenge with; None if it is too soon. The pause is not per life, so that replays of many
         past lives cost no more than one, and their challenge reaches the current life, too."""
         now = self._env.now()
         question = self._questions.get((node, source)) or _Question()
         waited = now - question.asked_at
-        if waited < question.pause or not self._within_rate("challenges"):
+        if waited < question.pause:
             return None
-        question.pause = PAUSE_FIRST if waited > 2 * PAUSE_LAST else min(2 * question.pause, PAUSE_LAST)
+        if not self._within_rate("challenges", proven):
+            if now - self._call.made_at >= CALL_PAUSE:
+                self._station.broadcast(self._new_call())
+            return None
+        question.pause = PAUSE_FIRST if proven or waited > 2 * PAUSE_LAST else min(2 * question.pause, PAUSE_LAST)
         question.asked_at = now
         if question.nonce is None or now - question.drawn_at > NONCE_ASKED:
-            self._nonces.update(b"\0")
-            question.nonce, question.drawn_at = self._nonces.digest(), now
+            question.nonce, question.drawn_at = self._draw(), now
         self._questions.remember((node, source), question)
         return question.nonce
 
-    def _may_reply(self, sender: Peer, counter: int) -> bool:
+    def _new_call(self) -> wire.Challenge:
+        nonce = self._draw()
+        self._call = _Call(nonce, self._env.now())
+        return wire.Challenge(nonce)
+
+    def _draw(self) -> bytes:
+        self._nonces.update(b"\0")
+        return self._nonces.digest()
+
+    def _is_unanswered(self, sender: Peer, counter: int) -> bool:
         """A challenge is answered once, so that replaying it cannot use up the replies of its sender."""
         now = self._env.now()
         latest, at = self._answered.get(sender, (-1, -math.inf))
-        if counter <= latest or now - at < REPLY_PAUSE or not self._within_rate("replies"):
+        if counter <= latest or now - at < REPLY_PAUSE:
             return False
         self._answered.remember(sender, (counter, now))
         return True
 
-    def _within_rate(self, what: str) -> bool:
-        if self._rates[what].take(1, self._env.now()):
+    def _within_rate(self, what: str, proven: bool) -> bool:
+        """Proven lives have rates of their own, which no recording can use up."""
+        if self._rates[what, proven].take(1, self._env.now()):
             return True
         if self._is_news(what):
-            self._env.record("refused", what=f"{what} a second", limit=RATE)
+            self._env.record("refused", what=f"{what} a second", limit=RATES[proven][1])
         return False
 
     def _conflict(self, twin: Peer, epoch: Epoch) -> None:

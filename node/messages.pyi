@@ -191,13 +191,13 @@ class _Challenge(NamedTuple):
     nonce: bytes  # new, and unpredictable without the key
 
 class Challenge(_Challenge, Message):
-    """With a group key: asks a life to prove that it is here now. Nothing of it is believed before."""
+    """With a group key: asks a life to prove that it is here now. Nothing of it is believed before. In a broadcast it asks all in range."""
 
 class _Reply(NamedTuple):
     nonce: bytes  # that of the CHALLENGE
 
 class Reply(_Reply, Message):
-    """The answer to a CHALLENGE. The sender's latest beacon follows it, because the challenger had to drop that."""
+    """The answer to a CHALLENGE. The sender's latest beacon follows it, because the challenger had to drop that. The answer to a CHALLENGE behind a beacon goes behind a beacon, too."""
 
 class _Sub(NamedTuple):
     filters: tuple[Filter, ...]  # the new filters

@@ -103,9 +103,9 @@ class Station:
     def broadcast(self, *messages: wire.Message) -> None:
         """One datagram with these messages to all in radio range."""
         if self.running and self._may_send():
-            self.env.broadcast(self._datagram(messages, None))
             if self._challenges is not None:
-                self._challenges.broadcasting(messages)
+                messages += self._challenges.riders(messages)
+            self.env.broadcast(self._datagram(messages, None))
 
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """One datagram with these messages to one radio neighbor."""

@@ -1,32 +1,39 @@
 """What one attachment costs: a device meets a broker in `sim`, where every frame takes 20 ms.
 
-    python tests/bench/bench_attach.py
-
-It counts the datagrams from the device's first request to the broker's answer. Processor time is that of both hosts
-and the simulator in the same span, as the median of the seeds.
+Run by name: python tests/bench/bench_attach.py [--write]
+--write puts the table into docs/security.md. It counts the datagrams from the device's first request to the broker's
+answer. Processor time is that of both hosts and the simulator in the same span, as the median of the seeds.
 """
 
 from __future__ import annotations
 
+import argparse
+import sys
 import time
+from pathlib import Path
 from statistics import median
 
-from node.roaming import sealing
-from tests.node.roaming_world import World
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT))
 
+from node.roaming import sealing  # noqa: E402
+from tests.bench import measured  # noqa: E402
+from tests.node.roaming_world import World  # noqa: E402
+
+PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_attach.py --write"
+HEAD = "| attachment | datagrams | UDP payload | first request to ATTACHED | processor time |\n|---|---|---|---|---|"
 SEEDS = range(1, 10)
 MESSAGES = ("KNOCK", "INVITE", "ATTACH", "ATTACHED")
 STEP = 0.001  # s
 
+Cost = tuple[int, int, float, float]  # datagrams, their bytes, virtual s, processor s
 
-def attachment(seed: int) -> tuple[int, int, float, float]:
-    """Datagrams, their bytes, virtual s and processor s."""
-    sealing._power.cache_clear()  # the broker's value is the same for all seeds
-    world = World(1, seed=seed)
+
+def attachment(world: World) -> Cost:
     device = world.sim.brokers[1]
     device.move_out()
-    world.hear(1, [0])
     world.run(5.0)
+    world.records.clear()
     began, used = world.clock.now(), time.process_time()
     device.move_in()
     device._seek()
@@ -40,6 +47,30 @@ def attachment(seed: int) -> tuple[int, int, float, float]:
     return sum(row["messages"] for row in rows), sum(row["bytes"] for row in rows), took, used
 
 
+def meetings(seed: int) -> tuple[Cost, Cost]:
+    """The first of two lives, and their second."""
+    sealing._power.cache_clear()  # the broker's value is the same for all seeds
+    world = World(1, seed=seed)
+    world.hear(1, [0])
+    return attachment(world), attachment(world)
+
+
+def line(name: str, costs: tuple[Cost, ...]) -> str:
+    datagrams, size, took, used = map(median, zip(*costs))
+    return f"| {name} | {datagrams} | {size} bytes | {took * 1000:.0f} ms | {used * 1000:.1f} ms |\n"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--write", action="store_true")
+    args = parser.parse_args()
+    text = f"{measured.stamp()}\n{HEAD}\n"
+    first, second = zip(*map(meetings, SEEDS))
+    text += line("first meeting", first) + line("the same two again", second)
+    print(text, end="")
+    if args.write:
+        measured.write(PAGE, COMMAND, text)
+
+
 if __name__ == "__main__":
-    datagrams, size, took, used = map(median, zip(*map(attachment, SEEDS)))
-    print(f"{datagrams} datagrams, {size} bytes, {took * 1000:.0f} ms, {used * 1000:.1f} ms of processor time")
+    main()

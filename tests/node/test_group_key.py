@@ -6,6 +6,7 @@ import io
 import json
 import socket
 from collections import Counter
+from itertools import cycle
 from types import SimpleNamespace
 
 import pytest
@@ -20,6 +21,7 @@ from node.keyring import Key, Keyring
 from node.roaming.device import Device
 from node.settings import Settings
 from node.shell.radio import Radio, source
+from tests.node.attacked_chain import hello
 from tests.node.roaming_world import DEVICE, World, broker_of, published
 
 OLD, NEW = Key(3, b"o" * 32), Key(4, b"n" * 32)
@@ -70,9 +72,10 @@ class Walk(World):
             self.run(pause)
         return accepted
 
-    def sent(self, host: int, kind: type, since: int = 0) -> list:
+    def sent(self, host: int, kind: type, since: int = 0, unicast: bool | None = None) -> list:
         """The messages of a kind that a host has sent, from a place on the tape."""
-        datagrams = (wire.decode(datagram, True) for sender, datagram in self.tape[since:] if sender == host)
+        own = (one for sender, one in self.tape[since:] if sender == host and unicast in (None, bool(one[3] & 2)))
+        datagrams = (wire.decode(one, True) for one in own)
         return [one for datagram in datagrams for one in datagram.messages if type(one) is kind]
 
     def delivers(self) -> bool:
@@ -141,11 +144,23 @@ def test_what_a_node_did_not_hear_cannot_be_brought_to_it_for_long():
     assert world.play(tape[:1], to=[2], came_from=ELSEWHERE) == 0
     assert 0 < world.play(tape * 2, to=[2], pause=0.0) == len(tape)
     accepted = []
-    for _ in range(64):
+    for _ in range(30):
         last = next(one for one in reversed(world.tape) if one[0] == 3 and not one[1][3] & 2)
-        world.run(5.0)
+        world.run(1.0)
         accepted.append((world.clock.now(), world.play([last], to=[2], pause=0.0)))
-    assert challenge.LASTS - 20 < max(t for t, count in accepted if count) <= challenge.LASTS + 2
+    assert 28 < max(t for t, count in accepted if count) <= 32  # the last proof is from the first 2 s
+
+
+def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s():
+    """A stranger brings node 2 those broadcasts of node 3 that do not give away that it has left."""
+    world = Walk()
+    world.run(7.0)  # just after a renewal
+    neighbors, left = world.sim.brokers[2].neighbors, world.clock.now()
+    world.cut((2, 3))
+    while 3 in neighbors.two_way and world.clock.now() < left + 60:
+        world.sim.brokers[3].station.broadcast(wire.Reset(1))
+        world.play(world.tape[-1:], to=[2], pause=1.0)
+    assert 25 < world.clock.now() - left < 35
 
 
 def test_a_reply_shuts_out_what_was_sent_before_it():
@@ -277,11 +292,23 @@ def test_a_key_does_not_delay_new_neighbors():
     assert [len(world.kinds("neighbor_up")) for world in worlds] == [6, 6] and with_key < without + 0.3
 
 
-def test_proofs_are_renewed_without_a_gap():
+def test_proofs_are_renewed_without_a_gap_and_between_brokers_without_a_datagram():
     world = Walk()
     before, began, mark = world.drops(), world.clock.now(), len(world.tape)
-    world.run(challenge.LASTS + 10)
-    assert world.drops() == before and not world.news(began) and len(world.sent(3, wire.Challenge, mark)) == 1
+    world.run(4 * challenge.CALLED)
+    assert world.drops() == before and not world.news(began)
+    assert len(world.sent(3, wire.Challenge, mark)) == len(world.sent(3, wire.Reply, mark)) == 4
+    firsts = {type(wire.decode(datagram, True).messages[0]) for sender, datagram in world.tape[mark:] if sender == 3}
+    assert not firsts & {wire.Challenge, wire.Reply}
+
+
+@pytest.mark.parametrize("more", [{"loss": 0.3}, {"hello_interval": 4.0}, {"hello_interval": 40.0}], ids=str)
+def test_proofs_hold_on_lossy_links_and_with_slow_beacons(more):
+    world, interval = Walk(**more), more.get("hello_interval", 0.5)
+    world.run(10 * interval)
+    before = world.drops()["unproven"]
+    world.run(min(600 * interval, 1200.0))
+    assert world.drops()["unproven"] == before and len(world.sim.brokers[1].neighbors.two_way) == 2
 
 
 def prove(world: Walk, sender: Peer, counter: int, at: bytes, delay: float = 0.0, back: bytes | None = None) -> bool:
@@ -336,6 +363,7 @@ def test_twins_are_recorded_and_do_not_take_turns():
 # ---- limits ----------------------------------------------------------------------------------------
 def test_one_sender_gets_few_challenges_and_replies():
     world = Walk()
+    world.run(6.0)  # between two calls
     mark = len(world.tape)
     for counter in range(1, 1001):
         forge(world, Peer(7, 1), counter, wire.Challenge(bytes(8)))
@@ -354,13 +382,72 @@ def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
     for node in range(100, 3100):
         forge(world, Peer(node, 1), 1, wire.Challenge(bytes(8)))
         world.run(0.004)
+    at_once, a_second = challenge.RATES[False]
     for kind in (wire.Challenge, wire.Reply):
-        assert 12 * challenge.RATE <= len(world.sent(0, kind, mark)) <= 13 * challenge.RATE
-    assert len(challenges._questions) == len(challenges._answered) == challenge.REMEMBERED
+        assert 12 * a_second <= len(world.sent(0, kind, mark, unicast=True)) <= 12 * a_second + at_once
+    assert len(world.sent(0, wire.Challenge, mark, unicast=False)) <= 13
+    assert len(challenges._answered) == challenge.REMEMBERED == challenges._questions.most
     assert sorted(fields["what"] for *_, fields in world.kinds("refused")) == [
         "challenges a second",
         "replies a second",
     ]
+
+
+def recordings(world: Walk, to: list[int], message: wire.Message, rate: int) -> None:
+    """From now on these hosts hear `rate` old datagrams a second, of 2,000 senders that never answer."""
+    seals = (wire.Seal(OLD, b"%d" % node, None) for node in range(100, 2100))
+    tape = cycle([(wire.encode(Peer(int(one.source), 1), 1, [message], one), one.source) for one in seals])
+
+    def play() -> None:
+        datagram, came_from = next(tape)
+        for host in to:
+            world.sim.brokers[host].datagram_received(datagram, None, came_from)
+
+    world.every(1 / rate, play, until=2000.0)
+
+
+@pytest.mark.parametrize(
+    ("to", "message", "rate"),
+    [
+        ([2, 3, DEVICE], wire.Reset(1), 1000),
+        ([2], wire.Challenge(bytes(8)), 1000),
+        ([2, 3, DEVICE], wire.Challenge(bytes(8)), 150),
+    ],
+    ids=["challenges of all", "replies of one", "replies of all"],
+)
+def test_recordings_that_use_up_a_rate_keep_no_newcomer_out(to, message, rate):
+    world = Walk()
+    world.restart(3, DEVICE)
+    world.cut((2, 3))
+    world.hear(DEVICE, [])
+    recordings(world, to, message, rate)
+    world.run(1.0)
+    world.restore((2, 3))
+    world.hear(DEVICE, [2])
+    world.run(4.0)
+    assert 3 in world.sim.brokers[2].neighbors.two_way and broker_of(world) == 2 and world.kinds("refused")
+    assert world.delivers() and all(fields["link"].startswith("2-3") for *_, fields in world.kinds("link_lost"))
+
+
+def test_a_call_counts_once_for_each_id_and_not_for_long():
+    world = Walk()
+    mark = len(world.tape)
+    while not (calls := world.sent(0, wire.Challenge, mark)):
+        world.run(0.5)
+    reply = wire.Reply(calls[0].nonce)
+    assert forge(world, Peer(7, 1), 1, reply) and forge(world, Peer(8, 1), 1, reply)
+    assert not forge(world, Peer(7, 2), 1, reply)
+    world.run(challenge.NONCE_LASTS + 0.1)
+    assert not forge(world, Peer(9, 1), 1, reply)
+
+
+def test_a_full_beacon_takes_only_the_replies_that_fit():
+    world = Walk()
+    station, mark = world.sim.brokers[0].station, len(world.tape)
+    for node in range(100, 220):
+        station._challenges._owed.remember(Peer(node, 1), wire.Reply(bytes(8)))
+    station.broadcast(hello(1, *[(2**32 - 1, 2**32 - 1)] * 64))
+    assert wire.MAX_DATAGRAM - 13 < len(world.tape[mark][1]) <= wire.MAX_DATAGRAM
 
 
 def test_nonces_never_repeat_and_follow_from_the_seed():
