@@ -42,7 +42,7 @@ def merging(filters: Iterable[Filter], found: dict[Filter, Group], known: Known)
         for alike in (yield from _differing_at(position, found)):
             merged = []
             for group in _split(alike):
-                yield 2 * len(group)
+                yield 8 * len(group)  # mostly for splitting
                 name = b"".join([one.hash for one in group])
                 known[name] = before.get(name) or (yield from _merge_group(group))
                 for merger, members in known[name]:

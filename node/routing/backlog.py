@@ -11,11 +11,17 @@ from collections import OrderedDict
 from collections.abc import Hashable, Iterator
 
 from node.environment import Runtime
+from node.filters import Filter
 
 STEPS = 4000  # per instant; a step takes about a microsecond
 PAUSE = 0.01  # s from one slice to the next
 
 Job = Iterator[int]
+
+
+def sending(one: Filter) -> int:
+    """The steps that it takes to send a filter over one link. Entering or removing it takes about twice as many."""
+    return 6 + min(len(one.key), 256) // 4
 
 
 class Budget:
@@ -38,6 +44,15 @@ class Budget:
         return False
 
 
+class Unlimited(Budget):
+    """For the papers' brokers, which take no time."""
+
+    def run(self, job: Job) -> bool:
+        for _ in job:
+            pass
+        return True
+
+
 class Backlog:
     """The unfinished jobs of one link. Each has a subject, and only the latest job of a subject waits."""
 
@@ -52,9 +67,13 @@ class Backlog:
 
     def add(self, subject: Hashable, job: Job, budget: Budget) -> bool:
         """Run the job now if it is first in line; returns whether it has finished."""
+        self.queue(subject, job)
+        return len(self) == 1 and self.advance(budget)
+
+    def queue(self, subject: Hashable, job: Job) -> None:
+        """Leave the job to `advance`."""
         self.drop(subject)
         self._waiting[subject] = job
-        return len(self) == 1 and self.advance(budget)
 
     def drop(self, subject: Hashable) -> None:
         """Forget the subject's job, unless it has begun."""

@@ -29,6 +29,7 @@ from node.routing.backlog import PAUSE, Backlog, Budget, Job
 from node.routing.comparing import Comparing, Question
 from node.routing.holding import Holding
 from node.routing.merged import MergedTold
+from node.routing.refreshing import Refreshing, Subscriptions
 from node.routing.replaying import Replaying
 from node.routing.resync import Resync
 from node.routing.simple import Owners, owned
@@ -61,6 +62,7 @@ class SubscriptionForwarding(Replaying):
         self._behind: dict[LinkId, Told] = {}  # the links that wait for a slice, in turn
         self._removals = Backlog()  # of the entries of lost links
         self._slicing: Timer | None = None
+        self._refreshing = Refreshing(self._env, self._subscribe, self.links, around.slices_links)
         self._owners: Owners | None = None
         if forwarding == "simple":
             self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
@@ -280,15 +282,19 @@ class SubscriptionForwarding(Replaying):
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
-        self.refresh([(client, wanted)])
+        self._subscribe([(client, wanted)])
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        self._refreshing.add(subscriptions)
+
+    def _subscribe(self, subscriptions: Subscriptions) -> None:
         for client, plain in subscriptions:
             wanted = self._owners.subscription(client, plain) if self._owners else plain
             self.enter(client, wanted)
         self.flush()
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
+        self._refreshing.forget(client, key)
         if self._owners:
             key = self._owners.key(client, key)
         self.leave(client, key)
@@ -442,13 +448,8 @@ class SubscriptionForwarding(Replaying):
         self.unsent[link] = state
         if state.has_room(wanted):
             state.tell(wanted.hash, wanted, self._env.now(), since)
-            return
-        state.defer(wanted)
-        state.shelter(self._env.now(), since)
-        if not state.overflowed:
-            state.overflowed = True
-            what = f"filters told over link {link}, which is asked for all events instead"
-            self._env.record("refused", what=what, limit=len(state.filters))
+        else:
+            state.overflow(link, wanted, self._env, since)
 
     def is_offered(self, link: LinkId, wanted: Filter) -> Question:
         """Whether matching events may come over the link; only advertisements can rule that out."""
@@ -504,6 +505,7 @@ class SubscriptionForwarding(Replaying):
     def discard(self) -> None:
         """The table is no longer in use: drop its unfinished work."""
         self._behind.clear()
+        self._refreshing.discard()
         self._removals = Backlog()
 
     # ---- sending the difference -----------------------------------------------------------------------

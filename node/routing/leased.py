@@ -3,6 +3,9 @@
 jaeger-self-managing-thesis, section 3.3. leases.py holds the entries and their flags, and renewals.py decides what goes
 over each link. A lease has no duration or timestamp that could be corrupted: it ends at the second overrun of this
 broker's clock. An entry that expires is withdrawn from the neighbors like any other.
+
+Work that grows with the table is done in slices (backlog.py). Comparisons have a budget of their own, so that they
+never hold up renewals or expiry.
 """
 
 from __future__ import annotations
@@ -15,11 +18,12 @@ from node.filters import Filter
 from node.ids import LinkId
 from node.reconcile import Everything
 from node.rhythm import Periodic
-from node.routing.backlog import PAUSE, Budget
+from node.routing.backlog import PAUSE, Backlog, Budget, Job, Unlimited, sending
 from node.routing.damage import Damage
 from node.routing.forwarding import withdrawals
 from node.routing.hierarchical import EVERYTHING
 from node.routing.leases import Leases
+from node.routing.refreshing import Refreshing, Subscriptions
 from node.routing.renewals import CoveringRenewals, Renewals
 from node.routing.replaying import Replaying
 from node.routing.simple import Owners
@@ -39,7 +43,12 @@ class Leased(Replaying):
         self.leases = Leases(self.table)
         self.renewals: dict[LinkId, Renewals] = {}  # of the links that subscriptions are forwarded over
         self._budget = Budget(self._env)
+        self._upkeep = Budget(self._env) if around.slices_links else Unlimited(self._env)
+        self._removals = Backlog()  # of the entries that have expired or lost their link
+        self._removed: list[FilterHash] = []  # in this input
+        self._refreshing = Refreshing(self._env, self._subscribe, self.renewals, around.slices_links)
         self._slicing = False
+        self._turn = 0
         self.clock = Periodic(self._env, config.lease, self._overrun)
         self.rounds = Periodic(self._env, config.refresh, self._next_round)
         if not self._flooding:
@@ -56,6 +65,7 @@ class Leased(Replaying):
 
     # ---- links come and go ----------------------------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+        self.table.lost.discard(link)
         self.links.setdefault(link, Told(self._missed_since(link)))
         self.tree_changed()
 
@@ -64,16 +74,17 @@ class Leased(Replaying):
         self.renewals.pop(link, None)
         if self._replay is not None:
             self._replay.forget(link)
-        self._remove(link, list(self.table.filters_of(link)))
+        self.table.lost.add(link)
+        self.leases.end(link, self.table.filters_of(link))
+        self._expire()
 
     def tree_changed(self) -> None:
         for link, told in self.links.items():
             if self._forwards_over(link):
                 if link not in self.renewals:
                     self._open(link, told)
-            elif self.renewals.pop(link, None) is not None:
-                for key in list(told.filters):
-                    told.withdraw(key)
+            elif link in self.renewals:
+                self.renewals.pop(link).close()
         self._flush()
 
     def _forwards_over(self, link: LinkId) -> bool:
@@ -83,28 +94,27 @@ class Leased(Replaying):
 
     def _open(self, link: LinkId, told: Told) -> None:
         """Send all subscriptions now, so that a repaired tree does not wait for the next refresh."""
-        common = link, told, self.leases, self._env
+        common = link, told, self.leases, self._env, self._upkeep
         covering = self._config.forwarding in ("covering", "merging")
         renewals = CoveringRenewals(*common, self._config, self._budget) if covering else Renewals(*common)
         self.renewals[link] = renewals
-        keys = [key for key, _ in self.table]
-        renewals.changed(keys)
-        renewals.settle(keys)
-        if told.missed_since is not None:
-            for key in told.filters:
-                told.ask(key, told.missed_since)
+        renewals.open([key for key, _ in self.table])
         if self._config.hierarchical:  # a parent gets all events without asking
             self.replay(link, [EVERYTHING], told.missed_since)
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
-        self.refresh([(client, wanted)])
+        self._subscribe([(client, wanted)])
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        self._refreshing.add(subscriptions)
+
+    def _subscribe(self, subscriptions: Subscriptions) -> None:
         owners = self._owners
         self._renew([(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions])
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
+        self._refreshing.forget(client, key)
         self._remove(client, [self._owners.key(client, key) if self._owners else key])
 
     # ---- messages from tree neighbors -----------------------------------------------------------
@@ -150,14 +160,39 @@ class Leased(Replaying):
         self._gone([key for key in keys if self.leases.remove(hop, key)])
 
     def _overrun(self) -> None:
-        self._gone(self.leases.overrun())
+        self.leases.overrun()
+        self._expire()
+
+    def _expire(self) -> None:
+        """Remove as many of the entries that have ended as the budget allows."""
+        if self.leases.ending and not self._removals:
+            self._removals.queue(None, self._removing())
+        self._removals.advance(self._upkeep)
+        removed, self._removed = self._removed, []
+        self._gone(removed)
+
+    def _removing(self) -> Job:
+        while self.leases.ending:
+            hop, keys = next(iter(self.leases.ending.items()))
+            for key in list(keys):
+                ended = self.table.filters_of(hop).get(key) if key in keys else None
+                keys.pop(key, None)
+                if ended is not None:
+                    self.leases.remove(hop, key)
+                    self._removed.append(key)
+                yield 1 if ended is None else sending(ended) * (2 + len(self.renewals))
+            del self.leases.ending[hop]
+            if keys:  # more have ended meanwhile; the other hops come first
+                self.leases.ending[hop] = keys
+            elif not isinstance(hop, str):
+                self.table.lost.discard(hop)
 
     def _gone(self, keys: Collection[FilterHash]) -> None:
         if keys:
             for renewals in self.renewals.values():
                 renewals.changed(keys)
                 renewals.settle(keys)
-            self._flush()
+        self._flush()
 
     def _next_round(self) -> None:
         for renewals in self.renewals.values():
@@ -165,19 +200,19 @@ class Leased(Replaying):
         self._flush()
 
     def _slice(self) -> None:
+        """The removals and the links take turns at being first, since the first may use up the budgets."""
         self._slicing = False
-        if behind := next((one for one in self.renewals.values() if one.is_behind()), None):
-            behind.changed(())
-            behind.settle(())
+        work = [self._expire] if self._removals else []
+        work += [one.advance for one in self.renewals.values() if one.is_behind()]
+        self._turn = (self._turn + 1) % max(len(work), 1)
+        for advance in work[self._turn :] + work[: self._turn]:
+            advance()
         self._flush()
 
     def _flush(self) -> None:
         """Send what is due on each link, subscriptions before withdrawals."""
-        if not self._slicing and any(one.is_behind() for one in self.renewals.values()):
-            self._slicing = True
-            self._env.call_later(PAUSE, self._slice)
         for link, told in self.links.items():
-            if told.again:
+            if told.again or told.to_sub:
                 filters, since = told.take_subscriptions()
                 for part in parts(filters.values()):
                     self._channels.send([link], wire.Sub(part, self._ago(since)))
@@ -185,6 +220,9 @@ class Leased(Replaying):
                 gone, told.to_unsub = tuple(told.to_unsub), {}
                 for message in withdrawals(gone):
                     self._channels.send([link], message)
+        if not self._slicing and (self._removals or any(one.is_behind() for one in self.renewals.values())):
+            self._slicing = True
+            self._env.call_later(PAUSE, self._slice)
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
@@ -201,7 +239,8 @@ class Leased(Replaying):
     def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
         changed = sorted(filters.keys() ^ self.table.filters_of(hop).keys())
         super().restore(hop, filters)
-        self.leases.stale -= {(hop, key) for key in changed}
+        for key in changed:
+            self.leases.set_flag(hop, key)
         for renewals in self.renewals.values():
             renewals.changed(changed)
 
@@ -211,7 +250,8 @@ class Leased(Replaying):
             self.rounds.set(damage.chance.random())
             return 2
         if damage.what == "flags":
-            hit = {entry for entry in self.leases.entries() if damage.hits()}
-            self.leases.stale ^= hit
+            hit = [entry for entry in self.leases.entries() if damage.hits()]
+            for entry in hit:
+                self.leases.flip(*entry)
             return len(hit)
         return super().corrupt(damage)

@@ -6,11 +6,14 @@ subscriber (simple.py). An entry with a garbled id or filter is thus just anothe
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from node.filters import Filter
 from node.ids import LinkId
 from node.routing.table import FilterHash, Hop, SubscriptionTable
 
 Entry = tuple[Hop, FilterHash]
+ByHop = dict[Hop, dict[FilterHash, None]]  # entries; an overrun then only has to copy each hop's ids
 
 
 class Leases:
@@ -18,7 +21,8 @@ class Leases:
 
     def __init__(self, table: SubscriptionTable) -> None:
         self._table = table
-        self.stale: set[Entry] = set()  # flag 0: not renewed since the clock last overran
+        self.stale: ByHop = {}  # flag 0: not renewed since the clock last overran
+        self.ending: ByHop = {}  # expired, but not removed yet
 
     def entries(self) -> list[Entry]:
         """All of them, in the table's order."""
@@ -26,21 +30,39 @@ class Leases:
 
     def renew(self, hop: Hop, wanted: Filter) -> bool:
         """Enter the filter with its flag set. Returns whether the entry is new."""
-        self.stale.discard((hop, wanted.hash))
+        self.set_flag(hop, wanted.hash)
         return self._table.add(hop, wanted)
 
     def remove(self, hop: Hop, key: FilterHash) -> bool:
         """Remove an entry whatever its flag. Returns whether it was there."""
-        self.stale.discard((hop, key))
+        self.set_flag(hop, key)
         return self._table.remove(hop, key) is not None
 
-    def overrun(self) -> list[FilterHash]:
-        """Remove the entries whose flag is clear, and clear the flags of the rest. Returns the ids that expired."""
-        expired = [entry for entry in self.entries() if entry in self.stale] if self.stale else []
-        for hop, key in expired:
-            self._table.remove(hop, key)
-        self.stale = set(self.entries())
-        return [key for _, key in expired]
+    def set_flag(self, hop: Hop, key: FilterHash) -> None:
+        for marked in (self.stale, self.ending):
+            if hop in marked:
+                marked[hop].pop(key, None)
+
+    def is_stale(self, hop: Hop, key: FilterHash) -> bool:
+        return key in self.stale.get(hop, ())
+
+    def flip(self, hop: Hop, key: FilterHash) -> None:
+        """Invert a flag, as a memory error would."""
+        if self.is_stale(hop, key):
+            self.set_flag(hop, key)
+        else:
+            self.stale.setdefault(hop, {})[key] = None
+
+    def overrun(self) -> None:
+        """End the entries whose flag is clear, and clear the flags of the rest."""
+        for hop, keys in self.stale.items():
+            if keys:
+                self.end(hop, keys)
+        self.stale = {hop: dict.fromkeys(filters) for hop, filters in self._table.by_hop().items()}
+
+    def end(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
+        """These entries are to be removed, unless they are renewed first."""
+        self.ending.setdefault(hop, {}).update(dict.fromkeys(keys))
 
     def wanted(self, link: LinkId, key: FilterHash) -> Filter | None:
         """The filter with this id, if a hop other than `link` holds it."""
@@ -49,4 +71,4 @@ class Leases:
 
     def is_fresh(self, link: LinkId, key: FilterHash) -> bool:
         """Whether a hop other than `link` holds this id with its flag set."""
-        return any(hop != link and (hop, key) not in self.stale for hop in self._table.hops_of(key))
+        return any(hop != link and not self.is_stale(hop, key) for hop in self._table.hops_of(key))

@@ -5,39 +5,95 @@ two renewals on a link, so entries expire without any fault. Here a renewal is p
 cut into rounds of one refresh period; a filter crosses the link at most once per round, and further renewals of it
 wait for the next round. The gap between outgoing renewals is then at most one round or the gap between incoming ones,
 which is what equation 3.3 needs, at the one message per entry and period of equation 3.26.
+
+The teller keeps the link's limits, as in forwarding.py. The umbrella (told.py) stands in for filters that have no room,
+and for those that a new link has not been told yet. It is a lease like any other, which each round renews.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from node.config import NodeConfig
 from node.environment import Runtime
 from node.filters import Filter
+from node.filters.language import MAX_CHOICES
 from node.ids import LinkId
-from node.routing.backlog import Budget
+from node.routing.backlog import Backlog, Budget, Job, sending
 from node.routing.leases import Leases
 from node.routing.summary import Summary
 from node.routing.table import FilterHash
-from node.routing.told import Told
+from node.routing.told import UMBRELLA, Told
 
 
 class Renewals:
     """Simple and identity-based routing. Whatever is due is queued in `told`, and the strategy sends it."""
 
-    def __init__(self, link: LinkId, told: Told, leases: Leases, env: Runtime) -> None:
+    def __init__(self, link: LinkId, told: Told, leases: Leases, env: Runtime, upkeep: Budget) -> None:
         self._link = link
         self._told = told
         self._leases = leases
         self._env = env
+        self._upkeep = upkeep
         self.sent: dict[FilterHash, bool] = {}  # in this round -> whether another renewal waits for the next
+        self._postponed: dict[FilterHash, None] = {}  # those that waited, and that this round has yet to send
+        self._opening = False
+
+    def open(self, keys: Iterable[FilterHash]) -> None:
+        """Tell a new link these ids, if they are wanted, and ask for the events that it may have missed."""
+        told = self._told
+        self._opening = True
+        told.backlog.add("open", self._telling(keys), self._upkeep)
+        self.settle(())
+        if self._opening or told.excess:
+            self._shelter(told.missed_since)
+        if told.missed_since is not None:
+            for key in told.filters:
+                told.ask(key, told.missed_since)
+
+    def _telling(self, keys: Iterable[FilterHash]) -> Job:
+        for key in keys:
+            wanted = self._leases.wanted(self._link, key)
+            if wanted is not None:
+                self._enter(wanted)
+            yield 1 if wanted is None else 2 * sending(wanted)
+        self._opening = False
+
+    def _enter(self, wanted: Filter) -> None:
+        self.settle([wanted.hash])
+
+    def close(self) -> None:
+        """Withdraw everything."""
+        told = self._told
+        told.backlog = Backlog()
+        told.excess.clear()
+        told.unshelter()
+        for key in list(told.filters):
+            told.withdraw(key)
 
     def changed(self, keys: Collection[FilterHash]) -> None:
         """Take note that entries with these ids came or went. Queues nothing."""
 
     def is_behind(self) -> bool:
-        """Whether comparisons are left over; `changed` continues them."""
-        return False
+        """Whether `advance` would find work."""
+        return self._told.is_behind()
+
+    def advance(self) -> None:
+        """One slice: continue the jobs, use room that has become free, and take down an umbrella that is not needed."""
+        told = self._told
+        if told.backlog.advance(self._upkeep) and told.next_excess() is not None:
+            told.backlog.add("refill", self._refilling(), self._upkeep)
+        self.settle(())
+        if not self._opening and not told.excess:
+            told.unshelter()
+
+    def _refilling(self) -> Job:
+        while (wanted := self._told.next_excess()) is not None:
+            if self._is_needed(wanted.hash):
+                self._offer(wanted)
+            else:
+                self._withdraw(wanted.hash)
+            yield sending(wanted)
 
     def renewed(self, wanted: Filter, since: float | None) -> None:
         """Another hop has subscribed or renewed, and may have missed events from `since` (s) on."""
@@ -54,20 +110,45 @@ class Renewals:
 
     def next_round(self) -> None:
         """Queue the renewals that waited, and withdraw whatever a fault has left without an entry."""
-        waiting = [key for key, waits in self.sent.items() if waits]
+        self._postponed |= {key: None for key, waits in self.sent.items() if waits}
         self.sent = {}
-        if obsolete := self._obsolete():
-            self.settle(obsolete)
-        for key in waiting:
-            if key in self._told.filters:
-                self._offer(self._told.filters[key])
+        if self._told.sheltered:
+            self._shelter(None)
+        self._told.backlog.add("round", self._round(), self._upkeep)
+        self.settle(())
 
-    def _obsolete(self) -> list[FilterHash]:
-        return [key for key in self._told.filters if self._leases.wanted(self._link, key) is None]
+    def _round(self) -> Job:
+        told = self._told
+        told.bytes = sum([len(one.key) for one in told.filters.values()])  # a wrong count would take room for ever
+        yield len(told.filters) // 16
+        for key in [*told.filters, *told.excess]:
+            needed = self._is_needed(key)
+            if not needed:
+                self._withdraw(key)
+            yield 1 if needed else 6
+        for key in list(self._postponed):
+            wanted = told.filters.get(key) if key in self._postponed else None
+            self._postponed.pop(key, None)
+            if wanted is not None:
+                self._offer(wanted)
+            yield 1 if wanted is None else sending(wanted)
+
+    def _is_needed(self, key: FilterHash) -> bool:
+        return self._leases.wanted(self._link, key) is not None
+
+    def _shelter(self, since: float | None) -> None:
+        """Put up the umbrella, or renew it."""
+        self._told.shelter(self._env.now(), since)
+        self._told.again[UMBRELLA.hash] = UMBRELLA
 
     def _offer(self, wanted: Filter, since: float | None = None) -> None:
         """Send the filter now, or in the next round if it was sent in this one."""
         told, key = self._told, wanted.hash
+        if key not in told.filters and not told.has_room(wanted):
+            if not told.sheltered:  # a wrong entry `*` may have been told, and have expired at the far end
+                self._shelter(since)
+            told.overflow(self._link, wanted, self._env, since)
+            return
         if key not in told.filters:
             told.tell(key, wanted, self._env.now(), since)
         elif since is not None:
@@ -78,9 +159,9 @@ class Renewals:
             told.again[key] = wanted
 
     def _withdraw(self, key: FilterHash) -> None:
-        if key in self._told.filters:
-            self._told.withdraw(key)
-            self.sent.pop(key, None)
+        self._told.withdraw(key)
+        self.sent.pop(key, None)
+        self._postponed.pop(key, None)
 
 
 class CoveringRenewals(Renewals):
@@ -92,41 +173,57 @@ class CoveringRenewals(Renewals):
     """
 
     def __init__(
-        self, link: LinkId, told: Told, leases: Leases, env: Runtime, config: NodeConfig, budget: Budget
+        self, link: LinkId, told: Told, leases: Leases, env: Runtime, upkeep: Budget, config: NodeConfig, budget: Budget
     ) -> None:
-        super().__init__(link, told, leases, env)
+        """`budget` is for comparisons."""
+        super().__init__(link, told, leases, env, upkeep)
         self._cautious = config.variant == 1
-        self._summary = Summary(config.forwarding == "merging", budget)
-        self._before = self._summary.constituents  # before the latest change
+        self._summary = Summary(config.forwarding == "merging", budget, upkeep)
+
+    def _enter(self, wanted: Filter) -> None:
+        self._summary.update({wanted.hash: wanted})
 
     def changed(self, keys: Collection[FilterHash]) -> None:
-        self._before = self._summary.constituents
         self._summary.update({key: self._leases.wanted(self._link, key) for key in keys})
+        self._summary.advance()
 
     def is_behind(self) -> bool:
-        return bool(self._summary.backlog)
+        return self._summary.is_behind() or super().is_behind()
 
     def renewed(self, wanted: Filter, since: float | None) -> None:
         key = wanted.hash
+        if key not in self._summary.widest:  # the link is still opening
+            self._enter(wanted)
         widest = self._summary.widest[key]
         merger = self._summary.merger[widest.hash]
         if widest.hash == key or since is not None:
             self._offer(merger, since)
         if self._cautious and merger.hash != key:
-            fresh = all(self._leases.is_fresh(self._link, one.hash) for one in self._summary.constituents[merger])
-            self._offer(merger if fresh else wanted)
+            fresh = self._is_fresh(merger, widest)
+            self._offer(merger if fresh or not self._may_tell(wanted) else wanted)
+
+    def _is_fresh(self, merger: Filter, widest: Filter) -> bool:
+        """A merger may have thousands of constituents. Of so many, only the one that stands for the renewal counts."""
+        constituents = self._summary.constituents[merger.hash]
+        judged = constituents if len(constituents) <= MAX_CHOICES else [widest.hash]
+        return all(self._leases.is_fresh(self._link, key) for key in judged)
+
+    def _may_tell(self, covered: Filter) -> bool:
+        """A covered filter is not worth the umbrella, nor the room that others wait for."""
+        told = self._told
+        return not told.excess and (covered.hash in told.filters or told.has_room(covered))
 
     def settle(self, keys: Collection[FilterHash]) -> None:
-        obsolete = self._obsolete()
-        for key, wanted in self._summary.filters.items():
-            # What an obsolete filter stood for may have expired at the far end, although it was told once.
+        self._summary.advance()
+        regrouped = self._summary.take_regrouped()
+        for key in regrouped:
+            # A filter that was covered may have expired at the far end, although it was told once.
             # So may a merger whose former constituents were wrong entries, because nobody renewed those.
-            regrouped = self._before.get(wanted) != self._summary.constituents[wanted]
-            if obsolete or regrouped or key not in self._told.filters:
-                self._offer(wanted)
-        for key in obsolete:
-            self._withdraw(key)
+            if key in self._summary.filters:
+                self._offer(self._summary.filters[key])
+        for key in [*regrouped, *keys]:
+            if not self._is_needed(key):
+                self._withdraw(key)
 
-    def _obsolete(self) -> list[FilterHash]:
-        covered = self._summary.widest if self._cautious else ()
-        return [key for key in self._told.filters if key not in self._summary.filters and key not in covered]
+    def _is_needed(self, key: FilterHash) -> bool:
+        return key in self._summary.filters or self._cautious and key in self._summary.widest and not self._told.excess

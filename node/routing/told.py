@@ -10,8 +10,10 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Collection, Mapping
 
+from node.environment import Runtime
 from node.filters import Filter
 from node.filters.candidates import Candidates
+from node.ids import LinkId
 from node.routing.backlog import Backlog
 from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_BYTES, FilterHash, digest_of
 
@@ -78,6 +80,15 @@ class Told:
         self.excess[wanted.hash] = wanted
         if self.cover is not None:
             self.cover.add(wanted)
+
+    def overflow(self, link: LinkId, wanted: Filter, env: Runtime, since: float | None) -> None:
+        """Let the umbrella stand in for a filter that has no room, and record that once."""
+        self.defer(wanted)
+        self.shelter(env.now(), since)
+        if not self.overflowed:
+            self.overflowed = True
+            what = f"filters told over link {link}, which is asked for all events instead"
+            env.record("refused", what=what, limit=len(self.filters))
 
     def next_excess(self) -> Filter | None:
         """The filter that has waited longest for room, if it fits now."""

@@ -28,9 +28,8 @@ from node.filters import Filter, parse  # noqa: E402
 from node.ids import LinkId  # noqa: E402
 from node.routing.advertised import AdvertisedForwarding  # noqa: E402
 from node.routing.forwarding import SubscriptionForwarding  # noqa: E402
-from node.routing.leased import Leased  # noqa: E402
 from node.routing.table import parts  # noqa: E402
-from tests.bench import measured  # noqa: E402
+from tests.bench import measured, members_leased  # noqa: E402
 from tests.node.tree_world import TreeWorld  # noqa: E402
 
 COMMAND = "tests/bench/bench_members.py --write"
@@ -93,9 +92,8 @@ def attack(forwarding: str, strategy: type, family: str, count: int) -> dict[str
     slices()
     timed("lost link", partial(core.routing.remove_link, member))
     slices()
-    if strategy is not Leased:
-        pieces = list(parts(narrow))
-        receive("SNAPSHOT", second, *(wire.Snapshot(n, n == len(pieces) - 1, part) for n, part in enumerate(pieces)))
+    pieces = list(parts(narrow))
+    receive("SNAPSHOT", second, *(wire.Snapshot(n, n == len(pieces) - 1, part) for n, part in enumerate(pieces)))
     return longest
 
 
@@ -117,7 +115,7 @@ def main() -> None:
     text = f"{measured.stamp()}\n| longest input, ms | filters | {' | '.join(STEPS)} |\n|{'---|' * (len(STEPS) + 2)}\n"
     for name, setting in SETTINGS.items():
         text += "".join(row(name, *setting, family, arguments.filters) for family in FAMILIES)
-    text += row("leased, covering", "covering", Leased, "patterns", arguments.filters)
+    text += "\n" + members_leased.table({family: filters_of(family, arguments.filters - 1) for family in FAMILIES})
     if arguments.write:
         measured.write(ROOT / "docs" / "security.md", COMMAND, text)
 

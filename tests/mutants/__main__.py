@@ -105,7 +105,7 @@ TESTS = {  # of each room, quick ones first: they run until one fails
         "transient",
         "oracle",
     ),
-    "leases": ("leases", "leases_radio"),
+    "leases": ("leases", "leases_radio", "members"),
     "advertisements": ("advertised", "advertised_oracle", "filters_covering"),
     "members": ("members",),
     "wrapper": ("wrapped",),

@@ -10,6 +10,7 @@ import pytest
 from node import wire
 from node.config import NodeConfig
 from node.filters import covers, parse
+from node.routing.backlog import Budget
 from node.routing.damage import Damage
 from node.routing.renewals import Renewals
 from node.routing.table import MAX_FILTERS_PER_LINK, parts
@@ -115,8 +116,11 @@ def test_a_link_full_of_wrong_entries_needs_equation_3_1():
     assert not far.drops  # a renewal needs no room
     near.subscribe("a", ONE, phase=0)
     world.run(world.bound)
-    assert not len(far.routing.table) and not far.routing.leases.stale
-    world.run(REFRESH)
+    (ending,) = far.routing.leases.ending.values()  # so many leave in slices
+    assert {key for key, _ in far.routing.table} == ending.keys() and ONE.hash not in ending
+    world.run(0.25)
+    assert not len(far.routing.table) and not any(far.routing.leases.stale.values())
+    world.run(REFRESH - 0.25)
     world.stays_right(3)
 
 
@@ -174,7 +178,7 @@ def test_the_rule_as_printed_loses_events_without_any_fault():
         world = chain(2, seed)
         core = world.cores[0]
         link, routing = core.neighbors[1], core.routing
-        routing.renewals[link] = rule(link, routing.links[link], routing.leases, core)
+        routing.renewals[link] = rule(link, routing.links[link], routing.leases, core, Budget(core))
         core.subscribe("a", ONE, phase=0)
         core.subscribe("b", ONE, phase=0.5)
         world.run(SLOW)
@@ -248,7 +252,9 @@ def untouched_history(seed, faults, **config):
     def damage_others(core):
         for hop, filters in list(core.routing.snapshot().items()):
             others = [key for key, one in filters.items() if not covers(one, ONE)]
-            core.routing.leases.stale ^= {(hop, key) for key in others if chance.random() < 0.5}
+            for key in others:
+                if chance.random() < 0.5:
+                    core.routing.leases.flip(hop, key)
             kept = {key: one for key, one in filters.items() if key not in others or chance.random() < 0.5}
             core.routing.restore(hop, kept)
 

@@ -21,10 +21,12 @@ from node.routing import advertised, backlog, comparing
 from node.routing.advertised import AdvertisedForwarding
 from node.routing.comparing import dominates
 from node.routing.forwarding import SubscriptionForwarding
+from node.routing.leases import Leases
 from node.routing.summary import Summary
-from node.routing.table import MAX_FILTERS_PER_LINK, parts
+from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
 from node.routing.told import UMBRELLA
-from tests.node import roaming_world
+from tests.bench import members_leased
+from tests.node import healing, roaming_world, test_leases
 from tests.node.filter_strategies import filters
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import APP
@@ -273,20 +275,24 @@ def history(seed, forwarding, ads, limit):
             assert set(held[link].values()) == (set(mergers(right)) if forwarding == "merging" else right), seed
 
 
-def test_a_leased_summary_covers_everything_between_slices_and_is_minimal_at_rest(monkeypatch):
+@pytest.mark.parametrize("merges", [False, True])
+def test_a_leased_summary_covers_everything_between_slices_and_is_minimal_at_rest(merges, monkeypatch):
     monkeypatch.setattr(backlog, "STEPS", 30)
     pool = [parse(text) for text in TEXTS]
     for seed in range(100):
         chance, env, there = Random(seed), Env([]), set()
-        summary = Summary(False, backlog.Budget(env))
+        summary = Summary(merges, backlog.Budget(env), backlog.Budget(env))
         for turn in range(200):
             env.time += backlog.PAUSE
             flipped = chance.sample(pool, chance.randrange(4) if turn < 30 else 0)
             there ^= set(flipped)
             summary.update({one.hash: one if one in there else None for one in flipped})
+            summary.advance()
             if turn < 30:
-                assert all(covers(summary.filters[summary.widest[one.hash].hash], one) for one in there), seed
-        assert set(summary.filters.values()) == {g for g in there if not any(dominates(f, g) for f in there)}, seed
+                standing = {one: summary.merger[summary.widest[one.hash].hash].hash for one in there}
+                assert all(covers(summary.filters[key], one) for one, key in standing.items()), seed
+        widest = {g for g in there if not any(dominates(f, g) for f in there)}
+        assert not summary.is_behind() and set(summary.filters.values()) == set(mergers(widest) if merges else widest)
 
 
 def xor(keys):
@@ -307,3 +313,135 @@ def test_slices_lose_no_event_and_end_at_the_oracle(forwarding, ads, limit, monk
     for seed in range(12):
         monkeypatch.setattr(backlog, "STEPS", (15, 60, 300)[seed % 3])
         history(seed, forwarding, ads, limit)
+
+
+# ---- leases --------------------------------------------------------------------------------------------
+each_leased = pytest.mark.parametrize(("forwarding", "variant"), healing.ALGORITHMS[1:])
+
+
+@pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
+def test_a_member_that_fills_a_link_with_leases_keeps_no_subscription_out(forwarding):
+    world = test_leases.chain(3, forwarding=forwarding, lease=1.5)
+    _, middle, far = world.cores
+    junk = [wire.Sub(part, None) for part in parts(parse(f"n{n} = 1") for n in range(MAX_FILTERS_PER_LINK))]
+    for period in range(4):  # longer than an umbrella would last without renewals
+        for message in junk:
+            middle.receive(middle.neighbors[0], message)
+        if not period:
+            middle.subscribe("late", test_leases.ONE)
+            world.run(healing.SLOW)
+        assert not test_leases.lost_events(world, 2, healing.REFRESH - 0.2)
+    assert UMBRELLA.hash in far.routing.table.filters_of(far.neighbors[1])
+    assert not far.drops and not far.records and [kind for kind, _ in middle.records] == ["refused"]
+    assert not test_leases.lost_events(world, 2, world.bound + 2)
+    world.stays_right(1)
+
+
+@each_leased
+def test_the_leased_umbrella_goes_as_soon_as_there_is_room(forwarding, variant, monkeypatch):
+    monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", 3)
+    world = test_leases.chain(2, forwarding=forwarding, variant=variant, lease=100.0)
+    near, far = world.cores
+    near.routing.rounds.set(0)
+    wanted = [parse(f"{name} = 1") for name in "abc"]
+    for one in wanted:
+        near.subscribe("a", one, phase=0)
+    world.run(0.1)
+    assert set(far.routing.table.distinct()) == {*wanted[:2], UMBRELLA}
+    near.unsubscribe("a", wanted[0])
+    world.run(0.1)
+    world.stays_right(1)
+
+
+@pytest.fixture
+def cramped(monkeypatch):
+    """Links with room for two filters and the umbrella, and slices of a few steps."""
+    monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", 3)
+    monkeypatch.setattr(backlog, "STEPS", 40)
+
+
+@each_leased
+@test_leases.histories(15, 500)
+def test_neither_slices_nor_full_links_cost_a_lease_its_events(forwarding, variant, count, cramped):
+    for seed in range(count):
+        test_leases.untouched_history(seed, faults=False, forwarding=forwarding, variant=variant, lease=1.6)
+
+
+@each_leased
+@test_leases.histories(15, 500)
+def test_damage_heals_in_slices_and_under_umbrellas(forwarding, variant, count, cramped, monkeypatch):
+    """The bound is that of a hop delay which includes the slices. Room comes back with the last fault."""
+    for seed in range(count):
+        monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", 3)
+        world = healing.drawn(seed, forwarding=forwarding, variant=variant, hop_delay_max=0.4)
+        for _ in range(8):
+            world.run(world.chance.choice((0, backlog.PAUSE, healing.REFRESH)) * world.chance.random())
+            faults = [world.corrupt, world.add_entry, world.garble, world.tamper]
+            world.happen([*faults, world.toggle_subscription, world.toggle_subscription, world.exchange_link])
+        monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", MAX_FILTERS_PER_LINK)
+        world.run(world.bound)
+        world.stays_right(world.config.lease)
+
+
+@pytest.mark.parametrize("forwarding", ["identity", "covering"])
+def test_a_new_link_gets_the_events_of_leases_that_it_has_not_been_told_yet(forwarding):
+    world = test_leases.chain(2, forwarding=forwarding, replay_window=10.0, lease=5.0)
+    world.cut(1)
+    for x in range(1000):
+        world.cores[1].subscribe("a", parse(f"x = {x}"), phase=0)
+    world.run(0.2)
+    due = world.publish(0, 999)
+    world.delay = lambda: 0.0
+    world.join(0, 1)
+    world.run(0)
+    due |= world.publish(0, 998)
+    assert len(world.cores[0].routing.table) < 500
+    world.run(0.7)
+    assert [world.delivered[one] for one in due] == [1, 1]
+    world.stays_right(0)
+
+
+@pytest.mark.parametrize("strategy", ["leased", "wrapped", "colored"])
+def test_a_refresh_in_slices_renews_all_but_what_is_withdrawn_meanwhile(strategy):
+    hub = members_leased.Hub(strategy, "identity", float)
+    routing, own = hub.routing, [("c", parse(f"x = {n}")) for n in range(300)]
+    table = routing.table if strategy == "leased" else routing.tables[-1].inner.table
+    routing.refresh(own)
+    assert 0 < len(table) < 299
+    routing.unsubscribe("c", own.pop()[1].hash)
+    routing.subscribe("c", HONEST)
+    assert table.is_local(HONEST.hash)
+    hub.run(0.1)
+    assert set(table.distinct()) == {HONEST, *(one for _, one in own)}
+
+
+def test_a_lease_that_is_renewed_while_it_waits_for_its_removal_stays(cramped):
+    world = test_leases.chain(1)
+    routing, wanted = world.cores[0].routing, [parse(f"x = {n}") for n in range(20)]
+    routing.clock.set(0)
+    for one in wanted:
+        routing.subscribe("a", one)
+    world.run(2 * world.config.lease + healing.EPSILON)
+    assert 10 < len(routing.table) < 20
+    routing.subscribe("a", wanted[-1])
+    world.run(0.5)
+    assert routing.table.distinct() == wanted[-1:]
+
+
+@pytest.mark.parametrize(
+    ("strategy", "forwarding"),
+    [("leased", "identity"), ("leased", "covering"), ("leased", "merging"), ("wrapped", "identity")],
+)
+def test_no_input_or_timer_takes_a_pass_over_the_leases(strategy, forwarding, compared, monkeypatch):
+    """Counts what is compared, entered, removed, looked up and sent. One message takes up to 96 of each per link."""
+    monkeypatch.setattr(backlog, "STEPS", 400)
+    for owner, name in (SubscriptionTable, "add"), (SubscriptionTable, "remove"), (Leases, "wanted"):
+        real = getattr(owner, name)
+        monkeypatch.setattr(owner, name, lambda *given, real=real: compared.append(None) or real(*given))
+
+    def transmit(hub, link, receiver, message):
+        compared.extend(getattr(getattr(message, "message", message), "filters", ()))
+
+    monkeypatch.setattr(members_leased.Hub, "transmit", transmit)
+    most = members_leased.attack(strategy, forwarding, [parse(f"x = {n}") for n in range(1500)], compared.__len__)
+    assert "slice" in most and max(most.values()) < 1000, most

@@ -76,7 +76,8 @@ class Broker:
         self.subscribers: Counter[Filter] = Counter()
         self._clock, self._counts = clock, counts
         self._status = TreeStatus(0, 0, None, False)
-        self.routing = Leased(Surroundings(self, self, self, self, PatternTable(), SeenEvents(), None, quiet=True))
+        around = Surroundings(self, self, self, self, PatternTable(), SeenEvents(), None, quiet=True)
+        self.routing = Leased(around._replace(slices_links=False))
         self.routing.start()
         Periodic(self, given.refresh, self._refresh).set(self.random.random())  # as in node/broker.py
 

@@ -1,0 +1,61 @@
+"""The periodic renewal of the local clients' subscriptions, in slices if there are many (backlog.py)."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Callable, Iterable, Sized
+
+from node.environment import Runtime, Timer
+from node.filters import Filter
+from node.routing import backlog
+from node.routing.table import FilterHash
+
+Subscriptions = list[tuple[str, Filter]]  # (client, filter)
+
+
+class Refreshing:
+    """Hands subscriptions to `renew`, a portion at a time. The more `links`, the smaller the portion."""
+
+    def __init__(self, env: Runtime, renew: Callable[[Subscriptions], None], links: Sized, sliced: bool) -> None:
+        self._env = env
+        self._renew = renew
+        self._links = links
+        self._sliced = sliced
+        self._due: OrderedDict[tuple[str, FilterHash], Filter] = OrderedDict()
+        self._timer: Timer | None = None
+
+    def add(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        """Renew the first portion now, so that a single new subscription never waits, and the rest in turn."""
+        rest = iter(subscriptions)
+        portion = self._portion(rest) if self._sliced else list(rest)
+        for client, wanted in rest:
+            self._due[client, wanted.hash] = wanted
+        self._hand_over(portion)
+
+    def forget(self, client: str, key: FilterHash) -> None:
+        """The client has unsubscribed, so a renewal that still waits must not bring the filter back."""
+        self._due.pop((client, key), None)
+
+    def discard(self) -> None:
+        self._due.clear()
+
+    def _portion(self, subscriptions: Iterable[tuple[str, Filter]]) -> Subscriptions:
+        portion, steps = [], 0
+        for one in subscriptions:
+            portion.append(one)
+            steps += backlog.sending(one[1]) * (2 + len(self._links))
+            if steps >= backlog.STEPS:
+                break
+        return portion
+
+    def _slice(self) -> None:
+        self._timer = None
+        portion = self._portion((client, wanted) for (client, _), wanted in self._due.items())
+        for client, wanted in portion:
+            self.forget(client, wanted.hash)
+        self._hand_over(portion)
+
+    def _hand_over(self, portion: Subscriptions) -> None:
+        if self._due and self._timer is None:
+            self._timer = self._env.call_later(backlog.PAUSE, self._slice)
+        self._renew(portion)
