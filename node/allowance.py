@@ -4,6 +4,10 @@ What it says of filters, of reconfigurations and of the leader goes on to others
 neighbor that never stops would load every host. What exceeds its allowance is not lost: it waits in the neighbor's
 channel (links.py), in order.
 
+A node also passes on what others send it, and several of them together can exceed its own allowance at the next node.
+Events would wait behind that for minutes. So a sender gives up a link that stays CLOGGED; the new link is told only
+what is wanted by then.
+
 The limits lie far above what protocols do: a program that starts with 1,024 filters, and stops, makes as many messages
 of one filter each.
 """
@@ -20,6 +24,7 @@ from node.schema.bounds import PASSED_ON_A_SECOND as PASSED_ON_A_SECOND
 FILTERS = 4096  # a burst of messages that change tables; a device has half the burst and half the rate
 PASSED_ON = 64  # a burst of messages that are passed on unchanged
 FILTERS_A_MESSAGE = 64  # a larger one counts as several
+CLOGGED, CLOGGED_FOR = 15.0, 5.0  # s of allowance in a queue, more than a new link's tables take; s that it may last
 PAUSE = 60.0  # s between two records about one neighbor
 
 _PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader, wire.Switch, wire.Lock})
@@ -40,6 +45,12 @@ _FILTERS = frozenset(
     }
 )
 SPREADING = _PASSED_ON | _FILTERS
+
+
+def seconds_of(message: wire.Message) -> float:
+    """How long a message takes of an allowance that is used up, about."""
+    kind = type(message)
+    return 1 / PASSED_ON_A_SECOND if kind in _PASSED_ON else 1 / FILTERS_A_SECOND if kind in _FILTERS else 0.0
 
 
 class Allowance:

@@ -32,8 +32,11 @@ class Binding:
 
     def goes_on(self, entry: Neighbor, counter: int) -> bool:
         """Note a datagram of this life from its source; False for a replay."""
-        if not entry.accepts(counter) and (self._station.keyed or not self._despite_counter(entry, counter)):
-            return False
+        if not entry.accepts(counter):
+            if self._station.keyed:  # it has passed the challenge's window, so a member had forged the higher counter
+                entry.follow(counter)
+            elif not self._despite_counter(entry, counter):
+                return False
         entry.heard_at = now = self._env.now()
         if entry.rival is not None and now - entry.rival[1] > self._config.hello_interval:
             # it has not moved there, so two senders use its id

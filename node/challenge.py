@@ -156,8 +156,10 @@ class Challenges:
         proof holds. `unheard`: the beacon in a reply cannot have come before."""
         sender, counter, messages = datagram
         now = self._env.now()
-        if any(type(one) is wire.Reply and self._came_back(sender.node, source, one.nonce) for one in messages):
-            life = life or self._begin(sender, counter, source)
+        nonces = (one.nonce for one in messages if type(one) is wire.Reply)
+        if back := next((nonce for nonce in nonces if self._came_back(sender.node, source, nonce)), None):
+            drawn_at = self._call.made_at if back == self._call.nonce else self._questions[sender.node, source].drawn_at
+            life = life or self._begin(sender, counter, source, drawn_at)
             if life is not None:
                 life.proved_at = now
         proven, out = life is not None, self._answer(datagram, life is not None)
@@ -202,8 +204,9 @@ class Challenges:
         question.nonce = None
         return True
 
-    def _begin(self, sender: Peer, counter: int, source: bytes) -> _Life | None:
-        """A life has answered. None if another running node has its id: this one, or one that we hear."""
+    def _begin(self, sender: Peer, counter: int, source: bytes, drawn_at: float) -> _Life | None:
+        """A life has returned the nonce of that time. None if another running node has its id: this one, or one that
+        we hear."""
         now, me, standing = self._env.now(), self._station.me, self._lives.get(sender.node)
         if sender.node == me.node:
             self._conflict(sender, me.epoch)
@@ -214,7 +217,9 @@ class Challenges:
                 self._conflict(sender, standing.epoch)
                 return None
             replaced = standing.replaced if standing.epoch == sender.epoch else standing.epoch
-            if standing.epoch == sender.epoch:  # a stranger may have held the reply back while later datagrams came
+            # A stranger may have held the reply back while later datagrams came. A higher counter from before the
+            # challenge is a member's forgery, and would shut this life out for good.
+            if standing.epoch == sender.epoch and standing.heard_at >= drawn_at:
                 counter = max(counter, standing.counter)
         life = _Life(sender.epoch, replaced, source, counter, now, now)
         self._lives.remember(sender.node, life)
@@ -249,10 +254,12 @@ class Challenges:
         return self._nonces.digest()
 
     def _is_unanswered(self, sender: Peer, counter: int) -> bool:
-        """A challenge is answered once, so that replaying it cannot use up the replies of its sender."""
+        """A challenge is answered once, so that replaying it cannot use up the replies of its sender. Its counter
+        is not believed for ever, because a member may have forged it."""
         now = self._env.now()
         latest, at = self._answered.get(sender, (-1, -math.inf))
-        if counter <= latest or now - at < REPLY_PAUSE:
+        answered = counter <= latest and now - at <= QUIET * self._interval
+        if answered or now - at < REPLY_PAUSE:
             return False
         self._answered.remember(sender, (counter, now))
         return True

@@ -15,6 +15,7 @@ from enum import auto
 from typing import TypeAlias
 
 from node import wire
+from node.allowance import CLOGGED, CLOGGED_FOR
 from node.config import NodeConfig
 from node.environment import Timer
 from node.ids import LinkId, NodeId
@@ -72,7 +73,7 @@ class RoundTrip:
 class Parcel:
     """What one DATA or FRAGMENT carries; one object however many links it is queued in."""
 
-    __slots__ = ("event", "last", "message", "piece", "size")
+    __slots__ = ("event", "last", "message", "piece", "seconds", "size")
 
     def __init__(self, message: wire.Message | None, piece: bytes, last: bool, size: int, event: str | None) -> None:
         self.message = message  # None for a piece of a larger one
@@ -80,6 +81,7 @@ class Parcel:
         self.last = last
         self.size = size  # bytes, encoded
         self.event = event  # the event it belongs to, for the records
+        self.seconds = 0.0  # of the far end's allowance, if a message ends here
 
     def addressed(self, addressees: tuple[tuple[NodeId, int, int], ...]) -> wire.Message:
         if self.message is not None:
@@ -125,6 +127,8 @@ class Channel:
         self._acknowledged: deque[tuple[int, int, str | None]] = deque(maxlen=2 * SPAN)
         self.next_sequence = 0
         self.queued_bytes = 0  # waiting and in flight
+        self.queued_seconds = 0.0  # of the far end's allowance, likewise
+        self._clear_at = 0.0  # when they were last seen within CLOGGED
         self.missing = 0.0  # share of broadcasts that did not reach the far end
         self._answered = 0.6  # share of unicasts answered at the first try; a new link gets some credit
         self._orders = 0
@@ -149,6 +153,18 @@ class Channel:
     def position(self) -> int:
         """The sequence number that the next message queued will have."""
         return self.next_sequence + len(self.queue)
+
+    def add(self, parcels: list[Parcel], size: int, now: float) -> None:
+        """Queue the parcels of one message, `size` bytes in all."""
+        if self.queued_seconds <= CLOGGED:
+            self._clear_at = now
+        self.queue.extend(parcels)
+        self.queued_bytes += size
+        self.queued_seconds += parcels[-1].seconds
+
+    def is_clogged(self, now: float) -> bool:
+        """Whether the queue has for too long held more than the far end's allowance lets through soon."""
+        return self.queued_seconds > CLOGGED and now - self._clear_at > CLOGGED_FOR
 
     def take(self) -> list[Flight]:
         """Parcels that the window lets go now; `transmitted` is to be called for each."""
@@ -200,6 +216,7 @@ class Channel:
         for sequence in told:
             flight = flights.pop(sequence)
             self.queued_bytes -= flight.parcel.size
+            self.queued_seconds -= flight.parcel.seconds
             self._acknowledged.append((sequence, flight.floor, flight.parcel.event))
             if sequence > expected and flight.parcel.event is not None:
                 self._waiting[sequence] = flight.parcel.event

@@ -19,7 +19,7 @@ from typing import TypeVar
 
 from node import wire
 from node.airtime import broadcast_is_cheaper
-from node.allowance import SPREADING, Allowance
+from node.allowance import CLOGGED, SPREADING, Allowance, seconds_of
 from node.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Parcel
 from node.event import id_of
 from node.ids import LinkId, NodeId, Peer
@@ -71,6 +71,7 @@ class Links:
         self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
         self._resets: dict[tuple[NodeId, int], float] = {}
+        self._last_reset: tuple[NodeId, float] | None = None  # to whom, and when
         self._allowances: Memory[NodeId, Allowance] = Memory(NEIGHBORS)
         self.hop_messages: HopMessages = {
             wire.Data: self._data,
@@ -119,7 +120,7 @@ class Links:
                 if link in self._links:
                     self._overflow(self._links[link], message, _event_in(message))
             return
-        size = sum(p.size for p in parcels)
+        size, parcels[-1].seconds = sum(p.size for p in parcels), seconds_of(message)
         event, loose = parcels[0].event, type(message) in LOOSE
         limit = self._config.channel_queue + (0 if loose else CONTROL_RESERVE)
         once = loose and not self._config.retransmission and parcels[0].message is not None
@@ -138,8 +139,7 @@ class Links:
                 self._once_bytes += size
                 self._wake(channel)
                 continue
-            channel.queue.extend(parcels)
-            channel.queued_bytes += size
+            channel.add(parcels, size, self._env.now())
             self._wake(channel)
 
     def sent_position(self, link: LinkId) -> int:
@@ -362,13 +362,13 @@ class Links:
         self._station.dropped("dead_link")
         now = self._env.now()
         key = (sender.node, nonce)
-        if now - self._resets.get(key, -RESET_PAUSE) < RESET_PAUSE:
-            return None
+        if now - self._resets.get(key, -RESET_PAUSE) < RESET_PAUSE or self._last_reset == (sender.node, now):
+            return None  # one for each datagram, however many links it names
         if len(self._resets) >= RESETS:
             self._resets = {k: t for k, t in self._resets.items() if now - t < RESET_PAUSE}
             if len(self._resets) >= RESETS:
                 return None
-        self._resets[key] = now
+        self._resets[key], self._last_reset = now, (sender.node, now)
         self._station.unicast(sender.node, wire.Reset(nonce))
         return None
 
@@ -454,6 +454,9 @@ class Links:
             return
         if channel.exposes_forgery(message.expected, message.beyond):
             self._forged(channel)
+        elif channel.is_clogged(self._env.now()):
+            self._env.record("refused", what=f"seconds of waiting changes on link {channel.link}", limit=int(CLOGGED))
+            self._fail(channel, "overflow")
         elif channel.acknowledged(message.expected, message.beyond, self._env.now()):
             if channel.lost or channel.queue:
                 self._wake(channel)

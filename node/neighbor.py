@@ -198,6 +198,10 @@ class Neighbor:
         self.repeats = (now if now - ended > self.patience else began), now
         return now - self.repeats[0]
 
+    def follow(self, counter: int) -> None:
+        """Begin the window again at this counter."""
+        self.counter, self.seen, self.newest = counter, 1, True
+
     def accepts(self, counter: int) -> bool:
         """Slide the window over this life's datagrams; False for one that has come before."""
         ahead = counter - self.counter

@@ -72,10 +72,14 @@ class Relay:
         """Take a message to a two-way neighbor; `failed()` is called later, once, if it does not answer to so many
         tries.
 
-        A last word goes to a neighbor that was given up already: it may still hear us.
+        A last word goes to a neighbor that was given up already: it may still hear us. A message that has grown too
+        long is counted and dropped. That is not the neighbor's fault, so `failed` is not called.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
         flight = _Flight(to, wire.Relay(self._number, message), failed, WAITS[:tries])
+        if not wire.fits(flight.relay):
+            self._station.dropped("oversize")
+            return
         if (to not in self._neighbors.two_way and not last_word) or len(self._flights) >= IN_FLIGHT:
             if failed is not None:
                 self._env.call_later(0.0, failed)

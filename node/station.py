@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from node import __version__, wire
+from node import __version__, schema, wire
 from node.challenge import Challenges
 from node.config import NodeConfig
 from node.environment import Environment
@@ -18,6 +18,9 @@ from node.traffic import Traffic
 
 DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
 MOST_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
+
+# The types of which a datagram may hold several. The channels answer theirs together, and nothing answers a REPLY.
+_BATCHED = frozenset(name for name, table in schema.messages().items() if table.family == "links" or name == "REPLY")
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 Heard = Callable[[Peer, int, bytes], bool]
@@ -84,6 +87,9 @@ class Station:
             self.dropped(error.reason)
             return None
         sender, counter, messages = opened
+        if len(messages) > 1 and _repeats(messages):
+            self.dropped("misplaced")
+            return None
         if self._challenges is not None:
             admitted = self._challenges.admit(opened, source)
             if admitted is None:
@@ -102,15 +108,15 @@ class Station:
     # ---- what goes out --------------------------------------------------------------------------
     def broadcast(self, *messages: wire.Message) -> None:
         """One datagram with these messages to all in radio range."""
-        if self.running and self._may_send():
-            if self._challenges is not None:
-                messages += self._challenges.riders(messages)
-            self.env.broadcast(self._datagram(messages, None))
+        if self.running and self._challenges is not None:
+            messages += self._challenges.riders(messages)
+        if datagram := self._datagram(messages, None):
+            self.env.broadcast(datagram)
 
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """One datagram with these messages to one radio neighbor."""
-        if self.running and self._may_send():
-            self.env.unicast(to, self._datagram(messages, to))
+        if datagram := self._datagram(messages, to):
+            self.env.unicast(to, datagram)
 
     def _may_send(self) -> bool:
         """Whether the counter of datagrams goes on. Once it does not the node is silent, and the others repair."""
@@ -121,9 +127,22 @@ class Station:
             self.env.record("refused", what=DATAGRAMS, limit=MOST_DATAGRAMS)
         return False
 
-    def _datagram(self, messages: tuple[wire.Message, ...], to: NodeId | None) -> bytes:
-        self.counter += 1
+    def _datagram(self, messages: tuple[wire.Message, ...], to: NodeId | None) -> bytes | None:
+        """None if this life is silent, or if what came from a neighbor has grown too long here, which is counted."""
+        if not self.running or not self._may_send():
+            return None
         seal = None if self._keys is None else wire.Seal(self._keys.sender, self.env.source(), to)
-        datagram = wire.encode(self.me, self.counter, messages, seal)
+        try:
+            datagram = wire.encode(self.me, self.counter + 1, messages, seal)
+        except wire.TooLong:
+            self.dropped("oversize")
+            return None
+        self.counter += 1
         self.traffic.sent(messages, len(datagram))
         return datagram
+
+
+def _repeats(messages: tuple[wire.Message, ...]) -> bool:
+    """Whether a type comes twice. Each would get an answer, so one datagram could make a node send hundreds."""
+    names = [message.name for message in messages if message.name not in _BATCHED]
+    return len(set(names)) < len(names)

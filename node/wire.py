@@ -75,7 +75,8 @@ class Malformed(Exception):
 
 
 class TooLong(ValueError):
-    """A message of more than MAX_MESSAGE bytes. One that just fitted can grow when a broker passes it on."""
+    """A message, a datagram or a list in a message is longer than it may be. What just fitted on arrival can grow when
+    a broker passes it on, so whoever sends must expect this."""
 
 
 class Datagram(NamedTuple):
@@ -105,7 +106,7 @@ def encode(sender: Peer, counter: int, messages: Iterable[Message], seal: Seal |
         datagram += _tag(datagram, *seal)
     if len(datagram) > MAX_DATAGRAM:
         names = ", ".join(message.name for message in messages)
-        raise ValueError(f"{len(datagram)} bytes of {names}; a datagram has at most {MAX_DATAGRAM}")
+        raise TooLong(f"{len(datagram)} bytes of {names}; a datagram has at most {MAX_DATAGRAM}")
     return datagram
 
 
@@ -208,6 +209,14 @@ def encoded_size(message: Message) -> int:
     return len(encoded(message))
 
 
+def fits(message: Message) -> bool:
+    """Whether a message of hop scope can be sent, alone in a datagram with a tag."""
+    try:
+        return overhead(tagged=True) + encoded_size(message) <= MAX_DATAGRAM
+    except TooLong:
+        return False
+
+
 def decode_message(encoded: bytes) -> Message:
     """The message that was cut into fragments; Malformed as for `decode`."""
     if len(encoded) > MAX_MESSAGE:
@@ -261,6 +270,10 @@ Check = Callable[[Any], Any]
 
 class _Wrong(Exception):
     """A value that is not of its type, or out of bounds; the text goes after the field's name."""
+
+
+class _TooMany(_Wrong):
+    """A list beyond its bound."""
 
 
 def _check(kind: schema.Type, outward: bool) -> Check:
@@ -325,7 +338,7 @@ def _list(bound: int, item: Check, outward: bool) -> Check:
 
     def check(value: Any) -> Any:
         if not isinstance(value, (list, tuple)) or len(value) > bound:
-            raise _Wrong(f"is no array of at most {bound} items")
+            raise (_TooMany if isinstance(value, (list, tuple)) else _Wrong)(f"is no array of at most {bound} items")
         return make([item(one) for one in value])
 
     return check
@@ -460,6 +473,8 @@ def _pack(message: Message, place: str) -> list[Any]:
         raise ValueError(f"{message.name} does not travel {how}")
     try:
         return [kind.cls.code, *[check(value) for check, value in zip(kind.outward, message)]]
+    except _TooMany:
+        raise TooLong(_first_fault(kind.cls, kind.outward, message)) from None
     except (_Wrong, TypeError, UnicodeEncodeError):
         raise ValueError(_first_fault(kind.cls, kind.outward, message)) from None
 

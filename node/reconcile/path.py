@@ -174,6 +174,8 @@ class ReconfigurationPath:
         course = self.reservation.course
         if course is None or course.rid != message.rid or course.prev != link or course.begun:
             self._rec_astray(link, message)
+        elif course.next is None and not course.last():  # the path is not reserved yet
+            self._rec_astray(link, message)
         elif course.on_head():
             self.reservation.wait_on(course)
             self._channels.send([link], wire.RecAck(course.rid))  # [1c]

@@ -8,10 +8,12 @@ nothing goes in a circle; a round that has nothing to say sends nothing; an answ
 
 from __future__ import annotations
 
+import math
+
 from node import wire
 from node.environment import Timer
 from node.event import AnyEvent, id_of
-from node.filters import Filter, covers
+from node.filters import Filter, cost, covers
 from node.ids import EventId, LinkId, NodeId
 from node.recovery import Surroundings
 from node.recovery.answers import Answers
@@ -25,6 +27,8 @@ from node.seams import LinkMessages, RoutedMessages
 
 FARTHEST = 64  # ids in a route (schema/messages.toml)
 HANDLED = 256  # messages of one neighbor in a gossip interval; more are turned away
+STEPS = 8000  # of comparing filters in one input; a step takes about a microsecond
+PAUSE = 60.0  # s between two records that they did not suffice
 
 
 class Gossip:
@@ -45,6 +49,7 @@ class Gossip:
         self._useful = False  # something was missing, here or elsewhere, since the last round
         self._handled: dict[NodeId, int] = {}  # by direct sender, of whom there are as many as neighbors
         self._handled_since = 0.0
+        self._steps, self._steps_at, self._steps_recorded = 0, -math.inf, -math.inf  # left at this instant
         self.link_messages: LinkMessages = {}
         self.routed_messages: RoutedMessages = {wire.GossipAnswer: self._answered}
 
@@ -108,14 +113,32 @@ class Gossip:
         hops: list[Hop] = list(table.hops_of(key))
         if self._config.forwarding == "covering" and hops:
             # what a filter covers was not told where that filter was, so its events are to be had under its name
-            wanted = table.filter(key)
-            hops += [
-                hop
-                for other, own in table
-                if other != key and (covers(wanted, own) or covers(own, wanted))
-                for hop in table.hops_of(other)
-            ]
+            hops += [hop for other in self._related(table.filter(key)) for hop in table.hops_of(other.hash)]
         return list(dict.fromkeys(hops))
+
+    def _related(self, wanted: Filter) -> list[Filter]:
+        """The filters that cover this one or are covered by it, as far as the steps of this input go."""
+        if (now := self._env.now()) != self._steps_at:
+            self._steps, self._steps_at = STEPS, now
+        found: list[Filter] = []
+        for other in self._candidates(wanted) if self._steps > 0 else ():
+            self._steps -= 2 * cost(wanted, other)
+            if self._steps <= 0:
+                break
+            if other.hash != wanted.hash and (covers(wanted, other) or covers(other, wanted)):
+                found.append(other)
+        if self._steps <= 0 and now - self._steps_recorded >= PAUSE:
+            self._steps_recorded = now
+            self._env.record("refused", what="steps of comparing filters for gossip, in one input", limit=STEPS)
+        return found
+
+    def _candidates(self, wanted: Filter) -> list[Filter]:
+        index = self._table.cover
+        if index is None:
+            return self._table.distinct()
+        (wider, steps), (narrower, more) = index.wider(wanted), index.narrower(wanted)
+        self._steps -= steps + more
+        return list({one.hash: one for one in wider + narrower}.values())
 
     def came_well(self, link: LinkId, route: Route, digest: Digest) -> bool:
         """Whether gossip from this link may be listened to; what may not is counted."""

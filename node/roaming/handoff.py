@@ -195,6 +195,9 @@ class Handoffs:
             self._finish(handoff, True)
 
     def _handed(self, link: LinkId, message: wire.Handed) -> None:
+        if any(held(one, 0.0) is None for one in message.events):  # it may be nested too deep for the next link
+            self._station.dropped("misplaced")
+            return
         if not self._along(link, message):
             return
         handoff = self._open.get(message.device)
@@ -223,7 +226,7 @@ class Handoffs:
                 message.route[0],
                 self._me,
             ),
-        ) or any(held(one, 0.0) is None for one in message.events):
+        ):
             self._station.dropped("bad_proof")
         else:
             self._take(handoff, holder, message)
@@ -294,7 +297,7 @@ class Handoffs:
     # ---- every broker: STOP along the tree, or through all of it ---------------------------------------------
     def _stop(self, link: LinkId, message: wire.Stop) -> None:
         route = message.route
-        if not has_come(route, self._me, link.far_end(self._me)):
+        if not has_come(route, self._me, link.far_end(self._me)) or len(route) == LONGEST_ROUTE:  # no room to answer
             self._station.dropped("bad_route")
             return
         way, here = message.way, (*route, self._me)
@@ -314,7 +317,7 @@ class Handoffs:
             elif not self._send_on(message._replace(route=here), len(route)):
                 self._answer(message, "astray")
             return
-        if len(route) < LONGEST_ROUTE:
+        if len(here) < LONGEST_ROUTE:
             onward = [other for other in self._routing.told_links() if other != link]
             self._channels.send(onward, message._replace(route=here))
         self._asked(message)

@@ -226,8 +226,6 @@ class Sessions:
     def _want(self, link: LinkId, message: wire.Want) -> None:
         session = self.links[link]
         fresh = [wanted for wanted in message.filters if wanted.hash not in session.filters]
-        if session.is_telling:
-            session.told.update(wanted.hash for wanted in message.filters)
         if not self._unhurried(session, len(fresh)):
             return
         denied = []
@@ -241,6 +239,8 @@ class Sessions:
             session.filters[wanted.hash] = wanted
             self._routing.subscribe(session.hop, wanted)
             self._watcher(session.hop, wanted, True)
+        if session.is_telling:
+            session.told.update(wanted.hash for wanted in message.filters if wanted.hash in session.filters)
         if denied:
             self._station.dropped("too_many_filters")
             self._channels.send([link], wire.Denied(tuple(denied)))
@@ -266,6 +266,7 @@ class Sessions:
 
     def _take_back(self, session: Session, key: bytes) -> None:
         if (wanted := session.filters.pop(key, None)) is not None:
+            session.told.discard(key)
             self._shares.give_back(session.device, wanted)
             self._routing.unsubscribe(session.hop, key)
             self._watcher(session.hop, wanted, False)

@@ -173,8 +173,8 @@ MUTANTS = [
     _in(
         "links",
         "RESETs at will",
-        "if now - self._resets.get(key, -RESET_PAUSE) < RESET_PAUSE:",
-        "if False:",
+        "now - self._resets.get(key, -RESET_PAUSE) < RESET_PAUSE or ",
+        "",
         "each message of a dead link is answered",
     ),
     _in(

@@ -23,7 +23,7 @@ MUTANTS = listed(
                 "due = life is None or now - life.proved_at >= RENEWED * self._pace",
                 "due = life is None",
             ),
-            ("a replayed challenge is answered", "counter <= latest or ", ""),
+            ("a replayed challenge is answered", "answered or ", ""),
             ("challenges have no pause", "if waited < question.pause:", "if False:"),
             ("no call for refused challenges", "self._station.broadcast(self._new_call())", "pass"),
             ("a call counts twice", " and self._call.answered.first_time(node)", ""),

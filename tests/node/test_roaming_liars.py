@@ -39,6 +39,7 @@ class Liar:
         world.sim.brokers[host] = self
         world.hear(host, [near])
         self.nonce = 77
+        self.pause = 0.1  # s after each datagram
         self.overheard = overheard(world.sim.brokers[near])
 
     def datagram_received(self, datagram: bytes, *_: object) -> None:
@@ -52,7 +53,7 @@ class Liar:
         self.world.sim.medium.transmit(
             self.radio, self.near, wire.encode(Peer(self.host, self.epoch), self.counter, messages)
         )
-        self.world.run(0.1)
+        self.world.run(self.pause)
 
     def tell(self, message: wire.Message) -> None:
         """In the channel, and nothing of it is ever acknowledged."""
@@ -276,7 +277,9 @@ def test_an_old_turn_and_a_hasty_one_are_refused():
     world, liar = liar_world()
     assert liar.attach(turn=5) == ""
     assert liar.attach(turn=4, nonce=1) == "moved"
-    liar.say(liar.request(2, 6), liar.request(3, 7))
+    requests, liar.pause = (liar.request(2, 6), liar.request(3, 7)), 0.05
+    for request in requests:
+        liar.say(request)
     assert world.drops()["attach_too_often"] == 1 and world.drops()["attach_moved"] == 1
 
 
@@ -336,7 +339,7 @@ def test_an_answer_with_a_wrong_proof_or_a_wrong_way_is_refused(monkeypatch):
     broker.link_message(link, handed(world, asked, 1, key=b"x" * 16, events=[forged()]))
     broker.link_message(link, handed(world, asked, 1, events=[forged()])._replace(events=(forged(2),)))
     broker.link_message(link, handed(world, asked, 1, events=[wire.Ready(True)]))
-    assert world.drops()["bad_proof"] == 3
+    assert (world.drops()["bad_proof"], world.drops()["misplaced"]) == (2, 1)
     for route in ((), (0,), (1,), (2, 0), (1, 1, 0), (0, 1, 0)):
         broker.link_message(link, handed(world, asked, 1, events=[forged()])._replace(route=route))
     assert world.drops()["bad_route"] == 6

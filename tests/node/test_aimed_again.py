@@ -1,0 +1,193 @@
+"""A second reading of the node by an attacker: a few datagrams that stopped a broker, or kept the network apart."""
+
+from __future__ import annotations
+
+import pytest
+
+from node import wire
+from node.filters import parse
+from node.ids import Peer
+from node.recovery import gossip
+from node.routing.table import parts
+from tests.node.radio_world import RadioWorld
+from tests.node.roaming_world import DEVICE, World
+from tests.node.test_aimed import drops, grown, say
+from tests.node.test_group_key import OLD, Walk, forge
+from tests.node.test_roaming_liars import Liar
+
+LAST = 2**32 - 1
+CROWD = tuple(range(10**6, 10**6 + 200))  # made-up ids
+
+
+def hear(world: RadioWorld, sender: int, to: int, *messages: wire.Message) -> None:
+    """One datagram of a host that runs a broker, too."""
+    world.brokers[sender].station.unicast(to, *messages)
+
+
+def fullest(make) -> wire.Message:
+    """`make(padding)` with as many bytes as a datagram holds."""
+    return make(bytes(300 + wire.MAX_DATAGRAM - wire.overhead() - wire.encoded_size(make(bytes(300)))))
+
+
+def event(padding: bytes = b"") -> wire.Event:
+    return wire.Event(9, 1, 1, 0.0, 23, {}, padding)
+
+
+# ---- what fits when it arrives, and not when it is passed on ---------------------------------------------
+OUTGROWN = {
+    "a full datagram to relay": lambda: fullest(lambda pad: wire.Relay(1, wire.Routed((2, 1, 0), event(pad)))),
+    "the longest walk": lambda: wire.Relay(1, wire.Join(1, None, (), (7, CROWD[0]), (*CROWD[:127], 2))),
+    "the longest offer": lambda: wire.Relay(1, wire.Offer(8, 0, 7, (*CROWD[:62], 1))),
+}
+
+
+@pytest.mark.parametrize("what", OUTGROWN)
+def test_a_relayed_message_that_outgrows_its_bounds_costs_no_link(what):
+    world = grown((0, 1), (1, 2))
+    sender = 1 if "offer" in what else 2
+    hear(world, sender, sender - 1, OUTGROWN[what]())
+    world.run(3)
+    assert drops(world, "oversize") == 1 and not world.of_kind("link_lost")
+
+
+def test_a_flooded_event_that_outgrows_its_datagram_is_counted():
+    world = RadioWorld(2, tree="none", strategy="flood")
+    world.link(0, 1)
+    world.run(4)
+    hear(world, 0, 1, fullest(lambda pad: wire.Flood(event(pad))))
+    world.run(1)
+    assert drops(world, "oversize") == 1
+
+
+def test_gossip_with_the_longest_route_gets_no_answer():
+    world = grown((0, 1), recovery="push")
+    world.brokers[1].attach("c", print)
+    wanted = world.brokers[1].subscribe("c", "*")
+    say(world, 0, 1, wire.PushGossip((*CROWD[:63], 0), wanted.hash, ((9, 1, (1,)),)))
+    world.run(1)
+    assert drops(world, "oversize") == 1
+
+
+@pytest.mark.parametrize("made_up", [61, 62, 63])
+def test_a_stop_with_a_long_route_harms_no_broker_on_its_way(made_up):
+    world = grown((0, 1), (1, 2), (2, 3))
+    holders = tuple((node, 1, 0) for node in (1, 2, 3))
+    say(world, 0, 1, wire.Stop(9, 1, 1, 1, holders, bytes(16), (*CROWD[:made_up], 0), ()))
+    world.run(3)
+    assert not world.of_kind("link_lost") and drops(world, "bad_route") == (made_up == 63)
+
+
+def test_a_message_that_is_too_deep_for_a_datagram_does_not_break_the_next_link():
+    """In a FRAGMENT it may be nested deeper than in the DATA that carries it on."""
+    world = grown((0, 1), (1, 2))
+    deep = event()
+    for _ in range(4):
+        deep = wire.Late(0, deep)
+    piece = wire.encode_message(wire.Handed(9, 1, "events", 0, True, (deep,), b"", (0, 1, 2)))
+    link = world.brokers[0].tree.links[1]
+    hear(world, 0, 1, wire.Fragment(((1, link.nonce, world.brokers[1].links.received_position(link)),), True, piece))
+    world.run(8)
+    assert not world.of_kind("link_lost", 2) and drops(world, "misplaced") == 1
+
+
+def test_a_rec_that_overtakes_its_reservation_is_undone():
+    world = grown((0, 1), reconcile="path")
+    rid = 0, 7, 1
+    say(world, 0, 1, wire.Reserve(rid, (1, 7, 2), (0, 1, 7)), wire.Rec(rid, (parse("x = 1"),), ()))
+    world.run(10)
+    assert not world.of_kind("link_lost") and not len(world.brokers[1].routing.table)
+
+
+# ---- a member's forged counter -----------------------------------------------------------------------
+@pytest.mark.parametrize("victim", [0, DEVICE])
+def test_a_members_forged_counter_shuts_a_node_out_only_for_a_while(victim):
+    world = Walk()
+    name = world.sim.brokers[1 if victim == 0 else 0].me
+    datagram = wire.encode(name, LAST, [wire.Reset(1)], wire.Seal(OLD, b"x"))
+    assert world.sim.brokers[victim].datagram_received(datagram, None, b"x")
+    world.run(20.0)
+    assert world.delivers()
+
+
+def test_a_members_forged_challenge_silences_the_replies_only_for_a_while():
+    world = Walk()
+    forge(world, world.sim.brokers[1].me, LAST, wire.Challenge(bytes(8)))
+    world.run(1.0)
+    world.cut((0, 1))
+    world.run(12.0)
+    world.restore((0, 1))
+    world.run(8.0)
+    assert world.delivers()
+
+
+# ---- amplification -------------------------------------------------------------------------------------
+ANSWERED = {
+    "ALIVE": [wire.Alive(1)] * 290,
+    "MOVE_OUT": [wire.MoveOut(1, False)] * 230,
+    "KNOCK": [wire.Knock(1)] * 230,
+    "DATA": [wire.Data(((0, nonce, 0),), wire.Recolored()) for nonce in range(90)],
+}
+
+
+@pytest.mark.parametrize("what", ANSWERED)
+def test_one_datagram_of_a_stranger_gets_at_most_one_answer(what):
+    broker = RadioWorld(1).brokers[0]
+    broker.datagram_received(wire.encode(Peer(7, 1), 1, ANSWERED[what]))
+    assert broker.station.counter <= 1
+
+
+# ---- what an honest broker passes on for others --------------------------------------------------------
+def test_devices_that_change_many_filters_do_not_stall_their_brokers_link_for_long():
+    """Each keeps to its own rate. Together they exceed the broker's allowance at its parent."""
+    world = World(2, devices=7, delay=0.002)
+    world.subscribe(0, 'kind = "a"')
+    world.run(5.0)
+    junk = [parse(f"n = {n}") for n in range(64)]
+    for device in world.devices:
+        liar = Liar(world, device, 1)
+        liar.attach()
+        liar.pause = 0.005
+        for _ in range(15):
+            liar.tell(wire.Want(tuple(junk)))
+            liar.tell(wire.Unwant(tuple(one.hash for one in junk)))
+    world.run(10.0)
+    sent = world.publish(1, kind="a")
+    world.run(1.0)
+    assert world.got(0) == [sent]
+
+
+def test_neighbors_that_each_keep_their_allowance_do_not_stall_a_link_for_long():
+    members = range(2, 22)
+    world, got = grown((0, 1), *((1, member) for member in members), reconcile="informed"), []
+    world.brokers[0].attach("c", got.append)
+    world.brokers[0].subscribe("c", "*")
+    world.brokers[1].attach("c", print)
+    for member in members:
+        say(world, member, 1, *(wire.Flush((0, member, nonce), ()) for nonce in range(60)))
+    world.run(10)
+    world.brokers[1].publish("c", {"kind": "a"})
+    world.run(1)
+    assert len(got) == 1
+
+
+def test_a_session_remembers_no_filter_that_it_does_not_hold():
+    world = World(1, devices=1, delay=0.002)
+    liar = Liar(world, 1, 0)
+    liar.say(liar.request(liar.nonce, 1))
+    for n in range(5):
+        liar.tell(wire.Want((parse(f"n = {n}"),)))
+        liar.tell(wire.Unwant((parse(f"n = {n}").hash,)))
+    assert not world.sim.brokers[0].sessions.of[1].told
+
+
+# ---- long inputs -----------------------------------------------------------------------------------------
+def test_a_datagram_of_gossip_takes_few_comparisons(monkeypatch):
+    world, compared = grown((0, 1), recovery="push", forwarding="covering"), []
+    patterns = [parse(f'name contains "{n:04}"') for n in range(1000)]
+    say(world, 0, 1, *(wire.Sub(part, None) for part in parts(patterns)))
+    world.run(1)
+    monkeypatch.setattr(gossip, "covers", lambda f, g, covers=gossip.covers: compared.append(f) or covers(f, g))
+    nonce = world.brokers[0].tree.links[1].nonce
+    hear(world, 0, 1, *(wire.Once(((1, nonce),), wire.PushGossip((0,), one.hash, ())) for one in patterns[:45]))
+    world.run(0.01)
+    assert 0 < len(compared) < 4000 and world.of_kind("refused", 1)
