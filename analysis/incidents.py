@@ -37,6 +37,14 @@ def _forged(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     )
 
 
+def _rejected(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+    told = [f"{reason} ({n})" for reason, n in table.groupby("reason")["n"].sum().items()]
+    return (
+        f"{_names(table['node'], hosts)} dropped events without a valid signature: {_some(told)}; "
+        "unless they were forged, give all nodes the same roster"
+    )
+
+
 def _refused(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     found = sorted(table.groupby(["what", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
     told = [
@@ -119,6 +127,7 @@ def _slow_disks(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 _TELL = {
     "identity_conflict": _identities,
     "acknowledgement_forged": _forged,
+    "event_rejected": _rejected,
     "refused": _refused,
     "queue_overflow": _queues,
     "radio_overflow": _radios,

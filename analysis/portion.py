@@ -57,6 +57,7 @@ KEPT = {
 COUNTED = {
     "identity_conflict": (["other", "epochs"], [], []),
     "acknowledgement_forged": ([], [], []),
+    "event_rejected": (["reason"], [], []),
     "refused": (["what", "limit"], [], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),

@@ -1,4 +1,4 @@
-"""`roamcast key`: make the group key that keeps strangers out of a network."""
+"""`roamcast key`: make the group key that keeps strangers out of a network, and keys for signed events."""
 
 from __future__ import annotations
 
@@ -7,12 +7,14 @@ from pathlib import Path
 
 from cli.errors import UserError
 
-HELP = "make a group key, which keeps strangers out of the network"
+HELP = "make a group key, which keeps strangers out, or a key for signed events"
 
 
 class Arguments(argparse.Namespace):
     verb: str
     file: Path
+    id: int
+    roster: Path
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -21,15 +23,48 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     verbs.add_parser("new", help=about, description=about).add_argument(
         "file", type=Path, metavar="FILE", help="the key file; `keys` in node.toml names it"
     )
+    about = "write a node's signing key to a file that only you can read, and add its public key to a roster"
+    sign = verbs.add_parser("sign", help=about, description=about)
+    sign.add_argument("file", type=Path, metavar="FILE", help="the signing key; a file that exists keeps its key")
+    sign.add_argument("--id", type=int, required=True, help="id of the node or device that signs with it")
+    sign.add_argument("--roster", type=Path, required=True, metavar="FILE", help="the public keys of all nodes")
 
 
 def run(args: Arguments) -> int:
     from node.shell import keyfile
 
     try:
-        number, keys = keyfile.add(args.file)
+        (_new if args.verb == "new" else _sign)(args)
     except keyfile.KeyFileError as error:
         raise UserError(str(error)) from None
+    return 0
+
+
+def _sign(args: Arguments) -> None:
+    from node.settings import fault
+    from node.shell import roster
+
+    if (wrong := fault({"id": args.id})) is not None:
+        raise UserError(f"--id {wrong[1]}: it takes {wrong[2]}")
+    new, count = roster.enroll(args.id, args.file, args.roster)
+    print(f"{args.file}: {'wrote' if new else 'kept'} the signing key of node {args.id}; {args.roster} lists it")
+    if count == 1:
+        print(
+            f"Give the key to node {args.id} alone, and the roster to every node. In node.toml, name them as "
+            "`signing_key` and `roster`, and set `signatures = true` in [node]"
+        )
+    else:
+        print(
+            f"Node {args.id} now has two keys. Change over in three steps, and after each, reload the nodes (SIGHUP):\n"
+            f"  1. give every node the roster\n  2. replace the key file of node {args.id}\n"
+            "  3. give every node the roster without the line of the old key"
+        )
+
+
+def _new(args: Arguments) -> None:
+    from node.shell import keyfile
+
+    number, keys = keyfile.add(args.file)
     if number == keys.sending:
         print(f"{args.file}: wrote key {number}; copy the file to every node, and name it as `keys` in node.toml")
     else:
@@ -38,4 +73,3 @@ def run(args: Arguments) -> int:
             "and after each, copy the file to every node and reload it (SIGHUP, or `systemctl reload roamcast`):\n"
             f"  1. the file as it is now\n  2. with `send = {number}`\n  3. without the line of key {keys.sending}"
         )
-    return 0

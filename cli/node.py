@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from node.keyring import Keyring
     from node.settings import File, Settings
+    from node.signing import Signing
 
 HELP = "run the node of this host on a real interface"
 STATE, RUNTIME = Path("/var/lib/roamcast"), Path("/run/roamcast")  # systemd makes them for the unit
@@ -28,6 +29,8 @@ class Arguments(argparse.Namespace):
     records: Path | None
     journal: Path | None
     keys: Path | None
+    signing_key: Path | None
+    roster: Path | None
     disk: int | None
     state: Path | None
     began: float | None
@@ -57,6 +60,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--keys", type=Path, metavar="FILE", help="group keys, from `roamcast key new`; SIGHUP reads the file again"
+    )
+    parser.add_argument(
+        "--signing-key", type=Path, metavar="FILE", help="for signed events: this node's key, from `roamcast key sign`"
+    )
+    parser.add_argument(
+        "--roster", type=Path, metavar="FILE", help="for signed events: all public keys; SIGHUP reads both files again"
     )
     parser.add_argument("--records", type=Path, metavar="FILE", help="append the node's records to FILE, as JSON Lines")
     parser.add_argument(
@@ -122,6 +131,8 @@ def _settings(args: Arguments, file: File | None) -> Settings:
             "records",
             "journal",
             "keys",
+            "signing_key",
+            "roster",
             "disk",
             "state",
             "began",
@@ -156,7 +167,23 @@ def _settings(args: Arguments, file: File | None) -> Settings:
         say(f"{args.config}: this is a scenario; only its [node] table is used")
     keys["key_file"] = keys.pop("keys", None)
     chosen = Settings(**keys) if file is None else Settings(**keys, config=file.config)
-    return replace(chosen, keys=_keys(chosen, args.config))
+    return replace(chosen, keys=_keys(chosen, args.config), signing=_signing(chosen, where))
+
+
+def _signing(chosen: Settings, where: Path | str) -> Signing | None:
+    """The node's signing key and roster, if it signs. Raises UserError."""
+    from cli.errors import UserError
+    from node.shell import keyfile, roster
+
+    keyed = chosen.keyed or chosen.key_file is not None
+    if wrong := roster.fault(chosen.config.signatures, keyed, chosen.signing_key, chosen.roster):
+        raise UserError(f"{where}: {wrong}")
+    if chosen.signing_key is None or chosen.roster is None:
+        return None
+    try:
+        return roster.read(chosen.node, chosen.signing_key, chosen.roster)
+    except keyfile.KeyFileError as error:
+        raise UserError(str(error)) from None
 
 
 def _keys(chosen: Settings, config: Path | None) -> Keyring | None:
@@ -187,7 +214,9 @@ def _refuse_flags(args: Arguments) -> None:
 
     for key in Arguments.__annotations__:
         if key not in ("config", "unit") and getattr(args, key) is not None:
-            raise UserError(f"--{key}: found together with --unit, whose node reads only its file; leave it out")
+            raise UserError(
+                f"--{key.replace('_', '-')}: found together with --unit, whose node reads only its file; leave it out"
+            )
 
 
 def _print_unit(config: Path | None, file: File | None) -> int:

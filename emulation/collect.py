@@ -29,6 +29,7 @@ from emulation.sleep import STEP, Jump, Sleeps
 from mobility.stages import stage
 from node.config import NodeConfig
 from node.ids import NodeId
+from node.schema.secret import STAND_IN
 from node.shell.locks import LOCK
 from node.shell.logs import pieces
 from topologies.run import Run
@@ -343,7 +344,8 @@ def _scenario(name: str, nodes: Sequence[NodeId], duration: float, config: NodeC
         "grace": GRACE,
         "window": [0.0, max(duration - DEADLINE, 0.0)],
     }
-    return tomli_w.dumps({"run": run, "hosts": {"count": len(nodes)}, "node": asdict(config) | {"secret": ""}})
+    node = asdict(config) | {"secret": STAND_IN if config.signatures else ""}  # signatures need a group key
+    return tomli_w.dumps({"run": run, "hosts": {"count": len(nodes)}, "node": node})
 
 
 # ---- notes -----------------------------------------------------------------------------------

@@ -232,6 +232,7 @@ local function add_message(tree, tvb, item, names)
   local inside
   for i, field in ipairs(message.fields) do
     local value = item.value[i + 1]
+    if not value and field.omissible then break end
     if not value then error(message.name .. " has too few fields") end
     if field.type.kind == "message" then
       inside = add_message(branch, tvb, value, {})
@@ -239,7 +240,7 @@ local function add_message(tree, tvb, item, names)
       add_field(branch, tvb, field, fields[message.name .. "." .. field.name], value)
     end
   end
-  if #item.value ~= #message.fields + 1 then error(message.name .. " has too many fields") end
+  if #item.value > #message.fields + 1 then error(message.name .. " has too many fields") end
   names[#names + 1] = inside and message.name .. "(" .. inside .. ")" or message.name
   return message.name
 end

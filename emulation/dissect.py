@@ -159,6 +159,9 @@ class Message(Packet):
 
 
 def _message_class(table: schema.MessageSchema) -> type[Message]:
+    """A message that may end early has a second class for that form, without its last field."""
+    if table.may_end_early:
+        _message_class(table._replace(fields=table.fields[:-1]))
     head = _array_head(len(table.fields) + 1) + cbor2.dumps(table.code)
     fields = [
         PacketField(_free_name(field.name), None, _message) if field.type.kind == "message" else _Value(field)
@@ -268,7 +271,7 @@ def wireshark_lua() -> str:
     for table in schema.messages().values():
         fields = "".join(
             f"    {{name = {_lua(field.name)}, unit = {_lua(field.unit)}, doc = {_lua(field.doc)},\n"
-            f"     type = {_lua_type(field.type)}}},\n"
+            f"     type = {_lua_type(field.type)}, omissible = {_lua(field.omissible)}}},\n"
             for field in table.fields
         )
         messages.append(

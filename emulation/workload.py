@@ -24,6 +24,7 @@ from node.event import size_of
 from node.filters import Filter, FilterError, never, parse
 from node.filters.language import check_attributes
 from node.routing.flooding import MAX_EVENT
+from node.signatures import SIGNATURE_BYTES
 from topologies import Scenario
 from topologies import publications as logged
 from topologies.draws import Choice, Draw, Scalar, Zipf, bounds
@@ -137,6 +138,8 @@ def _oversized(scenario: Scenario) -> Iterator[str]:
     node, events = scenario.node, list(islice(_samples(scenario), MOST_PAIRS))
     if not events:
         return
+    if node.signatures:
+        events = [event._replace(signature=bytes(SIGNATURE_BYTES)) for event in events]
     sent, kept = (max(map(size, events)) for size in (lambda event: len(wire.encode_message(event)), size_of))
     for key, size, matters, then in (
         ("channel_queue", sent, node.tree != "none", "no link ever takes it, so nobody else gets it"),

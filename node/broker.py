@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
+from functools import partial
 from typing import cast
 
 from node import exchange, fading, optimize, reconcile, recovery, trees, wire
@@ -45,7 +46,9 @@ from node.routing.strategy import Strategy, Surroundings
 from node.routing.table import SubscriptionTable
 from node.schema.config import keys as config_keys
 from node.schema.config import supplied
-from node.seams import Digest, FencedRouter, TreeStatus
+from node.seams import Digest, FencedRouter, HopMessages, TreeStatus
+from node.signatures import STRANGER, Signatures
+from node.signing import Signing
 from node.station import Decode, Station
 from node.trees import Tree
 
@@ -71,9 +74,10 @@ class Broker:
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
         entropy: bytes = b"",
+        signing: Signing | None = None,
     ) -> None:
         """`entropy`: secret random bytes of this life, which keep the keys of devices from listeners. Only a
-        simulation, where nobody listens, may leave it out."""
+        simulation, where nobody listens, may leave it out. The same holds for `signing` with `config.signatures`."""
         for wrong in config.mismatches():
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config = config
@@ -83,6 +87,7 @@ class Broker:
         self.station = Station(node, epoch, config, env, decode, keys)
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self, self._is_attached)
+        self.signatures = Signatures(self.station, signing) if config.signatures else None
         self.relay = Relay(self.station, self.neighbors)
         self.courier = Courier(self.station, self.relay, self)
         self.links = self.channels(self.station, self.neighbors, self)
@@ -90,7 +95,7 @@ class Broker:
             trees.Surroundings(self.station, self.neighbors, self.relay, self.links, self)
         )
         self.relay.begin({**self.tree.relayed_messages, **self.courier.relayed_messages})
-        table, seen = SubscriptionTable(), SeenEvents(env.now)
+        table, seen = SubscriptionTable(), SeenEvents(env.now, config.signatures)
         self.recovery: Recovery | None = None
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](
@@ -111,8 +116,10 @@ class Broker:
         self.qualities = Qualities(self.station, self.neighbors, self.links)
         self.optimizer = self._optimizer()
         router: FencedRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
-        self.clients = Clients(self.station, router, self.routing if advertised else None)
-        self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree, entropy, self._holds)
+        self.clients = Clients(self.station, router, self.routing if advertised else None, self.signatures)
+        self.sessions = Sessions(
+            self.station, self.neighbors, self.links, router, self.tree, entropy, self._holds, self.signatures
+        )
         self._agreement = Agreement(self.station, self.links)
         self.fading = self._fading()
         self._injector: Injector | None = None
@@ -121,7 +128,7 @@ class Broker:
             **self.links.hop_messages,
             **self.relay.hop_messages,
             **self.tree.hop_messages,
-            **self.routing.hop_messages,
+            **self._checked(self.routing.hop_messages),
             **self.sessions.hop_messages,
             **(self.fading.hop_messages if self.fading is not None else {}),
         }
@@ -143,6 +150,17 @@ class Broker:
     def _holds(self, proof: bytes, right: bytes) -> bool:
         """Every verdict on a device's key passes here, so that a journal can note it and a replay repeat it."""
         return proofs.holds(proof, right)
+
+    def _checked(self, handlers: HopMessages) -> HopMessages:
+        """The same handlers behind the check of signatures. `link_message` and `routed_message` have their own."""
+        if (signatures := self.signatures) is None:
+            return handlers
+
+        def checked(handler: Callable[[Peer, wire.Message], object], sender: Peer, message: wire.Message) -> None:
+            if signatures.admits(message, sender.node, "air" if sender.node in self.neighbors.two_way else STRANGER):
+                handler(sender, message)
+
+        return {kind: partial(checked, handler) for kind, handler in handlers.items()}
 
     def _exchange(self, gate: Gate) -> Exchange:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""
@@ -217,6 +235,12 @@ class Broker:
         """Change the group keys; see `Station.rekey`."""
         self.station.rekey(keys)
 
+    def change_signing(self, signing: Signing) -> None:
+        """Change the signing key and the roster. ValueError for a life without signatures."""
+        if self.signatures is None:
+            raise ValueError("this node started without signatures; start it again to turn them on")
+        self.signatures.use(signing)
+
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
         """What the radio heard, with its signal (dBm) if the radio reports that, and where it came from (see
         `Environment.source`). Returns whether it was accepted; if not, it is counted and changes nothing else."""
@@ -281,6 +305,8 @@ class Broker:
     # ---- notices of the channels, and of the courier ------------------------------------------------
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """A message came out of a channel, in order and once."""
+        if self.signatures is not None and not self.signatures.admits(message, link.far_end(self.me.node), "link"):
+            return
         handlers = self.sessions.device_messages if link in self.sessions.links else self._link
         if self.exchange is not None and handlers is self._link and self.exchange.received(link, message):
             return
@@ -313,6 +339,8 @@ class Broker:
 
     def routed_message(self, route: Route, message: wire.Message) -> None:
         """A message that was relayed along `route` is for this node, its last."""
+        if self.signatures is not None and not self.signatures.admits(message, route[-2], "relay"):
+            return
         handler = self.reconciler.routed_messages.get(type(message))
         if handler is None and self.recovery is not None:
             handler = self.recovery.routed_messages.get(type(message))
@@ -381,6 +409,8 @@ class Broker:
     def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
         if born is None:  # a late event may have crossed several trees
             self._path_seen(event.hops)
+        elif self.signatures is not None:
+            born = self.signatures.credible(born)
         if self.optimizer is not None:
             self.optimizer.consumed(id_of(event))
         session = self.sessions.hops.get(client)

@@ -16,7 +16,7 @@ from node.advertising import MAX_ADVERTISEMENTS, Advertising
 from node.event import id_of
 from node.filters import Attributes, Filter, attributes_as_record, check_attributes, never, parse
 from node.ids import EventId
-from node.seams import Advertiser, Host, Router
+from node.seams import Advertiser, Host, Router, Signer
 
 MAX_CLIENTS = 256
 MAX_FILTERS_PER_CLIENT = 1024
@@ -36,11 +36,14 @@ class ClientError(ValueError):
 
 
 class Clients:
-    def __init__(self, station: Host, routing: Router, advertiser: Advertiser | None = None) -> None:
+    def __init__(
+        self, station: Host, routing: Router, advertiser: Advertiser | None = None, signer: Signer | None = None
+    ) -> None:
         """With an `advertiser`, advertisements are routed, and clients must advertise before they publish."""
         self._me = station.me
         self._env = station.env
         self._routing = routing
+        self._signer = signer
         self._must_advertise = advertiser is not None
         self.advertising = Advertising(station, advertiser)
         self._deliver: dict[str, tuple[Deliver, Deliver]] = {}  # in the usual way, and late
@@ -161,7 +164,7 @@ class Clients:
         self._env.record(
             "published", client=client, event=str(name), attributes=attributes_as_record(checked), bytes=len(payload)
         )
-        self._routing.publish(event)
+        self._routing.publish(event if self._signer is None else self._signer.sign(event))
         return name
 
     def wanted_at(self, client: str, attributes: Attributes, born: float) -> bool:

@@ -23,8 +23,8 @@ import cbor2
 from node import schema
 from node.filters.language import MAX_ATTRIBUTES, Attributes, FilterError, check_attributes
 
-# reads one message from its place in the bytes; gives it and the place behind it
-Reader = Callable[[bytes, int], tuple[Any, int]]
+# reads one message from its place in the bytes, given the items of its array; gives it and the place behind it
+Reader = Callable[[bytes, int, int], tuple[Any, int]]
 Writer = Callable[[bytearray, Any], None]
 
 _ARRAY, _BYTES, _TEXT, _MAP = 0x80, 0x40, 0x60, 0xA0  # first byte of an empty one (RFC 8949, section 3)
@@ -49,27 +49,29 @@ class Unusual(Exception):
 UNUSUAL = (Unusual, IndexError, KeyError, ValueError, TypeError, AttributeError, struct.error, FilterError)
 
 
-def reader(cls: type[tuple[Any, ...]], types: list[schema.Type], inside: Mapping[int, Reader]) -> Reader | None:
+def reader(cls: type[tuple[Any, ...]], table: schema.MessageSchema, inside: Mapping[int, Reader]) -> Reader | None:
     """Reads the fields of a message behind its code. None for a message that takes the long way always.
     `inside`: by code what fields of type `message` may hold."""
+    types, last = [field.type for field in table.fields], f"v{len(table.fields) - 1}"
+    whole = f"if items != {len(types) + 1}: raise Unusual"
+    before, after = [whole], [f"return make(cls, ({_names(types)})), at"]
+    if table.may_end_early:
+        present = [whole, *_reading(types.pop(), last), f"if not {last}: raise Unusual"]
+        before, after = [], [f'if items == {len(types) + 1}: {last} = b""', "else:", *_indented(present), *after]
     return _function(
-        "read(data, at)",
-        types,
-        _reading,
-        [],
-        [f"return make(cls, ({_names(types)})), at"],
-        cls=cls,
-        make=tuple.__new__,
-        inside=inside,
+        "read(data, at, items)", types, _reading, before, after, cls=cls, make=tuple.__new__, inside=inside
     )
 
 
-def writer(code: int, types: list[schema.Type], inside: Mapping[type, Writer]) -> Writer | None:
+def writer(table: schema.MessageSchema, inside: Mapping[type, Writer]) -> Writer | None:
     """Appends a message with its code to bytes; None as for `reader`."""
-    head = bytes([_ARRAY + len(types) + 1]) + cbor2.dumps(code)
-    return _function(
-        "write(out, message)", types, _writing, [f"out += {head!r}", f"{_names(types)} = message"], [], inside=inside
-    )
+    types, last = [field.type for field in table.fields], f"v{len(table.fields) - 1}"
+    short, head = (bytes([_ARRAY + len(types) + more]) + cbor2.dumps(table.code) for more in (0, 1))
+    before, after = [f"{_names(types)} = message", f"out += {head!r}"], []
+    if table.may_end_early:
+        before[-1] += f' if {last} != b"" else {short!r}'
+        after = [f'if {last} != b"":', *_indented(_writing(types.pop(), last))]
+    return _function("write(out, message)", types, _writing, before, after, inside=inside)
 
 
 def read_code(data: bytes, at: int) -> tuple[int, int, int]:
@@ -151,8 +153,7 @@ def _reading(kind: schema.Type, into: str) -> list[str]:
     if kind.kind == "message":
         return [
             "count, code, at = read_code(data, at)",
-            f"{into}, at = inside[code](data, at)",
-            f"if count != len({into}) + 1: raise Unusual",
+            f"{into}, at = inside[code](data, at, count)",
         ]
     bound = f", {kind.bound}" if kind.bound else ""
     return [f"{into}, at = _read_{kind.kind}(data, at{bound})"]

@@ -25,7 +25,7 @@ from node.ids import Epoch
 from node.journal import JournaledBroker
 from node.roaming.device import Device
 from node.settings import MEGABYTE, Settings
-from node.shell import DaemonError, keyfile, say
+from node.shell import DaemonError, keyfile, roster, say
 from node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
 from node.shell.locks import Held, Lock
 from node.shell.logs import FieldRecords, Journal, Records
@@ -35,6 +35,7 @@ from node.station import DATAGRAMS
 FLUSH = 0.5  # s between two writes of the records
 CLOCK = 60.0  # s between two records of the wall clock
 STEP = 0.05  # s by which it may go astray before that
+REJECTED = 64  # publishers whose dropped events the log names; the records have the rest
 
 
 def run(settings: Settings) -> None:
@@ -68,7 +69,7 @@ async def _main(settings: Settings) -> None:
             control,
             port.watch_clock,
             lambda: radio.follow(port.tick),
-            *([partial(_follow_keys, settings.key_file, port, broker)] if settings.key_file else []),
+            *([partial(_follow_keys, settings, port, broker)] if settings.key_file or settings.roster else []),
             started=lambda: _announce(settings, port),
         )
     finally:
@@ -88,18 +89,36 @@ def _announce(settings: Settings, port: Port) -> None:
         say("no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`")
 
 
-async def _follow_keys(path: Path, port: Port, broker: Broker) -> None:
-    """Read the key file again at each SIGHUP."""
+async def _follow_keys(settings: Settings, port: Port, broker: Broker) -> None:
+    """Read the key file, the signing key and the roster again at each SIGHUP."""
     with trio.open_signal_receiver(signal.SIGHUP) as signals:
         async for _ in signals:
-            try:
-                keys = keyfile.read(path)
-            except keyfile.KeyFileError as error:
-                say(f"{error}; the node keeps the keys that it has")
-                continue
-            port.tick()
-            broker.rekey(keys)
-            say(f"{path}: accepting the keys {', '.join(map(str, keys.numbers))}, and sending with key {keys.sending}")
+            if settings.key_file is not None:
+                _rekey(settings.key_file, port, broker)
+            if settings.signing_key is not None and settings.roster is not None:
+                _change_signing(settings.signing_key, settings.roster, port, broker)
+
+
+def _rekey(path: Path, port: Port, broker: Broker) -> None:
+    try:
+        keys = keyfile.read(path)
+    except keyfile.KeyFileError as error:
+        say(f"{error}; the node keeps the keys that it has")
+        return
+    port.tick()
+    broker.rekey(keys)
+    say(f"{path}: accepting the keys {', '.join(map(str, keys.numbers))}, and sending with key {keys.sending}")
+
+
+def _change_signing(key: Path, path: Path, port: Port, broker: Broker) -> None:
+    try:
+        signing = roster.read(broker.me.node, key, path)
+    except keyfile.KeyFileError as error:
+        say(f"{error}; the node keeps the signing key and the roster that it has")
+        return
+    port.tick()
+    broker.change_signing(signing)
+    say(f"{path}: accepting the events of {len(signing.roster or ())} publishers, and signing with {key}")
 
 
 def hold(files: Mapping[str, Path | None]) -> list[Lock]:
@@ -150,11 +169,11 @@ async def serve(
 
 def make_broker(settings: Settings, port: Port, journal: Journal | None = None) -> Broker:
     """The node's broker on its port, with a journal where there is one."""
-    entropy = os.urandom(32)
+    keys, entropy, signing = settings.keys, os.urandom(32), settings.signing
     if journal is None:
-        return Broker(settings.node, port.epoch, settings.config, port, keys=settings.keys, entropy=entropy)
+        return Broker(settings.node, port.epoch, settings.config, port, keys=keys, entropy=entropy, signing=signing)
     return JournaledBroker(
-        journal, settings.node, port.epoch, settings.config, port, keys=settings.keys, entropy=entropy
+        journal, settings.node, port.epoch, settings.config, port, keys=keys, entropy=entropy, signing=signing
     )
 
 
@@ -183,6 +202,7 @@ class Port:
         self._offset = wall - (wall if settings.began is None else settings.began) - trio.current_time()
         self._now = 0.0
         self._heap: list[tuple[float, int, _Timer]] = []
+        self._rejected: set[tuple[str, str]] = set()  # (publisher, reason) that the log has named
         self._set = 0  # timers ever set: equal times fire in this order
         self._waiting: trio.CancelScope | None = None  # ends when the next timer is due
         self.late: Callable[[float], object] = lambda seconds: None  # told how late each timer is, for a world
@@ -207,10 +227,20 @@ class Port:
                 f"node.{fields['setting']} is {fields['ours']} here but {fields['theirs']} at neighbor "
                 f"{fields['neighbor']}, so events may be lost; give all nodes the same value"
             )
+        elif kind == "event_rejected":
+            self._say_rejected(fields["event"].partition(".")[0], fields["reason"], fields["giver"])
         elif kind == "diameter_exceeded":
             say(f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter")
         elif kind == "refused" and fields["what"] == DATAGRAMS:
             say("the node has reached its datagram limit for this life and is now silent; start the node again")
+
+    def _say_rejected(self, publisher: str, reason: str, giver: int) -> None:
+        if (publisher, reason) not in self._rejected and len(self._rejected) < REJECTED:
+            self._rejected.add((publisher, reason))
+            say(
+                f"dropped an event in the name of node {publisher}, from node {giver} ({reason}); unless it is forged, "
+                "give both nodes the same roster and group keys, and `signatures = true`"
+            )
 
     def call_later(self, delay: float, action: Callable[[], None]) -> _Timer:
         timer = _Timer(action)

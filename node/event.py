@@ -46,12 +46,12 @@ def held(message: wire.Message, now: float) -> Held | None:
 
 def plain(event: AnyEvent) -> wire.Event:
     """The event as local clients receive it."""
-    return event if isinstance(event, wire.Event) else wire.Event(*event[:7])
+    return event if isinstance(event, wire.Event) else wire.Event(*event[:7], event.signature)
 
 
 def size_of(event: AnyEvent) -> int:
     """The approximate size of a stored event, in bytes."""
-    size = ENTRY + len(event.payload)
+    size = ENTRY + len(event.payload) + len(event.signature)
     for name, value in event.attributes.items():
         size += len(name) + (len(value) if isinstance(value, (str, bytes)) else 8)
     if type(event) is wire.TaggedEvent:

@@ -13,7 +13,8 @@ dBm, if the radio reported it; source: base64, if the world has sources), rekey,
 the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
 stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A node that
 returns appends its next life. Of group keys that the node was given, the header and `rekey` hold only the numbers
-("keys", "sending"); the config's secret counts as key 0, and is not stored either.
+("keys", "sending"); the config's secret counts as key 0, and is not stored either. For signed events, the
+header and the input `signing` hold the "roster", but not the signing key.
 
 Nor does a journal hold the life's entropy, so a replay cannot open the keys of devices. It takes the verdicts from the
 journal instead: behind an input stands a `disproved` (number: a life's checks count from 0) for each key or proof that
@@ -24,7 +25,6 @@ from __future__ import annotations
 
 import json
 import os
-import random
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import asdict, fields
 from functools import partial
@@ -43,10 +43,12 @@ from node.ids import Epoch, EventId, NodeId
 from node.injection import ORDERS, Injection
 from node.keyring import Keyring
 from node.lines import binary_in, binary_out
+from node.replayed import Replayed, ReplayedBroker
 from node.schema import secret
 from node.schema.config import defaults as config_defaults
 from node.schema.config import from_outside
 from node.schema.outside import PARTS
+from node.signing import Signing, as_json, from_json
 from node.station import Decode
 
 FORMAT = 1
@@ -139,6 +141,7 @@ class JournaledBroker(Broker):
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
         entropy: bytes = b"",
+        signing: Signing | None = None,
     ) -> None:
         self._journal = journal
         self._checks = count()
@@ -153,11 +156,12 @@ class JournaledBroker(Broker):
                 "epoch": epoch,
                 **({"parts": parts} if parts else {}),
                 **({} if keys is None else _numbers(keys)),
+                **as_json(signing),
                 "config": asdict(config) | {"secret": secret.stored(config.secret)},
                 "random": env.random.getstate(),
             }
         )
-        super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, entropy)
+        super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, entropy, signing)
 
     def _write(self, line: Mapping[str, object]) -> None:
         self._journal.write(json.dumps(line, separators=(",", ":")) + "\n")
@@ -193,6 +197,10 @@ class JournaledBroker(Broker):
     def rekey(self, keys: Keyring) -> None:
         super().rekey(keys)  # it records nothing, and what it refuses did not happen
         self._input("rekey", **_numbers(keys))
+
+    def change_signing(self, signing: Signing) -> None:
+        super().change_signing(signing)
+        self._input("signing", **as_json(signing))
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
         self._input(
@@ -261,69 +269,6 @@ def _from_json(value: Any) -> Any:
 
 
 # ---- replay ------------------------------------------------------------------------------------
-class _Replayed:
-    """The Environment of a replayed life: time and timers come from the journal, the radio goes nowhere."""
-
-    def __init__(self, node: NodeId, state: list[Any]) -> None:
-        self.random = random.Random()
-        self.random.setstate((state[0], tuple(state[1]), state[2]))
-        self.time = 0.0
-        self.records: list[dict[str, object]] = []
-        self.timers: dict[int, Callable[[], None]] = {}
-        self.untaken: set[tuple[str, str]] = set()  # (client, event) of the input at hand
-        self.disproved: set[int] = set()  # likewise, the numbers of its failed checks
-        self._node = node
-        self._set = 0
-
-    def note(self, line: Mapping[str, Any]) -> None:
-        """Take a line that tells an outcome of the input at hand."""
-        if line["in"] == "untaken":
-            self.untaken.add((line["client"], line["event"]))
-        else:
-            self.disproved.add(int(line["number"]))
-
-    def now(self) -> float:
-        return self.time
-
-    def broadcast(self, datagram: bytes) -> None:
-        """Whoever heard it has a journal of its own."""
-
-    def unicast(self, to: NodeId, datagram: bytes) -> None:
-        """Likewise."""
-
-    def source(self) -> bytes:
-        return b""
-
-    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
-        number = self._set
-        self._set += 1
-        self.timers[number] = action
-        return _ReplayedTimer(self.timers, number)
-
-    def record(self, kind: str, **values: object) -> None:
-        self.records.append({"t": round(self.time, 6), "node": self._node, "kind": kind, **values})
-
-
-class _ReplayedBroker(Broker):
-    """It has other entropy than the journaled one, so the keys that it opens are noise."""
-
-    def __init__(self, node: NodeId, epoch: Epoch, config: NodeConfig, env: _Replayed, keys: Keyring | None) -> None:
-        self._checks, self._disproved = count(), env.disproved
-        super().__init__(node, epoch, config, env, keys=keys)
-
-    def _holds(self, proof: bytes, right: bytes) -> bool:
-        return next(self._checks) not in self._disproved
-
-
-class _ReplayedTimer:
-    def __init__(self, timers: dict[int, Callable[[], None]], number: int) -> None:
-        self._timers = timers
-        self._number = number
-
-    def cancel(self) -> None:
-        self._timers.pop(self._number, None)
-
-
 KEYS = {
     "start": (),
     "stop": (),
@@ -331,6 +276,7 @@ KEYS = {
     "inject": Injection._fields,
     "datagram": ("data", "signal", "source"),
     "rekey": ("keys", "sending"),
+    "signing": ("roster",),
     "timer": ("number",),
     "attach": ("client",),
     "detach": ("client",),
@@ -342,7 +288,7 @@ KEYS = {
     "untaken": ("client", "event"),
     "disproved": ("number",),
 }  # of an input, beside t and in
-HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending")
+HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending", "roster")
 MOST_SAID = 10
 
 
@@ -394,9 +340,9 @@ def replay(
     damage, and when this version of the node does not do what the journaled one did (it set no timer of a number that
     fired). An exception of the node's own code comes out as it is: finding it is what a replay is for.
     """
-    life: tuple[Broker, _Replayed] | None = None
+    life: tuple[Broker, Replayed] | None = None
     # the input before, and whose it was, until the lines that tell its outcome have been read
-    before: tuple[Callable[[], object], _Replayed] | None = None
+    before: tuple[Callable[[], object], Replayed] | None = None
     doubts = _Doubts(say)
     for where, line in read_lines(path, "a line of a journal", say):
         doubts.look(where, line)
@@ -442,7 +388,7 @@ def _time(t: object, before: float) -> float:
     return float(t)
 
 
-def _done(action: Callable[[], object], env: _Replayed) -> list[dict[str, object]]:
+def _done(action: Callable[[], object], env: Replayed) -> list[dict[str, object]]:
     """The records that an input makes."""
     action()
     records, env.records = env.records, []
@@ -482,7 +428,7 @@ def read_lines(
 _TYPES = {str: (str,), bool: (bool,), int: (int,), float: (float, int)}  # of NodeConfig's defaults, as JSON has them
 
 
-def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, _Replayed]:
+def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, Replayed]:
     if header["journal"] != FORMAT:
         raise JournalError(f"journal format {header['journal']}, this version reads {FORMAT}")
     unknown = sorted(set(header["config"]) - {field.name for field in fields(NodeConfig)})
@@ -501,9 +447,10 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, _Repla
     if type(node) is not int or type(epoch) is not int or not (0 <= node < 2**32 and 1 <= epoch < 2**32):
         raise JournalError(f"node {node} in epoch {epoch}, which is not a valid identity: restore the file from a copy")
     _same_parts(header)
-    env = _Replayed(node, header["random"])
+    env = Replayed(node, header["random"])
     ring = _ring(header, keys) if "keys" in header else None
-    return _ReplayedBroker(node, epoch, NodeConfig(**header["config"]), env, ring), env
+    signing = from_json(node, header["roster"]) if "roster" in header else None
+    return ReplayedBroker(node, epoch, NodeConfig(**header["config"]), env, ring, signing), env
 
 
 def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:
@@ -534,7 +481,7 @@ def _same_parts(header: Mapping[str, Any]) -> None:
             )
 
 
-def _action(broker: Broker, env: _Replayed, line: dict[str, Any], keys: Keyring | None) -> Callable[[], object]:
+def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring | None) -> Callable[[], object]:
     """What to do for one input line; nothing is done yet."""
     kind = line["in"]
     if kind == "timer":
@@ -555,6 +502,8 @@ def _action(broker: Broker, env: _Replayed, line: dict[str, Any], keys: Keyring 
         return partial(broker.datagram_received, binary_in("data", line["data"]), signal, source)
     if kind == "rekey" and broker.station.keyed:
         return partial(broker.rekey, _ring(line, keys))
+    if kind == "signing" and broker.signatures is not None:
+        return partial(broker.change_signing, from_json(broker.me.node, line["roster"]))
     if kind == "start":
         return broker.start
     if kind == "stop":
@@ -575,7 +524,7 @@ def _injection(line: dict[str, Any]) -> Injection:
     return Injection(str(line["what"]), int(line["fault"]), share, int(line["seed"]), duration, saved)
 
 
-def _client_operation(broker: Broker, env: _Replayed, line: dict[str, Any]) -> Callable[[], object]:
+def _client_operation(broker: Broker, env: Replayed, line: dict[str, Any]) -> Callable[[], object]:
     kind = line["in"]
     if kind == "attach":
         client = line["client"]

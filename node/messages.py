@@ -34,7 +34,7 @@ class Message:
 
 
 def _class(table: schema.MessageSchema) -> type[Message]:
-    fields = namedtuple(table.class_name, [field.name for field in table.fields])
+    fields = namedtuple(table.class_name, [field.name for field in table.fields], defaults=[b""] * table.may_end_early)
     return type(
         table.class_name,
         (Message, fields),

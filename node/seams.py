@@ -184,6 +184,17 @@ class Router(Protocol):
     def publish(self, event: wire.Event) -> None: ...
 
 
+class Signer(Protocol):
+    def sign(self, event: wire.Event) -> wire.Event:
+        """This node's own event, with its signature."""
+
+
+class Verifier(Protocol):
+    def admits(self, message: wire.Message, giver: NodeId, way: str) -> bool:
+        """False, and a record, if the message is or carries an event without a valid signature. Each `giver` has a rate
+        of bad signatures for each `way` by which events come."""
+
+
 class Exchanger(Protocol):
     """The planned exchange of one tree link by another (node/exchange/)."""
 

@@ -23,6 +23,7 @@ from node.config import NodeConfig
 from node.ids import NodeId
 from node.keyring import Keyring
 from node.schema.config import keys as known_keys
+from node.signing import Signing
 
 MEGABYTE = 10**6
 MOST_BYTES = 12 << 20  # of the file, which may be a scenario
@@ -41,10 +42,12 @@ OWN = {
     "journal": str,
     "state": str,
     "keys": str,
+    "signing_key": str,
+    "roster": str,
     "disk": int,
 }
 WRITTEN = ("control", "records", "journal", "state")
-PATHS = (*WRITTEN, "keys")
+PATHS = (*WRITTEN, "keys", "signing_key", "roster")
 RADIO = {"ibss": str, "mesh": str, "channel": int, "addresses": list, "bssid": str, "country": str}
 _AN = {str: "a text", bool: "true or false", int: "a whole number", float: "a number", list: "a list of texts"}
 
@@ -72,6 +75,9 @@ class Settings:
     config: NodeConfig = field(default_factory=NodeConfig)
     key_file: Path | None = None  # where `keys` are from, to read them again
     keys: Keyring | None = None  # default: the key of the configuration's secret, if it has one
+    signing_key: Path | None = None  # with `roster`: where `signing` is from, to read it again
+    roster: Path | None = None
+    signing: Signing | None = None  # default: the stand-ins of an experiment
 
     @property
     def keyed(self) -> bool:

@@ -52,6 +52,10 @@ class Station:
         self._challenges = None if self._keys is None else Challenges(self, self._keys.sender)
         self._spent = False  # that they are all sent was recorded
 
+    @property
+    def keys(self) -> Keyring | None:
+        return self._keys
+
     def start(self) -> None:
         """Begin this life."""
         self.running = True

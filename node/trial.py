@@ -10,10 +10,11 @@ from __future__ import annotations
 import inspect
 import random
 from collections.abc import Callable, Iterator
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
+from node import signing
 from node.broker import Broker
 from node.config import NodeConfig
 from node.environment import Timer
@@ -28,7 +29,9 @@ _MESSAGES = {"strategy": ("link_messages", "hop_messages"), "reconcile": ("link_
 
 
 def check(config: NodeConfig) -> None:
-    """Nothing where all parts are of the checkout. Raises OutsideError, one sentence, for a part that does not fit."""
+    """Raises OutsideError, one sentence, for a part that does not fit, or if the library for signatures is missing."""
+    if config.signatures:
+        signing.require()
     found = from_outside(asdict(config))
     for key, part in found.items():
         where = f"{part.source}: {part.name}"
@@ -38,7 +41,7 @@ def check(config: NodeConfig) -> None:
         return
     where = ", ".join(f"{part.source}: {part.name}" for part in found.values())
     try:
-        broker = Broker(0, 1, config, _Nowhere())
+        broker = Broker(0, 1, replace(config, signatures=False), _Nowhere())
         broker.start()
     except Exception as error:  # other people's code
         raise OutsideError(

@@ -170,9 +170,7 @@ def _messages(datagram: bytes) -> tuple[Message, ...]:
         found, at = [], _LAYOUT.size + 1
         for _ in range(_ARRAY_OF.index(datagram[at - 1])):
             count, code, at = codec.read_code(datagram, at)
-            message, at = _HOP_READERS[code](datagram, at)
-            if count != len(message) + 1:
-                raise codec.Unusual
+            message, at = _HOP_READERS[code](datagram, at, count)
             found.append(message)
         if found and at == len(datagram):
             return tuple(found)
@@ -429,6 +427,7 @@ class _Kind(NamedTuple):
     places: frozenset[str]  # "hop": by itself in a datagram; "inside": in another message, or in fragments
     inward: tuple[Check, ...]
     outward: tuple[Check, ...]
+    may_end_early: bool  # its last field is not sent if it is empty
 
 
 _KINDS: dict[int, _Kind] = {}
@@ -448,13 +447,14 @@ def _register(cls: type[Message], table: schema.MessageSchema) -> None:
         frozenset(places),
         tuple(_check(field.type, outward=False) for field in table.fields),
         tuple(_check(field.type, outward=True) for field in table.fields),
+        table.may_end_early,
     )
     _quicken(cls, table, places)
 
 
 def _quicken(cls: type[Message], table: schema.MessageSchema, places: set[str]) -> None:
     types = [field.type for field in table.fields]
-    read, write = codec.reader(cls, types, _INSIDE_READERS), codec.writer(table.code, types, _INSIDE_WRITERS)
+    read, write = codec.reader(cls, table, _INSIDE_READERS), codec.writer(table, _INSIDE_WRITERS)
     if read is None or write is None:
         return
     if "hop" in places:
@@ -472,11 +472,12 @@ def _pack(message: Message, place: str) -> list[Any]:
         how = "by itself" if place == "hop" else "inside others"
         raise ValueError(f"{message.name} does not travel {how}")
     try:
-        return [kind.cls.code, *[check(value) for check, value in zip(kind.outward, message)]]
+        items = [kind.cls.code, *[check(value) for check, value in zip(kind.outward, message)]]
     except _TooMany:
         raise TooLong(_first_fault(kind.cls, kind.outward, message)) from None
     except (_Wrong, TypeError, UnicodeEncodeError):
         raise ValueError(_first_fault(kind.cls, kind.outward, message)) from None
+    return items[:-1] if kind.may_end_early and not items[-1] else items
 
 
 def _unpack(item: Any, place: str) -> Message:
@@ -488,6 +489,10 @@ def _unpack(item: Any, place: str) -> Message:
         raise Malformed("message", f"code {item[0]} is unknown")
     if place not in kind.places:
         raise Malformed("scope", kind.cls.name)
+    if kind.may_end_early and len(item) == len(kind.inward):
+        item = [*item, b""]
+    elif kind.may_end_early and len(item) == len(kind.inward) + 1 and item[-1] == b"":
+        raise Malformed("noncanonical", f"{kind.cls.name} ends with an empty field")
     if len(item) != len(kind.inward) + 1:
         raise Malformed("field", f"{kind.cls.name} has {len(kind.inward)} fields, not {len(item) - 1}")
     try:
@@ -510,5 +515,5 @@ def _first_fault(cls: Any, checks: tuple[Check, ...], values: Iterable[Any]) -> 
 
 for _table in schema.messages().values():
     _register(CLASSES[_table.name], _table)
-EVENTS: frozenset[type[Message]] = frozenset({Event, TaggedEvent})  # both begin with the fields of Event
+EVENTS: frozenset[type[Message]] = frozenset({Event, TaggedEvent})  # both have the fields of Event
 AnyEvent = Event | TaggedEvent

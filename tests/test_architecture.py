@@ -48,6 +48,7 @@ NODE_EDGES = {
     "node/client.py",
     "node/roaming/client.py",
     *(f"node/shell/{name}.py" for name in ("epoch", "interface", "keyfile", "logs", "thinning", "radio", "signals")),
+    "node/shell/roster.py",
 }
 # Within the node: its parts, and what a part may import besides its own package. The cores, which know the parts, are
 # node/broker.py and node/roaming/device.py. See node/seams.py.
@@ -245,7 +246,7 @@ def test_a_node_installs_with_two_libraries():
         for line, name in imports(parsed(path)):
             library = name.partition(".")[0]
             if library not in sys.stdlib_module_names | NODE_LIBRARIES | {"node", "__future__"}:
-                if not (library == "trio" and short(path) in NODE_EDGES):
+                if short(path) not in {"trio": NODE_EDGES, "cryptography": {"node/signing.py"}}.get(library, ()):
                     wrong.append(f"{short(path)}:{line} imports {name}")
     assert not wrong
 

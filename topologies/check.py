@@ -248,6 +248,8 @@ def _node(scenario: Scenario) -> Iterator[Finding]:
         yield f"node.{key}", found, f"expected {cure}"
     for key, found, cure in config.mismatches(node.model_dump()):
         yield f"node.{key}", found, cure
+    if node.signatures and not node.secret:
+        yield "node.signatures", "true without a group key", 'set node.secret = "emulated" as well'
     for rate in ("base_rate", "data_rate"):
         if getattr(node, rate) != getattr(radio, rate):
             yield (

@@ -97,18 +97,18 @@ def _message(value: Any, size: int) -> Message:
         table, inner = _checked(inner[place])
     kind = table.name
     event = _event(table, inner)
-    return Message(kind, envelope, size, to, event, _JSON(dict(zip(_names(kind), inner, strict=True))))
+    return Message(kind, envelope, size, to, event, _JSON(dict(zip(_names(kind), inner))))
 
 
 def _checked(value: Any) -> tuple[schema.MessageSchema, list[Any]]:
     if not isinstance(value, list) or not value or type(value[0]) is not int or value[0] not in _codes():
         raise Malformed("message: not in the schema")
     table, checks = _codes()[value[0]]
-    if len(value) != len(checks) + 1:
+    if len(value) != len(checks) + 1 and not (table.may_end_early and len(value) == len(checks)):
         raise Malformed(f"message: {table.name} has {len(checks)} fields, found {len(value) - 1}")
     fields = value[1:]
-    for one, check, field in zip(fields, checks, table.fields, strict=True):
-        if not check(one):
+    for one, check, field in zip(fields, checks, table.fields):
+        if not check(one) or field.omissible and not one:
             raise Malformed(f"field: {table.name}.{field.name}")
     return table, fields
 

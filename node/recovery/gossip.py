@@ -43,7 +43,7 @@ class Gossip:
         self.cache = Cache(config.cache_bytes, config.cache_lifetime, config.cache_eviction, env.now, env.random)
         self._answers = Answers(self._station, self._courier)
         # apart from what the tree brought: that must be passed on whatever was recovered
-        self._recovered = SeenEvents(env.now)
+        self._recovered = SeenEvents(env.now, config.signatures)
         self._interval = Interval(config.gossip_interval, config.gossip_adaptive, env.random)
         self._timer: Timer | None = None
         self._useful = False  # something was missing, here or elsewhere, since the last round

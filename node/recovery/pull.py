@@ -61,7 +61,7 @@ class Pull(Gossip):
         counters = self._published.attach(event.sequence, event.attributes, live)
         for key, number in counters:
             self._heard((key, event.source, event.epoch), number, None)
-        return wire.TaggedEvent(*event[:7], counters, (self._me,) if self.routes else ())
+        return wire.TaggedEvent(*event[:7], counters, (self._me,) if self.routes else (), event.signature)
 
     def _met(self, event: wire.TaggedEvent, arrival: LinkId) -> wire.TaggedEvent:
         """The event with this broker on its route; with none if that is not the way it can have come."""

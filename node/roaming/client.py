@@ -35,11 +35,14 @@ from node.filters import FilterError
 from node.ids import NodeId
 from node.roaming.device import Device
 from node.roaming.proofs import KEY_BYTES
+from node.schema.outside import OutsideError
 from node.settings import Settings
 from node.shell import DaemonError, keyfile
+from node.shell import roster as rosters
 from node.shell.epoch import next_epoch, random_epoch
 from node.shell.locks import Lock
 from node.shell.radio import Radio
+from node.signing import Signing
 
 T = TypeVar("T")
 NAME = "app"  # of the one client of this device, in its records
@@ -63,13 +66,16 @@ class RoamingClient:
         keys: str | Path | None = None,
         state: str | Path | None = None,
         records: str | Path | None = None,
+        signing_key: str | Path | None = None,
+        roster: str | Path | None = None,
     ) -> None:
         """Select the interface by name (`interface`) or by its IPv4 `address`.
 
         `id` must be unique among all devices and nodes; it is random by default. `config` is the network's
         configuration, needed for its beacons and secret. `keys` is the network's key file, in place of a secret.
         `state` is a file that stores the epoch and the device's own key, so that a restarted program is the same
-        device. `records` is a file for the device's records (JSON Lines).
+        device. `records` is a file for the device's records (JSON Lines). With `config.signatures`, give `id`,
+        and the files `signing_key` and `roster` from `roamcast key sign`.
         """
         if state is not None and id is None:
             raise ClientError("state belongs to one device: give its id, too")
@@ -94,6 +100,7 @@ class RoamingClient:
             port=port,
             config=config or NodeConfig(),
             keys=ring,
+            signing=_signing(id, config or NodeConfig(), ring is not None, signing_key, roster),
             records=None if records is None else Path(records),
         )
         self._up = threading.Event()
@@ -217,7 +224,13 @@ class RoamingClient:
         port = daemon.Port(self._settings, self._radio, self._epoch)
         self._port = port
         self._device = Device(
-            self.id, self._epoch, self._settings.config, port, key=self._key, keys=self._settings.keys
+            self.id,
+            self._epoch,
+            self._settings.config,
+            port,
+            key=self._key,
+            keys=self._settings.keys,
+            signing=self._settings.signing,
         )
         self._device.on_denied = lambda _, wanted: note_denied(self.denied, str(wanted))
         self._token = trio.lowlevel.current_trio_token()
@@ -270,6 +283,22 @@ class RoamingClient:
     def _alive(self) -> None:
         if self._failure is not None:
             raise ClientError(f"the device has failed: {self._failure}") from self._failure
+
+
+def _signing(
+    device: NodeId | None, config: NodeConfig, keyed: bool, key: str | Path | None, roster: str | Path | None
+) -> Signing | None:
+    """The device's signing key and roster, if it signs. Raises ClientError."""
+    if wrong := rosters.fault(config.signatures, keyed or bool(config.secret), key, roster):
+        raise ClientError(wrong)
+    if key is None or roster is None:
+        return None
+    if device is None:
+        raise ClientError("signing_key belongs to one device: give its id, too")
+    try:
+        return rosters.read(device, Path(key), Path(roster))
+    except (keyfile.KeyFileError, OutsideError) as error:
+        raise ClientError(str(error)) from None
 
 
 def _identity(node: NodeId, state: Path | None) -> tuple[int, bytes]:

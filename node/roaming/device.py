@@ -30,6 +30,8 @@ from node.roaming.shares import OWN
 from node.roaming.uplink import Uplink
 from node.routes import Route
 from node.seams import HopMessages
+from node.signatures import Signatures
+from node.signing import Signing
 from node.state import Changes, State, changed
 from node.station import Decode, Station
 
@@ -112,9 +114,10 @@ class Device:
         decode: Decode = wire.decode,
         key: bytes = b"",
         keys: Keyring | None = None,
+        signing: Signing | None = None,
     ) -> None:
         """`key`: 16 bytes, the same in all lives of the device, and not from `env.random`, which listeners can
-        predict; ValueError for another length. `keys`: the group keys."""
+        predict; ValueError for another length. `keys`: the group keys. `signing`: as for a broker."""
         if len(key) != proofs.KEY_BYTES:
             raise ValueError(f"a device's key has {proofs.KEY_BYTES} bytes, not {len(key)}")
         self.config = config
@@ -126,7 +129,8 @@ class Device:
         self._resting = False  # moved out by its program: attach to nobody
         self.links = Links(self.station, Nobody(), self)
         self.uplink = Uplink(self.station, self.links, self)
-        self.clients = Clients(self.station, self.uplink)
+        self.signatures = Signatures(self.station, signing) if config.signatures else None
+        self.clients = Clients(self.station, self.uplink, signer=self.signatures)
         self.on_denied: Callable[[str, Filter], object] = lambda client, wanted: None  # the shell tells the program
         self._beacons = Beacons(self.station)
         self._question = Question(config, env, self._beacons, self.station.unicast, self._unanswered)
@@ -382,6 +386,8 @@ class Device:
             self.station.dropped("misplaced")
             return
         at.holding.had = message.serial
+        if self.signatures is not None and not self.signatures.admits(one.event, at.broker.node, "link"):
+            return
         if not self.uplink.receive(one, message.late):
             self.env.record("duplicate", event=str(id_of(one.event)), link=str(at.link))
 

@@ -25,7 +25,7 @@ from node.memory import Memory, Once
 from node.roaming import proofs
 from node.roaming.session import Session
 from node.routes import Route, between, has_come, place
-from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio
+from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
 
 PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml
@@ -39,12 +39,13 @@ AGAIN_LAST = 16.0  # s between two STOPs of one handoff, at most
 class Holder:
     """One former broker, as the new one sees it."""
 
-    __slots__ = ("broker", "bytes", "events", "outcome", "session")
+    __slots__ = ("broker", "bytes", "events", "outcome", "serial", "session")
 
     def __init__(self, broker: NodeId, session: int) -> None:
         self.broker = broker
         self.session = session
         self.events: list[Held] = []
+        self.serial = 0  # of the next event; rejected ones count too
         self.bytes = 0
         self.outcome = ""  # fetched, unknown, abandoned; empty: not known yet
 
@@ -98,6 +99,7 @@ class Handoffs:
         tree: Placed,
         sessions: Owner,
         holds: proofs.Holds,
+        verifier: Verifier | None = None,
     ) -> None:
         self._station = station
         self._env, self._config = station.env, station.config
@@ -105,6 +107,7 @@ class Handoffs:
         self._routing = routing
         self._tree = tree
         self._sessions = sessions
+        self._verifier = verifier
         self._holds = holds
         self._me = station.me.node
         self._open: dict[NodeId, Handoff] = {}
@@ -234,16 +237,22 @@ class Handoffs:
     def _take(self, handoff: Handoff, holder: Holder, message: wire.Handed) -> None:
         """A part of what the holder has; ask for the next, or tell that it was the last."""
         whole = False
-        if message.serial == len(holder.events):
+        if message.serial == holder.serial:
             now = self._env.now()
-            holder.events += [one for event in message.events if (one := held(event, now)) is not None]
+            valid = [
+                event
+                for event in message.events
+                if self._verifier is None or self._verifier.admits(event, holder.broker, "handoff")
+            ]
+            holder.events += [one for event in valid if (one := held(event, now)) is not None]
+            holder.serial += len(message.events)
             holder.bytes += sum(len(wire.encode_message(event)) for event in message.events)
             whole = message.last
             if holder.bytes > 2 * self._config.client_buffer:  # more than it can have
                 self._station.dropped("too_much")
                 self._settle(handoff, holder, "unknown")
                 return
-        serial, session = len(holder.events), handoff.session
+        serial, session = holder.serial, handoff.session
         proof = proofs.of_fetch(session.key, session.device, message.request, serial, self._me, holder.broker)
         self._pass_on(wire.Fetch(session.device, message.request, serial, proof, tuple(reversed(message.route))), 0)
         if whole:

@@ -21,7 +21,17 @@ from node.roaming.question import ALIVE_BEACONS
 from node.roaming.session import CHANGES_A_SECOND, Phase, Session
 from node.roaming.shares import Shares
 from node.routes import Route
-from node.seams import DeviceChannels, FencedRouter, HopMessages, LinkMessages, Neighborhood, Placed, Radio, Watcher
+from node.seams import (
+    DeviceChannels,
+    FencedRouter,
+    HopMessages,
+    LinkMessages,
+    Neighborhood,
+    Placed,
+    Radio,
+    Verifier,
+    Watcher,
+)
 
 MAX_SESSIONS = 256
 PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
@@ -42,6 +52,7 @@ class Sessions:
         tree: Placed,
         secret: bytes,
         holds: proofs.Holds,
+        verifier: Verifier | None = None,
     ) -> None:
         """`secret`: see `Door`."""
         self._station = station
@@ -61,7 +72,7 @@ class Sessions:
         self._watcher: Watcher = lambda *_: None
         self._holds = holds
         self._door = Door(station, secret, holds)
-        self.handoffs = Handoffs(station, channels, routing, tree, self, holds)
+        self.handoffs = Handoffs(station, channels, routing, tree, self, holds, verifier)
         self.hop_messages: HopMessages = {
             wire.Knock: self._door.knock,
             wire.Attach: self._attach,

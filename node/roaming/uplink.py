@@ -32,7 +32,7 @@ class Uplink:
         self._channels = channels
         self._delivery = delivery
         self._table = SubscriptionTable()
-        self._seen = SeenEvents(self._env.now)
+        self._seen = SeenEvents(self._env.now, config.signatures)
         self._outbox = Buffer(config.client_buffer, config.client_age, self._unpublished)
         self._link: LinkId | None = None  # the channel, while the device is attached
         self._serving = False

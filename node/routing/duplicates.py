@@ -15,8 +15,11 @@ Whoever passes events on can forge them. Three rules keep a forger from silencin
 
 from __future__ import annotations
 
+import math
 from array import array
+from collections import Counter
 from collections.abc import Callable
+from operator import itemgetter
 
 from node.ids import Epoch, NodeId
 from node.memory import Once
@@ -69,8 +72,10 @@ class _Source:
 
 
 class SeenEvents:
-    def __init__(self, now: Callable[[], float] = float) -> None:
-        """`now`: the clock (s). A world without forgers needs none."""
+    def __init__(self, now: Callable[[], float] = float, signed: bool = False) -> None:
+        """`now`: the clock (s). A world without forgers needs none. `signed`: events cannot be forged, so the last rule
+        is off; it would only let old ones be played again."""
+        self._stale = math.inf if signed else STALE
         self._now = now
         self._sources: dict[tuple[NodeId, Epoch], _Source] = {}  # oldest use first
         self._rivals: Once[tuple[NodeId, Epoch, int, float]] = Once(MAX_RIVALS)
@@ -79,7 +84,8 @@ class SeenEvents:
     def first_time(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
         """Remember the event; False if it was seen or is too old to tell. `late`: it comes from a cache or a replay."""
         key = (source, epoch)
-        known = self._sources[key] = self._sources.pop(key, None) or _Source(sequence)
+        known = self._sources.pop(key, None) or _Source(sequence)
+        self._sources[key] = known
         window = known.window_of(sequence)
         if window is None:
             if self._too_old(known, sequence, late):
@@ -118,7 +124,7 @@ class SeenEvents:
         return sequence < known.window.highest if window is None else window.holds(sequence)
 
     def _too_old(self, known: _Source, sequence: int, late: bool) -> bool:
-        return sequence < known.window.highest and (late or self._now() - known.heard < STALE)
+        return sequence < known.window.highest and (late or self._now() - known.heard < self._stale)
 
     def _start_window(self, known: _Source, sequence: int) -> _Window:
         self._marks -= known.size()
@@ -140,4 +146,10 @@ class SeenEvents:
         window.marks.frombytes(bytes(2 * more))
         self._marks += more
         while len(self._sources) > MAX_SOURCES or self._marks > MAX_MARKS:
-            self._marks -= self._sources.pop(next(iter(self._sources))).size()
+            self._marks -= self._sources.pop(self._spare()).size()
+
+    def _spare(self) -> tuple[NodeId, Epoch]:
+        """The longest unused life of the source with the most lives, so that many epochs evict only each other."""
+        lives = Counter(map(itemgetter(0), self._sources))
+        most = max(lives.values())
+        return next(key for key in self._sources if lives[key[0]] == most)

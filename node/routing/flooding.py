@@ -80,7 +80,7 @@ class Flooding(Strategy):
         if not self._seen.first_time(*event[:4]):
             return  # every neighbor repeats it: no record
         self._route(event, None)
-        if event.hops >= MAX_HOPS or self._waiting >= WAITING or not self._quota.allows(neighbor):
+        if event.hops >= self._hop_limit or self._waiting >= WAITING or not self._quota.allows(neighbor):
             self._station.dropped("not_repeated")
             return
         self._waiting += 1
@@ -88,4 +88,4 @@ class Flooding(Strategy):
 
     def _repeat(self, event: wire.Event) -> None:
         self._waiting -= 1
-        self._station.broadcast(wire.Flood(event._replace(hops=event.hops + 1)))
+        self._station.broadcast(wire.Flood(event._replace(hops=min(event.hops + 1, MAX_HOPS))))

@@ -55,6 +55,8 @@ class Strategy:
         self._recovery = around.recovery
         self._seen = around.seen
         self._quiet = around.quiet
+        # No signature covers the count, so a member could end a true event's way with a copy that arrives first.
+        self._hop_limit = MAX_HOPS + 1 if around.station.config.signatures else MAX_HOPS
         self._recent: Recent | None = None  # where links may ask for what they missed
         self.barred: LinkId | None = None  # the link that events may not cross right now (node/exchange/colors.py)
         self.table = around.table
@@ -200,7 +202,7 @@ class Strategy:
 
     def _forward(self, event: AnyEvent, arrival: LinkId | None, links: list[LinkId], born: float | None = None) -> None:
         record = self._env.record
-        if event.hops >= MAX_HOPS:
+        if event.hops >= self._hop_limit:
             for link in links:
                 record("event_dropped", event=str(id_of(event)), link=str(link), reason="hops")
             return
@@ -213,7 +215,7 @@ class Strategy:
                     "to": [str(link) for link in links],
                 },
             )
-        onward: wire.Message = event._replace(hops=event.hops + 1)
+        onward: wire.Message = event._replace(hops=min(event.hops + 1, MAX_HOPS))
         if born is not None:
             onward = wire.Late(age_of(born, self._env.now()), onward)
         self._channels.send(links, onward)

@@ -37,6 +37,7 @@ class Field(NamedTuple):
     type: Type
     doc: str
     unit: str = ""
+    omissible: bool = False  # if it is empty, the message's array ends before it
 
 
 class MessageSchema(NamedTuple):
@@ -51,6 +52,10 @@ class MessageSchema(NamedTuple):
     @property
     def class_name(self) -> str:
         return "".join(word.capitalize() for word in self.name.split("_"))
+
+    @property
+    def may_end_early(self) -> bool:
+        return bool(self.fields) and self.fields[-1].omissible
 
 
 class HeaderSchema(NamedTuple):
@@ -241,7 +246,7 @@ def _message(name: str, table: dict[str, Any]) -> MessageSchema:
         raise SchemaError(f'{where} inside: messages of scope "link" travel in others; say inside = true')
     fields: list[Field] = []
     for entry in table["fields"]:
-        unknown = set(entry) - {"name", "type", "doc", "unit"}
+        unknown = set(entry) - {"name", "type", "doc", "unit", "omissible"}
         if unknown or not {"name", "type", "doc"} <= set(entry):
             raise SchemaError(f"{where} fields: {entry} needs name, type and doc, may have unit, and no more")
         if entry["name"] in [field.name for field in fields]:
@@ -250,7 +255,9 @@ def _message(name: str, table: dict[str, Any]) -> MessageSchema:
             kind = parse_type(entry["type"])
         except ValueError as error:
             raise SchemaError(f"{where} {entry['name']}: type {entry['type']!r}: {error}") from None
-        fields.append(Field(entry["name"], kind, entry["doc"], entry.get("unit", "")))
+        if "omissible" in entry and (kind.kind != "bytes" or entry is not table["fields"][-1]):
+            raise SchemaError(f"{where} {entry['name']}: only a last field of type bytes can be omissible")
+        fields.append(Field(entry["name"], kind, entry["doc"], entry.get("unit", ""), entry.get("omissible", False)))
     return MessageSchema(name, table["code"], table["scope"], table["family"], inside, table["doc"], tuple(fields))
 
 

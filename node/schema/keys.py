@@ -16,6 +16,7 @@ class Keys:
     recovery: str = "none"  # how lost events are recovered
     optimize: str = "none"  # how the tree improves while it runs
     secret: str = ""  # passphrase of the group key; `emulated` for an experiment; empty: no authentication
+    signatures: bool = False  # publishers sign their events, and every node drops events without a valid signature; needs a group key
     hello_interval: float = 0.5  # s: beacon interval, +-10%
     hello_losses: int = 3  # consecutive missed beacons before a neighbor is dropped
     hello_up: int = 3  # beacons needed, out of the last hello_window, to accept a neighbor

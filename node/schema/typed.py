@@ -166,7 +166,10 @@ def _messages() -> str:
 
 def _class(table: MessageSchema) -> str:
     """In two: a NamedTuple takes no second base."""
-    fields = [f"    {field.name}: {_python(field.type)}  # {_unit(field)}{field.doc}" for field in table.fields]
+    fields = [
+        f"    {field.name}: {_python(field.type)}{' = ...' * field.omissible}  # {_unit(field)}{field.doc}"
+        for field in table.fields
+    ]
     return "\n".join(
         [
             f"class _{table.class_name}(NamedTuple):",

@@ -78,13 +78,14 @@ def add(path: Path) -> tuple[int, Keyring]:
     keys = Keyring((*old, Key(free[0], os.urandom(KEY_BYTES))), before.sending if before else free[0])
     lines = "".join(f'{key.number} = "{key.secret.hex()}"\n' for key in keys.keys)
     try:
-        _write(path, f"{_HEAD}send = {keys.sending}\n\n[keys]\n{lines}", path.stat() if before else None)
+        write(path, f"{_HEAD}send = {keys.sending}\n\n[keys]\n{lines}", path.stat() if before else None)
     except OSError as error:
         raise KeyFileError(f"{path}: {error.strerror}; give a file in a folder that you may write to") from None
     return free[0], keys
 
 
-def _write(path: Path, text: str, before: os.stat_result | None) -> None:
+def write(path: Path, text: str, before: os.stat_result | None) -> None:
+    """Write a private file, whole or not at all. `before`: the file that it replaces. Raises OSError."""
     scratch = path.with_name(f".{path.name}.{os.urandom(4).hex()}")
     try:
         with open(os.open(scratch, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:

@@ -18,7 +18,8 @@ def message(name: str, **fields: object) -> list:
     """A message as CBOR has it; fields that are not given get some value of their type."""
     table = schema.messages()[name]
     assert fields.keys() <= {field.name for field in table.fields}
-    return [table.code, *(fields.get(field.name, BEACON.get(field.type.kind)) for field in table.fields)]
+    sent = [field for field in table.fields if field.name in fields or not field.omissible]
+    return [table.code, *(fields.get(field.name, BEACON.get(field.type.kind)) for field in sent)]
 
 
 def datagram(sender: int, counter: int, *messages: list, epoch: int = 1) -> bytes:

@@ -174,7 +174,7 @@ MUTANTS = [
     _in(
         "handoff",
         "a part twice",
-        "if message.serial == len(holder.events):",
+        "if message.serial == holder.serial:",
         "if True:",
         "a repeated part counts twice",
     ),

@@ -158,7 +158,13 @@ MUTANTS = [
         "if True:\n            self._route(event, None)",
         "a device's event that came by two brokers is two",
     ),
-    _in("strategy", "no end of hops", "if event.hops >= MAX_HOPS:", "if False:", "an event's count of hops overflows"),
+    _in(
+        "strategy",
+        "no end of hops",
+        "if event.hops >= self._hop_limit:",
+        "if False:",
+        "an event's count of hops overflows",
+    ),
     _in(
         "duplicates",
         "floor of a jumped window",
@@ -167,7 +173,9 @@ MUTANTS = [
         "what slid out of the window is new again",
     ),
     _in("duplicates", "no rivals", "window.marks[place] != mark and", "False and", "a forger claims an id in advance"),
-    _in("duplicates", "never stale", "self._now() - known.heard < STALE", "True", "a forged window stays for ever"),
+    _in(
+        "duplicates", "never stale", "self._now() - known.heard < self._stale", "True", "a forged window stays for ever"
+    ),
     _in("duplicates", "late is timely", "(late or self._now()", "(self._now()", "a replay delivers old events again"),
     _in(
         "duplicates",
@@ -190,7 +198,7 @@ MUTANTS = [
         "pass",
         "each copy of an event is repeated",
     ),
-    _in("flooding", "hops not counted", "if event.hops >= MAX_HOPS or", "if", "a flooded event's hops overflow"),
+    _in("flooding", "hops not counted", "if event.hops >= self._hop_limit or", "if", "a flooded event's hops overflow"),
     _in("hierarchical", "not up", "links.append(up)", "pass", "events do not go to the parent"),
     _in(
         "hierarchical",

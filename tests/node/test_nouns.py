@@ -108,7 +108,7 @@ def test_a_number_far_ahead_costs_no_memory():
 # ---- events -----------------------------------------------------------------------------------------
 def test_both_kinds_of_event_have_one_id_and_one_plain_form():
     event = wire.Event(9, 1, 7, 0.0, 2, {"kind": "a"}, b"x")
-    tagged = wire.TaggedEvent(*event, ((b"12345678", 3),), (9,))
+    tagged = wire.TaggedEvent(*event[:7], ((b"12345678", 3),), (9,))
     assert id_of(event) == id_of(tagged) == EventId(9, 1, 7)
     assert plain(event) is event and plain(tagged) == event
 

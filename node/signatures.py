@@ -1,0 +1,115 @@
+"""Signed events: a node signs what it publishes, and checks every event before any other part sees it.
+
+docs/security.md, "Signed events". A signature covers the event's id, time, attributes and payload, and a hash of the
+group key that its publisher sent with, so that a new group key makes all recorded events worthless. Two bytes in front
+of it name that key and the publisher's. A node that lacks either sees so without computing. Only a forgery then fails
+the check, and as honest nodes forward none, the rate of failures can be low.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from hashlib import blake2s
+
+from node import schema, signing, wire
+from node.bucket import Bucket
+from node.event import AnyEvent, id_of, plain
+from node.ids import NodeId
+from node.keyring import Key
+from node.memory import Memory, Once
+from node.messages import CLASSES
+from node.signing import Signing
+from node.station import Station
+
+HEAD, SIGNATURE_BYTES = 2, 66
+BAD = 16, 4.0  # bad signatures of one giver that are checked: at once, and per second
+GIVERS = 1024  # whose bad signatures are remembered
+VALID = 4096  # events that need no second check, as when each neighbor floods a copy
+RECORDS = 256, 1.0  # at once, and per second
+STRANGER = "stranger"  # the way of hosts that are no neighbors; ids cost them nothing, so they share one rate
+
+# Where a message carries another. HANDED has a list, which roaming/handoff.py checks event by event.
+_CARRIED: dict[type[wire.Message], int] = {
+    CLASSES[name]: place
+    for name, table in schema.messages().items()
+    for place, field in enumerate(table.fields)
+    if field.type.kind == "message"
+}
+
+
+class Signatures:
+    """`seams.Signer` and `seams.Verifier` of a broker or a device."""
+
+    def __init__(self, station: Station, given: Signing | None) -> None:
+        """Without `given`, it uses the stand-ins. ValueError without a group key, OutsideError without the library."""
+        if not station.keyed:
+            raise ValueError("signatures: found true without a group key; give the node one")
+        signing.require()
+        self._station = station
+        self._env, config = station.env, station.config
+        self._oldest = config.replay_window + (0.0 if config.recovery == "none" else config.cache_lifetime)
+        self._bad: Memory[Hashable, Bucket] = Memory(GIVERS)
+        self._records: Bucket | None = None
+        self.use(given or Signing(signing.stand_in(station.me.node), None))
+
+    def use(self, given: Signing) -> None:
+        """Sign with this key and check by this roster from now on."""
+        self._signing = given
+        self._sign = signing.signer(given.private)
+        self._valid: Once[bytes] = Once(VALID)
+
+    def sign(self, event: wire.Event) -> wire.Event:
+        assert self._station.keys is not None
+        group = self._station.keys.sender
+        head = bytes((group.number, signing.public(self._signing.private)[0]))
+        return event._replace(signature=head + self._sign(_text(event, group, head)))
+
+    def admits(self, message: wire.Message, giver: NodeId, way: str) -> bool:
+        while (place := _CARRIED.get(type(message))) is not None:
+            message = message[place]
+        if not isinstance(message, (wire.Event, wire.TaggedEvent)):
+            return True
+        reason = self._fault(message, way if way == STRANGER else (way, giver))
+        if reason:
+            self._station.dropped(reason)
+            self._records = self._records or Bucket(*RECORDS, self._env.now())
+            if self._records.take(1, self._env.now()):
+                self._env.record("event_rejected", event=str(id_of(message)), giver=giver, reason=reason)
+        return not reason
+
+    def credible(self, born: float) -> float:
+        """When a late event was published (s), but no earlier than replay and recovery reach. No signature covers its
+        age, and a client gets no event from before it subscribed."""
+        return max(born, self._env.now() - self._oldest)
+
+    def _fault(self, event: AnyEvent, blamed: Hashable) -> str:
+        """Why the event is dropped; empty if its signature is valid."""
+        if len(event.signature) != SIGNATURE_BYTES:
+            return "unsigned"
+        assert self._station.keys is not None
+        head, signature = event.signature[:HEAD], event.signature[HEAD:]
+        group = self._station.keys.get(head[0])
+        if group is None:
+            return "signed_elsewhere"
+        keys = [key for key in self._signing.keys_of(event.source) if key[0] == head[1]]
+        if not keys:
+            return "unknown_signer"
+        text, now = _text(event, group, head), self._env.now()
+        name = blake2s(signature + text).digest()
+        if name in self._valid:
+            return ""
+        bucket = self._bad.get(blamed) or Bucket(*BAD, now)
+        if bucket.wait(now):
+            return "unchecked"
+        if any(signing.holds(key, signature, text) for key in keys):
+            self._valid.first_time(name)
+            return ""
+        bucket.charge(1, now)
+        self._bad.remember(blamed, bucket)
+        return "bad_signature"
+
+
+def _text(event: AnyEvent, group: Key, head: bytes) -> bytes:
+    """What is signed: the event as its publisher made it, in the one encoding that the wire has for it."""
+    network = blake2s(key=group.secret, person=b"events").digest()
+    return network + wire.encode_message(plain(event)._replace(hops=0, signature=head))
