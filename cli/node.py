@@ -117,7 +117,7 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     """The file's settings, and over them the flags'."""
     from cli.errors import UserError
     from node.schema.bounds import LIFE
-    from node.settings import Settings, clash, fault
+    from node.settings import PATHS, Settings, clash, fault
     from node.shell import say
 
     flags = {"node": args.id, "address": args.bind} | {
@@ -165,6 +165,9 @@ def _settings(args: Arguments, file: File | None) -> Settings:
         raise UserError(f"{where}: {wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
     if file is not None and file.scenario:
         say(f"{args.config}: this is a scenario; only its [node] table is used")
+    if args.config is not None and args.config.resolve().parent != Path.cwd():
+        for key in (key for key in PATHS if key in keys and key not in flags and not keys[key].is_absolute()):
+            say(f"{args.config}: {key}: relative to the current folder, not to this file, so {keys[key].absolute()}")
     keys["key_file"] = keys.pop("keys", None)
     chosen = Settings(**keys) if file is None else Settings(**keys, config=file.config)
     return replace(chosen, keys=_keys(chosen, args.config), signing=_signing(chosen, where))

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from cli.batch import batch_help, run_batch
+from cli.batch import batch_help, note, run_batch
 from cli.errors import UserError
 
 ABOUT = "run the papers' simulator once: a given tree, links replaced on a schedule"
@@ -73,7 +73,10 @@ def _single(parameters: list[str], as_json: bool) -> int:
         if key in values:
             raise UserError(f"{key}: found twice, as {values[key]!r} and {value!r}; give it once")
         values[key] = value
-    result = overlay.run(overlay.Parameters.of(values))
+    chosen = overlay.Parameters.of(values)
+    for sentence in chosen.notes():
+        note(sentence)
+    result = overlay.run(chosen)
     if as_json:
         print(json.dumps(result))
     else:

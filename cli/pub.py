@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, TextIO
 
@@ -13,6 +14,11 @@ if TYPE_CHECKING:
     from node.client import Client
 
 LONGEST_SHOWN = 60  # characters of what was typed
+MOST_DOUBTS = 100  # names in the lines of standard input that get a note
+_ALMOST_TYPED = re.compile(r"True|False|TRUE|FALSE|[-+]?[0-9]+,[0-9]+|[-+]?\.[0-9]+|\+[0-9]+\.[0-9]+")
+_SEVERAL = re.compile(r"[,; ]\s*[A-Za-z_][\w.-]*:?=")
+_QUOTED = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\\W""")
+_BACKSLASH = re.compile(r"\\\w")
 HELP = "publish events through a node"
 
 Attributes = dict[str, str | int | float | bool]
@@ -103,20 +109,35 @@ def events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
     """The event of each line, as it comes; blank lines are none. Raises UserError, which names the line."""
     from cli.errors import UserError
 
+    told: set[str] = set()
     try:
         for number, line in enumerate(lines, 1):
             line = line.removeprefix("\ufeff")  # a byte order mark is not part of the first name
             if not line.strip():
                 continue
             try:
-                own = _object(line) if line.lstrip().startswith(("{", "[")) else parse_attributes(_words(line))
+                is_json = line.lstrip().startswith(("{", "["))
+                own = _object(line) if is_json else parse_attributes(_words(line))
                 if twice := common.keys() & own.keys():
                     raise UserError(f"{min(twice)}: given twice; an event has one value per name")
             except UserError as error:
                 raise UserError(f"line {number}: {error}; the lines before it are published") from None
+            for note in () if is_json else _new_doubts(line, own, told):
+                say(f"line {number}: {note}")
             yield common | own
     except UnicodeDecodeError:
         raise UserError("standard input: found a line that is not UTF-8; give text") from None
+
+
+def _new_doubts(line: str, own: Attributes, told: set[str]) -> Iterator[str]:
+    """The doubts about a line of words, once for each name; `told` remembers those names."""
+    for name in own if len(told) < MOST_DOUBTS else ():
+        if name not in told and (notes := list(doubts({name: own[name]}))):
+            told.add(name)
+            yield from notes
+    if "" not in told and _BACKSLASH.search(_QUOTED.sub("", line)):
+        told.add("")  # no attribute has that name
+        yield "a backslash outside quotes is dropped, as in a shell; put the text in single quotes to keep it"
 
 
 def _words(line: str) -> list[str]:
@@ -176,6 +197,10 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
         if typed:
             what = f"the value {value.strip()}" if value.strip() in ("true", "false") else "the number"
             yield f"{name}={value} is text; write {name}:={value.strip()} for {what}"
+        elif _ALMOST_TYPED.fullmatch(value):
+            yield f"{name}={value} is text; write a number as in {name}:=0.5, and a truth value as in {name}:=true"
+        if _SEVERAL.search(value):
+            yield f"{name}={value} is one attribute; give each attribute as a word of its own"
 
 
 def _held(word: str, number: str) -> float:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
@@ -14,6 +15,8 @@ if TYPE_CHECKING:
     from node.client import Received
 
 MOST_BYTES = 4  # that somebody may have meant for a number
+_TYPED = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?|true|false")
+_WILDCARD = re.compile(r"\*|^%|(?<![0-9 ])%$|(^|/)[+#](/|$)")  # of shells, SQL and MQTT
 HELP = "print matching events, received through a node"
 
 
@@ -104,7 +107,8 @@ def _line(event: Received) -> str:
 
 
 def doubts(text: str) -> Iterator[str]:
-    """What somebody may have meant otherwise: a filter that no event satisfies, bytes for a number."""
+    """What somebody may have meant otherwise: a filter that no event satisfies, bytes or a text for a number, a
+    wildcard."""
     from node.filters import never, parse
 
     wanted = parse(text)
@@ -116,6 +120,12 @@ def doubts(text: str) -> Iterator[str]:
                 f"0x{value.hex()} is {len(value)} byte{'' if len(value) == 1 else 's'}; the number is "
                 f"{int(value.hex(), 16)}"
             )
+    for constraint in wanted:
+        for word in (value for value in constraint.values if isinstance(value, str)):
+            if constraint.op not in ("prefix", "suffix", "contains") and _TYPED.fullmatch(word):
+                yield f'"{word}" is text, and is compared only with texts; write {word} for the number or the value'
+            elif wildcard := _WILDCARD.search(word):
+                yield f"{wildcard[0].strip('/')} in a text is no wildcard; use prefix, suffix or contains without it"
 
 
 def _events(number: int) -> str:

@@ -124,6 +124,10 @@ def _gaps(movement: Movement, options: Options) -> Movement:
     if not len(steps):
         return movement
     most = options.max_gap or max(SHORTEST_GAP, GAP_STEPS * float(np.median(steps)))
+    pauses = sum(int(((took > most) & (length == 0)).sum()) for took, length in legs)
+    if pauses and options.gaps == "down" and not options.max_gap:
+        found = f"gaps of more than {most:g} s that end where they begin ({pauses}) are read as pauses"
+        movement = movement.replace(notes=(*movement.notes, f"{found}; give max_gap to have the host down then, too"))
     gaps = [np.flatnonzero((took > most) & ((length > 0) | bool(options.max_gap))) for took, length in legs]
     return _bridge(movement, gaps, "gaps", options.gaps, f"gaps of more than {most:g} s", "max_gap")
 
@@ -145,7 +149,10 @@ def _bridge(
     ways = list(movement.trajectories)
     hosts = [host for host, own in enumerate(legs) if len(own)]
     if not hosts:
-        return movement
+        if choice in (None, "line"):  # a line is what the host follows anyway
+            return movement
+        note = f'{option} = "{choice}" has no effect, because there are no {what}; lower {limit} to find some'
+        return movement.replace(notes=(*movement.notes, note))
     at, host = min((float(ways[host].times[legs[host][0]]), host) for host in hosts)
     took, length = (column[legs[host][0]] for column in _legs(ways[host]))
     found = (

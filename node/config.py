@@ -37,6 +37,8 @@ class NodeConfig(Keys):
         values, defaults = asdict(self), config.defaults()
         for names, without in config.idle(values):
             yield from ((key, f"has no effect without {without}") for key in names if values[key] != defaults[key])
+        if self.order != "none" and self.tree != "colored" and "exchanges" not in config.supplied(values):
+            yield "order", "has no effect without node.make_before_break, node.optimize or the colored tree"
         yield from stabilization.doubts(values, max(self.diameter + 1, 2))
         if weak := secret.doubt(self.secret):
             yield "secret", weak

@@ -14,9 +14,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from mobility.models import MODELS
 from node.schema import secret
 from topologies import inexact
+from topologies.motion import kind_of
 from topologies.problems import ScenarioError, line, show
+from topologies.radio import AnyRadio
+from topologies.spelling import PAIRS
 
 Tables = dict[str, Any]
 MOST_BYTES = 12 << 20  # of a scenario; 100,000 places, as a run directory has them, take ten of these twelve MiB
@@ -157,15 +161,13 @@ def whole(found: Sequence[tuple[Path, Tables]]) -> Tables:
 
 def on_top(below: Tables, above: Mapping[str, Any], inner: bool = False) -> Tables:
     """Tables in which `above` adds keys and replaces values; a list replaces a list. A table [mobility] or [radio] of
-    another kind replaces the whole table, and hosts.names replaces hosts.count; not in `inner` tables, where
-    these names mean something else."""
+    another kind inherits only the keys that both kinds have, and hosts.names replaces hosts.count; not in `inner`
+    tables, where these names mean something else."""
     found = copy.deepcopy(below)
     for key, value in above.items():
-        if (
-            isinstance(value, Mapping)
-            and isinstance(found.get(key), dict)
-            and (inner or not _another_kind(key, found[key], value))
-        ):
+        if isinstance(value, Mapping) and isinstance(found.get(key), dict):
+            if not inner and _another_kind(key, found[key], value):
+                found[key] = {name: found[key][name] for name in _shared(key, value) if name in found[key]}
             rivals = () if inner else SHUT_OUT.get(key, ())
             for name in rivals if any(name in value for name in rivals) else ():
                 found[key].pop(name, None)
@@ -180,6 +182,16 @@ def _another_kind(key: str, below: Mapping[str, Any], above: Mapping[str, Any]) 
         return "trace" if "trace" in table else table.get("model", "static" if "positions" in table else None)
 
     return key in KINDS and kind(above) is not None and kind(above) != (kind(below) or KINDS[key])
+
+
+def _shared(key: str, above: Mapping[str, Any]) -> list[str]:
+    """The keys that [radio] or [mobility] inherits from a table of another kind, because they mean the same there."""
+    if key == "radio":
+        return list(AnyRadio.model_fields)
+    model = MODELS.get(kind_of(dict(above)) or "")
+    fields = model.model_fields if model else {}
+    spellings = [(pair, *names) for pair, names in PAIRS.items() if pair in fields]
+    return [name for names in spellings if above.keys().isdisjoint(names) for name in names]
 
 
 def override(tables: Tables, overrides: Mapping[str, Any], source: str = "override") -> Tables:

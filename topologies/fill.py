@@ -211,6 +211,7 @@ def _naming(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tuple[str, ..
     """Every table that names hosts, with its place and the keys that do."""
     workload, radio = _table(tables, "workload"), _table(tables, "radio")
     found: list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]] = [(("workload",), workload, ("roam", "hosts"))]
+    found.append((("node",), _table(tables, "node"), ("root",)))
     for place, rows, keys in (
         (("workload", "subscribe"), workload.get("subscribe"), ("hosts",)),
         (("workload", "publish"), workload.get("publish"), ("hosts",)),

@@ -23,8 +23,15 @@ class Idle(NamedTuple):
 _ROAMING = ("client_buffer", "client_age", "handoff_wait", "roam_margin", "roam_dwell")
 _LIMITS = ("medium", "positions", "nodes", "host", "stall", "dropped", "records_lost")
 
+
+def _has_programs(scenario: Scenario) -> bool:
+    """Whether anything but our nodes takes part, which may be a roaming client."""
+    hosts = scenario.hosts
+    return bool(scenario.mininet or hosts.command or any(own.command or own.interface for own in hosts.each.values()))
+
+
 IDLE = (
-    Idle("node", _ROAMING, lambda s: s.run.world == "sim" and not s.workload.roam, "hosts that roam (workload.roam)"),
+    Idle("node", _ROAMING, lambda s: not s.workload.roam and not _has_programs(s), "hosts that roam (workload.roam)"),
     Idle(
         "workload",
         ("publish_interval", "publish_jitter", "payload", "start", "until", "hosts", "event"),
@@ -33,14 +40,14 @@ IDLE = (
     ),
     Idle(
         "workload",
-        ("publish_jitter", "payload", "event"),
+        ("publish_jitter", "payload", "until", "event"),
         lambda s: bool(s.workload.kinds) and not s.workload.publish_interval,
         "events of the generator (workload.publish_interval = 0)",
     ),
     Idle("radio", ("coherence",), lambda s: getattr(s.radio, "shadowing", 1) == 0, "shadowing (radio.shadowing = 0)"),
     Idle(
         "radio",
-        ("retries", "queue", "carrier_sense"),
+        ("data_rate", "retries", "queue", "carrier_sense"),
         lambda s: s.run.world == "mininet",
         "our own medium: wmediumd has its own settings",
     ),
@@ -51,7 +58,7 @@ IDLE = (
 
 
 def notes(scenario: Scenario) -> Iterator[str]:
-    """Keys that differ from their default but change nothing; one sentence per reason."""
+    """Keys that somebody gave but that change nothing; one sentence per reason."""
     for given, without in _given(scenario):
         yield f"{', '.join(given)}: {'has' if len(given) == 1 else 'have'} no effect without {without}"
 
@@ -68,9 +75,10 @@ def _given(scenario: Scenario) -> Iterator[tuple[list[str], str]]:
         for name in table.split("."):
             section = getattr(section, name)
         fields = type(section).model_fields
-        given = [f"{table}.{key}" for key in names if key in fields and getattr(section, key) != fields[key].default]
+        typed = () if scenario.spelled_out else section.model_fields_set  # a default, but somebody expects an effect
+        given = [key for key in names if key in typed or key in fields and getattr(section, key) != fields[key].default]
         if given:
-            yield given, without
+            yield [f"{table}.{key}" for key in given], without
 
 
 def _idle(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str]]:

@@ -85,7 +85,7 @@ def promise(scenario: Scenario) -> Iterator[str]:
         f"{times.hop_delay_max:g} s per hop (node.hop_delay_min, node.hop_delay_max)"
     )
     if node.tree == "colored":
-        yield f"only brokers that can reach the root, host {node.root}, are in the tree (node.root)"
+        yield f"only brokers that can reach the root, {scenario.naming.who(node.root)}, are in the tree (node.root)"
     if node.strategy == "leased":
         yield from _all_bounds(times)
     else:

@@ -19,6 +19,8 @@ Cells = Sequence[tuple[int, str]]  # line and text
 
 def of_column(name: str, kind: str, cells: Cells) -> str | None:
     """A sentence about a column whose type nobody stated."""
+    if kind == "number" and name.casefold() == "payload":
+        return f"the column {show(name)} is an attribute of the events and adds no bytes to them, unlike the key"
     if kind == "number":
         if zero := next(((line, cell) for line, cell in cells if _LEADING_ZERO.fullmatch(cell)), None):
             return (

@@ -45,6 +45,8 @@ class Outside(Section):
         if not isinstance(found, Movement) or len(found) != hosts:
             what = f"a movement of {len(found)} hosts" if isinstance(found, Movement) else type(found).__name__
             raise TraceError(part.file, None, f"{self.name}: found {what}; expected a Movement of {hosts} hosts")
+        for trouble in found.trouble:  # of a trace that the model has read
+            raise TraceError(part.file, None, f"{self.name}: {trouble}")
         return found
 
 

@@ -18,7 +18,9 @@ class RadioLink(Section):
     loss: Share = Field(description="share of frames lost in this direction, instead of radio.loss; 1 cuts it")
 
 
-class _Radio(Section):
+class AnyRadio(Section):
+    """The keys that all models of the radio have."""
+
     base_rate: float = Field(6e6, ge=1e3, le=1e11, description="bit/s: rate of broadcasts")
     data_rate: float = Field(24e6, ge=1e3, le=1e11, description="bit/s: rate of unicasts")
     retries: int = Field(7, ge=0, le=100, description="retries of a unicast that is not acknowledged")
@@ -29,14 +31,14 @@ class _Radio(Section):
     links: Annotated[tuple[RadioLink, ...], AsTuple] = Field((), description="directions with their own loss")
 
 
-class UnitDiskRadio(_Radio):
+class UnitDiskRadio(AnyRadio):
     """Everything within range is received, nothing beyond."""
 
     model: Literal["unit_disk"] = Field("unit_disk", description="received within range, not beyond")
     range: float = Field(150.0, ge=1e-2, le=1e6, description="m: two hosts at most this far apart are in range")
 
 
-class LogDistanceRadio(_Radio):
+class LogDistanceRadio(AnyRadio):
     """Log-distance path loss with log-normal shadowing; reception falls smoothly with distance.
 
     The defaults are an 802.11a radio near the ground; docs/worlds.md has their sources. Both rates

@@ -91,6 +91,11 @@ class Scenario(Section):
         return Naming(self.hosts.names, len(self.names), self.hosts.numbers)
 
     @property
+    def spelled_out(self) -> bool:
+        """Whether its file lists the defaults too, as a run directory's does. Then nobody need have chosen a value."""
+        return 2 * len(self.node.model_fields_set) > len(Node.model_fields)
+
+    @property
     def obstacles(self) -> Obstacles | None:
         """The table [radio.obstacles], if there is one."""
         return self.radio.obstacles if isinstance(self.radio, LogDistanceRadio) else None

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from emulation.studies import engine, results
-from emulation.studies.overlay import OverlayError
+from emulation.studies.overlay import OverlayError, Parameters
 from emulation.studies.simulators import done
 from node.schema.once import Twice, once
 from topologies import inexact
@@ -37,7 +37,8 @@ def batch(
     def keep(given: dict[str, Any], result: dict[str, Any]) -> None:
         nonlocal failed
         failed += "failed" in result
-        for note in result.get("notes", ()):
+        ran_overlay = simulator == "overlay" and "failed" not in result
+        for note in Parameters.of(given["parameters"]).notes() if ran_overlay else result.get("notes", ()):
             if note not in noted:
                 noted.add(note)
                 say(note)

@@ -31,6 +31,7 @@ from mobility.wholefile import check_place
 from topologies.file import names_of
 from topologies.problems import about, one_line, show
 from topologies.scenario import Scenario
+from topologies.spelling import PAIRS
 from topologies.study import Setting, Stop, Study
 
 WIDEST = 0.25  # half of an interval, as a share of all that a metric can be: wider ones say nothing
@@ -264,6 +265,9 @@ def _values(tables: dict[str, Any], keys: Sequence[str]) -> dict[str, Any]:
     """What the keys of a study are in one setting, defaults included."""
     hosts = tables["hosts"]
     tables = tables | {"hosts": {"count": len(hosts.get("names", ()))} | hosts}  # names replace the count
+    motion = tables["mobility"]
+    halves = {name: half for pair, names in PAIRS.items() for name, half in zip(names, motion.get(pair, ()))}
+    tables["mobility"] = halves | motion  # a study may vary `maxspeed`, which a scenario keeps in `speed`
     found = {}
     for key in keys:
         value: Any = tables

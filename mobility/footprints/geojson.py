@@ -6,12 +6,14 @@ import json
 import re
 import reprlib
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import shapely
 
 from mobility.footprints.feature import SMALLER, Feature, on_earth
+from mobility.formats.values import members
 from mobility.geo import crs_problem
 from mobility.textfile import TraceError, open_bytes
 
@@ -42,7 +44,7 @@ def _document(path: Path) -> Any:
     if len(text) > MOST_TEXT:
         raise TraceError(path, None, f"found more than {MOST_TEXT >> 20} MiB of GeoJSON; {SMALLER}")
     try:
-        return json.loads(text.decode("utf-8-sig"))
+        return json.loads(text.decode("utf-8-sig"), object_pairs_hook=partial(members, path))
     except UnicodeDecodeError:
         raise TraceError(path, None, "found text that is not UTF-8; save the file as UTF-8") from None
     except json.JSONDecodeError as error:

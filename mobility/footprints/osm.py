@@ -12,6 +12,7 @@ from pathlib import Path
 import shapely
 
 from mobility.footprints.feature import MOST_CORNERS, SMALLER, TOO_MANY, Feature, is_area, on_earth
+from mobility.formats.values import quoted
 from mobility.formats.xmlfile import Element, elements
 from mobility.textfile import TraceError
 
@@ -91,7 +92,9 @@ def _parse(path: Path) -> tuple[dict[int, Point], dict[int, _Item], dict[int, _I
     for element in _opened(path):
         tag, attributes = element.tag, element.attributes
         if tag == "tag":
-            item.tags[element.need("k")[:LONGEST]] = element.need("v")[:LONGEST]
+            key, value = element.need("k")[:LONGEST], element.need("v")[:LONGEST]
+            if item.tags.setdefault(key, value) != value:
+                raise TraceError(path, element.line, f"found the tag {quoted(key)} twice in one object; keep one")
         elif tag == "nd" or (tag == "member" and attributes.get("type") == "way"):
             item.members.append(int(element.number("ref")))
         elif tag != "member":

@@ -14,7 +14,7 @@ from typing import Any
 
 import numpy as np
 
-from mobility.formats import parquetpages
+from mobility.formats import comments, parquetpages
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, RECORDED, Samples
 from mobility.formats.sampling import extent, present_at, segments
@@ -92,6 +92,11 @@ class _Layout:
         self.header &= not is_number(first[self.at["time"]]) and not re.search(r"\d:\d\d", first[self.at["time"]])
         if self.header:
             self.notes += self._overruled(first)
+        if not options.columns and self.z is not None and "height" in first[self.z].lower():
+            self.notes.append(
+                f"the column {quoted(first[self.z])} is read as z; if it is the size of a body or a box, skip it with "
+                "columns"
+            )
 
     def _overruled(self, first: Sequence[str]) -> Iterator[str]:
         """Notes on columns that the option names differently from their headings."""
@@ -129,6 +134,8 @@ def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movemen
             samples.declare(first[0], host, once=True)
             layout.notes.append("without a column named node, each file is one host, named after the file")
         samples.notes += layout.notes
+        if source.options.columns and first[0]:  # row 0 is Parquet's names
+            samples.notes += _commented(path, source.options.columns)
         hosts = _take(path, rows if layout.header or first[0] == 0 else chain([first], rows), layout, host, samples)
         shared |= hosts & seen
         seen |= hosts
@@ -136,6 +143,17 @@ def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movemen
         samples.notes.append(f"a name in several files is one host ({len(shared)}, such as {quoted(min(shared))})")
     samples.notes = list(dict.fromkeys(samples.notes))
     return samples.movement(degrees=degrees.pop())
+
+
+def _commented(path: Path, columns: str) -> Iterator[str]:
+    """A note on a header in a comment, as `numpy.savetxt` writes it, that differs from the option `columns`."""
+    roles = [_AXES.get(role or "", role) for role, _ in map(_heading, columns.split(","))]
+    for line, text in enumerate(Head(path).text.split("\n", comments.MOST)[: comments.MOST], 1):
+        cells = re.split(r"\s*[;,|]\s*|\s+", text.strip("# \t"))
+        if text.lstrip().startswith("#") and len(cells) == len(roles) and _complete(cells):
+            named = [_AXES.get(role or "", role) for role, _ in map(_heading, cells)]
+            if any(ours and theirs and ours != theirs for ours, theirs in zip(roles, named)):
+                yield f"its comment in line {line} names the columns differently; they are read as {quoted(columns)}"
 
 
 def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) -> set[str]:

@@ -6,6 +6,7 @@ import math
 import re
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from typing import Any
 
 from mobility.textfile import FARTHEST, TraceError
 
@@ -38,6 +39,15 @@ def number(path: Path, line: int, word: str, unit: float = 1.0) -> float:
     if -FARTHEST <= value <= FARTHEST and word.isascii() and "_" not in word:
         return value
     raise TraceError(path, line, f"found {quoted(word)}; expected a number within +-{FARTHEST / unit:g}")
+
+
+def members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """A JSON object, for `object_pairs_hook`. Raises TraceError where json would keep the last of two values."""
+    found = dict(pairs)
+    for name, value in pairs if len(found) < len(pairs) else ():
+        if found[name] != value:
+            raise TraceError(path, None, f"found {quoted(name)} twice in one object; keep one")
+    return found
 
 
 def timestamp(path: Path, line: int, word: str, notes: list[str]) -> float:

@@ -17,6 +17,8 @@ from mobility.textfile import MOST_LINE, NotUnderstood, TraceError, Truncated, o
 
 MOST_DEPTH, MOST_NAMES, MOST_TAG = 32, 10_000, 1 << 19  # elements; distinct tags and attributes; bytes
 _CHUNK = 1 << 16
+_UNIT_KEYS = ("unit", "units", "uom")  # attributes that none of our formats has, but that would change a number
+_OUR_UNITS = ("s", "seconds", "m", "meters", "metres")
 
 
 @dataclass(slots=True)
@@ -38,7 +40,11 @@ class Element:
             raise TraceError(self.path, self.line, f"found <{self.tag[:40]}> without {attribute}; add it") from None
 
     def number(self, attribute: str | None = None) -> float:
-        """An attribute, or else the text, as a finite number. Raises TraceError."""
+        """An attribute, or else the text, as a finite number. Raises TraceError, also for a unit of its own."""
+        for key in _UNIT_KEYS if self.attributes else ():
+            if self.attributes.get(key, "m").lower() not in _OUR_UNITS:
+                found = f"found <{self.tag[:40]}> in {values.quoted(self.attributes[key])}"
+                raise TraceError(self.path, self.line, f"{found}; give times in s and lengths in m")
         return values.number(self.path, self.line, self.need(attribute) if attribute else self.text)
 
 

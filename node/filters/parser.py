@@ -228,6 +228,11 @@ def _number(token: Token) -> int | float:
         raise FilterError(
             f"column {token.column}: found a number of {len(token.text)} characters; expected at most 400"
         )
+    if re.match(r"[-+]?0[0-9]", token.text):  # a code, an octal number, or the 000 of `in [1,000]`
+        raise FilterError(
+            f"column {token.column}: found `{token.text[:40]}`, with a leading zero; write a number without it and "
+            "without commas, or a text in quotes"
+        )
     try:
         return int(token.text)
     except ValueError:

@@ -323,8 +323,9 @@ def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
             without.setdefault(cure, []).append(name)
     for cure, names in without.items():
         yield tuple(names), cure
-    if "renewals" in present:
-        yield ("digest", "reconcile"), 'node.strategy = "subscription"'
+    if "tables" not in present:
+        undigested = values["tree"] == "maodv" and ("renewals" in present or "told" not in present)
+        yield ("digest", "reconcile") if undigested else ("reconcile",), 'node.strategy = "subscription"'
     if "leases" in present and "covered" not in present:
         yield ("variant",), 'node.forwarding = "covering" or "merging"'
     if values["forwarding"] == "flooding":

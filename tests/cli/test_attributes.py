@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import io
+
 import pytest
 
 from cli.errors import UserError
-from cli.pub import doubts, parse_attributes
+from cli.pub import doubts, events, parse_attributes
 
 
 def test_texts_numbers_and_truths():
@@ -33,6 +35,10 @@ def test_texts_numbers_and_truths():
         ("kind = temp", 'the name "kind " has leading or trailing spaces; write kind=...'),
         ("kind :=1", 'the name "kind " has leading or trailing spaces'),
         ("kind==temp", 'kind==temp is the text "=temp"; write kind=temp for the text without'),
+        ("open=True", "open=True is text"),
+        ("value=21,5", "value=21,5 is text"),
+        ("kind=temp,value=31", "is one attribute"),
+        ("kind=temp value:=31", "is one attribute"),
     ],
 )
 def test_texts_that_may_be_meant_otherwise_are_told(word, told):
@@ -57,3 +63,10 @@ def test_words_that_are_no_attribute_are_refused_in_a_short_sentence(words, told
     with pytest.raises(UserError) as caught:
         parse_attributes(words)
     assert told in str(caught.value) and len(str(caught.value)) < 300
+
+
+def test_lines_get_the_same_notes_once_for_each_name(capsys):
+    lines = ["value=31", "value=32", '{"code": "7"}', r"path='C:\a' note=a\ b", r"path=C:\temp", r"path=C:\x"]
+    assert len(list(events({}, io.StringIO("\n".join(lines))))) == len(lines)
+    number, backslash = capsys.readouterr().err.splitlines()
+    assert "line 1: value=31 is text" in number and "line 5: a backslash outside quotes is dropped" in backslash

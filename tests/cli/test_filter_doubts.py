@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cli.sub import doubts
-from node.filters import parse
+from node.filters import FilterError, parse
 
 
 @pytest.mark.parametrize(
@@ -31,6 +31,23 @@ def test_what_no_event_satisfies_is_said(text):
 
 def test_bytes_are_said_to_be_no_number():
     assert list(doubts("a = 0x10")) == ["0x10 is 1 byte; the number is 16"]
+
+
+@pytest.mark.parametrize("text", ['a > "30"', 'a = "true"', 'a = "t*"', 'a = "room/#"', 'a prefix "x/+/y"', 'a = "t%"'])
+def test_a_text_that_looks_like_a_number_or_a_pattern_is_said(text):
+    [told] = doubts(text)
+    assert "is text" in told or "no wildcard" in told
+
+
+@pytest.mark.parametrize("text", ['a prefix "30"', 'a = "007"', 'a = "C#"', 'a = "50%"', 'a = "+49"', "a in [0, 0.5]"])
+def test_an_ordinary_value_is_not(text):
+    assert list(doubts(text)) == []
+
+
+@pytest.mark.parametrize("text", ["a in [1,000, 2,000]", "zip = 01234", "a > -010"])
+def test_leading_zeros_are_refused(text):
+    with pytest.raises(FilterError, match="leading zero"):
+        parse(text)
 
 
 NUMBERS = st.integers(-3, 3)

@@ -75,7 +75,7 @@ def test_bases_may_have_bases_in_other_folders_and_paths_are_those_of_the_file_t
         ("[mobility]\narea = [300, 300]", lambda s: s.mobility.area == (300, 300) and s.mobility.speed == (0.5, 2)),
     ],
 )
-def test_a_table_of_another_kind_replaces_the_whole_table(folder, text, kept):
+def test_a_table_of_another_kind_drops_the_keys_of_the_old_kind(folder, text, kept):
     assert kept(load(folder, f'base = "park.toml"\n{text}'))
 
 

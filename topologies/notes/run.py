@@ -36,6 +36,11 @@ def _run(scenario: Scenario) -> Iterator[str]:
             f"run.window: [{low:g}, {high:g}] of a run of {run.duration:g} s, so less than half of the usable time "
             "is measured; leave it out to measure from warm_up on until a deadline before the end"
         )
+    elif scenario.spelled_out and (low > run.warm_up or high < measurable - 1e-9):  # then --set does not move it
+        yield (
+            f"run.window: only [{low:g}, {high:g}] is measured, whatever run.duration, warm_up and deadline are; "
+            f"use [{run.warm_up:g}, {measurable:g}] to measure all of the usable time"
+        )
     if low < run.warm_up:
         yield (
             f"run.window: it begins at {low:g} s, before warm_up = {run.warm_up:g} is "

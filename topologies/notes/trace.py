@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
 
 from mobility import Movement, TraceError, Trajectory
 from topologies import publications
-from topologies.motion import Outside, Trace
+from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
 from topologies.problems import one_line, show
 from topologies.run import NAME
 from topologies.scenario import Scenario
@@ -73,7 +74,11 @@ def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
             f"hosts: the first {count} of the {len(whole)} hosts of the trace take "
             "part; leave hosts.count and names out for all"
         )
-    renamed = [(name, own) for name, own in zip(names, whole.names) if name != own and not own.isdecimal()]
+    assert isinstance(scenario.mobility, Trace)
+    # a run directory's copy numbers the hosts, whatever their names are
+    taken = set() if Path(scenario.mobility.trace).name in (MOVEMENTS, CONTACTS) else set(whole.names)
+    pairs = zip(names, whole.names)
+    renamed = [(name, own) for name, own in pairs if name != own and (name in taken or not own.isdecimal())]
     if renamed and scenario.hosts.names is not None:
         name, own = renamed[0]
         yield (

@@ -80,6 +80,8 @@ def _generator(scenario: Scenario) -> Iterator[str]:
             f"workload.publish_interval: {hosts} hosts with an event each every {interval:g} s need {load:.3g} "
             "times the air's capacity if all hear each other, even if each event is sent once"
         )
+    if workload.payload and workload.log is not None:
+        yield f"workload.payload: {workload.payload} bytes are added to the generator's events, not to the log's"
     if workload.payload and workload.publish:
         yield (
             f"workload.payload: {workload.payload} bytes are added to the generator's events only; those of "

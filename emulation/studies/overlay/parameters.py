@@ -7,7 +7,7 @@ default (publish = 0), as in the paper's figures on subscription tables.
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any
@@ -219,6 +219,21 @@ class Parameters:
             if not exact or isinstance(value, bool) != (kind is bool):
                 raise OverlayError(f"{key}: found {value!r}; {WANTED[kind]}")
         return cls(**chosen)
+
+    def notes(self) -> Iterator[str]:
+        """A sentence for each parameter that differs from its default and has no effect."""
+        chosen = {"strategy": self.strategy, "reconcile": self.protocol, "recovery": self.recovery}
+        idle = [
+            (keys, without.replace("node.reconcile", "protocol").replace("node.", ""))
+            for keys, without in config.idle(config.defaults() | chosen)
+        ]
+        if not self.publish:
+            idle.append((("letters", "loss"), "events; give publish"))
+        if self.core == 1:
+            idle.append((("churn",), "dispatchers outside the core; give a core below 1"))
+        changed = {field.name for field in dataclasses.fields(self) if getattr(self, field.name) != field.default}
+        for keys, without in idle:
+            yield from (f"{key}: has no effect without {without}" for key in keys if key in changed)
 
     def as_dict(self) -> dict[str, object]:
         return dataclasses.asdict(self)

@@ -39,6 +39,7 @@ from mobility.trajectory import Trajectory
 
 LEAVES, RETURNS = 2.0, 1.0
 PRESENT = "#roamcast-present"
+_PRESENT = re.compile(r"\s*#+\s*roamcast[-_\s]+present", re.IGNORECASE)  # however it is typed
 _NOTHING = np.empty(0)
 _AT_ONCE = 1 << 20  # characters of a line that are split at once; more would take memory with their words
 _DIMENSIONS = re.compile(r"\s*#\s*([23])\s*D\b", re.IGNORECASE)
@@ -258,10 +259,10 @@ def _take(path: Path) -> _Lines:
             blank.append(number)
             lines.breaks[len(lines.singles)] = number
             continue
-        if line.lstrip().startswith(PRESENT):
+        if match := _PRESENT.match(line):
             if len(lines.lives) == MOST_NODES:
                 raise TraceError(path, number, f"found more than {MOST_NODES} nodes; give at most that many")
-            lines.lives[number] = _presence(path, number, line.lstrip().removeprefix(PRESENT))
+            lines.lives[number] = _presence(path, number, line[match.end() :])
             continue
         if line.lstrip().startswith("#"):
             _take_comment(lines, number, line)

@@ -27,6 +27,7 @@ MOST_RECORDS = 3_000_000
 NAME = r"(?!-?\d*\.\d+$)[\w.:-]{1,64}"  # a fraction is more likely a time in the wrong column
 ID = r"0|[1-9][0-9]{0,8}"
 DECLARES = "# roamcast "
+_DECLARES = re.compile(rf"{DECLARES}|(?i:\s*#+\s*roamcast[\s:-]+(?=(?:duration|host|present)\b))")  # however typed
 _TIMES = {"t", "ts", "time", "timestamp", "start", "starttime", "begin", "up", "end", "endtime", "stop", "down"}
 _LENGTHS = {"duration", "dur", "length"}
 _SPELLINGS = {
@@ -88,8 +89,8 @@ class Sightings:
         """The fields of each record. With `header`, the first line may name the columns."""
         for self.line, text in enumerate(read_lines(self._path, self.notes), 1):
             self._limit(self.line)
-            if text.startswith(DECLARES):
-                self._declare(text.split()[2:])
+            if "#" in text and (match := _DECLARES.match(text)):
+                self._declare(text[match.end() :].split())
             elif (text := text.strip()) and text[0] != "#":
                 words = words_of(text)
                 if header and is_header(words):

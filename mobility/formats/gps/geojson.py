@@ -12,7 +12,7 @@ from typing import Any
 from mobility.formats.format import Format, Head, Match
 from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
 from mobility.formats.samples import RECORDED
-from mobility.formats.values import quoted
+from mobility.formats.values import members, quoted
 from mobility.geo import crs_problem
 from mobility.textfile import NotUnderstood, TraceError, open_bytes
 
@@ -39,7 +39,7 @@ def _load(path: Path) -> Any:
         return value
 
     try:
-        return json.loads(data, parse_float=finite, parse_constant=finite)
+        return json.loads(data, parse_float=finite, parse_constant=finite, object_pairs_hook=partial(members, path))
     except (ValueError, RecursionError) as error:
         line = getattr(error, "lineno", None)
         raise NotUnderstood(path, line, "found malformed JSON; correct it, or export it again") from None

@@ -14,7 +14,7 @@ from mobility.formats.gps import nmea
 from mobility.formats.gps.reading import TORN, UNMEASURED, Fix, Reading, read_logs
 from mobility.formats.gps.writing import LOGS, Rows, write_logs
 from mobility.formats.samples import RECORDED
-from mobility.formats.values import iso
+from mobility.formats.values import iso, members
 from mobility.textfile import TraceError, read_lines
 
 _OTHER = re.compile(r'"class": ?"(VERSION|DEVICES?|WATCH|SKY|PPS|TOFF|GST|ATT)"')
@@ -35,8 +35,8 @@ def _reports(reading: Reading) -> Iterator[tuple[int, dict[str, Any]]]:
         rest = len(text.strip())
         for match in _FLAT.finditer(text):
             try:
-                report = json.loads(match[0])
-            except ValueError:
+                report = json.loads(match[0], object_pairs_hook=partial(members, reading.path))
+            except (ValueError, TraceError):  # a name twice: two torn reports have run together
                 continue
             if report.get("class") == "TPV":
                 rest -= len(match[0])

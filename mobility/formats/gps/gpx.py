@@ -34,7 +34,8 @@ def _parse(reading: Reading) -> None:
             case False, "trk" | "rte", "name" if track:
                 track.name = tidy(element.text)
             case False, "trkpt" | "rtept", "time" | "ele" | "fix" if element.text:
-                details[element.tag] = element
+                if details.setdefault(element.tag, element).text != element.text:
+                    raise TraceError(reading.path, element.line, f"found a second <{element.tag}> in a point; keep one")
             case False, _, "trkpt" | "rtept":
                 _point(reading, track, element, details)
                 details = {}

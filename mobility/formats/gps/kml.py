@@ -71,6 +71,8 @@ def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[fl
                     place = reading.place(element.line, word[0].split(",", 3))
                     reading.hold(drawn.fixes, (element.line, math.nan, *place))
             case False, "TimeStamp", "when" if element.parent and element.parent.parent is placemark:
+                if when:
+                    reading.count(element.line, "of several timestamps in one placemark, only the last is used")
                 when = element
             case False, "Point" | "LineString" | "MultiTrack", "altitudeMode" if element.text != "absolute":
                 reading.count(element.line, _GROUND)

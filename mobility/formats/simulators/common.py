@@ -65,6 +65,18 @@ def until(movement: Movement, end: float) -> Movement:
     return movement.replace(duration=max(last, end), notes=notes, lasts=lasts)
 
 
+def accounted(events: Iterable[tuple[bool, Element]], known: str, notes: list[str]) -> Iterator[tuple[bool, Element]]:
+    """The same events, and then a note on the elements below the root that are not among the words of `known`."""
+    tags, others = set(known.split()), set[str]()
+    try:
+        for opens, element in events:
+            if opens and element.parent and element.tag not in tags and element.parent.tag not in others:
+                others.add(element.tag)
+            yield opens, element
+    finally:  # also if the file is truncated
+        notes += ignored("other elements", others)
+
+
 class Record(dict[str, Element]):
     """The fields of an XML element by tag, at any depth. Asking for a missing one raises TraceError."""
 

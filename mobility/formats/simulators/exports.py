@@ -8,7 +8,7 @@ from pathlib import Path
 from mobility.formats import comments
 from mobility.formats.format import Format, Head, Match, Source
 from mobility.formats.samples import OPTIONS, RECORDED, Samples
-from mobility.formats.simulators.common import ignored, lines, numbers, records, sure, unexpected, until
+from mobility.formats.simulators.common import accounted, ignored, lines, numbers, records, sure, unexpected, until
 from mobility.formats.values import number, quoted
 from mobility.formats.xmlfile import elements
 from mobility.movement import Movement
@@ -18,7 +18,16 @@ _UNITS = {"NS": 1e-9, "US": 1e-6, "MS": 1e-3, "S": 1.0, "M": 60.0, "H": 3600.0, 
 _WAYPOINT = re.compile(rf"([0-9]+)\s+(\S+?)({'|'.join(_UNITS)})\s+\(([^,]+),([^,]+),([^,)]+)\)[-\d.\s]*")
 _WISEML_UNITS = {"unit": "seconds", "coordinateType": "cartesian"}
 _WISEML_SWITCHES = ("enableLink", "disableLink", "enableNode", "disableNode")
+# elements that only hold others, or say nothing about who is where
+_WISEML_FRAME = (
+    "wiseml setup scenario trace origin timeinfo start end description position x y z phi theta "
+    "gateway nodeType programDetails name datatype default"
+)
 _ANSIM_AXES = ("xpos", "ypos", "zpos")
+_ANSIM = (
+    "parameter field_shape xmin xmax ymin ymax numberOfNodes mobility_model statistics node_settings node position "
+    "mobility position_change node_id start_time end_time destination xpos ypos zpos"
+)
 
 
 def _placement(path: Path) -> list[Path]:
@@ -62,7 +71,8 @@ def _read_wiseml(source: Source) -> Movement:
         *_WISEML_UNITS,
         *_WISEML_SWITCHES,
     )
-    for record in records(elements(path, fragment=True, doubts=samples.notes), tags, ("x", "y", "z")):
+    events = elements(path, fragment=True, doubts=samples.notes)
+    for record in records(accounted(events, " ".join((*tags, _WISEML_FRAME)), samples.notes), tags, ("x", "y", "z")):
         element, line = record.element, record.line
         if record.tag == "timestamp":
             if (now := element.number()) < time and latest:
@@ -93,7 +103,8 @@ def _read_ansim(source: Source) -> Movement:
     samples, unplaced = Samples(source), 0
     latest: dict[str, tuple[float, list[float]]] = {}
     fields = ("node_id", "start_time", "end_time", *_ANSIM_AXES)
-    for record in records(elements(source.path), ("node", "position_change"), fields):
+    events = accounted(elements(source.path), _ANSIM, samples.notes)
+    for record in records(events, ("node", "position_change"), fields):
         line, host, point, end = record.line, record["node_id"].text, record.point(*_ANSIM_AXES), 0.0
         if record.tag == "node":
             samples.declare(line, host, once=True)

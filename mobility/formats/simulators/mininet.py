@@ -13,6 +13,7 @@ from mobility.movement import Movement
 from mobility.textfile import TraceError, base_name
 
 _MEASURED = re.compile("rssi|throughput|bandwidth", re.IGNORECASE)  # these also have two numbers per line
+_UNCOUNTED = "blank lines and comments between positions take no time, so later positions come a step earlier for each"
 
 
 def _read(source: Source) -> Movement:
@@ -33,7 +34,11 @@ def _read(source: Source) -> Movement:
         host = samples.begin(path)
         samples.declare(1, host, once=True)
         samples.notes += [note for note in comments.of_file(path, "xy") if note not in samples.notes]
+        before = 0
         for count, (line, text) in enumerate(lines(path, samples.notes)):
+            if count and line > before + 1 and _UNCOUNTED not in samples.notes:
+                samples.notes.append(_UNCOUNTED)
+            before = line
             if len(words := text.split()) != 2:
                 raise unexpected(path, line, "x y")
             samples.add(line, host, count * step, *numbers(path, line, words))

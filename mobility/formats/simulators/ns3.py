@@ -58,6 +58,11 @@ def _read(source: Source) -> Movement:
     for host, course in courses.items():
         if course.time < end:
             samples.add(course.line, host, end, *course.at(end))
+    if not end and (moving := sum(any(course.velocity) for course in courses.values())):
+        samples.notes.append(
+            f"hosts with a velocity ({moving}) stand still, because the trace ends with its last course change, at 0 "
+            "s; add a line with a host's position at the end"
+        )
     if late:
         samples.notes.append(f"hosts whose first course change is after 0 s ({late}) wait at its position until then")
     if missing := max(map(int, courses), default=-1) + 1 - len(set(map(int, courses))):

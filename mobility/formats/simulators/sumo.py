@@ -16,6 +16,7 @@ from mobility.formats.format import Files, Format, Head, Holds, Source, Target
 from mobility.formats.samples import MOST_NAME, Samples
 from mobility.formats.simulators.common import (
     Snapshot,
+    accounted,
     collect,
     ignored,
     lines,
@@ -33,6 +34,7 @@ from mobility.textfile import TraceError, Truncated
 _KINDS = ("vehicle", "person")
 _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
 _SHARED_IDS = 'some vehicles and persons share an id: the one that appears later is named like "person:ID"'
+_OMNET = "create waypoint destroy nodeid time type location destination speed xpos ypos zpos"
 Reader = Callable[[Path, list[str]], Iterator[Snapshot]]
 
 
@@ -79,6 +81,8 @@ def _csv(path: Path, notes: list[str]) -> Iterator[Snapshot]:
     kinds = [kind for kind in _KINDS if {"timestep_time", f"{kind}_id", f"{kind}_x", f"{kind}_y"} <= set(columns)]
     if not kinds:
         raise unexpected(path, line, _HEADER)
+    if len(set(columns)) < len(columns):
+        raise TraceError(path, line, "found two columns with the same name; keep one")
     notes += ignored("the objects in these columns", {c for c in columns if c.endswith("_id") and c[:-3] not in kinds})
     for line, text in rows:
         cells = text.split(separator)
@@ -100,8 +104,10 @@ def _csv(path: Path, notes: list[str]) -> Iterator[Snapshot]:
 
 
 def _shawn(path: Path, notes: list[str]) -> Iterator[Snapshot]:
-    step = None
-    for opens, element in elements(path):
+    step, placed = None, None
+    for opens, element in accounted(elements(path), "snapshot node location", notes):
+        if element.tag == "node" and not opens and element is not placed:
+            raise TraceError(path, element.line, "found <node> without <location>; add it")
         if element.tag == "snapshot":
             if step:
                 yield step
@@ -109,7 +115,8 @@ def _shawn(path: Path, notes: list[str]) -> Iterator[Snapshot]:
         elif opens and element.tag == "location":
             if not (step and element.parent and element.parent.tag == "node"):
                 raise TraceError(path, element.line, "found a stray <location>; put it in a <node> of a <snapshot>")
-            step.add(element.line, element.parent.need("id"), _point(element))
+            placed = element.parent
+            step.add(element.line, placed.need("id"), _point(element))
 
 
 def _complete(reader: Reader, source: Source, notes: list[str]) -> Iterator[Snapshot]:
@@ -146,6 +153,7 @@ def _read(reader: Reader, source: Source) -> Movement:
 def _read_omnet(source: Source) -> Movement:
     samples = Samples(source)
     events = elements(source.path, drop=rb"<xmlns:xsi=[^<>\n]*>")  # traceExporter writes this tag without a name
+    events = accounted(events, _OMNET, samples.notes)
     for record in records(events, ("create", "waypoint", "destroy"), ("nodeid", "time", "xpos", "ypos", "zpos")):
         host, time = record["nodeid"].text, record["time"].number()
         if record.tag == "destroy":

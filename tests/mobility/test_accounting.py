@@ -1,0 +1,112 @@
+"""Readers account for all of a file: what is repeated, unknown, misspelled or without effect is refused or noted."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+import mobility
+from mobility import TraceError
+from mobility.footprints import site
+from mobility.geo import Origin
+
+MOVE = "<node_id>0</node_id><start_time>0</start_time><end_time>9</end_time><xpos>5</xpos><ypos>5</ypos>"
+PLACE = "<nodeid>0</nodeid><time>0</time><xpos>500</xpos><ypos>5</ypos>"
+NODE = '<node id="0"><location x="500" y="5"/></node>'
+XML = {  # by ending; {} is a place for more elements
+    "ansim.xml": f"<simulation><mobility><position_change>{MOVE}</position_change>{{}}</mobility></simulation>",
+    "anim": f"<mobility_trace><create>{PLACE}</create>{{}}</mobility_trace>",
+    "shawn.xml": f'<scenario><snapshot id="0">{NODE}{{}}</snapshot></scenario>',
+    "wml": '<wiseml><trace><node id="0"><position><x>5</x><y>5</y></position></node>{}</trace></wiseml>',
+    "fcd.xml": '<fcd-export><timestep time="0"><vehicle id="0" x="500" y="5"/>{}</timestep></fcd-export>',
+}
+TIME = "<time>2020-01-01T00:00:0{}Z</time>"
+POINT = '"geometry": {"type": "Point", "coordinates": [7, 50]}'
+TPV = '{"class":"TPV","mode":2,"time":"2020-01-01T00:00:00Z","lat":50,"lon":7'
+WALK = "node,time,x,y\n" + "".join(f"a,{t},{t},0\n" for t in range(5))
+
+
+def read(tmp_path, name, text, **options):
+    (tmp_path / name).write_text(text)
+    return mobility.read(tmp_path / name, **options)
+
+
+@pytest.mark.parametrize("ending", XML)
+def test_an_unknown_element_is_named(tmp_path, ending):
+    assert not any("are ignored: " in note for note in read(tmp_path, f"x.{ending}", XML[ending].format("")).notes)
+    notes = read(tmp_path, f"x.{ending}", XML[ending].format("<Move><to/></Move>")).notes
+    assert any('are ignored: "Move"' in note for note in notes)
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "told"),
+    [
+        ("x.shawn.xml", XML["shawn.xml"].format('<node id="1" x="9" y="9"/>'), "<node> without <location>"),
+        ("x.anim", XML["anim"].format("").replace("<xpos>", '<xpos unit="km">'), '<xpos> in "km"'),
+        (
+            "x.gpx",
+            f'<gpx><trk><trkseg><trkpt lat="5" lon="7">{TIME.format(1)}{TIME.format(2)}</trkpt></trkseg></trk></gpx>',
+            "a second <time>",
+        ),
+        ("x.geojson", f'{{"type": "Feature", "properties": {{"time": 1, "time": 2}}, {POINT}}}', '"time" twice'),
+        ("x.fcd.csv", "timestep_time;vehicle_id;vehicle_x;vehicle_y;vehicle_x\n0;a;500;5;9\n", "the same name"),
+        ("x.contacts", "#Roamcast Duration 50\n1 2 0 5\n", "unknown declaration"),
+    ],
+)
+def test_what_could_be_read_in_two_ways_is_refused(tmp_path, name, text, told):
+    with pytest.raises(TraceError, match=told):
+        read(tmp_path, name, text)
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "options", "told"),
+    [
+        ("x.csv", "id,time,x,y,height\na,0,5,5,180\n", {}, '"height" is read as z'),
+        ("x.csv", "# x y t\n1 5 0\n2 5 1\n", {"columns": "time,x,y"}, "line 1 names the columns differently"),
+        ("x.csv", WALK + "a,40,50,0\n", {"gaps": "down"}, 'gaps = "down" has no effect'),
+        ("x.csv", WALK + "a,5,200,0\n", {"teleports": "stay"}, 'teleports = "stay" has no effect'),
+        ("x.csv", WALK + "a,900,4,0\na,1800,9,0\n", {"gaps": "down"}, "end where they begin (1) are read as pauses"),
+        ("x.dat", "1 1\n\n3 3\n", {"step": 1.0}, "take no time"),
+        ("x.mob", "now=+0ns node=0 pos=1:1:0 vel=5:0:0\n", {}, "hosts with a velocity (1) stand still"),
+        ("x.gpsd", f'{TPV}}}\n{TPV},"time":"2020-01-01T00:00:09Z"}}\n', {}, "torn lines"),
+        (
+            "x.kml",
+            "<kml><Placemark><TimeStamp><when>1</when><when>2</when></TimeStamp>"
+            "<Point><coordinates>7,50</coordinates></Point></Placemark></kml>",
+            {},
+            "several timestamps",
+        ),
+    ],
+)
+def test_what_may_be_meant_otherwise_is_noted(tmp_path, name, text, options, told):
+    assert any(told in note for note in read(tmp_path, name, text, **options).notes)
+
+
+def test_a_comment_that_agrees_with_the_columns_gets_no_note(tmp_path):
+    notes = read(tmp_path, "x.csv", "# t, speed, x, y\n0 1 5 0\n1 1 6 0\n", columns="time,-,x,y").notes
+    assert not any("comment" in note for note in notes)
+
+
+@pytest.mark.parametrize("start", ["#roamcast ", "  # roamcast ", "#\tRoamcast: ", "## roamcast-"])
+def test_a_declaration_counts_however_it_is_typed(tmp_path, start):
+    found = read(tmp_path, "x.contacts", f"{start}duration 50\n{start}host 1 present 0 9\n1 2 0 5\n")
+    assert found.duration == 50 and not found.trajectories[0].present(10)
+
+
+@pytest.mark.parametrize("start", ["# roamcast-present", "#Roamcast present"])
+def test_a_presence_counts_however_it_is_typed(tmp_path, start):
+    assert not read(tmp_path, "x.movements", f"#2D\n{start} -inf 5\n0 1 1 9 5 5\n").trajectories[0].present(6)
+
+
+def test_a_map_with_a_tag_twice_is_refused(tmp_path):
+    line = json.dumps({"type": "LineString", "coordinates": [[7, 50], [7.001, 50]]})
+    maps = {
+        "x.json": f'{{"type": "Feature", "properties": {{"wall_loss": 1, "wall_loss": 9}}, "geometry": {line}}}',
+        "x.osm": '<osm><node id="1" lat="50" lon="7"/><node id="2" lat="50" lon="7.001"/><way id="1"><nd ref="1"/>'
+        '<nd ref="2"/><tag k="wall_loss" v="1"/><tag k="wall_loss" v="9"/></way></osm>',
+    }
+    for name, text in maps.items():
+        (tmp_path / name).write_text(text)
+        with pytest.raises(TraceError, match='"wall_loss" twice'):
+            site.read(tmp_path / name, Origin(50, 7), (9, 0.4))

@@ -1,0 +1,155 @@
+"""What a scenario gives has its effect, or a note says why not."""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+from dataclasses import asdict
+
+import pytest
+
+import mobility
+import topologies
+from cli import node as node_command
+from emulation import runner
+from emulation.studies.overlay import Parameters
+from emulation.studies.study import _tables, _values
+from mobility import outside
+from mobility.models import MODELS
+from node import settings
+from node.config import NodeConfig
+from node.schema import config
+from topologies import ScenarioError, study
+
+RUN = "[run]\nduration = 60\n"
+PARK = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
+FLOW = "[[workload.subscribe]]\nfilter = 'a > 1'\n[[workload.publish]]\nhosts = [0]\nevery = 5\nevent = { a = 2 }\n"
+COLORED = '[node]\ntree = "colored"\nstrategy = "colored"\ndiameter = 2\n'
+WAYS = "0 0 0 60 50 0\n0 0 50 60 50 50\n0 90 50 60 90 0\n"
+
+
+def load(folder, text, overrides=None, **files):
+    for name, content in files.items():
+        (folder / name.replace("_", ".")).write_text(content)
+    (folder / "mine.toml").write_text(text)
+    return topologies.load(folder / "mine.toml", overrides or {})
+
+
+def test_all_radios_of_a_study_keep_what_the_base_says_about_any_radio(tmp_path):
+    (tmp_path / "park.toml").write_text(PARK + "[radio]\nrange = 90\nloss = 0.2\nretries = 0\ndata_rate = 6e6\n")
+    (tmp_path / "study.toml").write_text(
+        'base = "park.toml"\nseeds = "1"\n[grid]\nradio = [{ model = "unit_disk" }, { model = "log_distance" }]'
+    )
+    radios = [setting.scenario.radio for setting in study.load(tmp_path / "study.toml").settings]
+    assert [(radio.loss, radio.retries, radio.data_rate) for radio in radios] == [(0.2, 0, 6e6)] * 2
+
+
+@pytest.mark.parametrize("model", [name for name, model in MODELS.items() if "speed" in model.model_fields])
+def test_another_model_keeps_the_speeds_of_the_base(tmp_path, model):
+    base = PARK + 'minspeed = 10\nmaxspeed = 20\npause = [1, 2]\nstart = "classic"\n'
+    motion = load(tmp_path, f'base = "a.toml"\n[mobility]\nmodel = "{model}"\narea = [900, 900]', a_toml=base).mobility
+    assert (motion.area, motion.speed, getattr(motion, "pause", (1, 2))) == ((900, 900), (10, 20), (1, 2))
+
+
+def test_the_root_is_named_like_any_other_host(tmp_path):
+    text = RUN + '[hosts]\nnames = ["1", "2", "3"]\n{}\n[mobility]\narea = [300, 200]\n' + COLORED + "root = {}"
+    with pytest.raises(ScenarioError, match="node.root: found 1, which could be an id or a name"):
+        load(tmp_path, text.format("", 1))
+    assert load(tmp_path, text.format("", '"3"')).node.root == 2
+    named = load(tmp_path, text.format('numbers = "names"', 2))
+    assert named.node.root == 1 and load(tmp_path, named.to_toml()).node.root == 1
+
+
+@pytest.mark.parametrize(
+    ("tail", "told"),
+    [
+        ('[node]\nstrategy = "hierarchical"\nreconcile = "strawman"', "node.reconcile: has no effect"),
+        ('[node]\nstrategy = "event"\ndigest = false', "node.digest: has no effect"),
+        ("[node]\ngossip_interval = 1.0", "node.gossip_interval: has no effect"),  # its default
+        ("[workload]\npublish_interval = 5\n" + FLOW, "workload.publish_interval: has no effect"),  # likewise
+        ("[workload]\nkinds = 2\npublish_interval = 0\nuntil = 30\n" + FLOW, "workload.until: has no effect"),
+        ('[workload]\nkinds = 2\npayload = 900\nlog = "a.csv"', "not to the log's"),
+        ('[workload]\nlog = "a.csv"', '"payload" is an attribute of the events and adds no bytes'),
+    ],
+)
+def test_a_key_without_effect_is_noted(tmp_path, tail, told):
+    scenario = load(tmp_path, PARK + tail, a_csv="time,host,payload\n20,0,900\n")
+    assert any(told in note for note in runner.notes(scenario))
+
+
+@pytest.mark.parametrize(
+    ("world", "key", "value"), [("mininet", "radio.data_rate", 54e6), ("netns", "node.roam_dwell", 9)]
+)
+def test_a_key_that_the_world_does_not_use_is_noted(tmp_path, world, key, value):
+    notes = runner.notes(load(tmp_path, PARK, {"run.world": world, key: value}))
+    assert any(note.startswith(f"{key}: has no effect") for note in notes)
+
+
+def test_each_choice_that_is_not_built_is_idle():
+    """Whatever the strategy, a reconciliation is the broker's, or else said to have no effect."""
+    keys = config.keys()
+    for strategy, tree in itertools.product(keys["strategy"].choices, keys["tree"].choices):
+        values = asdict(NodeConfig(strategy=strategy, tree=tree))
+        if not any(config.mismatches(values)):
+            idle = [key for names, _ in config.idle(values) for key in names]
+            assert ("reconcile" in idle) == ("tables" not in keys["strategy"].choices[strategy].supplies)
+            assert idle.count("reconcile") <= 1 >= idle.count("digest")
+
+
+def test_a_real_node_says_that_it_keeps_no_order_by_itself():
+    assert "order" in dict(NodeConfig(order="causal").doubts())
+    assert "order" not in dict(NodeConfig(order="causal", make_before_break="on").doubts())
+
+
+@pytest.mark.parametrize("changes", [{"run.duration": 90}, {"run.deadline": 2}, {"run.warm_up": 0}])
+def test_the_window_of_a_run_directory_does_not_follow_a_longer_run_in_silence(tmp_path, changes):
+    written = load(tmp_path, PARK, {"run.warm_up": 10}).to_toml()
+    assert runner.notes(load(tmp_path, written)) == []
+    [note] = runner.notes(load(tmp_path, written, changes))
+    assert note.startswith("run.window: only [10, 50] is measured")
+
+
+def test_names_that_are_other_nodes_of_the_trace_are_noted(tmp_path):
+    text = RUN + '[hosts]\nnames = ["2", "1", "0"]\n[mobility]\ntrace = "a.movements"'
+    assert any('"2" moves as "0" does' in note for note in runner.notes(load(tmp_path, text, a_movements=WAYS)))
+
+
+def test_a_model_from_outside_cannot_hide_what_its_trace_leaves_open(tmp_path, monkeypatch):
+    (tmp_path / "a.movements").write_text(WAYS.replace("0 0 0 60", "0 0 0 1 9000 0 60"))
+    assert mobility.read(tmp_path / "a.movements").trouble
+    (tmp_path / "mine.py").write_text(
+        f"import mobility\nMODELS = {{'replay': lambda *_: mobility.read({str(tmp_path / 'a.movements')!r})}}\n"
+    )
+    monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "mine.py"))
+    assert "replay" in outside.models()
+    with pytest.raises(ScenarioError, match="moves faster than 350 m/s"):
+        load(tmp_path, RUN + '[hosts]\ncount = 3\n[mobility]\nmodel = "outside"\nname = "replay"')
+
+
+def test_the_table_of_a_study_has_the_values_of_keys_in_bonnmotions_spelling(tmp_path):
+    scenario = load(tmp_path, PARK, {"mobility.maxspeed": 7.0})
+    keys = {"mobility.maxspeed": 7, "mobility.minpause": 0, "mobility.y": 200}
+    assert _values(_tables(scenario), list(keys)) == keys
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "needs"),
+    [
+        ("unsubscription_timer", 1, {"protocol": "timed"}),
+        ("flush", "path", {"protocol": "notified"}),
+        ("gossip_interval", 1, {"recovery": "push"}),
+        ("loss", 0.1, {"publish": 1}),
+        ("churn", 5, {"core": 0.5}),
+    ],
+)
+def test_a_parameter_of_the_overlay_without_effect_is_noted(key, value, needs):
+    [note] = Parameters.of({key: value}).notes()
+    assert note.startswith(f"{key}: has no effect") and not list(Parameters.of({key: value} | needs).notes())
+
+
+def test_a_node_says_where_a_relative_path_of_its_file_leads(tmp_path, capsys):
+    (tmp_path / "node.toml").write_text('id = 1\ninterface = "lo"\nstate = "epoch.json"\n')
+    node_command.add_arguments(parser := argparse.ArgumentParser())
+    args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
+    node_command._settings(args, settings.read(args.config))
+    assert "state: relative to the current folder" in capsys.readouterr().err
