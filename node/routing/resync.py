@@ -22,13 +22,15 @@ from node.seams import Channels, Digest, Host
 FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...
 LAST_PAUSE = 160.0  # s ... up to this
 ANSWER_PAUSE = 2.0  # s between two snapshots sent over a link
+OVERTAKEN = 5.0  # s for which beacons may lag behind a change; after that, their sender has not made it
 
 
 class _Link:
-    __slots__ = ("position", "ask_after", "pause", "answer_after", "parts", "filters")
+    __slots__ = ("position", "ahead", "ask_after", "pause", "answer_after", "parts", "filters")
 
     def __init__(self) -> None:
         self.position = 0  # of the channel, behind the last message about filters received
+        self.ahead = 0, 0.0  # the latest position that a beacon lagged behind, and since when (s)
         self.ask_after = 0.0
         self.pause = FIRST_PAUSE
         self.answer_after = 0.0
@@ -86,8 +88,8 @@ class Resync:
         state = self._state(link)
         if self._routing.is_fenced(link):
             return  # this end is ahead of what the other knows
-        if not state.position <= position <= self._channels.received_position(link):
-            return  # more was received than the beacon speaks of, or not all of it yet
+        if position > self._channels.received_position(link) or self._is_overtaken(state, position):
+            return  # not all was received that the beacon speaks of, or more
         if digest == self._table.digest(link):
             state.pause = FIRST_PAUSE
             return
@@ -97,6 +99,14 @@ class Resync:
         state.ask_after = now + state.pause
         state.pause = min(2 * state.pause, LAST_PAUSE)
         self._channels.send([link], wire.Resync(position))
+
+    def _is_overtaken(self, state: _Link, position: int) -> bool:
+        """Whether a beacon is older than the last change. None ever catches up with a forged change."""
+        if position >= state.position:
+            return False
+        if state.ahead[0] != state.position:
+            state.ahead = state.position, self._env.now()
+        return self._env.now() - state.ahead[1] < OVERTAKEN
 
     def requested(self, link: LinkId, message: wire.Resync) -> None:
         """The far end's table disagrees with what it was told up to there: tell it all, in order."""

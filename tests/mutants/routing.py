@@ -429,7 +429,7 @@ MUTANTS = [
     _in(
         "resync",
         "any position compared",
-        "if not state.position <= position <= self._channels.received_position(link):",
+        "if position > self._channels.received_position(link) or self._is_overtaken(state, position):",
         "if False:",
         "a digest is compared with a table of another moment",
     ),

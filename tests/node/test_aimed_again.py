@@ -11,7 +11,7 @@ from node.recovery import gossip
 from node.routing.table import parts
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, World
-from tests.node.test_aimed import drops, grown, say
+from tests.node.test_aimed import drops, grown, listening, say
 from tests.node.test_group_key import OLD, Walk, forge
 from tests.node.test_roaming_liars import Liar
 
@@ -191,3 +191,18 @@ def test_a_datagram_of_gossip_takes_few_comparisons(monkeypatch):
     hear(world, 0, 1, *(wire.Once(((1, nonce),), wire.PushGossip((0,), one.hash, ())) for one in patterns[:45]))
     world.run(0.01)
     assert 0 < len(compared) < 4000 and world.of_kind("refused", 1)
+
+
+# ---- a forged change of filters ------------------------------------------------------------------------
+@pytest.mark.parametrize("forged", [wire.Snapshot(0, True, ()), wire.Unsub((parse("*").hash,))], ids=["all", "one"])
+def test_the_digest_heals_a_forged_change_although_its_alleged_sender_changes_nothing(forged):
+    world, got = listening((0, 1), (1, 2))
+    link = world.brokers[1].tree.links[0]
+    hear(world, 1, 0, wire.Data(((0, link.nonce, world.brokers[0].links.received_position(link)),), forged))
+    world.run(1)
+    assert not len(world.brokers[0].routing.table)
+    world.run(11)  # the first SNAPSHOT is lost, because the forged message has taken its place in the channel
+    world.brokers[0].attach("c", print)
+    world.brokers[0].publish("c", {})
+    world.run(1)
+    assert len(got) == 1 and not world.of_kind("link_lost")
