@@ -91,8 +91,7 @@ class Renewals:
         while (wanted := self._told.next_excess()) is not None:
             if self._is_needed(wanted.hash):
                 self._offer(wanted)
-            else:
-                self._withdraw(wanted.hash)
+            self._told.excess.pop(wanted.hash, None)
             yield sending(wanted)
 
     def renewed(self, wanted: Filter, since: float | None) -> None:
@@ -122,6 +121,8 @@ class Renewals:
         told.bytes = sum([len(one.key) for one in told.filters.values()])  # a wrong count would take room for ever
         yield len(told.filters) // 16
         for key in [*told.filters, *told.excess]:
+            if key in told.filters:  # only a fault puts it in both, which would keep the umbrella up
+                told.excess.pop(key, None)
             needed = self._is_needed(key)
             if not needed:
                 self._withdraw(key)

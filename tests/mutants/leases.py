@@ -51,6 +51,7 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("the umbrella is not renewed", "if self._told.sheltered:", "if False:"),
         ("a new link gets no umbrella", "if self._opening or told.excess:", "if told.excess:"),
         ("the umbrella goes too early", "if not self._opening and not told.excess:", "if not told.excess:"),
+        ("a filter can wait although it is told", "told.excess.pop(key, None)", "pass"),
         ("free room is not used", "and told.next_excess() is not None:", "and False:"),
         ("a former parent keeps its entries", "for key in list(told.filters):", "for key in ():"),
         ("a new link asks for no replay", "told.ask(key, told.missed_since)", "pass"),

@@ -353,6 +353,20 @@ def test_the_leased_umbrella_goes_as_soon_as_there_is_room(forwarding, variant, 
     world.stays_right(1)
 
 
+@pytest.mark.parametrize("limit", [4, 5])
+def test_the_umbrella_goes_although_a_fault_marks_a_waiting_lease_as_told(limit, monkeypatch):
+    monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", 3)
+    world = test_leases.chain(2)
+    near = world.cores[0]
+    for name in "abc":
+        near.subscribe("a", parse(f"{name} = 1"))
+    (told,) = near.routing.links.values()
+    told.filters |= told.excess
+    monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", limit)
+    world.run(world.bound)
+    world.stays_right(1)
+
+
 @pytest.fixture
 def cramped(monkeypatch):
     """Links with room for two filters and the umbrella, and slices of a few steps."""
