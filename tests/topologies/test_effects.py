@@ -69,6 +69,10 @@ def test_the_root_is_named_like_any_other_host(tmp_path):
         ("[workload]\npublish_interval = 5\n" + FLOW, "workload.publish_interval: has no effect"),  # likewise
         ("[workload]\nkinds = 2\npublish_interval = 0\nuntil = 30\n" + FLOW, "workload.until: has no effect"),
         ('[workload]\nkinds = 2\npayload = 900\nlog = "a.csv"', "not to the log's"),
+        (FLOW.replace("hosts = [0]\nevery = 5", "every = 500"), "publish[0].every: 500 s, but the table publishes"),
+        (FLOW + "on = 5000\noff = 5", "publish[0].on: 5000 s, but the table publishes for 60 s"),
+        (FLOW + "on = 5\noff = 5000", "publish[0].off: 5000 s, but the table publishes for 60 s"),
+        (FLOW + "payload = 0.5", "publish[0].payload: 0.5 is rounded to 0; expected whole bytes"),
         ('[workload]\nlog = "a.csv"', '"payload" is an attribute of the events and adds no bytes'),
     ],
 )

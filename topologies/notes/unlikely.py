@@ -26,6 +26,7 @@ def _unlikely(scenario: Scenario) -> Iterator[str]:
         yield from _slipped(f"workload.publish[{k}]", publish)
         yield from _values(f"workload.publish[{k}].event", publish.event)
         yield from _cut(f"workload.publish[{k}]", publish)
+        yield from _rare(f"workload.publish[{k}]", publish, scenario)
         yield from _day(f"workload.publish[{k}]", publish, scenario.run.duration)
     for k, subscribe in enumerate(workload.subscribe):
         yield from _held(f"workload.subscribe[{k}]", subscribe, scenario)
@@ -71,6 +72,8 @@ def _cut(key: str, row: Publish) -> Iterator[str]:
     amounts: list[tuple[str, Amount, str]] = [("payload", row.payload, "0 bytes"), ("burst", row.burst, "0 events")]
     amounts += [(name, span, "1 ms") for name in ("on", "off") if (span := getattr(row, name)) is not None]
     for name, amount, instead in amounts:
+        if name in ("payload", "burst") and isinstance(amount, float) and amount % 1:
+            yield f"{key}.{name}: {amount:g} is rounded to {round(amount)}; expected whole {instead.split()[1]}"
         if (share := below(amount, 0.0)) > MUCH:
             yield (
                 f"{key}.{name}: {share:.0%} of its draws are below 0 and count as {instead}, so the mean is not "
@@ -81,6 +84,20 @@ def _cut(key: str, row: Publish) -> Iterator[str]:
             f"{key}.payload: {share:.0%} of its draws are above {MOST_PAYLOAD:,} bytes and are capped at that size, "
             f"so the mean is not {mean(row.payload):g}"
         )
+
+
+def _rare(key: str, row: Publish, scenario: Scenario) -> Iterator[str]:
+    """Intervals and pauses that outlast the table. Exact times have their own note."""
+    if row.every is None or row.is_exact or scenario.run.is_short:
+        return
+    left = min(scenario.run.duration, math.inf if row.until is None else row.until) - row.at
+    for name, span, then in (
+        ("every", row.every, "most hosts publish once or never"),
+        ("on", row.on, "most hosts publish throughout or never"),
+        ("off", row.off, "most hosts that pause never go on"),
+    ):
+        if span is not None and mean(span) > left:
+            yield f"{key}.{name}: {mean(span):g} s, but the table publishes for {left:g} s, so {then}; expected s"
 
 
 def _day(key: str, row: Publish, duration: float) -> Iterator[str]:
