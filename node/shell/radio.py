@@ -5,6 +5,9 @@ returns, the radio follows it by name.
 
 The radio learns a node's address only from a datagram that the core has accepted. While the core handles a datagram,
 an answer to its sender goes to where it came from, so that a challenge needs no address to be learned.
+
+Senders take turns, and so do timers and programs. One sender's costly datagrams would otherwise hold up beacons and
+acknowledgements, and so end the links to everybody else.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ import contextlib
 import errno
 import socket
 import struct
+from collections import deque
 from collections.abc import Callable
 from typing import Protocol
 
@@ -28,7 +32,8 @@ from node.shell.signals import Signals, stations
 
 MAX_ADDRESSES = 1024  # nodes whose address is remembered
 RECEIVE = 2048  # bytes; longer than any datagram of ours, so that an oversized one is seen to be one
-BATCH = 64  # datagrams read before timers and programs have their turn
+WAITING = 256  # datagrams that were read and wait for their turn; more stay with the kernel
+TURN = 0.005  # s of handling datagrams before timers and programs have their turn
 ECHOES = 64  # broadcasts of ours of which the kernel may still bring us the echo
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
 DISCARD = 9  # UDP port, RFC 863
@@ -72,6 +77,7 @@ class Radio:
         self._from = ""  # the address of the datagram being handled
         self._asker: NodeId | None = None  # the sender that it names
         self._known: Memory[NodeId, str] = Memory(MAX_ADDRESSES)
+        self._waiting: dict[tuple[str, int], deque[bytes]] = {}  # by address and port, whose turn is next first
         self._echoes: dict[bytes, None] = {}
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
         self._scope: tuple[int, ...] = ()
@@ -125,27 +131,43 @@ class Radio:
     # ---- receiving ------------------------------------------------------------------------------
     async def wait(self) -> None:
         """Wait until there is something to read, or the interface has changed."""
+        if self._waiting:
+            await trio.lowlevel.checkpoint()
+            return
         try:
             await trio.lowlevel.wait_readable(self._socket)
         except trio.ClosedResourceError:
             pass
 
     def read(self, port: Ticking, broker: Receiver) -> bool:
-        """Pass received datagrams to the broker, except echoes of our own broadcasts. Returns False after an error of
-        an earlier datagram, or if the interface went down."""
-        for _ in range(BATCH):
+        """Pass received datagrams to the broker, for one turn. Returns False after an error of an earlier datagram, or
+        if the interface went down."""
+        worked, end = self._fetch(), port.tick() + TURN
+        while self._waiting:
+            sender = self._from, source_port = next(iter(self._waiting))
+            queue = self._waiting.pop(sender)
+            datagram = queue.popleft()
+            if queue:
+                self._waiting[sender] = queue
+            self._hand(broker, datagram, source(self._from, source_port, self._port))
+            if self._waiting and port.tick() > end:
+                break
+        return worked
+
+    def _fetch(self) -> bool:
+        """Take what the kernel holds, except echoes of our own broadcasts. Returns False after an error."""
+        for _ in range(WAITING - sum(map(len, self._waiting.values()))):
             try:
-                datagram, (self._from, source_port, *_) = self._socket.recvfrom(RECEIVE)
+                datagram, (address, source_port, *_) = self._socket.recvfrom(RECEIVE)
             except BlockingIOError:
                 return True
             except OSError:
                 self.unsent += 1
                 return False
-            if self._from == self.address and source_port == self._port and datagram in self._echoes:
+            if address == self.address and source_port == self._port and datagram in self._echoes:
                 continue
             self.heard += 1
-            port.tick()
-            self._hand(broker, datagram, source(self._from, source_port, self._port))
+            self._waiting.setdefault((address, source_port), deque()).append(datagram)
         return True
 
     def _hand(self, broker: Receiver, datagram: bytes, came_from: bytes) -> None:

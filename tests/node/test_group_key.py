@@ -10,6 +10,7 @@ from itertools import cycle
 from types import SimpleNamespace
 
 import pytest
+import trio
 
 from emulation.devices import key as device_key
 from node import challenge, wire
@@ -20,7 +21,7 @@ from node.journal import JournaledBroker, JournalError, replay
 from node.keyring import Key, Keyring
 from node.roaming.device import Device
 from node.settings import Settings
-from node.shell.radio import Radio, source
+from node.shell.radio import TURN, Radio, source
 from tests.node.attacked_chain import hello
 from tests.node.roaming_world import DEVICE, World, broker_of, published
 
@@ -253,6 +254,33 @@ def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
         assert answers("127.0.0.66", False) == ["127.0.0.66", "127.0.0.7"]
     finally:
         radio.close()
+
+
+def test_the_radio_lets_senders_take_turns_and_timers_too():
+    with socket.socket(type=socket.SOCK_DGRAM) as free:
+        free.bind(("", 0))
+        port = free.getsockname()[1]
+    radio, handled = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=port)), []
+    clock = SimpleNamespace(tick=lambda: len(handled) * 0.6 * TURN)  # two datagrams use up a turn
+    broker = SimpleNamespace(datagram_received=lambda datagram, *_: handled.append(datagram))
+    try:
+        for datagrams in ([b"%d" % number for number in range(40)], [b"probe"]):
+            with socket.socket(type=socket.SOCK_DGRAM) as far:
+                for datagram in datagrams:
+                    far.sendto(datagram, ("127.0.0.1", port))
+        radio.read(clock, broker)
+        assert handled == [b"0", b"probe"]
+        while len(handled) < 41:
+            trio.run(_waited, radio)
+            radio.read(clock, broker)
+        assert handled[2:] == [b"%d" % number for number in range(1, 40)]
+    finally:
+        radio.close()
+
+
+async def _waited(radio):
+    with trio.fail_after(10.0):
+        await radio.wait()
 
 
 # ---- lives -----------------------------------------------------------------------------------------
