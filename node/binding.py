@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from node.ids import Epoch, NodeId
+from node.ids import Epoch, NodeId, Peer
 from node.memory import Memory
 from node.neighbor import PATIENCE_MOST, REPLAY_WINDOW, Neighbor
 from node.seams import Radio
@@ -22,12 +22,18 @@ CONFLICT_PAUSE = 60.0  # s between two records of one conflict
 class Binding:
     """It judges entries; their table is its owner's."""
 
-    def __init__(self, station: Radio, is_partner: Callable[[Neighbor], bool]) -> None:
+    def __init__(
+        self,
+        station: Radio,
+        is_partner: Callable[[Neighbor], bool],
+        doubted: Callable[[Peer], object] = lambda peer: None,
+    ) -> None:
         """`is_partner(entry)`: whether this node relies on that life. A partner keeps its id through a longer silence,
-        and gets it back however briefly it was known."""
+        and gets it back however briefly it was known. `doubted(peer)`: see `NeighborNotices`."""
         self._station = station
         self._env, self._config = station.env, station.config
         self._is_partner = is_partner
+        self._doubted = doubted
         self._conflicts: Memory[NodeId, float] = Memory(CONFLICTS)  # id -> when last recorded
 
     def goes_on(self, entry: Neighbor, counter: int) -> bool:
@@ -102,6 +108,7 @@ class Binding:
     def _despite_counter(self, entry: Neighbor, counter: int) -> bool:
         """Without a key: whether to take a datagram whose counter looks old. A forger may have used the counter up, and
         a repeat does no harm, because every part knows what it has had."""
+        self._doubted(entry.peer)
         if counter <= entry.counter - REPLAY_WINDOW:
             entry.counter, entry.seen = counter, 1
             if entry.strange >= STRANGE:

@@ -291,6 +291,9 @@ class Broker:
     def suspected(self, peer: Peer, tries: int) -> None:
         self.tree.suspected(peer, tries)
 
+    def doubted(self, peer: Peer) -> None:
+        self.links.doubt(peer.node)
+
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.tree.hello_received(peer, hello)
         if self.config.digest:

@@ -122,7 +122,7 @@ class Channel:
         self.flights: dict[int, Flight] = {}  # by sequence number, ascending
         self.lost: list[Flight] = []  # of the flights, those to send again
         self._waiting: dict[int, str] = {}  # events that came there out of order, and are not delivered yet
-        self._floor = 0  # the highest `expected` of an ACK
+        self.floor = 0  # the highest `expected` of an ACK
         # the latest that were acknowledged: sequence number, floor, event
         self._acknowledged: deque[tuple[int, int, str | None]] = deque(maxlen=2 * SPAN)
         self.next_sequence = 0
@@ -137,6 +137,8 @@ class Channel:
         self._progress_at = 0.0
         self.timer: Timer | None = None
         self.timer_at = 0.0
+        self.claims = 0  # CLAIMs still to send
+        self.claim_timer: Timer | None = None
         # receiving
         self.expected = 0
         self.held: dict[int, Carrier] = {}  # came before its turn; at most SPAN, a datagram each
@@ -171,7 +173,7 @@ class Channel:
         oldest = next(iter(self.flights)) if self.flights else self.next_sequence
         taken = []
         while self.queue and self.next_sequence - oldest < self._window:
-            flight = Flight(self.queue.popleft(), self.next_sequence, self._floor)
+            flight = Flight(self.queue.popleft(), self.next_sequence, self.floor)
             self.flights[self.next_sequence] = flight
             self.next_sequence += 1
             taken.append(flight)
@@ -211,7 +213,7 @@ class Channel:
         told = [s for s in flights if s < expected or (s > expected and beyond >> s - expected - 1 & 1)]
         if not told:
             return False
-        self._floor = max(self._floor, expected)
+        self.floor = max(self.floor, expected)
         latest: Flight | None = None
         for sequence in told:
             flight = flights.pop(sequence)
@@ -242,12 +244,19 @@ class Channel:
     def exposes_forgery(self, expected: int, beyond: int) -> bool:
         """Whether this ACK and an earlier one cannot both be the far end's: it lacks what was acknowledged, and is not
         merely late, because it has something that was sent after that. What it lacks then counts as undelivered."""
-        if expected >= self._floor or not beyond:
+        if expected >= self.floor or not beyond:
             return False
         newest = expected + beyond.bit_length()
         flight = self.flights.get(newest)
         floor = flight.floor if flight else next((f for s, f, _ in self._acknowledged if s == newest), 0)
         if floor <= expected:
+            return False
+        return self.lacks(expected)
+
+    def lacks(self, expected: int) -> bool:
+        """The far end says that it still waits for this number. Whether that was acknowledged; if so, the events from
+        there on count as undelivered."""
+        if expected >= self.floor:
             return False
         self._waiting |= {s: event for s, _, event in self._acknowledged if s >= expected and event is not None}
         return True
@@ -358,10 +367,10 @@ class Channel:
     def end(self) -> None:
         """Likewise, and the memory is given back."""
         self._phase, self.closed = changed(CHANGES, self._phase, Phase.ENDED), True
-        for timer in (self.timer, self.ack_timer, self.pause_timer):
+        for timer in (self.timer, self.ack_timer, self.pause_timer, self.claim_timer):
             if timer is not None:
                 timer.cancel()
-        self.timer = self.ack_timer = self.pause_timer = None
+        self.timer = self.ack_timer = self.pause_timer = self.claim_timer = None
         self.queue.clear()
         self.flights.clear()
         self._waiting.clear()

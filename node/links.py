@@ -10,6 +10,9 @@ finds that cheaper. Retransmissions are unicast. The state of one channel is in 
 
 A neighbor that has had this node tell others more than it may (`allowance`) waits: what follows in its channel is
 neither delivered nor acknowledged for a while, so its own window and queue hold it back.
+
+Without a key, an attacker can divert a link's unicasts and acknowledge them. Broadcasts still arrive, so a node that
+doubts its neighbor's datagrams broadcasts what was acknowledged (CLAIM), and the neighbor objects (LACK).
 """
 
 from __future__ import annotations
@@ -38,6 +41,7 @@ CONTROL_RESERVE = 65536  # bytes of queue that events may not use, over `channel
 RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
 PRESSING = 16  # messages behind one another that wait for the allowance of their neighbor: a record
+CLAIMS = 10  # sent after the latest doubt, one per beacon interval
 NEIGHBORS = 256  # whose allowances are remembered, over all links that they ever had
 
 Send = tuple[Channel, Flight]  # one transmission to one neighbor
@@ -78,6 +82,8 @@ class Links:
             wire.Fragment: self._data,
             wire.Ack: self._ack,
             wire.Reset: self._reset,
+            wire.Claim: self._claim,
+            wire.Lack: self._lack,
             wire.Once: self._once_received,
         }
 
@@ -378,11 +384,6 @@ class Links:
         else:
             self._take_in(channel, channel.arrived(sequence, message))
 
-    def _forged(self, channel: Channel) -> None:
-        """Somebody has acknowledged in the name of one end. The gap cannot be filled, so the tree makes a new link."""
-        self._env.record("acknowledgement_forged", link=str(channel.link), neighbor=channel.far)
-        self._fail(channel, "forged")
-
     def _take_in(self, channel: Channel, contents: Iterable[Carrier]) -> None:
         """Deliver what has come and is in order, and acknowledge it soon."""
         for content in contents:
@@ -409,6 +410,42 @@ class Links:
             # jittered: neighbors that heard one broadcast are often hidden from each other, and would collide
             delay = self._config.ack_delay * self._env.random.uniform(0.5, 1.0)
             channel.ack_timer = self._env.call_later(delay, lambda: self._ack_timer_ran(channel))
+
+    # ---- forged acknowledgements ------------------------------------------------------------------
+    def doubt(self, node: NodeId) -> None:
+        """Somebody else may be sending in this neighbor's name: have it check what was acknowledged."""
+        for channel in self._links.values():
+            if channel.far == node:
+                channel.claims = CLAIMS
+                if channel.claim_timer is None:
+                    self._send_claim(channel)
+
+    def _send_claim(self, channel: Channel) -> None:
+        channel.claim_timer = None
+        if channel.claims and not channel.closed:
+            channel.claims -= 1
+            self._station.broadcast(wire.Claim(channel.far, channel.link.nonce, channel.floor))
+            channel.claim_timer = self._env.call_later(self._config.hello_interval, lambda: self._send_claim(channel))
+
+    def _addressed(self, sender: Peer, message: wire.Claim | wire.Lack) -> Channel | None:
+        channel = self._channels.get((sender.node, message.nonce))
+        return channel if message.to == self._me and channel is not None and not channel.closed else None
+
+    def _claim(self, sender: Peer, message: wire.Claim) -> None:
+        """The link stays open here, so that the next CLAIM is answered if this answer gets lost."""
+        channel = self._addressed(sender, message)
+        if channel is not None and channel.expected < message.acknowledged:
+            self._station.broadcast(wire.Lack(channel.far, message.nonce, channel.expected))
+
+    def _lack(self, sender: Peer, message: wire.Lack) -> None:
+        channel = self._addressed(sender, message)
+        if channel is not None and channel.lacks(message.expected):
+            self._forged(channel)
+
+    def _forged(self, channel: Channel) -> None:
+        """Somebody has acknowledged in the name of one end. The gap cannot be filled, so the tree makes a new link."""
+        self._env.record("acknowledgement_forged", link=str(channel.link), neighbor=channel.far)
+        self._fail(channel, "forged")
 
     # ---- neighbors that spread too much -----------------------------------------------------------
     def _charge(self, channel: Channel, message: wire.Message) -> None:

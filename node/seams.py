@@ -266,6 +266,9 @@ class NeighborNotices(Protocol):
         It takes `tries` unanswered attempts to distinguish a lost neighbor from bad luck.
         """
 
+    def doubted(self, peer: Peer) -> None:
+        """Without a key: a counter of the neighbor came twice or far too late, so somebody may be forging it."""
+
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         """A beacon arrived from a two-way neighbor."""
 

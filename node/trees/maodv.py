@@ -59,6 +59,7 @@ class Maodv:
         self.root_path: tuple[NodeId, ...] = (self.me,)  # this node, its parent and so on, at most PATH
         self._former: Once[LinkId] = Once(FORMER)  # links that this life had and lost
         self._contrary: Memory[LinkId, float] = Memory(FORMER)  # since when a child has sent beacons like a parent
+        self._untold: Memory[Peer, LinkId] = Memory(FORMER)  # links closed because this life seemed to have ended
         self._own_sequence = 0
         self._rhythm = Rhythm(self._env)
         self._news_at = 0.0  # when the leader was last heard anew
@@ -90,12 +91,16 @@ class Maodv:
         return TreeStatus(self.leader, self.depth, self.parent, not self.settled)
 
     def neighbor_up(self, peer: Peer) -> None:
+        if peer in self._untold:  # its restart was forged, and it would keep the link until the leader is overdue
+            self._relay.send(peer.node, wire.Leave(self._untold.pop(peer).nonce))
         self.search.neighbor_up(peer.node)
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         self.merge.neighbor_down(peer.node)
         link = self.links.get(peer.node)
         if link is not None:
+            if reason == "restarted":
+                self._untold.remember(peer, link)
             self.lose(link, reason, tell=reason == "channel")
 
     def suspected(self, peer: Peer, tries: int) -> None:

@@ -7,6 +7,7 @@ import pytest
 from node import wire
 from node.channel import PAST, SPAN
 from node.ids import Peer
+from node.links import CLAIMS
 from tests.node.attacked_chain import ATTACKER, Field, hello
 
 MIDDLE = b"host 1"
@@ -116,10 +117,53 @@ def test_the_receiver_exposes_them_if_its_own_acknowledgements_are_jammed():
         (any(type(message) is wire.Ack for message in field.decode(datagram, False).messages) and to == 0)
         or unicast(to, datagram)
     )
+    broadcast = env.broadcast
+    env.broadcast = lambda datagram: type(field.decode(datagram, False).messages[0]) is wire.Lack or broadcast(datagram)
     acknowledge(field, MIDDLE, 14.0)
     field.stream(12.0)
     assert len(field.published) - len(field.got) <= SPAN + PAST
     assert field.of_kind("acknowledgement_forged", 1)
+
+
+@pytest.mark.parametrize(
+    ("ahead", "loss"), [(1, 0.0), (1, 0.2), (1000, 0.0), (-30, 0.0)], ids=["next counters", "lossy", "ahead", "behind"]
+)
+def test_an_attacker_who_diverts_all_and_acknowledges_all_is_exposed_by_broadcast(ahead, loss):
+    field = Field()
+    field.run(60.0)  # a counter can be 30 behind
+    field.loss = loss
+    for env in (field.envs[0], field.envs[1]):
+        env.unicast = lambda to, datagram, unicast=env.unicast: to == 2 and unicast(to, datagram)
+    counters = {}
+
+    def attack(i):
+        for sender, victim in ((0, 1), (1, 0)):
+            near, far = field.brokers[sender], field.brokers[victim]
+            for link in [link for link in near.routing.links if link.far_end(sender) == victim]:
+                counters[victim] = counters.get(victim, far.station.counter + ahead - 1) + 1
+                ack = wire.Ack(sender, link.nonce, near.links.sent_position(link), 0)
+                field.forge(sender, far.me, counters[victim], ack, source=field.addresses[victim])
+
+    field.every(1 / 15, 12.0, attack)
+    assert field.stream(10.0) == 0
+    sent = {record["event"] for record in field.of_kind("forwarded", 0) if record["to"]}
+    assert sent and sent <= {record["event"] for record in field.of_kind("event_dropped", 0)}
+    assert field.of_kind("acknowledgement_forged", 0)[0]["t"] - field.began < (4.0 if loss else 2.0)
+
+
+def test_a_repeated_datagram_costs_a_few_claims_and_no_link():
+    field = Field(loss=0.1)
+    known = field.brokers[0].neighbors._table[1]
+    field.forge(0, known.peer, known.counter, wire.Reset(0), source=MIDDLE)
+    assert field.stream(10.0) == 1 and not field.of_kind("link_lost")
+    assert (field.sent("CLAIM"), field.sent("LACK")) == (CLAIMS, 0)
+
+
+def test_a_node_whose_restart_was_forged_hears_that_its_link_is_closed():
+    field = Field(leader_interval=30.0)  # or the leader's beacons would tell it
+    field.forge(0, Peer(1, TOP), 1, wire.Reset(0), source=MIDDLE)
+    field.run(3.0)
+    assert [record["neighbor"] for record in field.of_kind("link_lost", 1)] == [0]
 
 
 @pytest.mark.parametrize("restart", [False, True], ids=["same life", "restarted"])
