@@ -1,87 +1,171 @@
-"""Attacks of docs/security.md on two real nodes, with the shell's own radio, from a third namespace."""
+"""Every attack of docs/security.md on three real nodes over veth, with the shell's own radio.
+
+The trials run side by side, once, when the first test needs them. Each test also checks that its attack arrived.
+"""
 
 from __future__ import annotations
 
-import contextlib
+import fcntl
+import pickle
 import subprocess
-import sys
-from collections import Counter
 
 import pytest
 
-from node.client import Client
-from tests.node import field_hosts
-from tests.node.field_hosts import as_root, environment, hosts, inside, joined, three  # noqa: F401  fixtures
+from node.roaming import shares
+from node.shell.rates import STRANGERS
+from node.trees.search import OF_SEEKER
+from tests.conftest import BUSY
+from tests.node.field_hosts import as_root
+from tests.node.real_attacks import ATTACKS, Trial, measure
 
 pytestmark = [as_root, pytest.mark.real_time]
-ATTACKER = """
-import socket, sys, time
-from node import wire
-from node.ids import Peer
-
-row = sys.argv[1]
-air = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-air.bind(("", wire.PORT))
-heard = None
-while heard is None:  # a broadcast of node 1, which is attacked by attacking node 2 in its name
-    datagram, (address, _) = air.recvfrom(2048)
-    heard = datagram if address == "10.77.0.1" else None
-life, counter, _ = wire.decode(heard, row == "replay")
-nobody = [wire.Hello(2**31, 100, (), 0, 1, 0, False, ())]
-for k in range(1, 60_000):
-    forged = {
-        "counter": lambda: wire.encode(life, 2**32 - 1, nobody),
-        "epoch": lambda: wire.encode(Peer(1, 2**32 - 1), k, nobody),
-        "address": lambda: wire.encode(life, counter + 1000 + k, nobody),
-        "strangers": lambda: wire.encode(Peer(1000 + k, 1), 32, nobody),
-        "replay": lambda: heard,
-    }[row]()
-    air.sendto(forged, ("10.77.0.2", wire.PORT))
-    time.sleep(0.004)
-    if k == 400:
-        print("under way", flush=True)
-"""
+KEYS = pytest.mark.parametrize("keyed", [False, True], ids=["no key", "key"])
+SECONDS, AWAY = 5.0, 11.0  # a proof ends after 20 beacon intervals of silence; the benchmark waits 700 s
+ONLY_KEYED = ("5", "6")  # a key changes nothing for members
+COSTLY = ("4", "5", "6")  # they run after the others, because they need a share of the processors
+TRIALS = {
+    (attack, keyed): Trial(attack, keyed, AWAY if attack == "11" else SECONDS)
+    for attack in sorted(ATTACKS, key=lambda attack: attack != "11")
+    for keyed in (True, False)
+    if keyed or attack not in ONLY_KEYED
+}
 
 
-@contextlib.contextmanager
-def attack(namespace: str, row: str):
-    words = [*inside(namespace), sys.executable, "-P", "-c", ATTACKER, row]
-    with subprocess.Popen(words, env=environment(), stdout=subprocess.PIPE, text=True) as attacker:
-        try:
-            assert attacker.stdout.readline() == "under way\n"
-            yield
-            assert attacker.poll() is None, "the events came only after the attack"
-        finally:
-            attacker.kill()
+@pytest.fixture(scope="module")
+def results(tmp_path_factory, request):
+    """The suite's processes share one run, through a file."""
+    if subprocess.run(["unshare", "--net", "true"], check=False, capture_output=True).returncode:
+        pytest.skip("this system has no network namespaces to give")
+    folder = tmp_path_factory.getbasetemp()
+    with (folder.parent if hasattr(request.config, "workerinput") else folder).joinpath("attacks").open("a+b") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        if not file.seek(0, 2):
+            light, costly = ([one for one in TRIALS.values() if (one.attack in COSTLY) == x] for x in (False, True))
+            pickle.dump(measure(light, len(light)) | measure(costly, len(costly)), file)
+        file.seek(0)
+        return pickle.load(file)
 
 
-@pytest.mark.parametrize(
-    ("row", "dropped"),
-    [("counter", "stale"), ("epoch", "stale"), ("address", "stale"), ("replay", "forged"), ("strangers", None)],
-)
-def test_events_flow_both_ways_during_an_attack(three, tmp_path, row, dropped):  # noqa: F811
-    one, two, attacker = three
-    settings = field_hosts.QUICK if row == "replay" else field_hosts.QUICK.partition("secret")[0]
-    (tmp_path / "quick.toml").write_text(settings + "hello_losses = 10\ntraffic_interval = 0.5\n")
-    for host in (one, two):
-        host.start()
-    joined([one, two])
-    with Client(one.socket) as near, Client(two.socket) as far:
-        for client in (near, far):
-            client.subscribe(f"to = {int(client is far)}")
-            client.settle()
-        with attack(attacker.namespace, row):
-            for number in range(20):
-                publisher, subscriber = (near, far) if number % 2 else (far, near)
-                publisher.publish({"to": number % 2, "number": number})
-                assert subscriber.receive(30).attributes["number"] == number
-    two.end()
-    assert not two.kinds("link_lost"), "the link stood throughout"
-    drops = Counter()
-    for record in two.kinds("traffic"):
-        drops.update({row["reason"]: row["datagrams"] for row in record["dropped"]})
-    if dropped:
-        assert drops[dropped] >= 300, drops
-    else:
-        left_out = sum(record["records"] for record in two.kinds("records_limited"))
-        assert left_out >= 50 and len(two.kinds("delivered")) == 10
+@pytest.fixture
+def judge(results):
+    """`judge(attack, keyed, holds)`: a trial that fails after it had to wait for the processor runs again, alone. The
+    marker `real_time` then tells whether the machine is too busy."""
+
+    def judged(attack, keyed, holds):
+        trial = TRIALS[attack, keyed]
+        numbers = results[trial]
+        if ("failed" in numbers or not holds(numbers)) and numbers["late"] > BUSY / 4:
+            numbers = measure([trial], 1)[trial]
+        assert "failed" not in numbers, numbers["failed"]
+        assert holds(numbers), numbers
+
+    return judged
+
+
+def all_arrived(n):
+    return n["arrived"] == n["published"] >= 10
+
+
+def unharmed(n):
+    return all_arrived(n) and not n["links_lost"] and not n["misled"]
+
+
+def turned_away(n, reason):
+    return n["dropped"].get(reason, 0) >= 0.9 * n["forged"] > 0
+
+
+def within_rate(records, rate, seconds):
+    most, a_second = rate
+    return records <= most + a_second * (seconds + 1)
+
+
+@pytest.mark.parametrize("attack", ["1", "1 forged", "2", "2 forged", "3", "8", "8 forged", "10 RREQ"])
+def test_rows_1_2_3_8_10_with_a_key_forgeries_change_nothing(judge, attack):
+    judge(attack, True, lambda n: unharmed(n) and turned_away(n, "forged") and not n["identity_conflict"])
+
+
+@pytest.mark.parametrize("attack", ["1", "2", "3", "8"])
+def test_rows_1_2_3_8_without_a_key_forgeries_from_another_address_are_only_recorded(judge, attack):
+    judge(attack, False, lambda n: unharmed(n) and turned_away(n, "stale") and n["identity_conflict"])
+
+
+def test_row_1_a_forged_address_costs_at_most_5_s(judge):
+    judge("1 forged", False, lambda n: n["gap"] <= 5.0 and not n["vanished"] and n["identity_conflict"])
+
+
+def test_row_2_a_forged_address_makes_no_event_vanish(judge):
+    judge("2 forged", False, lambda n: not n["vanished"] and n["arrived"] >= 0.9 * n["published"] and n["forged"])
+
+
+@KEYS
+def test_row_2_diverted_traffic_ends_the_link_and_its_events_are_recorded(judge, keyed):
+    def holds(n):
+        return not n["vanished"] and n["recorded"] and bool(n["acknowledgement_forged"]) != keyed
+
+    judge("2 diverted", keyed, holds)
+
+
+@KEYS
+def test_row_4_strangers_provoke_records_at_a_rate(judge, keyed):
+    def holds(n):
+        arrived = turned_away(n, "forged") if keyed else n["left_out"] > n["forged"] / 2
+        samples = 10  # of real neighbors
+        rate = within_rate(n["provoked"] - samples, STRANGERS, n["lasted"])
+        return arrived and rate and all_arrived(n) and n["kept"] == n["published"]
+
+    judge("4", keyed, holds)
+
+
+def test_row_5_devices_displace_no_subscription_and_hear_of_the_refusal(judge):
+    judge("5", True, lambda n: all_arrived(n) and n["denied"] == 4 * (1024 - shares.OWN) - shares.POOL)
+
+
+def test_row_6_a_full_table_and_a_large_unsub_block_nobody(judge):
+    """Processor time varies too much between machines to hold it to 20 ms here. It was 5 s and more."""
+    judge("6", True, lambda n: all_arrived(n) and n["blocked"] < 0.25)
+
+
+@KEYS
+@pytest.mark.parametrize("attack", ["7 lower", "7 same"])
+def test_row_7_a_node_whose_state_went_back_returns_within_10_s(judge, attack, keyed):
+    judge(attack, keyed, lambda n: n["back"] is not None and n["back"] <= 10.0 and n["arrived"] and not n["vanished"])
+
+
+def test_row_8_hellos_from_a_forged_address_let_90_percent_arrive(judge):
+    judge("8 forged", False, lambda n: n["arrived"] >= 0.9 * n["published"] and n["identity_conflict"])
+
+
+@KEYS
+def test_row_9_a_newcomer_is_in_at_once_among_300_strangers(judge, keyed):
+    def holds(n):
+        crowded = turned_away(n, "forged") if keyed else n["refused"]
+        return crowded and n["wait"] is not None and n["wait"] < 3.0  # three beacons, and one that lists it
+
+    judge("9", keyed, holds)
+
+
+def test_row_10_route_requests_in_the_name_of_the_root_have_a_rate(judge):
+    def holds(n):
+        return all_arrived(n) and n["caused"] and within_rate(n["caused"] / 2, OF_SEEKER, n["lasted"])  # two repeat
+
+    judge("10 RREQ", False, holds)
+
+
+@KEYS
+def test_row_10_what_a_stranger_floods_is_neither_delivered_nor_repeated(judge, keyed):
+    reason = "forged" if keyed else "not_neighbor"
+    judge("10 FLOOD", keyed, lambda n: not n["caused"] and not n["delivered"] and n["dropped"].get(reason))
+
+
+def test_row_11_with_a_key_a_replay_makes_no_ghost(judge):
+    judge("11", True, lambda n: not n["ghosts"] and turned_away(n, "unproven"))
+    judge("11", False, lambda n: n["ghosts"])  # the replay is good enough to make one
+
+
+@KEYS
+def test_row_12_refused_connections_are_recorded_at_a_rate(judge, keyed):
+    def holds(n):
+        counted = n["provoked"] + n["left_out"] >= n["tries"]
+        return counted and within_rate(n["provoked"], STRANGERS, n["lasted"]) and all_arrived(n)
+
+    judge("12", keyed, holds)

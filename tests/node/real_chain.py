@@ -1,0 +1,299 @@
+"""Three real nodes in a chain over veth, a stream of events along it, and an attacker who hears everything.
+
+Node 3 publishes and node 1, the root, subscribes. The process that builds a `Chain` is the attacker: it moves into a
+network namespace with the bridge, so give each chain a process of its own. The namespaces have no names and end with
+their processes. Nodes are forks that run `roamcast node`, which saves a second of imports each.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import heapq
+import itertools
+import json
+import math
+import multiprocessing
+import os
+import select
+import socket
+import struct
+import subprocess
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from cli import main as command
+from emulation.linux import kernel
+from node import wire
+from node.client import Client, ClientError
+from node.ids import Peer
+from node.keyring import KEY_BYTES, Key
+from node.shell import keyfile, radio
+from node.shell.logs import pieces
+
+SUBSCRIBER, MIDDLE, PUBLISHER, ATTACKER = 1, 2, 3, 66  # ids, and the last bytes of their addresses
+NODES = (SUBSCRIBER, MIDDLE, PUBLISHER)
+WANTED = 'kind = "alarm"'
+PATIENCE = 120.0  # s; a machine under load is slow
+DRAIN = 4.0  # s to wait for the last events
+
+ETH_P_IP, ETH_P_ARP = 0x0800, 0x0806
+FORK = multiprocessing.get_context("fork")
+
+
+def address(host: int) -> str:
+    return f"10.77.0.{host}"
+
+
+def _mac(host: int) -> bytes:
+    return bytes((2, 0, 0, 0, 0, host))
+
+
+def stand_apart() -> None:
+    """Linux shares the processors between sessions first, so in its own a busy host does not starve the others."""
+    kernel.die_with_parent(os.getppid())
+    os.setsid()
+
+
+def _new_namespace() -> int:
+    """Move into a new network namespace; returns its descriptor."""
+    kernel.make_network()
+    return os.open("/proc/self/ns/net", os.O_RDONLY)
+
+
+def _ip(*lines: str) -> None:
+    subprocess.run(["ip", "-batch", "-"], input="\n".join(lines), text=True, check=True)
+
+
+class Heard(NamedTuple):
+    """A node's datagram, as the attacker overheard it."""
+
+    at: float
+    source: int
+    to: int  # 255: to all
+    datagram: bytes
+    sender: Peer
+    counter: int
+    messages: tuple[wire.Message, ...]
+
+
+class Chain:
+    def __init__(self, folder: Path, keyed: bool) -> None:
+        self.folder, self.keyed = folder, keyed
+        self.keys = folder / "keys" if keyed else None
+        self.heard: list[Heard] = []
+        self.latest: dict[int, Heard] = {}  # by its source
+        self.listeners: list[Callable[[Heard], object]] = []
+        self.forged = 0  # datagrams that the attacker has sent
+        self.published: dict[str, float] = {}  # when each event of the stream was published
+        self.arrived: dict[str, float] = {}
+        self.late = 0.0  # s that this process has overslept at worst
+        self.clients: dict[int, Client] = {}
+        self._began = time.time()
+        self._zero = time.monotonic()
+        self._due: list[tuple[float, int, Callable[[], object]]] = []
+        self._order = itertools.count()
+        self._namespaces: dict[int, int] = {}
+        self.stopped = math.inf  # when the nodes were told to end
+        self._processes: dict[int, multiprocessing.Process] = {}
+        if self.keys:
+            keyfile.add(self.keys)
+        self._air = _new_namespace()
+        _ip(
+            f"link add air address {_mac(ATTACKER).hex(':')} type bridge",
+            f"address add {address(ATTACKER)}/24 brd + dev air",
+            "link set air up promisc on",
+        )
+        self._ear = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_IP))
+        self._ear.bind(("air", ETH_P_IP))
+        self._raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
+
+    # ---- hosts ----------------------------------------------------------------------------------
+    def _plug(self, host: int) -> None:
+        """A bridge that learns nothing lets the attacker overhear unicasts. Isolated hosts hear only the middle."""
+        self._namespaces[host] = _new_namespace()
+        try:
+            _ip(
+                f"link add radio address {_mac(host).hex(':')} type veth "
+                f"peer name port{host} netns /proc/{os.getpid()}/fd/{self._air}",
+                f"address add {address(host)}/24 brd + dev radio",
+                "link set radio up",
+            )
+        finally:
+            kernel.setns(self._air, kernel.CLONE_NEWNET)
+        _ip(
+            f"link set port{host} master air",
+            f"link set port{host} type bridge_slave learning off isolated {'off' if host == MIDDLE else 'on'}",
+            f"link set port{host} up",
+        )
+
+    def spawn(self, host: int, program: Callable[[], object]) -> None:
+        """Run the program on this host, which is made if it is new."""
+        if host not in self._namespaces:
+            self._plug(host)
+
+        def there() -> None:
+            stand_apart()
+            kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
+            sys.stderr = (self.folder / f"{host}.said").open("a", buffering=1)
+            program()
+
+        self._processes[host] = FORK.Process(target=there)
+        self._processes[host].start()
+
+    def start(self, node: int, settings: str = "") -> None:
+        """Start a node and connect to it. `settings`: the end of its node.toml."""
+        paths = {name: self.path(node, name) for name in ("records", "state", "control")}
+        paths |= {"keys": self.keys} if self.keys else {}
+        file = self.path(node, "toml")
+        lines = (f"id = {node}", 'interface = "radio"', *(f'{name} = "{path}"' for name, path in paths.items()))
+        file.write_text("\n".join((*lines, settings)))
+        self.spawn(node, lambda: sys.exit(command.main(["node", f"--config={file}", f"--began={self._began}"])))
+
+        def connected() -> bool:
+            with contextlib.suppress(ClientError):
+                self.clients[node] = Client(paths["control"], PATIENCE)
+            return node in self.clients
+
+        self.until(connected, f"node {node} did not start")
+
+    def begin(self, settings: str = "") -> None:
+        """Start all three, and wait until events flow."""
+        for node in NODES:
+            self.start(node, settings)
+        self.clients[SUBSCRIBER].subscribe(WANTED)
+        self.until(lambda: all(self.leader(node) == SUBSCRIBER for node in NODES), "the nodes formed no tree")
+        self.until(lambda: self.publish() or self.arrived, "no event arrived")
+        self.published.clear()
+
+    def kill(self, host: int) -> None:
+        with contextlib.suppress(KeyError):
+            self.clients.pop(host).close()
+        process = self._processes.pop(host)
+        process.kill()
+        process.join()
+
+    def worked(self, host: int) -> float:
+        """The processor time that the host's program has taken, s. Unlike a wait, it does not grow with the load."""
+        return int(Path(f"/proc/{self._processes[host].pid}/schedstat").read_text().split()[0]) / 1e9
+
+    def stop(self) -> None:
+        """End the nodes in order, so that their records are complete."""
+        self.stopped = min(self.stopped, self.now())
+        nodes = {node: self._processes[node] for node in NODES if node in self._processes}
+        for process in nodes.values():
+            process.terminate()
+        for node, process in nodes.items():
+            process.join(PATIENCE)
+            assert process.exitcode == 0, f"node {node} failed: {self.path(node, 'said').read_text()}"
+
+    def close(self) -> None:
+        for host in list(self._processes):
+            self.kill(host)
+
+    # ---- what the nodes recorded ---------------------------------------------------------------------
+    def path(self, host: int, what: str) -> Path:
+        return self.folder / f"{host}.{what}"
+
+    def record_files(self, node: int) -> list[Path]:
+        return [path for path in (*pieces(self.path(node, "records")), self.path(node, "records")) if path.exists()]
+
+    def records(self, node: int, *kinds: str) -> list[dict]:
+        lines = [line for path in self.record_files(node) for line in path.read_text().split("\n")[:-1]]
+        return [record for record in map(json.loads, lines) if not kinds or record["kind"] in kinds]
+
+    def leader(self, node: int) -> int | None:
+        return next((record["leader"] for record in reversed(self.records(node, "tree_state"))), None)
+
+    def dropped(self) -> Counter[str]:
+        """What all nodes have turned away, by reason."""
+        rows = (row for node in NODES for record in self.records(node, "traffic") for row in record["dropped"])
+        return sum((Counter({row["reason"]: row["datagrams"]}) for row in rows), Counter())
+
+    # ---- time -----------------------------------------------------------------------------------
+    def now(self) -> float:
+        """Seconds, on the clock of the nodes' records."""
+        return time.monotonic() - self._zero
+
+    def every(self, pause: float, seconds: float, action: Callable[[int], object]) -> None:
+        """Call `action(i)` again and again from now on, while the chain runs."""
+        for i in range(round(seconds / pause)):
+            heapq.heappush(self._due, (self.now() + i * pause, next(self._order), lambda i=i: action(i)))
+
+    def repeat(self, pause: float, action: Callable[[], object], wanted: Callable[[], bool]) -> None:
+        """Likewise, for as long as it is wanted. After a delay it does not catch up."""
+        if wanted():
+            action()
+            again = partial(self.repeat, pause, action, wanted)
+            heapq.heappush(self._due, (self.now() + pause, next(self._order), again))
+
+    def run(self, seconds: float) -> None:
+        end = self.now() + seconds
+        while (wake := min(end, self._due[0][0]) if self._due else end) < end or self.now() < end:
+            subscriber = self.clients.get(SUBSCRIBER)
+            sockets = [self._ear, *([subscriber._socket] if subscriber else [])]
+            asleep = self.now()
+            ready = select.select(sockets, [], [], max(wake - asleep, 0.0))[0]
+            self.late = max(self.late, self.now() - max(wake, asleep))
+            while subscriber and subscriber._socket in ready and (event := subscriber.receive(0)):
+                self.arrived.setdefault(event.id, self.now())
+            for heard in self._overheard():
+                self.heard.append(heard)
+                self.latest[heard.source] = heard
+                for listener in self.listeners:
+                    listener(heard)
+            if wake < end and wake <= self.now():
+                heapq.heappop(self._due)[2]()
+
+    def until(self, condition: Callable[[], object], otherwise: str) -> None:
+        end = self.now() + PATIENCE
+        while not condition():
+            assert self.now() < end, f"in {PATIENCE:g} s, {otherwise}"
+            self.run(0.1)
+
+    def publish(self) -> None:
+        at = self.now()
+        self.published[self.clients[PUBLISHER].publish({"kind": "alarm"})] = at
+
+    def stream(self, seconds: float, after: Callable[[], bool] = lambda: True) -> None:
+        """Publish ten events a second until `after()` holds and then for so long, and wait for the last."""
+        self.repeat(0.1, self.publish, lambda: not after())
+        self.until(after, "the attack did not get through")
+        self.every(0.1, seconds, lambda _: self.publish())
+        self.run(seconds)
+        end = self.now() + DRAIN
+        while self.published.keys() - self.arrived.keys() and self.now() < end:
+            self.run(0.1)
+
+    # ---- the attacker's radio -----------------------------------------------------------------------
+    def _overheard(self) -> Iterator[Heard]:
+        while True:
+            try:
+                packet = self._ear.recv(2048, socket.MSG_DONTWAIT)
+            except BlockingIOError:
+                return
+            if packet[9] == socket.IPPROTO_UDP and packet[22:24] == wire.PORT.to_bytes(2, "big"):
+                yield Heard(self.now(), packet[15], packet[19], packet[28:], *wire.decode(packet[28:], self.keyed))
+
+    def send(self, to: int, datagram: bytes, source: int = ATTACKER) -> None:
+        """Send from any host's address. The kernel fills in the IP header's length and checksum."""
+        ends = socket.inet_aton(address(source)) + socket.inet_aton(address(to))
+        headers = struct.pack(
+            "!B7xBB2x8sHHH2x", 0x45, 64, socket.IPPROTO_UDP, ends, *[wire.PORT] * 2, 8 + len(datagram)
+        )
+        self._raw.sendto(headers + datagram, (address(to), 0))
+        self.forged += 1
+
+    def forge(self, to: int, sender: Peer, counter: int, *messages: wire.Message, source: int = ATTACKER) -> None:
+        """Against nodes with a key, the datagram has a tag by a wrong key with the right number."""
+        seal = wire.Seal(Key(0, bytes(KEY_BYTES)), radio.source(address(source), wire.PORT, wire.PORT))
+        self.send(to, wire.encode(sender, counter, messages, seal if self.keyed else None), source)
+
+    def divert(self, at: int, victim: int) -> None:
+        """Tell a host by ARP that the victim's address is the attacker's."""
+        claim = _mac(ATTACKER) + socket.inet_aton(address(victim)) + _mac(at) + socket.inet_aton(address(at))
+        self._ear.sendto(struct.pack("!HHBBH", 1, ETH_P_IP, 6, 4, 2) + claim, ("air", ETH_P_ARP, 0, 0, _mac(at)))
