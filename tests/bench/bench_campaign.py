@@ -1,4 +1,4 @@
-"""The campaign: hostile datagrams at whole brokers, over all configurations, with and without the key.
+"""The campaign: hostile datagrams at whole brokers and devices, over all configurations, with and without the key.
 
 Run by name: python tests/bench/bench_campaign.py FILE [--datagrams N] [--cores N] [--write]
 Each round (tests/node/campaign.py) is appended to FILE when it ends, so the same command resumes. Exit code 1 if a
@@ -8,11 +8,14 @@ round failed. With --write the table goes into docs/security.md.
 from __future__ import annotations
 
 import argparse
+import gc
 import json
+import math
 import multiprocessing
 import sys
 import time
 import traceback
+from itertools import accumulate, count
 from pathlib import Path
 from typing import Any
 
@@ -22,45 +25,62 @@ from tests.bench import measured  # noqa: E402
 from tests.node import campaign  # noqa: E402
 
 PAGE, COMMAND = measured.ROOT / "docs" / "security.md", "tests/bench/bench_campaign.py FILE --write"
-SECONDS = 10.0  # of attack in a round
+ATTACKS = ((40.0, 5000), (100.0, 2000), (20.0, 10000), (10.0, 20000))  # s, and datagrams a second: 200,000 each
+LONG, EVERY = (200.0, 5000), 50  # one seed in so many has a million, to show slow growth
+MOST_KEPT = 32e6  # bytes that all hosts of a round may gain
 Row = dict[str, Any]
+
+
+def attack(number: int) -> tuple[float, int]:
+    """Two rounds share a seed: the even one has no key, the odd one has."""
+    seed = number // 2
+    return LONG if seed % EVERY == EVERY - 1 else ATTACKS[seed % len(ATTACKS)]
+
+
+def rounds(datagrams: float) -> range:
+    """The rounds that send at least so many."""
+    sums = accumulate(math.prod(attack(number)) for number in count())
+    return range(next(number for number, sent in enumerate(sums, 1) if sent >= datagrams))
 
 
 def play(number: int) -> Row:
     seed, keyed, began = number // 2, bool(number % 2), time.process_time()
     try:
-        row = campaign.play(seed, keyed, SECONDS)._asdict()
+        row = campaign.play(seed, keyed, *attack(number))._asdict()
     except Exception:  # what the campaign looks for
         row = {"seed": seed, "keyed": keyed, "crash": traceback.format_exc()}
     return row | {"number": number, "seconds": time.process_time() - began}
 
 
 def failed(row: Row) -> bool:
-    return "crash" in row or not row["whole"] or row["untouched"] is False
+    return "crash" in row or bool(row["missing"]) or row["untouched"] is False or max(row["kept"]) > MOST_KEPT
+
+
+def _memory(rows: list[Row]) -> str:
+    return " → ".join(f"{max(row['kept'][at] for row in rows) / 1e6:.1f}" for at in range(3)) + " MB" if rows else "-"
+
+
+def _column(rows: list[Row], keyed: bool) -> dict[str, object]:
+    ended = [row for row in rows if "crash" not in row]
+    long = [row for row in ended if attack(row["number"]) == LONG]
+    return {
+        "rounds (with devices)": f"{len(rows)} ({sum(row['hosts'] > campaign.NODES for row in ended)})",
+        "different configurations": len({str(sorted(row["chosen"].items())) for row in ended}),
+        "hostile datagrams": f"{sum(row['datagrams'] for row in ended):,}",
+        "of them past the checks of tag, source and counter": f"{sum(row['accepted'] for row in ended):,}",
+        "crashes": len(rows) - len(ended),
+        "rounds not whole after 60 s": sum(bool(row["missing"]) for row in ended),
+        "rounds with changed records": sum(not row["untouched"] for row in ended) if keyed else "-",
+        "most memory gained: halfway → end of attack → healed": _memory([row for row in ended if row not in long]),
+        f"the same in rounds of a million ({len(long)} each)": _memory(long),
+        "processor time": f"{sum(row['seconds'] for row in rows) / 60:,.0f} min",
+    }
 
 
 def table(rows: list[Row]) -> str:
-    lines = [
-        "| key | rounds | configurations | hostile datagrams | crashes | not whole after 60 s | records changed "
-        "| most memory kept by five brokers | processor time |",
-        "|---|---|---|---|---|---|---|---|---|",
-    ]
-    for keyed in (False, True):
-        own = [row for row in rows if row["keyed"] == keyed]
-        ended = [row for row in own if "crash" not in row]
-        cells = (
-            "with" if keyed else "without",
-            len(own),
-            len({str(sorted(row["chosen"].items())) for row in ended}),
-            f"{sum(row['datagrams'] for row in ended):,}",
-            len(own) - len(ended),
-            sum(not row["whole"] for row in ended),
-            sum(not row["untouched"] for row in ended) if keyed else "-",
-            f"{max((row['kept'] for row in ended), default=0) / 1e6:.1f} MB",
-            f"{sum(row['seconds'] for row in own):,.0f} s",
-        )
-        lines.append(f"| {' | '.join(map(str, cells))} |")
-    return "\n".join(lines) + "\n"
+    without, keyed = (_column([row for row in rows if row["keyed"] == keyed], keyed) for keyed in (False, True))
+    lines = [f"| {name} | {one} | {other} |" for (name, one), other in zip(without.items(), keyed.values())]
+    return "\n".join(["| | without a key | with a key |", "|---|---|---|", *lines, ""])
 
 
 def main() -> int:
@@ -75,7 +95,8 @@ def main() -> int:
     rows = [json.loads(line) for line in lines]
     if any(row["commit"] != stamp.split()[4] for row in rows):
         parser.error(f"{args.file} has rounds of another commit; give a new file")
-    todo = sorted(set(range(round(args.datagrams / SECONDS / campaign.RATE))) - {row["number"] for row in rows})
+    todo = sorted(set(rounds(args.datagrams)) - {row["number"] for row in rows})
+    gc.freeze()  # a round collects garbage to measure its memory
     with args.file.open("a", buffering=1) as file, multiprocessing.Pool(args.cores, maxtasksperchild=1) as pool:
         file.truncate(sum(len(line) + 1 for line in lines))
         for left, row in zip(range(len(todo) - 1, -1, -1), pool.imap_unordered(play, todo), strict=True):

@@ -15,7 +15,7 @@ from tests.node import campaign
 @pytest.mark.parametrize("keyed", [False, True])
 def test_the_network_is_whole_again_and_with_a_key_was_never_touched(seed, keyed):
     found = campaign.play(seed, keyed, seconds=2.0)
-    assert found.whole and found.untouched is (True if keyed else None) and found.datagrams == 2000, found
+    assert not found.missing and found.untouched is (True if keyed else None) and found.datagrams == 2000, found
 
 
 def test_it_notices_a_node_that_takes_any_tag(monkeypatch):
