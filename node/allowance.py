@@ -10,6 +10,9 @@ what is wanted by then.
 
 The limits lie far above what protocols do: a program that starts with 1,024 filters, and stops, makes as many messages
 of one filter each.
+
+A channel that has waited for a lost datagram has up to 64 messages to deliver at once. If their filters are too much
+for one input, the rest waits in the same way, for a moment.
 """
 
 from __future__ import annotations
@@ -18,6 +21,7 @@ import math
 
 from node import wire
 from node.bucket import Bucket
+from node.filters import Filter, weight
 from node.schema.bounds import FILTERS_A_SECOND as FILTERS_A_SECOND
 from node.schema.bounds import PASSED_ON_A_SECOND as PASSED_ON_A_SECOND
 
@@ -26,6 +30,9 @@ PASSED_ON = 64  # a burst of messages that are passed on unchanged
 FILTERS_A_MESSAGE = 64  # a larger one counts as several
 CLOGGED, CLOGGED_FOR = 15.0, 5.0  # s of allowance in a queue, more than a new link's tables take; s that it may last
 PAUSE = 60.0  # s between two records about one neighbor
+STEPS = 4000  # of work on one neighbor's filters per instant; a step takes about a microsecond
+WITHDRAWAL = 48  # steps; a hash does not tell how long its filter is
+BREATH = 0.01  # s that its channel then waits
 
 _PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader, wire.Switch, wire.Lock})
 _PASSED_ON |= {wire.Recolor, wire.Propose, wire.Proposed}
@@ -45,6 +52,15 @@ _FILTERS = frozenset(
     }
 )
 SPREADING = _PASSED_ON | _FILTERS
+CHARGED = SPREADING | {wire.Want, wire.Unwant}  # a device's session keeps its own rate
+
+
+def work_of(message: wire.Message) -> int:
+    """The steps that it takes to change a table as this message says."""
+    while isinstance(message, (wire.Owned, wire.ForTable, wire.Relayed)):
+        message = message.message
+    filters = (*message.add, *message.remove) if isinstance(message, wire.Rec) else getattr(message, "filters", ())
+    return 32 + sum(weight(one) if isinstance(one, Filter) else WITHDRAWAL for one in filters)
 
 
 def seconds_of(message: wire.Message) -> float:
@@ -59,11 +75,13 @@ class Allowance:
     def __init__(self, now: float) -> None:
         self._filters = Bucket(FILTERS, FILTERS_A_SECOND, now)
         self._passed_on = Bucket(PASSED_ON, PASSED_ON_A_SECOND, now)
+        self._instant, self._steps = now, 0  # the latest message's time (s), and the work since it began
         self.exceeded = "", 0.0  # of what there was too much last, and how much a second would do
         self._told = -math.inf  # when that was last recorded (s)
 
     def charge(self, message: wire.Message, now: float) -> None:
-        """A message of SPREADING has come."""
+        """A message of CHARGED has come."""
+        self._instant, self._steps = now, work_of(message) + (self._steps if now == self._instant else 0)
         kind = type(message)
         if kind in _PASSED_ON:
             self._passed_on.charge(1, now)
@@ -78,6 +96,10 @@ class Allowance:
     def wait(self, now: float) -> float:
         """How long the next message has to wait, s."""
         return max(self._filters.wait(now), self._passed_on.wait(now))
+
+    def breath(self, now: float) -> float:
+        """Likewise, only because this input has been long enough."""
+        return BREATH if now == self._instant and self._steps > STEPS else 0.0
 
     def is_news(self, now: float) -> bool:
         """Whether to record that the neighbor has to wait: not each time."""

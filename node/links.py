@@ -22,7 +22,7 @@ from typing import TypeVar
 
 from node import wire
 from node.airtime import broadcast_is_cheaper
-from node.allowance import CLOGGED, SPREADING, Allowance, seconds_of
+from node.allowance import CHARGED, CLOGGED, Allowance, seconds_of
 from node.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Parcel
 from node.event import id_of
 from node.ids import LinkId, NodeId, Peer
@@ -399,7 +399,7 @@ class Links:
                     return
                 if inner is None:
                     continue
-            if type(inner) in SPREADING:
+            if type(inner) in CHARGED:
                 self._charge(channel, inner)
             self._notices.link_message(channel.link, inner)
             if channel.closed:
@@ -457,16 +457,19 @@ class Links:
 
     def _pause(self, channel: Channel, allowance: Allowance) -> None:
         """Let the channel wait, if it has to."""
-        wait = allowance.wait(self._env.now())
-        if wait and not channel.paused:
+        now = self._env.now()
+        wait, breath = allowance.wait(now), allowance.breath(now)
+        if (wait or breath) and not channel.paused:
             channel.paused = True
-            channel.pause_timer = self._env.call_later(wait, lambda: self._resume(channel, allowance))
+            channel.pause_timer = self._env.call_later(
+                max(wait, breath), lambda: self._resume(channel, allowance, wait)
+            )
 
-    def _resume(self, channel: Channel, allowance: Allowance) -> None:
+    def _resume(self, channel: Channel, allowance: Allowance, waited: float) -> None:
         channel.pause_timer = None
         if channel.closed:
             return
-        if len(channel.held) >= PRESSING and allowance.is_news(self._env.now()):
+        if waited and len(channel.held) >= PRESSING and allowance.is_news(self._env.now()):
             what, limit = allowance.exceeded
             self._env.record("refused", what=f"{what} from neighbor {channel.far}, a second", limit=int(limit))
         self._take_in(channel, channel.resumed())

@@ -29,7 +29,7 @@ from typing import Any, NamedTuple
 import cbor2
 
 from node import codec, schema
-from node.filters.language import Attributes, Filter, FilterError, Value, Wire, check_attributes
+from node.filters.language import Attributes, Filter, FilterError, Value, check_attributes
 from node.ids import NodeId, Peer
 from node.keyring import Key, Keyring
 from node.messages import *  # noqa: F403  wire.Hello and all the others
@@ -118,7 +118,7 @@ def _body(messages: tuple[Message, ...]) -> bytes:
             _HOP_WRITERS[type(message)](out, message)
         return bytes(out)
     except codec.UNUSUAL:
-        return cbor2.dumps([_pack(message, "hop") for message in messages])
+        return cbor2.dumps([_pack(message, "hop") for message in messages], default=_splice)
 
 
 def verify(datagram: bytes, keys: Keyring, source: bytes, receiver: NodeId) -> None:
@@ -191,7 +191,7 @@ def encode_message(message: Message) -> bytes:
         _INSIDE_WRITERS[type(message)](out, message)
         encoded = bytes(out)
     except codec.UNUSUAL:
-        encoded = cbor2.dumps(_pack(message, "inside"))
+        encoded = cbor2.dumps(_pack(message, "inside"), default=_splice)
     if len(encoded) > MAX_MESSAGE:
         raise TooLong(f"{len(encoded)} bytes of {message.name}; a message has at most {MAX_MESSAGE}")
     return encoded
@@ -411,10 +411,15 @@ def _filter_in(value: Any) -> Filter:
         raise _Wrong(f"is not to be believed: {error}") from None
 
 
-def _filter_out(value: Any) -> Wire:
+def _filter_out(value: Any) -> Filter:
     if type(value) is not Filter:
         raise _Wrong("is no Filter")
-    return value.to_wire()
+    return value
+
+
+def _splice(encoder: cbor2.CBOREncoder, value: Filter) -> None:
+    """A filter's key is its CBOR already. Encoding it anew would make a snapshot take too long."""
+    encoder.write(value.key)
 
 
 # ---- messages ---------------------------------------------------------------------------------------

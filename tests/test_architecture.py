@@ -95,6 +95,7 @@ NOUNS = {
     "node.recovery",
     "node.rhythm",
     "node.routes",
+    "node.routing.backlog",
     "node.routing.duplicates",
     "node.routing.table",
     "node.seams",

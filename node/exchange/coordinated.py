@@ -3,6 +3,9 @@
 jaeger-self-managing-thesis, section 4.4.2. This is the part that a core builds. It grants or refuses locks and hands
 each message to the `Course` of the exchange that holds the lock. A core offers it every message from a channel
 (`received`), and tells it of lost and failed links.
+
+A fallback makes the ends of the old link repeat all its filters, and two short messages can cause one. So a broker
+whose fallbacks have cost too much refuses to be an old end for a while.
 """
 
 from __future__ import annotations
@@ -11,11 +14,12 @@ from collections.abc import Callable
 from typing import Any
 
 from node import wire
+from node.bucket import Bucket
 from node.environment import Timer
 from node.exchange import Surroundings
 from node.exchange.attempts import Attempts
 from node.exchange.colors import Place
-from node.exchange.course import Course
+from node.exchange.course import FALLBACKS, Course
 from node.ids import LinkId, NodeId
 from node.memory import Memory
 from node.routes import Route, place
@@ -23,6 +27,7 @@ from node.trees import Plan
 
 LONGEST = 128  # brokers in a cycle (schema/messages.toml)
 REMEMBERED = 64  # channels that run out, and exchanges that fell back
+WASTED, WASTED_A_SECOND = 65536, 8192  # bytes of filters that fallbacks may repeat
 
 STEPS: dict[type[wire.Message], Callable[[Course, LinkId, Any], bool]] = {
     wire.Lock: Course.lock_returned,
@@ -49,6 +54,8 @@ class Exchange:
         self._request: Attempts | None = None  # this node's own
         self._running_out: Memory[LinkId, Timer] = Memory(REMEMBERED)  # channels that are no tree links
         self._fallen: Memory[tuple[LinkId, int], Plan] = Memory(REMEMBERED)  # by inward link and nonce
+        self._wasted = Bucket(WASTED, WASTED_A_SECOND, self._env.now())
+        self._at_stake = 0  # bytes that a fallback of `course` would charge to it
 
     # ---- what others ask ---------------------------------------------------------------------------
     @property
@@ -157,12 +164,24 @@ class Exchange:
             return "no_path"
         if plan.is_new_end and (plan.new in self._running_out or not self._tree.may_link(plan.outward)):
             return "refused"
-        if not self._tree.hold(plan):
+        if plan.is_old_end and self._wasted.wait(self._env.now()) or not self._tree.hold(plan):
             return "refused"
+        self._at_stake = self._repeated(inward) if plan.is_old_end else 0
         links = Place(plan.new, inward, outward, plan.is_old_end, plan.is_new_end)
         self.course = Course(self._around, plan, links, self._ended)
         self.course.pass_lock()
         return ""
+
+    def _repeated(self, old: LinkId) -> int:
+        """Bytes. What this end holds is relayed and spreads back; what it has told goes in SUBs and in a SNAPSHOT."""
+        held = sum(len(wanted.key) for wanted in self._around.table.filters_of(old).values())
+        return 2 * (held + self._routing.told_bytes(old))
+
+    def _fell_back(self) -> None:
+        self._wasted.charge(self._at_stake, self._env.now())
+        if self._wasted.wait(self._env.now()):
+            what = "bytes of filters repeated after exchanges that fell back, a second"
+            self._env.record("refused", what=what, limit=WASTED_A_SECOND)
 
     def _link_to(self, node: NodeId) -> LinkId | None:
         link = self._tree.link_to(node)
@@ -175,6 +194,8 @@ class Exchange:
             self._run_out(links.inward)
         if links.is_new_end and not course.committed:
             self._run_out(links.new)
+        if links.is_old_end and not course.committed and outcome in FALLBACKS:
+            self._fell_back()
         self._tree.release(plan)
         if course.committed:
             if outcome != "done" and links.new in self._routing.links:

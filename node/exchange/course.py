@@ -15,6 +15,9 @@ Unlike the print, nothing goes out of band: what is relayed follows the cycle's 
 FIFO over radio too. And Q_sub is no queue. The routing keeps track of what it would tell over the new link, and none of
 that is sent until the far end's END says what it holds (rule 5). The difference is then sent at once.
 
+An old end that is also the new end enters the filters itself, in slices. What comes over the old link meanwhile waits
+behind them, as if that link were slow. An old end also withdraws in slices, and commits only when that is done.
+
 The fallback is ours. A broker that loses a link of the cycle, or waits too long, sends ABORT both ways. Waiting events
 are released, the new link is closed, and the ends of the old link tell each other all filters again and ask for a
 replay. If an old end has committed already, neither link is left, and the tree repairs the break.
@@ -22,13 +25,16 @@ replay. If an old end has committed already, neither link is left, and the tree 
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Sequence
 from enum import auto
 
 from node import wire
+from node.allowance import work_of
 from node.exchange import Surroundings
 from node.exchange.colors import Colors, Place
 from node.ids import LinkId
+from node.routing.backlog import PAUSE, Budget
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from node.state import Changes, State, changed
 from node.trees import Plan
@@ -38,6 +44,7 @@ FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
 MOST_EARLY = 64  # messages of the tree that wait for the commit
+MOST_BEHIND = 1 << 19  # steps of work that may come over the old link while its filters are being moved
 
 
 class Phase(State):
@@ -80,6 +87,9 @@ class Course:
         self._held: frozenset[FilterHash] | None = None  # by the far end of the new link, once its END has said so
         self._replay_withheld = False
         self._early: list[wire.Message] = []
+        self._moving: deque[wire.Message] = deque()  # at the old end: what must go ahead of the first SEPARATOR
+        self._behind = 0  # steps
+        self._crossed_early = False  # the other side's SEPARATOR waits for ours
         self._locked_at = self._env.now()
         self._timer = self._env.call_later(self._station.config.exchange_wait, self._timed_out)
         self._gate.diverted = self._send
@@ -131,13 +141,21 @@ class Course:
         elif not self._is_shut(link) or type(message) not in FILTERS | {wire.Stop}:
             return False
         elif type(message) in FILTERS and not self._relaying_ended:
-            if _fits_relayed(message):
-                self._relay(message)  # rule 4
-            else:
-                self._station.dropped("oversize")
+            self._pass_filters(message)
         else:  # a roaming client's STOP would overtake the relayed filters; it is sent again
             self._station.dropped("exchanging")
         return True
+
+    def _pass_filters(self, message: wire.Message) -> None:
+        if not _fits_relayed(message):
+            self._station.dropped("oversize")
+        elif not self._moving:
+            self._relay(message)  # rule 4
+        else:
+            self._moving.append(message)
+            self._behind += work_of(message)
+            if self._behind > MOST_BEHIND:
+                self.abort("overflow", begun=True)
 
     def _came_early(self, message: wire.Message) -> bool:
         """What comes over the new link before both of its ends have committed."""
@@ -182,9 +200,22 @@ class Course:
         if self.plan.left:
             self._inward(wire.Begin(self._nonce))
         if self.place.is_old_end:
-            for message in self._routing.restated(self.place.inward):
-                self._relay(message)
-            self._relay(wire.Separator(self._nonce, self.plan.left))
+            self._moving.extend(self._routing.restated(self.place.inward))
+            self._move()
+
+    def _move(self) -> None:
+        if self.phase is Phase.OVER:
+            return
+        budget = Budget(self._env)
+        while self._moving:
+            message = self._moving.popleft()
+            self._relay(message)
+            if self._moving and self.place.is_new_end and not budget.allows(work_of(message)):  # sending is cheap
+                self._env.call_later(PAUSE, self._move)
+                return
+        self._relay(wire.Separator(self._nonce, self.plan.left))
+        if self._crossed_early:
+            self.separator(self.place.inward, wire.Separator(self._nonce, not self.plan.left))
 
     def relayed(self, link: LinkId, message: wire.Relayed) -> bool:
         inner, plan = message.message, self.plan
@@ -217,6 +248,9 @@ class Course:
     def separator(self, link: LinkId, message: wire.Separator) -> bool:
         place, colors = self.place, self.colors
         own = message.left == self.plan.left
+        if self._moving and link == place.inward and not own and not self._crossed_early:
+            self._crossed_early = True
+            return True
         if self.phase is not Phase.RELAYED or link == place.new:
             return False
         if link == place.outward and own and not colors.gray:
@@ -240,9 +274,7 @@ class Course:
         self._inward(separator)
         self.colors.release()
         if self.place.is_old_end:
-            old = self.place.inward
-            self._routing.erase(old, list(self._table.filters_of(old)))
-            self._routing.flush()
+            self._routing.clear(self.place.inward)
             self.colors.returned = True
             self._pass_separator(separator)
 
@@ -287,11 +319,18 @@ class Course:
     def _commit_when_ready(self) -> None:
         place = self.place
         ready = self.colors.cleared if place.is_old_end else place.inward in self.unlocked  # rules 2 and 3
-        if ready and not self.committed and (self._held is not None or not place.is_new_end):
+        if self.phase is Phase.RELAYED and ready and place.is_old_end and place.inward in self._table.leaving:
+            # UNLOCK must follow the withdrawals, or the new link would be told the filters of its own far side.
+            self._env.call_later(PAUSE, self._commit_later)
+        elif ready and not self.committed and (self._held is not None or not place.is_new_end):
             self._commit()
         if self.phase is Phase.COMMITTED and (place.new in self.unlocked or not place.is_new_end):
             self._leave()
             self._finish("done")
+
+    def _commit_later(self) -> None:
+        if self.phase is Phase.RELAYED:
+            self._commit_when_ready()
 
     def _commit(self) -> None:
         place = self.place

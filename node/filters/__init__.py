@@ -1,6 +1,6 @@
 """The filter language, matching, covering and merging of filters."""
 
-from node.filters.covering import cost, covers, merge, never, overlaps
+from node.filters.covering import cost, covers, merge, never, overlaps, weight
 from node.filters.index import Index
 from node.filters.language import (
     Attributes,
@@ -30,4 +30,5 @@ __all__ = [
     "never",
     "overlaps",
     "parse",
+    "weight",
 ]

@@ -41,6 +41,11 @@ def cost(f: Filter, g: Filter) -> int:
     return 4 + 2 * len(f.constraints) * len(g.constraints) + (len(f.key) + len(g.key)) // 16
 
 
+def weight(f: Filter) -> int:
+    """What it takes to enter a filter into a table or to remove it, in the same steps."""
+    return 16 + len(f.key) // 2
+
+
 def is_unusual(constraint: Constraint) -> bool:
     """Whether it lies at the very end of the numbers, or allows only a few values without being an equality."""
     if any(type(value) is float and abs(value) >= 1e308 for value in constraint.values):

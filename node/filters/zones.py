@@ -7,20 +7,24 @@ single value of any type counts as a range of length 2**-20.
 
 Sizes are exact for all constraints on numbers and for `=`, `!=` and `in` on any type. A pattern or an ordering of texts
 or bytes is only tried on the values that the compared filters name, and on one other value.
+
+A measurement can take seconds, so it is a generator that yields the cost of each step (node/routing/backlog.py).
 """
 
 from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import pairwise
 
-from node.filters.covering import overlaps
+from node.filters.covering import cost, overlaps
 from node.filters.language import Constraint, Filter, Value
 
 Zone = frozenset[Filter]
+Shares = dict[int, float]  # of the event space, by a set of filters as bits
+Size = Generator[int, None, float]
 NOWHERE: Zone = frozenset()
 
 POINT = 2.0**-20  # the length of a single value
@@ -35,12 +39,13 @@ class ZoneError(ValueError):
     """The zones are too intricate to measure in MAX_STEPS."""
 
 
-@lru_cache(maxsize=256)
-def common(x: Zone, y: Zone, without: Zone = NOWHERE) -> float:
+def measuring(x: Zone, y: Zone, without: Zone = NOWHERE) -> Size:
     """The share of the event space, 0 to 1, that lies in both x and y but not in `without`. Raises ZoneError."""
     steps = _spend(0, len(x) * (len(y) + len(without)))
     groups = [sorted(x, key=lambda one: one.key)]  # a fixed order gives the same rounding at every broker
-    groups += [[f for f in sorted(z, key=lambda one: one.key) if any(_overlaps(f, g) for g in x)] for z in (y, without)]
+    for zone in (y, without):
+        yield len(zone)
+        groups.append((yield from overlapping(sorted(zone, key=lambda one: one.key), groups[0])))
     filters = [one for group in groups for one in group]
     in_x = (1 << len(groups[0])) - 1
     in_y = (1 << len(groups[1])) - 1 << len(groups[0])
@@ -48,19 +53,39 @@ def common(x: Zone, y: Zone, without: Zone = NOWHERE) -> float:
         return 0.0
     # Cut the space along one attribute after another. Cells that the same filters still match are kept as one.
     cells = {(1 << len(filters)) - 1: 1.0}
-    for constraints in _by_attribute(filters):
-        pieces = list(_pieces(constraints))
-        steps = _spend(steps, len(pieces) * len(constraints))
-        slices = _slices(pieces, constraints)
+    for constraints in (yield from _by_attribute(filters)):
+        slices, steps = yield from _slices(constraints, steps)
         steps = _spend(steps, len(slices) * len(cells))
-        cut: dict[int, float] = defaultdict(float)
-        for failed, width in slices.items():
-            for matching, size in cells.items():
-                left = matching & ~failed
-                if left & in_x and left & in_y:
-                    cut[left] += size * width
-        cells = cut
-    return min(math.fsum(size for matching, size in cells.items() if not matching & ~(in_x | in_y)), 1.0)
+        cells = yield from _cut(cells, slices, in_x, in_y)
+    sizes = []
+    for matching, size in cells.items():
+        yield 1
+        if not matching & ~(in_x | in_y):
+            sizes.append(size)
+    return min(math.fsum(sizes), 1.0)
+
+
+def overlapping(filters: Iterable[Filter], others: Sequence[Filter]) -> Generator[int, None, list[Filter]]:
+    """The filters that overlap one of the others."""
+    found = []
+    for f in filters:
+        for g in others:
+            yield cost(f, g)
+            if _overlaps(f, g):
+                found.append(f)
+                break
+    return found
+
+
+def _cut(cells: Shares, slices: Shares, in_x: int, in_y: int) -> Generator[int, None, Shares]:
+    cut: Shares = defaultdict(float)
+    for failed, width in slices.items():
+        for matching, size in cells.items():
+            yield 1
+            left = matching & ~failed
+            if left & in_x and left & in_y:
+                cut[left] += size * width
+    return cut
 
 
 def _spend(steps: int, more: int) -> int:
@@ -69,10 +94,11 @@ def _spend(steps: int, more: int) -> int:
     return steps + more
 
 
-def _by_attribute(filters: Sequence[Filter]) -> list[dict[Constraint, int]]:
+def _by_attribute(filters: Sequence[Filter]) -> Generator[int, None, list[dict[Constraint, int]]]:
     """For each attribute its constraints, each with the filters that have it, as bits."""
     found: dict[str, dict[Constraint, int]] = defaultdict(lambda: defaultdict(int))
     for place, one in enumerate(filters):
+        yield 1 + len(one.constraints)
         for constraint in one:
             found[constraint.name][constraint] |= 1 << place
     return [found[name] for name in sorted(found)]
@@ -93,13 +119,21 @@ def _pieces(constraints: dict[Constraint, int]) -> Iterator[tuple[Value, float]]
     yield b"\xff" * (1 + max(map(len, blobs), default=0)), 2 * HORIZON
 
 
-def _slices(pieces: Sequence[tuple[Value, float]], constraints: dict[Constraint, int]) -> dict[int, float]:
-    """The share of an attribute's values, by the filters that fail on them, as bits."""
-    slices: dict[int, float] = defaultdict(float)
+def _slices(constraints: dict[Constraint, int], steps: int) -> Generator[int, None, tuple[Shares, int]]:
+    """The share of an attribute's values, by the filters that fail on them; and the steps spent so far."""
+    named: set[Value] = set()
+    for constraint in constraints:  # each named value is a piece: give up before sorting too many
+        yield 1 + len(constraint.values)
+        named.update(constraint.values)
+        _spend(steps, len(named) * len(constraints))
+    pieces = list(_pieces(constraints))
+    steps = _spend(steps, len(pieces) * len(constraints))
+    slices: Shares = defaultdict(float)
     for value, length in pieces:
+        yield 1 + len(constraints) // 2
         failed = 0
         for constraint, filters in constraints.items():
             if not constraint.test(value):
                 failed |= filters
         slices[failed] += length / AXIS
-    return slices
+    return slices, steps

@@ -10,24 +10,31 @@ four ways (docs/exchange.md):
 - The tree changes for other reasons too, so a new neighbor and more associativity behind a link also start a search.
 - The new link must have more associativity than the dropped one. The sum over the tree thus rises with each exchange,
   and exchanges end when subscriptions stop changing.
+
+Measuring zones can take seconds. Messages and periods are therefore jobs, which run in order and in slices
+(node/routing/backlog.py). Only jobs change this part's state, but the tree and the table may change between two slices.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections import Counter
+from collections.abc import Callable, Generator, Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
 from node import wire
 from node.bucket import Bucket
-from node.filters import Filter, overlaps
-from node.filters.zones import NOWHERE, Zone, ZoneError, common
+from node.environment import Timer
+from node.filters import Filter
+from node.filters.zones import NOWHERE, Size, Zone, ZoneError, measuring, overlapping
 from node.ids import EventId, LinkId, NodeId
+from node.memory import Memory
 from node.optimize import Surroundings
 from node.rhythm import Periodic
 from node.routes import Route
+from node.routing.backlog import PAUSE, Backlog, Budget, Job
 from node.seams import LinkMessages
 
 MAX_ZONE = 64  # filters of a zone in a message (schema/messages.toml)
@@ -36,7 +43,11 @@ MAX_ROUTE = 64  # brokers, likewise
 TRIES = 6  # requests over one link after a trigger; the pauses between them double
 PATIENCE = 10.0  # s that a request blocks a link if no reply comes
 BURST, A_SECOND = 16, 4.0  # requests that one link may bring; each costs measurements
+MOST_WAITING = 32  # messages of one link that wait for a slice
+SIZES = 32  # that are remembered
 ROUNDING = 1e-9  # sizes that differ by less than this share are equal
+
+Handler = Callable[[LinkId, Any], Job | None]
 
 
 class Request(NamedTuple):
@@ -94,6 +105,10 @@ class Associativity:
         self._searches: dict[LinkId, Search] = {}
         self._blocked: dict[LinkId, Request] = {}
         self._number = 0  # of this broker's last request
+        self._sizes: Memory[tuple[Zone, Zone, Zone], float] = Memory(SIZES)
+        self._jobs, self._budget = Backlog(), Budget(self._env)
+        self._waiting: Counter[LinkId] = Counter()  # messages among the jobs
+        self._slicing: Timer | None = None
         self.link_messages: LinkMessages = {
             wire.Zone: partial(self._receive, self._on_zone),
             wire.Dreq: partial(self._receive, self._on_dreq),
@@ -102,7 +117,7 @@ class Associativity:
         }
 
     def start(self) -> None:
-        Periodic(self._env, self._host.config.optimize_interval, self._tick).set(self._env.random.random())
+        Periodic(self._env, self._host.config.optimize_interval, self._period).set(self._env.random.random())
 
     def consumed(self, event: EventId) -> None:
         """Only subscriptions count."""
@@ -110,19 +125,41 @@ class Associativity:
     def subscriptions_changed(self) -> None:
         self._stale = True
 
-    def _receive(self, handler: Callable[[LinkId, Any], None], link: LinkId, message: wire.Message) -> None:
-        self._catch_up()
+    def _receive(self, handler: Handler, link: LinkId, message: wire.Message) -> None:
+        if self._waiting[link] >= MOST_WAITING:
+            self._host.dropped("many_discoveries")
+            return
+        self._waiting[link] += 1
+        self._begin(object(), self._handling(handler, link, message))  # no later message replaces it
+
+    def _handling(self, handler: Handler, link: LinkId, message: wire.Message) -> Job:
+        self._waiting -= Counter([link])
+        yield 64
+        yield from self._catch_up()
         if link in self._links and (link in self._zones or type(message) is wire.Zone):
-            handler(link, message)
+            yield from handler(link, message) or ()
         else:
             self._host.dropped("misplaced")
 
-    def _catch_up(self) -> None:
+    def _begin(self, subject: Hashable, job: Job) -> None:
+        self._jobs.add(subject, job, self._budget)
+        self._go_on_later()
+
+    def _go_on_later(self) -> None:
+        if self._jobs and self._slicing is None:
+            self._slicing = self._env.call_later(PAUSE, self._slice)
+
+    def _slice(self) -> None:
+        self._slicing = None
+        self._jobs.advance(self._budget)
+        self._go_on_later()
+
+    def _catch_up(self) -> Job:
         """Follow the clients and the tree. On every link, ZONE thus goes before any request or reply."""
         for link in [link for link in self._links if link not in self._around.links]:
             for of_links in (self._links, self._zones, self._covered, self._searches, self._blocked):
                 of_links.pop(link, None)
-        changed = self._stale and self._look_at_clients()
+        changed = self._stale and (yield from self._look_at_clients())
         new = [link for link in self._around.links if link not in self._links]
         self._links |= {link: Bucket(BURST, A_SECOND, self._env.now()) for link in new}
         if untold := list(self._links) if changed else new:
@@ -132,19 +169,22 @@ class Associativity:
     def _trigger(self) -> None:
         self._searches = {link: Search() for link in self._zones}
 
-    def _tick(self) -> None:
-        self._catch_up()
-        self._look_behind_links()
+    def _period(self) -> None:
+        self._begin("period", self._tick())
+
+    def _tick(self) -> Job:
+        yield from self._catch_up()
+        yield from self._look_behind_links()
         for link, search in list(self._searches.items()):
             if search.pause:
                 search.pause -= 1
                 continue
             search.tries += 1
             search.pause = self._env.random.randrange(2**search.tries)  # at random, so that two that crossed part
-            if not self._ask(link) or search.tries == TRIES:
+            if not (yield from self._ask(link)) or search.tries == TRIES:
                 self._searches.pop(link, None)
 
-    def _look_at_clients(self) -> bool:
+    def _look_at_clients(self) -> Generator[int, None, bool]:
         """Whether this broker's filters have changed. Only a zone that grows triggers a search here."""
         self._stale = False
         table = self._around.table.by_hop()
@@ -152,15 +192,15 @@ class Associativity:
         before, self._zone = self._zone, bounded(subscribed)
         if self._zone != subscribed:
             self._env.record("zone_cut", filters=len(subscribed), kept=len(self._zone))
-        if self._size(self._zone, self._zone, before):
+        if (yield from self._size(self._zone, self._zone, before)):
             self._trigger()
         return self._zone != before
 
-    def _look_behind_links(self) -> None:
+    def _look_behind_links(self) -> Job:
         for link in self._zones:
             digest, size = self._covered.get(link, (0, 0.0))
-            if digest != self._around.table.digest(link):
-                self._covered[link] = self._around.table.digest(link), self._size(self._zone, self._behind(link))
+            if digest != (present := self._around.table.digest(link)):
+                self._covered[link] = present, (yield from self._size(self._zone, self._behind(link)))
                 if exceeds(self._covered[link][1], size):
                     self._searches[link] = Search()
 
@@ -174,14 +214,14 @@ class Associativity:
         if before is None or not zone >= before:
             self._trigger()
 
-    def _ask(self, link: LinkId) -> bool:
+    def _ask(self, link: LinkId) -> Generator[int, None, bool]:
         """Send a DREQ unless the link is blocked. False if the table shows no better neighbor behind the link."""
         known = NOWHERE
         if self._by_share:  # each zone is counted only once (5.2)
             others = (one for other, zone in self._zones.items() if other != link for one in zone)
-            known = bounded(one for one in others if any(overlaps(one, own) for own in self._zone))
-        threshold = self._size(self._zone, self._zones[link], known)
-        if not exceeds(self._size(self._zone, self._behind(link), known), threshold):
+            known = bounded((yield from overlapping(others, listed(self._zone))))
+        threshold = yield from self._size(self._zone, self._zones[link], known)
+        if not exceeds((yield from self._size(self._zone, self._behind(link), known)), threshold):
             return False
         if self._blocking(link) is None:
             self._number = (self._number + 1) % 2**32
@@ -189,7 +229,7 @@ class Associativity:
         return True
 
     # ---- discovery (4.5) ------------------------------------------------------------------------------------
-    def _on_dreq(self, link: LinkId, message: wire.Dreq) -> None:
+    def _on_dreq(self, link: LinkId, message: wire.Dreq) -> Job:
         route, zone, known = message.route, frozenset(message.zone), frozenset(message.known)
         if not (
             route[-1:] == (link.far_end(self._me),)
@@ -208,12 +248,14 @@ class Associativity:
             return refuse(again=True)
         if self._blocking(link) is not None:
             return refuse(again=True)
-        if len(route) > 1 and exceeds(self._size(zone, self._zone, known), message.threshold):
+        if len(route) > 1 and exceeds((yield from self._size(zone, self._zone, known)), message.threshold):
             if self._may_link(route[0]):
                 reply = wire.Prep(message.number, (*route, self._me), listed(self._zone), ())
                 return self._around.channels.send([link], reply)
             message = message._replace(missed=True)
-        onward = self._best_link(link, zone, known, message.threshold) if len(route) + 1 < MAX_ROUTE else None
+        onward = None
+        if len(route) + 1 < MAX_ROUTE:
+            onward = yield from self._best_link(link, zone, known, message.threshold)
         if onward is None:
             refuse(again=message.missed)
         elif self._blocking(onward) is not None:
@@ -221,9 +263,13 @@ class Associativity:
         else:
             self._pass_on(link, onward, message)
 
-    def _best_link(self, back: LinkId, zone: Zone, known: Zone, threshold: float) -> LinkId | None:
+    def _best_link(
+        self, back: LinkId, zone: Zone, known: Zone, threshold: float
+    ) -> Generator[int, None, LinkId | None]:
         """The link with the most associativity above the threshold; one of several equals at random."""
-        sizes = {link: self._size(zone, self._behind(link), known) for link in self._links if link != back}
+        sizes = {}
+        for link in [link for link in self._links if link != back]:
+            sizes[link] = yield from self._size(zone, self._behind(link), known)
         most = max(sizes.values(), default=0.0)
         if not exceeds(most, threshold):
             return None
@@ -265,7 +311,7 @@ class Associativity:
         if request.back is None and not message.again and search is not None and search.tries:  # else triggered since
             del self._searches[link]
 
-    def _on_prep(self, link: LinkId, message: wire.Prep) -> None:
+    def _on_prep(self, link: LinkId, message: wire.Prep) -> Job:
         cycle, zone = message.route, frozenset(message.zone)
         request = self._answered(link, cycle[0], message.number) if cycle else None
         if request is None:
@@ -281,23 +327,25 @@ class Associativity:
             self._host.dropped("bad_discovery")
             return
         self._release(request)
-        shared = (self._size(self._zone, self._zones[link]), *message.shared)
+        shared = ((yield from self._size(self._zone, self._zones[link])), *message.shared)
         if request.back is None:
-            self._rearrange(link, cycle, zone, shared)
+            yield from self._rearrange(link, cycle, zone, shared)
         elif request.back in self._links:
             self._around.channels.send([request.back], message._replace(shared=shared))
 
     # ---- rearrangement (4.5, 5.1) ---------------------------------------------------------------------------
-    def _rearrange(self, first: LinkId, cycle: Route, zone: Zone, shared: Sequence[float]) -> None:
+    def _rearrange(self, first: LinkId, cycle: Route, zone: Zone, shared: Sequence[float]) -> Job:
         """Link to the last of `cycle`, whose zone is `zone`. `shared`: the associativity of each link on the way."""
         if self._around.exchanger.busy or not self._may_link(cycle[-1]):
             return
         if self._by_share and len(self._zones) < len(self._links):
             return  # AS' is not known until a new neighbor has told its zone
         weakest = next(at for at, size in enumerate(shared) if not exceeds(size, min(shared)))
-        before, new = self._overall(list(self._zones.values())), self._size(self._zone, zone)
+        before = yield from self._overall(list(self._zones.values()))
+        new = yield from self._size(self._zone, zone)
         for old in (weakest, 0) if self._drop_weakest else (0,):
-            after = self._overall([zone, *(kept for link, kept in self._zones.items() if old or link != first)])
+            staying = [kept for link, kept in self._zones.items() if old or link != first]
+            after = yield from self._overall([zone, *staying])
             if exceeds(new, shared[old]) and exceeds(after, before):
                 ends = list(cycle[old : old + 2])
                 self._env.record("associativity_proposed", cycle=list(cycle), removed=ends, before=before, after=after)
@@ -305,14 +353,17 @@ class Associativity:
                 self._around.exchanger.exchange(cycle, old)
                 return
 
-    def _overall(self, neighbors: Sequence[Zone]) -> float:
+    def _overall(self, neighbors: Sequence[Zone]) -> Size:
         """AS of 4.2, or AS' of 5.2, of this broker with these neighbors; both as shares of its own zone."""
-        whole = self._size(self._zone, self._zone)
+        whole = yield from self._size(self._zone, self._zone)
         if not whole:
             return 0.0
         if self._by_share:
-            return self._size(self._zone, NOWHERE.union(*neighbors)) / whole / len(neighbors)
-        return math.fsum(self._size(self._zone, zone) for zone in neighbors) / whole
+            return (yield from self._size(self._zone, NOWHERE.union(*neighbors))) / whole / len(neighbors)
+        sizes = {}
+        for at, zone in enumerate(neighbors):
+            sizes[at] = yield from self._size(self._zone, zone)
+        return math.fsum(sizes.values()) / whole
 
     def _may_link(self, other: NodeId) -> bool:
         return self._around.costs.link_cost(other) is not None
@@ -322,10 +373,15 @@ class Associativity:
         """The zone that a link covers (3.3)."""
         return frozenset(self._around.table.filters_of(link).values())
 
-    def _size(self, x: Zone, y: Zone, without: Zone = NOWHERE) -> float:
+    def _size(self, x: Zone, y: Zone, without: Zone = NOWHERE) -> Size:
         """Zones that cannot be measured are counted, and taken to share nothing."""
-        try:
-            return common(x, y, without)
-        except ZoneError:
-            self._host.dropped("intricate_zone")
-            return 0.0
+        yield len(y) // 4
+        size = self._sizes.get((x, y, without))
+        if size is None:
+            try:
+                size = yield from measuring(x, y, without)
+            except ZoneError:
+                self._host.dropped("intricate_zone")
+                return 0.0
+        self._sizes.remember((x, y, without), size)
+        return size

@@ -12,6 +12,7 @@ A request leaves no state behind, so one that is lost or dropped needs no timer.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 
 from node import wire
@@ -21,6 +22,7 @@ from node.optimize import Surroundings
 from node.optimize.bloom import Cache, Sample
 from node.optimize.cycle import Cycle, Heuristic
 from node.optimize.environment import BROKERS, Environment
+from node.quota import Quota
 from node.rhythm import Periodic
 from node.routes import Route, has_come, place
 from node.seams import LinkMessages
@@ -56,6 +58,8 @@ class Consensus:
         self._cache = cache or Cache(config.optimize_cache, config.optimize_history, config.optimize_filter)
         self.environment = Environment(Sample((), config.optimize_filter), config.optimize_lifetime)
         self._allowed = Bucket(2 * BROKERS, BROKERS / config.optimize_interval, self._env.now())  # broadcasts
+        a_second = math.ceil(BROKERS / config.optimize_interval)
+        self._requests = Quota(self._env, "requests for costs from neighbor {}", 2 * BROKERS, a_second)
         self.link_messages: LinkMessages = {
             wire.CostBroadcast: self._broadcast_received,
             wire.CostRequest: self._request_received,
@@ -121,6 +125,8 @@ class Consensus:
             and _within(message.estimates, size, DEAREST_ESTIMATE)
         ):
             self._station.dropped("bad_cost")
+        elif not self._requests.allows(link.far_end(self._me)):
+            self._station.dropped("many_cost_requests")
         elif self._knows(message.cycle):
             self._add_estimates(Cycle(message.cycle, message.processing, message.links), at, message.estimates)
 

@@ -37,6 +37,7 @@ MAX_SESSIONS = 256
 PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
 SILENT_ALIVES = 3.25  # ALIVEs missed, and jitter, until a device is away
 ATTACH_PAUSE = 0.1  # s between two attachments of a device
+SWEPT = 1024  # filters of expired sessions per sweep, about; further sessions expire in the next
 BARRED = 10.0  # s that an impostor's or a flood's author is refused
 
 
@@ -334,11 +335,13 @@ class Sessions:
         """Every beacon interval while there are sessions: who is silent, and whom to forget."""
         now, config = self._env.now(), self._config
         silent = SILENT_ALIVES * ALIVE_BEACONS * config.hello_interval
+        swept = 0
         for session in list(self.of.values()):
             session.buffer.expire(now)
             if session.link is not None and now - session.heard_at > silent:
                 self._away(session, "silent")
-            elif session.link is None and now - session.away_since >= config.client_age:
+            elif session.link is None and now - session.away_since >= config.client_age and swept < SWEPT:
+                swept += len(session.filters)
                 self.end(session, "expired")
         self._sweeping = bool(self.of)
         if self._sweeping:

@@ -43,6 +43,10 @@ class Budget:
             self._left -= steps
         return False
 
+    def allows(self, steps: int) -> bool:
+        """Spend these steps; returns whether any are left."""
+        return self.run(iter((steps,)))
+
 
 class Unlimited(Budget):
     """For the papers' brokers, which take no time."""

@@ -21,7 +21,7 @@ from node import wire
 from node.config import NodeConfig
 from node.environment import Timer
 from node.event import AnyEvent
-from node.filters import Filter
+from node.filters import Filter, weight
 from node.filters.candidates import Candidates
 from node.ids import LinkId, NodeId
 from node.reconcile import EVERYTHING, Everything
@@ -61,6 +61,7 @@ class SubscriptionForwarding(Replaying):
         self.budget = Budget(self._env)
         self._behind: dict[LinkId, Told] = {}  # the links that wait for a slice, in turn
         self._removals = Backlog()  # of the entries of lost links
+        self._at_once = Budget(self._env)  # for entries that are withdrawn; the rest are retired
         self._slicing: Timer | None = None
         self._refreshing = Refreshing(self._env, self._subscribe, self.links, around.slices_links)
         self._owners: Owners | None = None
@@ -131,13 +132,12 @@ class SubscriptionForwarding(Replaying):
         self.flush()
 
     def _remove_entries(self, link: LinkId) -> None:
-        for key in list(self.table.filters_of(link)):
-            self.leave(link, key)
+        self._take_out(link, list(self.table.filters_of(link)))
         self.table.lost.discard(link)
 
     def _removing(self, link: LinkId) -> Job:
         for wanted in list(self.table.filters_of(link).values()):
-            yield 16 + len(wanted.key) // 2
+            yield weight(wanted)
             if link not in self.table.lost:
                 return
             self.leave(link, wanted.hash)
@@ -261,6 +261,15 @@ class SubscriptionForwarding(Replaying):
         subs = [wire.Sub(part, None) for part in parts(self.table.filters_of(link).values())]
         return [owned(sub) if self._owners else sub for sub in subs]
 
+    def told_bytes(self, link: LinkId) -> int:
+        return self.links[link].bytes
+
+    def clear(self, link: LinkId) -> None:
+        """Withdraw all entries of the link. Until that is done, it is in `table.leaving`."""
+        self._take_out(link, list(self.table.filters_of(link)))
+        self._resync.changed(link)
+        self.flush()
+
     def retell(self, link: LinkId, held: Collection[FilterHash], missed: bool) -> None:
         """The far end holds these filters, whatever it was told: send the difference. If it may have `missed` events,
         tell it all filters and ask for a replay."""
@@ -297,10 +306,8 @@ class SubscriptionForwarding(Replaying):
         self._refreshing.forget(client, key)
         if self._owners:
             key = self._owners.key(client, key)
-        self.leave(client, key)
+        self._take_out(client, [key])
         self.flush()
-        if self._recovery is not None and not any(type(hop) is str for hop in self.table.hops_of(key)):
-            self._recovery.unsubscribed(key)
 
     # ---- messages from tree neighbors -----------------------------------------------------------
     def _sub_received(self, link: LinkId, message: wire.Sub) -> None:
@@ -346,18 +353,22 @@ class SubscriptionForwarding(Replaying):
         return self.table.match(event.attributes)
 
     # ---- the table, and what its changes make wanted -----------------------------------------------
-    def enter(self, hop: Hop, wanted: Filter, since: float | None = None) -> bool:
+    def enter(self, hop: Hop, wanted: Filter, since: float | None = None, spare: int = 0) -> bool:
         """Add an entry (no flush); False if it was there or the hop is full. `since`: from when on the hop may have
-        missed events (s); whoever is told of the filter is told that, too."""
-        key = wanted.hash
-        hops = self.table.hops_of(key)
+        missed events (s); whoever is told of the filter is told that, too. `spare`: room beyond the limit."""
+        key, own = wanted.hash, self.table.filters_of(hop)
         if since is not None:
             self._ask(hop, key, wanted, since)
-        if hop in hops:
+        if key in own:
             return False
-        if type(hop) is LinkId and len(self.table.filters_of(hop)) >= MAX_FILTERS_PER_LINK:
+        if type(hop) is LinkId and len(own) >= MAX_FILTERS_PER_LINK + spare:
             self._refuse(hop)
             return False
+        if hop in self.table.hops_of(key):  # it was retired, and nobody has been told yet
+            return self.table.add(hop, wanted)
+        if self.table.leaving:  # one out for one in, so that retired entries cannot pile up
+            next(self._clearing())
+        hops = self.table.hops_of(key)
         before = len(hops)
         only = next(iter(hops)) if before == 1 else None
         self.table.add(hop, wanted)
@@ -401,6 +412,8 @@ class SubscriptionForwarding(Replaying):
             return False
         if self._recovery is not None and type(hop) is LinkId:
             self._recovery.withdrawn(known)
+        elif self._recovery is not None and not self.table.is_local(key):
+            self._recovery.unsubscribed(key)
         hops = self.table.hops_of(key)
         if not hops:
             for link, state in self.links.items():
@@ -412,17 +425,39 @@ class SubscriptionForwarding(Replaying):
                 self.less_wanted(only, self.links[only], key)
         return True
 
-    def replace(self, link: LinkId, filters: Iterable[Filter]) -> tuple[int, int]:
-        """Make these the entries of a link; how many were added and removed."""
-        new = {wanted.hash: wanted for wanted in filters}
-        assumed = self.holding.assumed_of(link)  # older than what was assumed, like an UNSUB
-        gone = [key for key in self.table.filters_of(link) if key not in new and key not in assumed]
-        removed = sum(self.leave(link, key) for key in gone)
+    def _take_out(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
+        """Like `leave`, as far as this input's budget goes. The rest are retired, and withdrawn from others later."""
+        own, in_time = self.table.filters_of(hop), True
+        for key in keys:
+            if key in own:
+                in_time = in_time and (not self._slices_links or self._at_once.allows(weight(own[key])))
+                (self.leave if in_time else self.retire)(hop, key)
+
+    def retire(self, hop: Hop, key: FilterHash) -> None:
+        self.table.retire(hop, key)
+
+    def _clearing(self) -> Job:
+        while self.table.leaving:
+            hop, retired = next(iter(self.table.leaving.items()))
+            wanted = next(iter(retired.values()))
+            self.leave(hop, wanted.hash)
+            yield weight(wanted)
+
+    def admit(self, link: LinkId, filters: Iterable[Filter], spare: int = 0) -> int:
+        """Enter filters of a snapshot; how many were new."""
         since = self._missed_since(link)
-        added = [wanted for wanted in new.values() if self.enter(link, wanted, since)]
+        added = [wanted for wanted in filters if self.enter(link, wanted, since, spare)]
         self.flush()
         self.replay(link, added, since)
-        return len(added), removed
+        return len(added)
+
+    def replace(self, link: LinkId, filters: Sequence[Filter], admitted: Iterable[FilterHash] = ()) -> tuple[int, int]:
+        """Make these and the `admitted` ones the entries of a link; how many were added and removed."""
+        assumed = self.holding.assumed_of(link)  # older than what was assumed, like an UNSUB
+        stay = assumed.union(admitted, (wanted.hash for wanted in filters))
+        gone = [key for key in self.table.filters_of(link) if key not in stay]
+        self._take_out(link, gone)
+        return self.admit(link, filters), len(gone)
 
     def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
         """Does any hop but this link want it?"""
@@ -487,9 +522,9 @@ class SubscriptionForwarding(Replaying):
             self.unsent[link] = state
 
     def _slice(self) -> None:
-        """Continue to remove the entries of lost links, or else with the link whose turn it is."""
+        """Continue to remove lost and retired entries, or else with the link whose turn it is."""
         self._slicing = None
-        if self._removals.advance(self.budget) and self._behind:
+        if self._removals.advance(self.budget) and self.budget.run(self._clearing()) and self._behind:
             self._catch_up()
         self.flush()
 
@@ -507,13 +542,14 @@ class SubscriptionForwarding(Replaying):
         self._behind.clear()
         self._refreshing.discard()
         self._removals = Backlog()
+        self.table.leaving.clear()
 
     # ---- sending the difference -----------------------------------------------------------------------
     def flush(self) -> None:
         """Send every link its difference: SUB before UNSUB, and equal ones as one message to several."""
         if self.unsent:
             self._send_unsent()
-        if self._slicing is None and (self._behind or self._removals):
+        if self._slicing is None and (self._behind or self._removals or self.table.leaving):
             self._slicing = self._env.call_later(PAUSE, self._slice)
 
     def _send_unsent(self) -> None:

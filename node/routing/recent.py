@@ -12,14 +12,15 @@ So nothing that a closed channel left unacknowledged is lost: it has not gone ov
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection
+from collections.abc import Collection, Generator
 
 from node.event import AnyEvent, size_of
-from node.filters import Filter, Index
+from node.filters import Filter, Index, weight
 from node.ids import LinkId
 
 MOST_BYTES = 262144  # of events remembered, about
 FEW = 8  # filters that are matched one by one; more go into an index
+SKIPPED = 256  # events that a search may pass over in one go
 
 
 class Passed:
@@ -60,23 +61,35 @@ class Recent:
             forgotten.kept = False
             self._bytes -= forgotten.size
 
-    def missed(self, link: LinkId, filters: Collection[Filter], since: float) -> list[Passed]:
-        """What came since then (s), matches any of the filters and has not been at the link's far end as far as is
-        known here, in the order in which it came. What is given out counts as gone over the link."""
+    def missed(self, link: LinkId, filters: Collection[Filter], since: float) -> Generator[int, None, list[Passed]]:
+        """A job (backlog.py) that finds what came since then (s), matches any of the filters and has not been at the
+        link's far end as far as is known here, in the order in which it came. What it finds counts as gone over the
+        link."""
         found: list[Passed] = []
         index: Index | None = None
-        for one in reversed(self._events):
+        constraints = sum(len(wanted.constraints) for wanted in filters)
+        steps = 4 + constraints // 16 if len(filters) > FEW else 1 + constraints // 4
+        for number, one in enumerate(reversed(list(self._events)), 1):
             if one.arrived < since:
                 break
+            if not number % SKIPPED:
+                yield SKIPPED // 8
             if link in one.links:
                 continue
             if index is None and len(filters) > FEW:
-                index = Index()
-                for wanted in filters:
-                    index.add(wanted, link)
+                index = yield from _indexing(filters)
+            yield steps
             attributes = one.event.attributes
             if index.match(attributes) if index else any(wanted.matches(attributes) for wanted in filters):
                 one.links.add(link)
                 found.append(one)
         found.reverse()
         return found
+
+
+def _indexing(filters: Collection[Filter]) -> Generator[int, None, Index]:
+    index = Index()
+    for wanted in filters:
+        yield weight(wanted) // 2
+        index.add(wanted, None)
+    return index

@@ -4,10 +4,13 @@ has come.
 After a long break that is more than a channel should have to carry at once, beside what is published now. What waits is
 in the memory of recent events (recent.py), and no longer than there: what that has forgotten meanwhile is given up, on
 record.
+
+The search for these events runs in slices (backlog.py). Requests that come meanwhile share the next search.
 """
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, Collection
 
@@ -15,7 +18,10 @@ from node.environment import Runtime, Timer
 from node.event import id_of
 from node.filters import Filter
 from node.ids import LinkId
+from node.routing.backlog import PAUSE as SLICE_PAUSE
+from node.routing.backlog import Budget, Job
 from node.routing.recent import Passed, Recent
+from node.routing.table import MAX_FILTERS_PER_LINK
 from node.seams import AcknowledgedChannels
 
 EVENTS, BYTES = 64, 16384  # sent over a link and not acknowledged, at most
@@ -25,9 +31,11 @@ PAUSE = 0.1  # s until it is looked whether they are; as long as an acknowledgem
 class _Link:
     """What is under way to the far end of one link."""
 
-    __slots__ = ("bytes", "events", "position", "timer", "waiting")
+    __slots__ = ("asked", "bytes", "events", "position", "since", "timer", "waiting")
 
     def __init__(self) -> None:
+        self.asked: dict[Filter, None] = {}  # for the next search
+        self.since = math.inf  # s, likewise
         self.waiting: deque[Passed] = deque()  # in the order in which they came here
         self.events, self.bytes, self.position = 0, 0, 0  # sent and not known to have come; of the channel, behind them
         self.timer: Timer | None = None
@@ -44,19 +52,44 @@ class Replay:
         self._recent = recent
         self._forward = forward
         self._links: dict[LinkId, _Link] = {}
+        self._budget = Budget(env)
+        self._searches: dict[LinkId, Job] = {}  # the unfinished ones, in turn
+        self._slicing: Timer | None = None
 
     def begin(self, link: LinkId, filters: Collection[Filter], since: float) -> None:
         """Send over the link what matches any of these filters, came since then (s) and has not been at its far end."""
-        missed = self._recent.missed(link, filters, since)
-        if not missed:
-            return
         state = self._links.setdefault(link, _Link())
-        state.waiting.extend(missed)
-        if state.timer is None:
-            self._portion(link, state)
+        state.asked |= dict.fromkeys(filters)
+        state.since = min(state.since, since)
+        if len(state.asked) > MAX_FILTERS_PER_LINK:  # rather replay too much than remember without end
+            state.asked = {Filter(): None}
+        if link not in self._searches:
+            self._advance(link, self._searching(link, state))
+
+    def _searching(self, link: LinkId, state: _Link) -> Job:
+        while state.asked:
+            filters, since = state.asked, state.since
+            state.asked, state.since = {}, math.inf
+            missed = yield from self._recent.missed(link, filters, since)
+            state.waiting.extend(missed)
+            if missed and state.timer is None:
+                self._portion(link, state)
+
+    def _advance(self, link: LinkId, search: Job) -> None:
+        if not self._budget.run(search):
+            self._searches[link] = search
+        if self._searches and self._slicing is None:
+            self._slicing = self._env.call_later(SLICE_PAUSE, self._slice)
+
+    def _slice(self) -> None:
+        self._slicing = None
+        if self._searches:
+            link = next(iter(self._searches))
+            self._advance(link, self._searches.pop(link))
 
     def forget(self, link: LinkId) -> None:
         """The link is closed: what waited has not gone over it, and whatever takes its place asks for it."""
+        self._searches.pop(link, None)
         state = self._links.pop(link, None)
         if state is not None and state.timer is not None:
             state.timer.cancel()

@@ -5,6 +5,9 @@ the channel at which that holds. Whoever has received exactly that much of the c
 asks with RESYNC on a difference, and is answered by a SNAPSHOT of all filters in parts, in the
 same FIFO channel as SUB and UNSUB. Both sides are limited in rate, because a difference that a
 limit of the receiver makes (see forwarding.MAX_FILTERS_PER_LINK) does not go away.
+
+A small snapshot takes effect at its last part. A large one is too much for one input, so its filters enter the table as
+they come, as those of a SUB would. Only the last part removes anything.
 """
 
 from __future__ import annotations
@@ -13,9 +16,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Protocol
 
 from node import wire
-from node.filters import Filter
+from node.filters import Filter, weight
 from node.ids import LinkId, NodeId
-from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
+from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, SubscriptionTable, parts
 from node.routing.told import Told
 from node.seams import Channels, Digest, Host
 
@@ -23,10 +26,21 @@ FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...
 LAST_PAUSE = 160.0  # s ... up to this
 ANSWER_PAUSE = 2.0  # s between two snapshots sent over a link
 OVERTAKEN = 5.0  # s for which beacons may lag behind a change; after that, their sender has not made it
+GATHERED = 2000  # steps; once the filters that wait for the last part weigh more, they enter the table
+
+
+class _Snapshot:
+    """One that is under way."""
+
+    def __init__(self) -> None:
+        self.parts = 0  # that have come
+        self.filters: list[Filter] = []  # not in the table yet
+        self.admitted: set[FilterHash] = set()  # the others
+        self.added = 0  # of these, the new ones
 
 
 class _Link:
-    __slots__ = ("position", "ahead", "ask_after", "pause", "answer_after", "parts", "filters")
+    __slots__ = ("position", "ahead", "ask_after", "pause", "answer_after", "snapshot")
 
     def __init__(self) -> None:
         self.position = 0  # of the channel, behind the last message about filters received
@@ -34,8 +48,7 @@ class _Link:
         self.ask_after = 0.0
         self.pause = FIRST_PAUSE
         self.answer_after = 0.0
-        self.parts: int | None = None  # parts of a snapshot that have come; None: none is under way
-        self.filters: list[Filter] = []
+        self.snapshot: _Snapshot | None = None
 
 
 class Telling(Protocol):
@@ -44,7 +57,8 @@ class Telling(Protocol):
     @property
     def links(self) -> Mapping[LinkId, Told]: ...
     def is_fenced(self, link: LinkId) -> bool: ...
-    def replace(self, link: LinkId, filters: Iterable[Filter]) -> tuple[int, int]: ...
+    def admit(self, link: LinkId, filters: Iterable[Filter], spare: int) -> int: ...
+    def replace(self, link: LinkId, filters: Sequence[Filter], admitted: Iterable[FilterHash]) -> tuple[int, int]: ...
 
 
 class Resync:
@@ -72,8 +86,7 @@ class Resync:
         """A SUB or UNSUB was applied: the comparison moves on, and a snapshot under way is void."""
         state = self._links.get(link) or self._state(link)
         state.position = self._channels.received_position(link)
-        if state.parts is not None:
-            state.parts, state.filters = None, []
+        state.snapshot = None
 
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
         me = self._me
@@ -141,18 +154,29 @@ class Resync:
             self._station.dropped("dead_link")
             return
         state = self._state(link)
-        if message.part == 0:
-            state.parts, state.filters = 0, []
-        if state.parts is None or message.part != state.parts:  # a part is missing: wait for the next snapshot
-            state.parts, state.filters = None, []
+        snapshot, state.snapshot = _Snapshot() if message.part == 0 else state.snapshot, None
+        if snapshot is None or message.part != snapshot.parts:  # a part is missing: wait for the next snapshot
             return
-        state.parts += 1
-        state.filters += message.filters[: MAX_FILTERS_PER_LINK + 1 - len(state.filters)]
-        if not message.last:
+        snapshot.parts += 1
+        room = MAX_FILTERS_PER_LINK - len(snapshot.admitted) - len(snapshot.filters)
+        snapshot.filters += message.filters[: room + 1]  # one too many, for the table to refuse
+        if message.last:
+            self._finish(link, snapshot)
             return
-        filters = state.filters
-        state.parts, state.filters = None, []
-        state.position = self._channels.received_position(link)
-        added, removed = self._routing.replace(link, filters)
+        state.snapshot = snapshot
+        if len(message.filters) <= room and sum(map(weight, snapshot.filters)) > GATHERED:
+            self._admit(link, snapshot)
+
+    def _admit(self, link: LinkId, snapshot: _Snapshot) -> None:
+        """The entries that the snapshot will remove still take up room, so the link may hold twice its limit."""
+        filters, snapshot.filters = snapshot.filters, []
+        self._state(link).position = self._channels.received_position(link)
+        snapshot.admitted.update(wanted.hash for wanted in filters)
+        snapshot.added += self._routing.admit(link, filters, MAX_FILTERS_PER_LINK)
+
+    def _finish(self, link: LinkId, snapshot: _Snapshot) -> None:
+        self._state(link).position = self._channels.received_position(link)
+        added, removed = self._routing.replace(link, snapshot.filters, snapshot.admitted)
+        added += snapshot.added
         if added or removed:
             self._env.record("table_healed", link=str(link), added=added, removed=removed)

@@ -21,13 +21,15 @@ from node.seams import AcknowledgedChannels, Host, LinkMessages
 class Subscription(Filter):
     """One subscriber's filter. It equals the plain filter, but has its own `hash`."""
 
-    __slots__ = ("owner",)
+    __slots__ = ("owner", "plain")
 
     owner: bytes
+    plain: Filter
 
     def __init__(self, wanted: Filter, owner: bytes) -> None:
         super().__init__(wanted.constraints)
         object.__setattr__(self, "owner", owner)
+        object.__setattr__(self, "plain", _plain(wanted))
         object.__setattr__(self, "hash", _hash(self.hash + owner))
 
 
@@ -70,8 +72,11 @@ class Owners(Rewriting):
 def owned(message: wire.Sub | wire.Snapshot) -> wire.Owned:
     """The message with plain filters, and their owners beside them."""
     owners = tuple(one.owner if isinstance(one, Subscription) else b"" for one in message.filters)
-    plain = tuple(Filter(one.constraints) for one in message.filters)
-    return wire.Owned(owners, message._replace(filters=plain))
+    return wire.Owned(owners, message._replace(filters=tuple(map(_plain, message.filters))))
+
+
+def _plain(one: Filter) -> Filter:
+    return one.plain if isinstance(one, Subscription) else one
 
 
 def _hash(data: bytes) -> bytes:

@@ -4,6 +4,8 @@ cugola-murphy-picco-mobile-environment, section 2 and section 6 (SubscriptionTab
 tree link's incarnation (`LinkId`) or the name of a local client (`str`); the table does not care
 which, except that `match` tells the two apart. Per hop it keeps a digest, the exclusive or of the
 filters' hashes, so that two ends of a link can compare what one told with what the other holds.
+
+An entry that is *retired* no longer counts as its hop's, but stays in the indexes until a later slice removes it.
 """
 
 from __future__ import annotations
@@ -59,6 +61,7 @@ class SubscriptionTable:
         self._repeats: dict[tuple[Hop, Filter], int] = {}
         self._by_filter: Index | None = None  # answers with hashes; made when first asked
         self.lost: set[LinkId] = set()  # closed links whose entries are still being removed; they match nothing
+        self.leaving: dict[Hop, dict[FilterHash, Filter]] = {}  # retired; `hops_of` still lists them
         self.cover: Candidates | None = None  # the distinct filters; covering sets it while the table is empty
 
     def __len__(self) -> int:
@@ -84,31 +87,40 @@ class SubscriptionTable:
             if self.cover is not None:
                 self.cover.add(wanted)
         elif hop in hops:
-            return False
+            retired = _pop(self.leaving, hop, key)
+            if retired is not None:
+                self._own(hop, retired)
+            return retired is not None
         else:
             known = self._filters[key]  # one object a filter, however many hops want it
             hops[hop] = None
-        own = self._of.get(hop)
-        if own is None:
-            self._of[hop] = {key: known}
-            self._digests[hop] = digest_of(key)
-        else:
-            own[key] = known
-            self._digests[hop] ^= digest_of(key)
+        self._own(hop, known)
         if not self.index.add(known, hop):
             self._repeats[hop, known] = self._repeats.get((hop, known), 0) + 1
         return True
 
+    def _own(self, hop: Hop, known: Filter) -> None:
+        self._of.setdefault(hop, {})[known.hash] = known
+        self._digests[hop] = self._digests.get(hop, 0) ^ digest_of(known.hash)
+
+    def _disown(self, hop: Hop, key: FilterHash) -> Filter | None:
+        known = _pop(self._of, hop, key)
+        if known is not None:
+            self._digests[hop] ^= digest_of(key)
+            if hop not in self._of:
+                del self._digests[hop]
+        return known
+
+    def retire(self, hop: Hop, key: FilterHash) -> None:
+        """The cheap half of `remove`, which must follow unless `add` brings the pair back."""
+        if (known := self._disown(hop, key)) is not None:
+            self.leaving.setdefault(hop, {})[key] = known
+
     def remove(self, hop: Hop, key: FilterHash) -> Filter | None:
         """Take the pair out and return its filter; None if it was not there."""
-        own = self._of.get(hop)
-        known = own.pop(key, None) if own else None
-        if known is None:
+        known = self._disown(hop, key)
+        if known is None and (known := _pop(self.leaving, hop, key)) is None:
             return None
-        if own:
-            self._digests[hop] ^= digest_of(key)
-        else:
-            del self._of[hop], self._digests[hop]
         hops = self._hops[key]
         del hops[hop]
         if not hops:
@@ -160,6 +172,8 @@ class SubscriptionTable:
         links: list[LinkId] = []
         clients: list[str] = []
         for hop in cast("set[Hop]", self.index.match(attributes)):
+            if self.leaving and hop in self.leaving and not self._still_wants(hop, attributes):
+                continue
             if type(hop) is not LinkId:
                 clients.append(hop)
             elif hop not in self.lost:
@@ -168,3 +182,18 @@ class SubscriptionTable:
         links.sort()
         clients.sort()
         return links, clients
+
+    def _still_wants(self, hop: Hop, attributes: Attributes) -> bool:
+        """The index may have matched a retired entry. That does a link no harm, but a client must not see the event."""
+        own = self.filters_of(hop)
+        return bool(own) if type(hop) is LinkId else any(wanted.matches(attributes) for wanted in own.values())
+
+
+def _pop(entries: dict[Hop, dict[FilterHash, Filter]], hop: Hop, key: FilterHash) -> Filter | None:
+    own = entries.get(hop)
+    if own is None:
+        return None
+    known = own.pop(key, None)
+    if not own:
+        del entries[hop]
+    return known

@@ -6,7 +6,8 @@ One broker has three tree links. Over the first, a member subscribes to a wide f
 ones, then withdraws the wide one, then 96 others. Next a fourth link opens, and the member's link is lost. Last, the
 second link sends all filters as a snapshot. With advertisements, that link first advertises 256 filters and later
 withdraws 96. The times include decoding and encoding the messages, but not Python's garbage collector.
-After each step the broker gets at most SLICES slices.
+After each step the broker gets at most SLICES slices. members_inputs.py and members_leased.py describe the other
+two tables.
 """
 
 from __future__ import annotations
@@ -16,8 +17,9 @@ import gc
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import cache, partial
+from itertools import product
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -29,7 +31,7 @@ from node.ids import LinkId  # noqa: E402
 from node.routing.advertised import AdvertisedForwarding  # noqa: E402
 from node.routing.forwarding import SubscriptionForwarding  # noqa: E402
 from node.routing.table import parts  # noqa: E402
-from tests.bench import measured, members_leased  # noqa: E402
+from tests.bench import measured, members_inputs, members_leased  # noqa: E402
 from tests.node.tree_world import TreeWorld  # noqa: E402
 
 COMMAND = "tests/bench/bench_members.py --write"
@@ -99,11 +101,24 @@ def attack(forwarding: str, strategy: type, family: str, count: int) -> dict[str
 
 def row(name: str, forwarding: str, strategy: type, family: str, count: int) -> str:
     gc.collect()
-    longest = attack(forwarding, strategy, family, count)
-    cells = [f"{1000 * longest[step]:,.1f}" if step in longest else "" for step in STEPS]
-    line = f"| {name} | {count:,} {family} | {' | '.join(cells)} |\n"
+    return shown(name, f"{count:,} {family}", attack(forwarding, strategy, family, count), STEPS)
+
+
+def shown(name: str, filters: str, longest: dict[str, float], steps: Sequence[str]) -> str:
+    cells = [f"{1000 * longest[step]:,.1f}" if step in longest else "" for step in steps]
+    line = f"| {name} | {filters} | {' | '.join(cells)} |\n"
     print(line, end="", flush=True)
     return line
+
+
+def whole_tables(count: int) -> str:
+    steps = members_inputs.STEPS
+    text = f"\n| longest input, ms | filters | {' | '.join(steps)} |\n|{'---|' * (len(steps) + 2)}\n"
+    for setting, family in product(members_inputs.SETTINGS, ("equalities", "long patterns")):
+        gc.collect()
+        longest = members_inputs.attack(setting, filters_of(family, count - 1), quick=family == "equalities")
+        text += shown(setting, f"{count:,} {family}", longest, steps)
+    return text
 
 
 def main() -> None:
@@ -115,6 +130,7 @@ def main() -> None:
     text = f"{measured.stamp()}\n| longest input, ms | filters | {' | '.join(STEPS)} |\n|{'---|' * (len(STEPS) + 2)}\n"
     for name, setting in SETTINGS.items():
         text += "".join(row(name, *setting, family, arguments.filters) for family in FAMILIES)
+    text += whole_tables(arguments.filters)
     text += "\n" + members_leased.table({family: filters_of(family, arguments.filters - 1) for family in FAMILIES})
     if arguments.write:
         measured.write(ROOT / "docs" / "security.md", COMMAND, text)

@@ -46,7 +46,11 @@ MUTANTS = [
         "a covering subscription hides the request for replay",
     ),
     Mutant(
-        "no retraction", ADVERTISEMENTS, "self._removed(hop, known)", "pass", "subscriptions outlive the advertisement"
+        "no retraction",
+        ADVERTISEMENTS,
+        "if known is not None and type(hop) is LinkId:",
+        "if False:",
+        "subscriptions outlive the advertisement",
     ),
     Mutant(
         "early retraction",

@@ -6,24 +6,28 @@ from tests.mutants import listed
 
 _BY_FILE = {  # (what is wrong, the text, its replacement)
     "optimize/associativity": [
-        ("a zone that grows starts no search", "if self._size(self._zone, self._zone, before):", "if False:"),
+        ("a zone that grows starts no search", "(yield from self._size(self._zone, self._zone, before))", "False"),
         ("a neighbor that shrinks starts no search", "before is None or not zone >= before", "before is None"),
         ("a new neighbor starts no search", "before is None or not zone", "before is not None and not zone"),
         ("news behind a link starts no search", "if exceeds(self._covered[link][1], size):", "if False:"),
         ("a search never ends", " or search.tries == TRIES", ""),
         ("retries keep in step", "self._env.random.randrange(2**search.tries)", "0"),
-        ("every link is asked", "if not exceeds(self._size(self._zone, self._behind(link), known), threshold)", "if 0"),
+        (
+            "every link is asked",
+            "if not exceeds((yield from self._size(self._zone, self._behind(link), known)), threshold)",
+            "if 0",
+        ),
         (
             "the threshold as printed",
             "listed(known), threshold, False",
-            "listed(known), self._size(self._zone, self._behind(link), known) - threshold, False",
+            "listed(known), (yield from self._size(self._zone, self._behind(link), known)) - threshold, False",
         ),
         ("as good is good enough", "one > other * (1 + ROUNDING)", "one >= other > 0 or one > other"),
-        ("any overlap is offered", "self._zone, known), message.threshold)", "self._zone, known), 0.0)"),
+        ("any overlap is offered", "self._zone, known)), message.threshold)", "self._zone, known)), 0.0)"),
         ("a broker out of reach offers itself", "if self._may_link(route[0]):", "if True:"),
         ("a missed broker is forgotten", "refuse(again=message.missed)", "refuse(again=False)"),
         ("a plain no is asked again", "del self._searches[link]", "pass"),
-        ("a request may turn back", "for link in self._links if link != back}", "for link in self._links}"),
+        ("a request may turn back", "for link in self._links if link != back]", "for link in self._links]"),
         ("a request goes on below the threshold", "if not exceeds(most, threshold):", "if not most:"),
         ("any promising link is taken", "if not exceeds(most, size)]", "if exceeds(size, threshold)]"),
         ("equal links are not drawn", "self._env.random.choice(", "min("),
@@ -49,7 +53,7 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
     ],
     "filters/zones": [
         ("a zone counts where the other does not", "left & in_x and left & in_y", "left & in_y"),
-        ("nothing is left out", " if not matching & ~(in_x | in_y)", ""),
+        ("nothing is left out", "if not matching & ~(in_x | in_y):", "if True:"),
         ("a single value has no size", "(value, POINT) for", "(value, 0.0) for"),
         ("a measurement has no limit", "if steps + more > MAX_STEPS:", "if steps + more > 5 * MAX_STEPS:"),
     ],

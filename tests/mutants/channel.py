@@ -278,7 +278,7 @@ MUTANTS = [
     _in(
         "links",
         "no allowance",
-        "if type(inner) in SPREADING:",
+        "if type(inner) in CHARGED:",
         "if False:",
         "a neighbor may have others told without end",
     ),
@@ -302,7 +302,7 @@ MUTANTS = [
     _in(
         "links",
         "slowed in silence",
-        "if len(channel.held) >= PRESSING and",
+        "if waited and len(channel.held) >= PRESSING and",
         "if False and",
         "nobody learns of a neighbor that never stops",
     ),

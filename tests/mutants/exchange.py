@@ -42,7 +42,7 @@ _FILES = {  # file -> (what is wrong, old text, new text)
         ("rule 5: filters cross the new link before END", "not self.committed  # rule 5", "False"),
         ("rule 5: withheld filters are never sent", "self._routing.retell(place.new,", "(place.new,"),
         ("the old link's filters are not relayed", "self._routing.restated(self.place.inward)", "()"),
-        ("the old link's filters stay", "list(self._table.filters_of(old))", "()"),
+        ("the old link's filters stay", "self._routing.clear(self.place.inward)", "pass"),
         (
             "a replay stops short of the new link",
             "place = self.plan, self.place\n        self._routing.redirected(",

@@ -77,7 +77,7 @@ MUTANTS = [
     _in(
         "sessions",
         "never forgotten",
-        "elif session.link is None and now - session.away_since >= config.client_age:",
+        "elif session.link is None and now - session.away_since >= config.client_age and swept < SWEPT:",
         "elif False:",
         "a device that stays away is held for ever",
     ),

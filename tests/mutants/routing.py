@@ -65,8 +65,8 @@ MUTANTS = [
     _in(
         "forwarding",
         "one filter too many",
-        "len(self.table.filters_of(hop)) >= MAX_FILTERS_PER_LINK",
-        "len(self.table.filters_of(hop)) > MAX_FILTERS_PER_LINK",
+        "len(own) >= MAX_FILTERS_PER_LINK",
+        "len(own) > MAX_FILTERS_PER_LINK",
         "the bound is off by one",
     ),
     _in(
@@ -85,7 +85,11 @@ MUTANTS = [
         "an UNSUB that crosses REC takes out what was assumed",
     ),
     _in(
-        "forwarding", "snapshot counts against REC", " and key not in assumed]", "]", "a snapshot that crosses REC does"
+        "forwarding",
+        "snapshot counts against REC",
+        "stay = assumed.union(",
+        "stay = set().union(",
+        "a snapshot that crosses REC does",
     ),
     _in(
         "forwarding",
@@ -132,8 +136,8 @@ MUTANTS = [
     _in(
         "table",
         "digest left",
-        "if own:\n            self._digests[hop] ^= digest_of(key)",
-        "if own:\n            pass",
+        "self._digests[hop] ^= digest_of(key)",
+        "pass",
         "the digest keeps what was withdrawn",
     ),
     _in(
@@ -443,8 +447,8 @@ MUTANTS = [
     _in(
         "resync",
         "a snapshot across a SUB",
-        "if state.parts is not None:\n            state.parts, state.filters = None, []",
-        "pass",
+        "        state.snapshot = None\n",
+        "",
         "a snapshot under way undoes a SUB that came between its parts",
     ),
     _in(
@@ -464,8 +468,8 @@ MUTANTS = [
     _in(
         "resync",
         "a part missing",
-        "if state.parts is None or message.part != state.parts:",
-        "if state.parts is None:",
+        "if snapshot is None or message.part != snapshot.parts:",
+        "if snapshot is None:",
         "a snapshot without one of its parts counts",
     ),
 ]

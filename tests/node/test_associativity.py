@@ -15,9 +15,10 @@ import pytest
 
 from node import wire
 from node.filters import parse
-from node.filters.zones import AXIS, common
+from node.filters.zones import AXIS
 from node.ids import LinkId
 from node.optimize.associativity import BURST, MAX_ROUTE, MAX_ZONE, PATIENCE, TRIES
+from tests.node.jobs import common
 from tests.node.optimize_world import Problem, World, edge, is_tree, paths_from
 
 SETTLED = 2 * 2**TRIES + 10  # periods after which every search has ended
@@ -131,7 +132,7 @@ def only(network, *asking):
     """From now on, only these brokers take the initiative."""
     for member in network.members:
         if member.me.node not in asking:
-            member.optimizer._ask = lambda link: False
+            member.optimizer._ask = lambda link: iter(())
     return network
 
 
@@ -354,14 +355,18 @@ def test_an_offer_of_the_neighbor_itself_of_no_gain_or_out_of_reach_leads_to_no_
 
 def test_a_flood_of_requests_is_refused_without_measuring():
     network = quiet(chain(2), {1: X})
+    network.mute = {0}
     for number in range(100):
         network.forge(0, 1, dreq((0,), number=number))
+    network.wait(0.1)
     assert network.dropped == {"many_discoveries": 100 - BURST}
 
 
 def test_zones_too_intricate_to_measure_are_counted_and_attract_nobody():
     network = quiet(chain(3), {2: X})
+    network.mute = {1}
     network.forge(1, 2, wire.Dreq(1, (0, 1), tuple(parse(f"a{n} > 0") for n in range(40)), (), 0.0, False))
+    network.wait(2.0)
     assert network.dropped == {"intricate_zone": 1} and not network.of(wire.Prep)
 
 

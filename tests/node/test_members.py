@@ -208,7 +208,7 @@ TEXTS = ["*", "x exists", "x > 2", "x > 5", "x < 4", "y = 1", "x > 2 and y = 1",
 EVENTS = [{"x": x, "y": y} for x in range(9) for y in (0, 1)] + [{"z": 1}]
 
 
-def history(seed, forwarding, ads, limit):
+def history(seed, forwarding, ads, limit, snapshots=False):
     """One broker between three links. After each message, the far ends must attract all that the others want."""
     chance = Random(seed)
     strategy = AdvertisedForwarding if ads else SubscriptionForwarding
@@ -247,6 +247,18 @@ def history(seed, forwarding, ads, limit):
         core.timers[0].run()
         check()
 
+    def snapshot(link, some, of_ads):
+        table, kind = (routing.advertisements.table, wire.AdvSnapshot) if of_ads else (routing.table, wire.Snapshot)
+        for number, one in enumerate(some):
+            core.receive(link, kind(number, False, (one,)))
+            check()
+            if core.timers and chance.random() < 0.3:
+                one_slice()
+        if chance.random() < 0.8:  # else whatever comes next voids it
+            core.receive(link, kind(len(some), True, ()))
+            assert set(table.filters_of(link).values()) == set(some), seed
+            assert table.digest(link) == xor(one.hash for one in some), seed
+
     for _ in range(40):
         link, some = chance.choice(links), tuple(chance.sample(pool[chance.random() < 0.7 :], chance.randint(1, 4)))
         keys = tuple(one.hash for one in some)
@@ -257,6 +269,8 @@ def history(seed, forwarding, ads, limit):
             new = links[links.index(link)] = link._replace(nonce=link.nonce + chance.choice([0, 100]))
             held[new] = {}
             routing.add_link(new)
+        elif snapshots and chance.random() < 0.4:
+            snapshot(link, chance.sample(pool, chance.randint(0, 8)), ads and chance.random() < 0.5)
         else:
             messages = [wire.Sub(some, None), wire.Unsub(keys), wire.Adv(some[:1]), wire.Unadv(keys)]
             core.receive(link, chance.choice(messages[: 4 if ads else 2]))
@@ -266,6 +280,7 @@ def history(seed, forwarding, ads, limit):
     for _ in range(2000):
         if core.timers:
             one_slice()
+    assert not routing.table.leaving, seed
     assert not core.timers and set(routing.table.by_hop()) <= set(links), seed
     for link in links:
         right = wanted(link)
@@ -313,6 +328,15 @@ def test_slices_lose_no_event_and_end_at_the_oracle(forwarding, ads, limit, monk
     for seed in range(12):
         monkeypatch.setattr(backlog, "STEPS", (15, 60, 300)[seed % 3])
         history(seed, forwarding, ads, limit)
+
+
+@pytest.mark.parametrize("ads", [False, True])
+@pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
+def test_snapshots_in_slices_lose_no_event_and_end_at_the_oracle(forwarding, ads, monkeypatch):
+    monkeypatch.setattr("node.routing.resync.GATHERED", 30)
+    for seed in range(6):
+        monkeypatch.setattr(backlog, "STEPS", (15, 60, 300)[seed % 3])
+        history(seed, forwarding, ads, MAX_FILTERS_PER_LINK, snapshots=True)
 
 
 # ---- leases --------------------------------------------------------------------------------------------

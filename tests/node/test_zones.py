@@ -8,7 +8,8 @@ import random
 import pytest
 
 from node.filters import parse
-from node.filters.zones import AXIS, POINT, ZoneError, common
+from node.filters.zones import AXIS, POINT, ZoneError
+from tests.node.jobs import common
 
 KINDS = ("a", "b", "c", 1, True, b"a")
 TEXT = {"a": '"a"', "b": '"b"', "c": '"c"', 1: "1", b"a": "0x61"}

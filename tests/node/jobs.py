@@ -1,0 +1,18 @@
+"""Jobs that a node runs in slices (node/routing/backlog.py), run at once."""
+
+from __future__ import annotations
+
+from node.filters.zones import measuring
+
+
+def finished(job):
+    """The job's answer."""
+    while True:
+        try:
+            next(job)
+        except StopIteration as end:
+            return end.value
+
+
+def common(*zones):
+    return finished(measuring(*zones))
