@@ -26,9 +26,8 @@ def notes(path: Path, manifest: dict[str, Any]) -> list[str]:
     if len(clocks) > 1 and all(clock.get("by") in ("reference", "machine") for clock in clocks):
         said.append("all nodes ran on one machine and share its clock")
     elif len(wrong) > 1:
-        said.append(
-            f"the nodes' clocks agree to {1000 * max(wrong):.1f} ms or better; latencies are only that accurate"
-        )
+        apart = sum(sorted(wrong)[-2:])  # two clocks may err in opposite directions
+        said.append(f"the nodes' clocks agree to {1000 * apart:.1f} ms or better; latencies are only that accurate")
     if late:
         said.append(
             f"the clocks of nodes {late} were aligned by one-way traffic only: they are late by its "

@@ -89,7 +89,7 @@ _HOW = {
     "reference": "is the reference",
     "machine": "is the same as the reference: they ran on one machine",
     "datagrams": "is aligned by datagrams, {wrong:.1f} ms off at most",
-    "one way": "is aligned by datagrams that came one way only: it lags by their shortest delay, a few milliseconds",
+    "one way": "is aligned by datagrams that came one way only: it is off by their shortest delay and by its drift",
     "wall clock": "is aligned by its wall clock, and only as accurate as that clock: it exchanged no datagram with "
     "the others",
 }

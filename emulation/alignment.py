@@ -11,7 +11,8 @@ contradicts the fewest (Marzullo's algorithm, which NTP uses to tell truechimers
 11.2.1); the bounds that it contradicts are thrown out and named.
 
 Hosts move, so a pair may hear each other for only a part of the walk, and its clocks drift apart afterwards. Each
-minute is therefore aligned again, along the pairs that were in touch then (`_followed`).
+minute is therefore aligned again, along the pairs that were in touch then (`_followed`). The error that a clock
+states is then widened until it provably covers every delivery (`_proved`).
 
 Lives that ran side by side on one machine share its monotonic clock, and need no estimate (`_one_machine`).
 
@@ -31,10 +32,15 @@ from datetime import UTC, datetime
 from itertools import combinations, permutations
 from typing import NamedTuple
 
+import numpy as np
+
+from emulation import clockbounds
+from emulation.clockbounds import DRIFT as DRIFT
+from emulation.clockbounds import WANDER, Bound, Corridor, Pair
+from emulation.clockbounds import LifeId as LifeId
+
 MINUTE = 60.0  # s of one estimate
 WINDOWS = (300.0, MINUTE)  # s in which bounds are compared, with those of the window before and behind
-DRIFT = 1e-4  # by which two clocks part at most; crystals do by a fifth of that
-WANDER = 1e-6  # by which the rate of a crystal changes, with its temperature
 SUPPORT = 1.0  # s within which the surest bound of one direction alone needs a second one ...
 FEW = 8  # ... where there are at least so many
 MANY = 0.1  # share of the bounds that, if thrown out, leaves the rest in doubt
@@ -43,10 +49,8 @@ BORN = 1_672_531_200.0  # unix time: the first day of 2023. No life of this soft
 ROUNDING = 1e-3  # s by which a datagram may seem to arrive before it was sent, on one machine
 REFERENCE, MACHINE, DATAGRAMS, ONE_WAY, WALL = "reference", "machine", "datagrams", "one way", "wall clock"
 
-LifeId = tuple[int, int]  # node, boot epoch
-Bound = tuple[float, float]  # when, and of what the offset is at most, or at least
 # of two lives: how many bounds were thrown out, and off by how much (s) at most
-Disagreeing = dict[tuple[LifeId, LifeId], tuple[int, float]]
+Disagreeing = dict[Pair, tuple[int, float]]
 
 
 @dataclass
@@ -140,7 +144,7 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
     walk; None for the one of the most nodes (`_weight`). Raises NoSuchWalk."""
     if not lives:
         return Aligned({}, {}, {}, [], 0)
-    edges, disagreeing = _edges(lives)
+    edges, corridors, disagreeing = _edges(lives)
     _drop_namesakes(edges, lives)
     groups = _groups(edges)
     walk = max(groups, key=lambda group: _weight(group, groups, lives))
@@ -163,7 +167,7 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
             root, offset = placed
             clocks[root] = Clock((0.0,), (offset,), WALL, math.nan)
             _spread(root, clocks, edges)
-    clocks = _followed(clocks, edges, lives)
+    clocks = _proved(_followed(clocks, edges), edges, corridors, lives)
     for name in _twice(clocks, lives):
         del clocks[name]
         left_out[name] = (
@@ -355,9 +359,7 @@ def _spread(root: LifeId, clocks: dict[LifeId, Clock], edges: Mapping[LifeId, Ma
                 heapq.heappush(waiting, (wrong + edge.wrong, neighbor, name))
 
 
-def _followed(
-    clocks: Mapping[LifeId, Clock], edges: Mapping[LifeId, Mapping[LifeId, _Edge]], lives: Mapping[LifeId, Life]
-) -> dict[LifeId, Clock]:
+def _followed(clocks: Mapping[LifeId, Clock], edges: Mapping[LifeId, Mapping[LifeId, _Edge]]) -> dict[LifeId, Clock]:
     """The clocks, corrected so that in each minute those agree that were in touch then, directly or over others.
 
     A group without the reference follows one of its members, so its delays stay right while it drifts as a whole.
@@ -373,26 +375,22 @@ def _followed(
     shift = dict.fromkeys(clocks, 0.0)
     knots: dict[LifeId, dict[float, float]] = {name: {} for name in clocks}  # own time -> shift
     wrong = {name: clock.wrong for name, clock in clocks.items()}
-    groups: dict[LifeId, dict[int, LifeId]] = {name: {} for name in clocks}  # minute -> whom it follows
     for minute in sorted(minutes):
         now = (minute + 0.5) * MINUTE
         own = {name: now - clock.offset(now - clock.offsets[0]) for name, clock in clocks.items()}
-        for root, source, name, offset, off in _in_touch(ranked, edges, own):
+        for source, name, offset, off in _in_touch(ranked, edges, own):
             there = own[source] + offset
             shift[name] = clocks[source].run_time(own[source]) + shift[source] - clocks[name].run_time(there)
             knots[source].setdefault(own[source], shift[source])
             knots[name][own[name]], wrong[name] = shift[name], max(wrong[name], off)
-            groups[name][minute] = groups[root][minute] = root
-    for name in clocks:
-        wrong[name] += DRIFT * _unwatched(name, lives[name], clocks, groups)
     return {name: _shifted(clock, knots[name])._replace(wrong=wrong[name]) for name, clock in clocks.items()}
 
 
 def _in_touch(
     ranked: Sequence[LifeId], edges: Mapping[LifeId, Mapping[LifeId, _Edge]], own: Mapping[LifeId, float]
-) -> Iterator[tuple[LifeId, LifeId, LifeId, float, float]]:
-    """The surest ways at one moment, which is `own` by each clock: (root, source, life, the offset of the life's clock
-    against the source's, how wrong it may be against the root's). A source comes before those that follow it."""
+) -> Iterator[tuple[LifeId, LifeId, float, float]]:
+    """The surest ways at one moment, which is `own` by each clock: (source, life, the offset of the life's clock
+    against the source's, how wrong it may be against its group's first). A source comes before those that follow it."""
     done: set[LifeId] = set()
     for root in ranked:
         waiting = [(0.0, 0.0, root, root, 0.0)]
@@ -402,7 +400,7 @@ def _in_touch(
                 continue
             done.add(name)
             if name != root:
-                yield root, source, name, offset, wrong
+                yield source, name, offset, wrong
             t = own[name]
             for other, edge in edges[name].items():
                 beyond = 0.0 if edge.by == MACHINE else max(edge.at[0] - t, t - edge.at[-1], 0.0)
@@ -412,22 +410,33 @@ def _in_touch(
                     heapq.heappush(waiting, (*way, other, name, Clock(edge.at, edge.offsets, "", 0.0).offset(t)))
 
 
-def _unwatched(
-    name: LifeId, life: Life, clocks: Mapping[LifeId, Clock], groups: Mapping[LifeId, Mapping[int, LifeId]]
-) -> float:
-    """The longest time (s) that its clock and a publisher's were left to drift before or after an event came: outside
-    the minutes from the first to the last in which they were in touch."""
-    longest, clock = 0.0, clocks[name]
-    for other, events in life.followed.items():
-        if other not in clocks or not events or {clock.by, clocks[other].by} <= {REFERENCE, MACHINE}:
-            continue
-        shared = [minute for minute, root in groups[name].items() if groups[other].get(minute) == root]
-        came = [clock.run_time(t) for _, t in events]
-        if shared:
-            longest = max(longest, (shared[0] - 1) * MINUTE - min(came), max(came) - (shared[-1] + 2) * MINUTE)
-        elif known := [*groups[name], *groups[other]]:
-            longest = max(longest, max(came) - min(known) * MINUTE, (max(known) + 1) * MINUTE - min(came))
-    return longest
+def _proved(
+    clocks: Mapping[LifeId, Clock],
+    edges: Mapping[LifeId, Mapping[LifeId, _Edge]],
+    corridors: Mapping[Pair, Corridor],
+    lives: Mapping[LifeId, Life],
+) -> dict[LifeId, Clock]:
+    """The clocks, with errors so wide that the sum of two covers their deliveries and the minutes of their meetings."""
+    timelines = {
+        name: clockbounds.Timeline(
+            np.array(clock.at), np.array(clock.offsets), *map(clock.run_time, (lives[name].first, lives[name].last))
+        )
+        for name, clock in clocks.items()
+        if clock.by in (REFERENCE, MACHINE, DATAGRAMS)
+    }
+    spans = {}
+    for a, b in permutations(timelines, 2):
+        edge = edges[a].get(b)
+        met = zip(edge.at, edge.turned().at, strict=True) if edge and edge.by == DATAGRAMS and a < b else ()
+        if DATAGRAMS in (clocks[a].by, clocks[b].by) and (rows := [*lives[b].followed.get(a, ()), *met]):
+            spans[a, b] = np.array(rows)
+    wrong = {name: clock.wrong for name, clock in clocks.items()}
+    for pair, error in sorted(clockbounds.errors(timelines, corridors, spans).items(), key=lambda one: -one[1]):
+        surer, other = sorted(pair, key=lambda name: (clocks[name].by != DATAGRAMS, wrong[name]))
+        if clocks[other].by == DATAGRAMS:
+            wrong[other] = max(wrong[other], error / 2)
+        wrong[surer] = max(wrong[surer], error - wrong[other])
+    return {name: clock._replace(wrong=wrong[name]) for name, clock in clocks.items()}
 
 
 def _away(times: Sequence[float], t: float) -> float:
@@ -444,8 +453,9 @@ def _shifted(clock: Clock, knots: Mapping[float, float]) -> Clock:
     return clock._replace(at=tuple(at), offsets=tuple(clock.offset(t) + shift.offset(t) for t in at))
 
 
-def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edge]], Disagreeing]:
+def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edge]], dict[Pair, Corridor], Disagreeing]:
     edges: dict[LifeId, dict[LifeId, _Edge]] = {name: {} for name in lives}
+    corridors: dict[Pair, Corridor] = {}
     disagreeing: Disagreeing = {}
     pairs = {
         tuple(sorted((name, other)))
@@ -466,12 +476,15 @@ def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edg
         # clones of a running virtual machine have the same id, so the datagrams have to agree
         if (a, b) in shared and floor - ROUNDING <= shared[a, b] <= top + ROUNDING:
             edge = _Edge((0.0,), (shared[a, b],), 0.0, MACHINE)
+            corridors[a, b] = Corridor([(0.0, shared[a, b])], [(0.0, shared[a, b])], fixed=True)
+        elif highest and lowest:
+            corridors[a, b] = Corridor(highest, lowest)
         if edge is not None:
             edges[a][b], edges[b][a] = edge, edge.turned()
-    return edges, disagreeing
+    return edges, corridors, disagreeing
 
 
-def _one_machine(lives: Mapping[LifeId, Life]) -> dict[tuple[LifeId, LifeId], float]:
+def _one_machine(lives: Mapping[LifeId, Life]) -> dict[Pair, float]:
     """The offset in s of each pair of lives that overlapped on one machine. Others may belong to different walks."""
     return {
         (a, b): one.zero - other.zero

@@ -218,7 +218,7 @@ def test_clocks_that_nothing_bounds_are_in_no_bound_of_the_others(tmp_path):
     log.manifest["clocks"][3] |= {"by": "wall clock", "wrong": None}
     notes = read(write(log, tmp_path / "run")).notes
     assert [note.partition(":")[0] for note in notes if "clocks" in note] == [
-        "the nodes' clocks agree to 1.0 ms or better; latencies are only that accurate",
+        "the nodes' clocks agree to 2.0 ms or better; latencies are only that accurate",
         "the clocks of nodes 2 were aligned by one-way traffic only",
         "the clocks of nodes 3 could not be aligned",
     ]

@@ -140,6 +140,54 @@ def test_hosts_that_meet_and_part_agree_as_well_as_they_say_while_they_are_in_to
             assert abs(apart) <= clocks[a].wrong + clocks[b].wrong < 0.015
 
 
+def a_stroll(seed: int) -> tuple[dict, list]:
+    """Lives that meet and part at random, lose datagrams, and relay events; their crystals warm up. Also the events:
+    (publisher, subscriber, when it was published and when it came by their clocks, the true delay)."""
+    dice, until = random.Random(seed), 1800
+    names = [(node, 1) for node in range(dice.randint(2, 6))]
+    crystals = {name: (dice.uniform(0, 60), dice.uniform(-4e-5, 4e-5), dice.uniform(-1e-6, 1e-6)) for name in names}
+
+    def shown(name, t: float) -> float:
+        start, rate, warming = crystals[name]
+        return start + t * (1 + rate) + warming * t * t / until
+
+    lives = {name: Life(first=shown(name, 0), last=shown(name, until)) for name in names}
+    starts = {pair: [dice.uniform(-200, until) for _ in range(dice.randint(1, 3))] for pair in combinations(names, 2)}
+    meetings = {pair: [(t, t + dice.uniform(20, 500)) for t in times] for pair, times in starts.items()}
+    least, loss, events = {name: dice.uniform(1e-4, 2e-3) for name in names}, dice.uniform(0, 0.5), []
+
+    def near(a, t: float) -> list:
+        return [b for b in names if any(up <= t <= down for up, down in meetings.get((min(a, b), max(a, b)), ()))]
+
+    for a in names:
+        for counter, t in enumerate(range(dice.randrange(32), until, 32)):
+            lives[a].sent[counter] = shown(a, t)
+            for b in near(a, t):
+                if dice.random() > loss:
+                    lives[b].heard[a].append((counter, shown(b, t + least[a] + dice.expovariate(2000))))
+    for t in sorted(dice.uniform(0, until) for _ in range(dice.choice((20, 200)))):
+        way, delay = [dice.choice(names)], 0.0
+        while onward := [b for b in near(way[-1], t) if b not in way]:
+            delay += least[way[-1]] + dice.expovariate(500)
+            way.append(dice.choice(onward))
+            events.append((way[0], way[-1], shown(way[0], t), shown(way[-1], t + delay), delay))
+            lives[way[-1]].followed[way[0]].append(events[-1][2:4])
+    return lives, events
+
+
+@pytest.mark.parametrize("seeds", [range(40), pytest.param(range(40, 1000), marks=pytest.mark.slow)])
+def test_no_delay_is_further_off_than_its_two_clocks_say(seeds):
+    bounds = []
+    for seed in seeds:
+        lives, events = a_stroll(seed)
+        clocks = align(lives).clocks
+        for a, b, published, came, delay in events:
+            if {a, b} <= clocks.keys() and {clocks[a].by, clocks[b].by} <= {REFERENCE, DATAGRAMS}:
+                bounds.append(clocks[a].wrong + clocks[b].wrong)
+                assert abs(clocks[b].run_time(came) - clocks[a].run_time(published) - delay) <= bounds[-1], seed
+    assert len(bounds) > 1000 and sorted(bounds)[len(bounds) // 2] < 0.02  # and not because the bounds are useless
+
+
 def test_an_event_that_comes_long_after_the_last_meeting_widens_the_bound():
     field = Field({(0, 1): (0.0, 1 + 30e-6), (1, 1): (0.0, 1.0)}, until=3600)
     for a, b in (((0, 1), (1, 1)), ((1, 1), (0, 1))):
