@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
+from collections import deque
 from collections.abc import Iterator, Mapping
 from itertools import zip_longest
 from pathlib import Path
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
 
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
+GAPS = ("continued", "records_limited", "records_lost", "records_thinned")  # kinds that say that records are missing
 JOURNALS = (
     "a journal holds all of a node's inputs, so the node can be run again; `roamcast run --journal` writes "
     "journals/N.journal for each node, and `roamcast node --journal FILE` writes one for a field node"
@@ -52,16 +54,21 @@ def run(args: Arguments) -> int:
     """0: done, or the records are the same; 1: they differ."""
     from cli.hosts import whose
     from node.journal import JournalError, NoJournal, replay
+    from node.shell.logs import pieces
 
     if args.journal.parent.name == "journals" and (told := whose(args.journal)):
         say(told)
+    if earlier := pieces(args.journal):
+        say(
+            f"{args.journal}: earlier lives are in files of their own, up to {earlier[-1].name}; replay them one by one"
+        )
     until = float("inf") if args.until is None else args.until
     if not until >= 0:
         raise UserError(f"--until {until:g}: it takes a number of seconds, 0 or more")
     try:
         replayed = _until(replay(args.journal, say, _keys(args.keys) if args.keys else None), until)
         if args.check is not None:
-            return _check(replayed, _until(_read(args.check), until), args.check)
+            return _check(replayed, _Originals(args.check), until)
         for record in replayed:
             print(json.dumps(record))
     except JournalError as error:
@@ -95,28 +102,45 @@ def _until(records: Iterator[Record], until: float) -> Iterator[Record]:
         yield record
 
 
-def _read(path: Path) -> Iterator[Record]:
-    from node.journal import JournalError, of_the_shell, read_lines
+class _Originals:
+    """The records of a file that a replay makes too. `where` the last one stands, and the kinds of `gaps` in it."""
 
-    for where, record in read_lines(path, "a record", say):
-        if not isinstance(record.get("t"), int | float):
-            raise JournalError(f"{where}: not a record; restore the file from a copy")
-        if not of_the_shell(record):
-            yield record
+    def __init__(self, path: Path) -> None:
+        self.path, self.where = path, str(path)
+        self.gaps: set[str] = set()
+        self.records = self._read()
+
+    def _read(self) -> Iterator[Record]:
+        from node.journal import JournalError, read_lines
+        from node.shell.kinds import of_the_shell
+
+        for self.where, record in read_lines(self.path, "a record", say):
+            if not isinstance(record.get("t"), int | float):
+                raise JournalError(f"{self.where}: not a record; restore the file from a copy")
+            if record.get("kind") in GAPS:
+                self.gaps.add(record["kind"])
+            if not of_the_shell(record):
+                yield record
 
 
-def _check(replayed: Iterator[Record], originals: Iterator[Record], path: Path) -> int:
+def _check(replayed: Iterator[Record], originals: _Originals, until: float) -> int:
+    from node.journal import JournalError
+
     count = 0
-    for number, (again, original) in enumerate(zip_longest(replayed, originals), 1):
+    for again, original in zip_longest(replayed, _until(originals.records, until)):
+        count += 1
         again = None if again is None else json.loads(json.dumps(again))
         if again != original:
-            print(f"{path}:{number}: the first difference")
+            print(f"{originals.where}: the first difference")
             print(f"  recorded: {_show(original)}")
             print(f"  replayed: {_show(again)}")
+            with contextlib.suppress(JournalError):  # a gap is recorded after the place where it is
+                deque(originals.records, maxlen=0)
+            if originals.gaps:
+                print(f"  the file says that it lacks records ({', '.join(sorted(originals.gaps))}), which may be why")
             return 1
-        count = number
     if not count:
-        raise UserError(f"{path}: nothing to compare: neither it nor the replay has a record in that time")
+        raise UserError(f"{originals.path}: nothing to compare: neither it nor the replay has a record in that time")
     print(f"{count} records, all the same")
     return 0
 

@@ -13,8 +13,8 @@ dBm, if the radio reported it; source: base64, if the world has sources), rekey,
 the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
 stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A node that
 returns appends its next life. Of group keys that the node was given, the header and `rekey` hold only the numbers
-("keys", "sending"); the config's secret counts as key 0, and is not stored either. For signed events, the
-header and the input `signing` hold the "roster", but not the signing key.
+("keys", "sending") and a short tag each ("checks"); the config's secret counts as key 0, and is not stored either. For
+signed events, the header and the input `signing` hold the "roster", but not the signing key.
 
 Nor does a journal hold the life's entropy, so a replay cannot open the keys of devices. It takes the verdicts from the
 journal instead: behind an input stands a `disproved` (number: a life's checks count from 0) for each key or proof that
@@ -23,6 +23,7 @@ was wrong. All others were right.
 
 from __future__ import annotations
 
+import hmac
 import json
 import os
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -41,38 +42,19 @@ from node.event import id_of
 from node.filters import Filter, FilterError, parse
 from node.ids import Epoch, EventId, NodeId
 from node.injection import ORDERS, Injection
-from node.keyring import Keyring
+from node.keyring import Key, Keyring
 from node.lines import binary_in, binary_out
 from node.replayed import Replayed, ReplayedBroker
 from node.schema import secret
 from node.schema.config import defaults as config_defaults
 from node.schema.config import from_outside
+from node.schema.once import once
 from node.schema.outside import PARTS
 from node.signing import Signing, as_json, from_json
 from node.station import Decode
 
 FORMAT = 1
-# record kinds that no input of a broker makes: the shell of a field node adds them (schema/records.toml)
-OF_THE_SHELL = {
-    "clock",
-    "machine_clock",
-    "interface",
-    "datagram_sent",
-    "datagram_heard",
-    "continued",
-    "records_lost",
-    "slow_sync",
-}
-# ... and so do `refused` of what begins with these
-OF_THE_SOCKET = ("control connections", "events waiting for client")
 LONGEST_LINE = 1 << 20  # bytes; the longest is that of an event with all its bounds used up
-
-
-def of_the_shell(record: Mapping[str, object]) -> bool:
-    """Whether a record is one that no replay makes."""
-    return record.get("kind") in OF_THE_SHELL or (
-        record.get("kind") == "refused" and str(record.get("what")).startswith(OF_THE_SOCKET)
-    )
 
 
 class JournalError(Exception):
@@ -257,7 +239,12 @@ class JournaledBroker(Broker):
 
 
 def _numbers(keys: Keyring) -> dict[str, object]:
-    return {"keys": keys.numbers, "sending": keys.sending}
+    return {"keys": keys.numbers, "sending": keys.sending, "checks": [_check(key) for key in keys.keys]}
+
+
+def _check(key: Key) -> str:
+    """Tells a key from another of the same number. It reveals no more than the tag of any datagram."""
+    return hmac.digest(key.secret, b"roamcast journal", "sha256")[:4].hex()
 
 
 def _to_json(value: object) -> object:
@@ -275,7 +262,7 @@ KEYS = {
     "flush": (),
     "inject": Injection._fields,
     "datagram": ("data", "signal", "source"),
-    "rekey": ("keys", "sending"),
+    "rekey": ("keys", "sending", "checks"),
     "signing": ("roster",),
     "timer": ("number",),
     "attach": ("client",),
@@ -288,7 +275,7 @@ KEYS = {
     "untaken": ("client", "event"),
     "disproved": ("number",),
 }  # of an input, beside t and in
-HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending", "roster")
+HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending", "checks", "roster")
 MOST_SAID = 10
 
 
@@ -298,8 +285,10 @@ class _Doubts:
     def __init__(self, say: Callable[[str], object]) -> None:
         self._say = say
         self._said: set[str] = set()
+        self._open = ""  # where the journal stands, unless its life has ended there
 
     def look(self, where: str, line: Mapping[str, object]) -> None:
+        self._open = "" if line.get("in") in ("stop", "flush") else where
         known: Collection[str] = (
             HEADER if "journal" in line else ("t", "in", *KEYS.get(str(line.get("in")), tuple(line)))
         )
@@ -321,6 +310,10 @@ class _Doubts:
                     f"written by version {str(line.get('version'))[:40]}; this is {__version__}, which may behave "
                     "differently",
                 )
+
+    def end(self) -> None:
+        if self._open:
+            self._say(f"{self._open}: ends while the node runs: it crashed, or the journal was full or is cut")
 
     def _once(self, where: str, what: str) -> None:
         if what not in self._said and len(self._said) <= MOST_SAID:
@@ -373,6 +366,7 @@ def replay(
         raise NoJournal(f"{path}: there is no whole line in it")
     if before is not None:
         yield from _done(*before)
+    doubts.end()
 
 
 LATEST = 1e12  # s: of an input; a whole number of JSON may have more digits than a float has
@@ -417,7 +411,7 @@ def read_lines(
                 say(f"{path}:{number}: cut short, and left out")
                 return
             try:
-                line = json.loads(raw)
+                line = json.loads(raw, object_pairs_hook=once)
             except (ValueError, RecursionError):
                 line = None
             if not isinstance(line, dict):
@@ -460,6 +454,8 @@ def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:
         key = None if keys is None else keys.get(number)
         if key is None:
             raise JournalError(f"the node had group key {str(number)[:8]}, which no journal holds; give it with --keys")
+        if "checks" in line and _check(key) != line["checks"][len(found)]:
+            raise JournalError(f"the node had another group key {number} than the one given; give its own with --keys")
         found.append(key)
     return Keyring(tuple(found), line["sending"])
 

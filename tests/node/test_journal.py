@@ -14,6 +14,7 @@ from node import __version__
 from node.clients import ClientError
 from node.filters import FilterError
 from node.journal import JournaledBroker, JournalError, open_journal, replay
+from node.keyring import Key, Keyring
 from tests.node.radio_world import RadioWorld
 
 
@@ -213,6 +214,44 @@ def test_the_first_difference_is_named(run, records, capsys):
     out = capsys.readouterr().out
     assert f"{records}:8: the first difference" in out and '"node": 2' in out and '"node": 1' in out
     assert roamcast(run[1] / "1.journal", "--check", records, "--until", 0.0) in (0, 1)
+
+
+def test_a_difference_has_its_line_and_the_gaps_that_may_explain_it(run, records, capsys):
+    lines = records.read_text().splitlines()
+    shell = [
+        json.dumps({"t": 0.0, "node": 1, "kind": kind, "records": 1}) for kind in ("records_limited", "records_thinned")
+    ]
+    records.write_text("\n".join([shell[0], *lines, shell[1]]) + "\n")
+    assert roamcast(run[1] / "1.journal", "--check", records) == 0
+    records.write_text("\n".join([shell[0], *lines[:7], *lines[8:], shell[1]]) + "\n")
+    assert roamcast(run[1] / "1.journal", "--check", records) == 1
+    out = capsys.readouterr().out
+    assert f"{records}:9: the first difference" in out and "lacks records (records_limited, records_thinned)" in out
+
+
+def test_a_journal_that_is_only_a_part_says_so(run, tmp_path, capsys):
+    lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
+    for name in ("1.journal", "1.journal.1"):
+        (tmp_path / name).write_text("".join(lines[:50]))
+    assert roamcast(tmp_path / "1.journal") == 0
+    said = capsys.readouterr().err
+    assert "1.journal:50: ends while the node runs" in said and "earlier lives are in files of their own" in said
+
+
+def test_an_input_with_a_field_twice_is_damage(run, tmp_path):
+    text = (run[1] / "1.journal").read_text()
+    (tmp_path / "twice").write_text(text.replace('"client":"c"', '"client":"d","client":"c"', 1))
+    with pytest.raises(JournalError, match="not a line of a journal"):
+        list(replay(tmp_path / "twice"))
+
+
+def test_another_key_of_the_same_number_is_refused(tmp_path):
+    own, other = (Keyring((Key(0, bytes([byte]) * 32),), 0) for byte in (1, 2))
+    with open_journal(tmp_path / "keyed") as file:
+        RadioWorld(1, seed=3, make=lambda *arguments: JournaledBroker(file, *arguments, keys=own)).run(1.0)
+    assert list(replay(tmp_path / "keyed", keys=own))
+    with pytest.raises(JournalError, match="the node had another group key 0"):
+        list(replay(tmp_path / "keyed", keys=other))
 
 
 def test_missing_records_are_a_difference(run, records, capsys):

@@ -18,6 +18,7 @@ from analysis.summary import Summary
 from emulation import records, runner
 from node import journal
 from node.schema import config
+from node.shell.kinds import of_the_shell
 from tests.analysis.test_causes import LIMITS
 from tests.system import runs
 from tests.system.test_netns import pytestmark as in_namespaces
@@ -209,7 +210,7 @@ def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path
     assert [(one["node"], one["link"][:3]) for one in restored if "gone" in str(one["added"])] == [(1, "1-2")]
     assert verdicts(found) == [HEALED, HEALED], found.notes
     assert all(one.tables > 0 for one in found.episodes) and found.episodes[1].what == sorted(EVERYTHING)
-    written = [one for one in records.read(path / "nodes" / "1.jsonl") if not journal.of_the_shell(one)]
+    written = [one for one in records.read(path / "nodes" / "1.jsonl") if not of_the_shell(one)]
     assert list(journal.replay(path / "journals" / "1.journal")) == written
 
 
