@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from analysis.summary import Summary
 
 __all__ = ["AnalysisError", "analyse", "prepare"]
-RULES = 3  # of counting, in summary.json: a comparison takes no numbers that were counted by others
+RULES = 4  # of counting, in summary.json: a comparison takes no numbers that were counted by others
 
 
 def analyse(
@@ -120,6 +120,7 @@ def title(run: Run) -> str:
 
 
 def _save(path: Path, run: Run, summary: Summary) -> None:
+    from analysis.sides import inputs
     from mobility.wholefile import write_whole
 
     numbers = {k: None if math.isnan(v) else v for k, v in summary.numbers[0].items()}
@@ -134,6 +135,7 @@ def _save(path: Path, run: Run, summary: Summary) -> None:
             "deadline": run.deadline,
             "ended": run.ended,
             "scenario_sha256": run.digest,
+            "inputs_sha256": inputs(run),
             "correct": summary.correct,
             "numbers": numbers,
             "invalid_because": summary.invalid,

@@ -23,7 +23,7 @@ from analysis.errors import AnalysisError
 from analysis.facts import Families
 from analysis.means import check_name
 from analysis.metrics import FORMS, METRICS, Metric
-from analysis.sides import TRACE, Side, differing, sides
+from analysis.sides import REAL_TIME, TRACE, Side, differing, sides
 from analysis.statistics import CONFIDENCE, Difference, Estimate, difference, estimate, holm
 from analysis.summary import SAFETY
 from mobility.wholefile import write_whole
@@ -147,6 +147,9 @@ def _notes(left: Side, right: Side) -> list[str]:
     notes = _versions(left, right)
     for side in (left, right):
         notes += side.notes
+        for clock in sorted({member.clock for member in side.members} - {"", REAL_TIME}):
+            seeds = ", ".join(str(member.seed) for member in side.members if member.clock == clock)
+            notes.append(f"{side.label}, seeds {seeds}: ran in {clock}, where latencies differ from those in real time")
         for member in side.members:
             name = f"{side.label}, seed {member.seed} ({member.path.name})"
             if member.invalid_because:

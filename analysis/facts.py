@@ -66,6 +66,7 @@ class Exchanges(NamedTuple):
     seconds: float  # of those that were done, added together
     queued: int  # events that waited at any broker
     queued_seconds: float  # their waits, added together
+    unfinished: int  # begun, and without an outcome on record
 
 
 class Sent(NamedTuple):

@@ -501,7 +501,9 @@ def _facts(whole: Findings) -> list[object]:
             run.ended,
         ),
         whole.order.facts if whole.order else None,
-        tree.exchanges(whole.ingest.sums["exchange_ended"], run.exchanges),
+        tree.exchanges(
+            whole.ingest.sums["exchange_ended"], whole.ingest.counts.get("exchange_started", 0), run.exchanges
+        ),
         whole.healed,
         signals.facts(whole.heard),
         signals.fade_facts(whole.heard),

@@ -113,7 +113,7 @@ def _thinned(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return (
         f"{_names(table['node'], hosts)} removed {table['records'].sum():,} cheap records from before "
         f"{table['t'].max():.0f} s to stay within `disk`: deliveries are kept, but the overhead is too low, and "
-        "repairs and the reasons for losses are incomplete"
+        "the reasons for losses are unreliable; repairs, moves, exchanges and warnings of that time are missing"
     )
 
 

@@ -364,6 +364,8 @@ METRICS: list[Metric] = [
            "the cycle was locked already, or had changed", shown="some"),
     Metric("exchanges_fell_back", "Exchanges", "fell back", "count", LOWER, of(Exchanges, lambda f: f.fell_back),
            "a link or a broker of the cycle failed during the exchange", shown="known", compared=True),
+    Metric("exchanges_unfinished", "Exchanges", "unfinished", "count", LOWER, of(Exchanges, lambda f: f.unfinished),
+           "the initiator went down during the exchange, or the run ended", shown="some"),
     Metric("exchange_queued", "Exchanges", "events held back", "count", LOWER, of(Exchanges, lambda f: f.queued),
            "events that waited at the new link", shown="some"),
     Metric("exchange_queue_time", "Exchanges", "time held back, mean", "seconds", LOWER,

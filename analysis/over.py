@@ -25,8 +25,8 @@ from analysis.facts import Delivered
 from analysis.metrics import BY_KEY
 from analysis.roaming import SPEEDS
 from analysis.run import Run, read
-from analysis.seeds import samples
-from analysis.sides import SETTINGS, as_ingested, check_outcomes, flat, sides
+from analysis.seeds import samples, unlike
+from analysis.sides import SETTINGS, caveats, check_outcomes, flat, sides
 
 MOST_BINS = 12  # of the window: fewer than in the report, so that each has pairs enough for an interval
 SINCE = (0.0, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, math.inf)  # s since the last reconfiguration
@@ -64,7 +64,7 @@ def charts(paths: Sequence[Path], over: str, keys: Sequence[str]) -> list[plot.C
 def _notes(paths: Sequence[Path], drawn: Sequence[Run]) -> tuple[str, ...]:
     """What a figure does not show about its runs."""
     notes = [f"{run.path} is not valid: {reason}" for run in drawn for reason in run.invalid_because]
-    notes += [f"{run.path} has changed since its analysis; analyse it again" for run in drawn if not as_ingested(run)]
+    notes += [note for run in drawn for note in caveats(run)] + unlike(drawn)
     if len(drawn) < len(paths):
         notes.append(f"left out for repeating a seed: {len(paths) - len(drawn)} of {len(paths)} runs")
     return tuple(notes)
@@ -216,7 +216,7 @@ def _change(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
     if run.treeless:
         raise AnalysisError(f"{run.path}: keeps no tree, so nothing is reconfigured; choose another --over")
     links = pd.read_parquet(run.tables / "tree_links.parquet")
-    ends = np.sort(links["down"][links["down"] < run.ended].to_numpy(float))
+    ends = np.sort(links["down"].to_numpy(float))  # the run's own end comes after every publication that counts
     at = pairs["published"].to_numpy(float)
     before = np.searchsorted(ends, at, side="right") - 1
     since = np.where(before >= 0, at - ends[np.maximum(before, 0)] if len(ends) else np.nan, np.nan)

@@ -104,13 +104,13 @@ def as_links(attached: pd.DataFrame) -> pd.DataFrame:
 
 
 def moves(run: Run, tables: dict[str, pd.DataFrame], attached: pd.DataFrame, came: pd.DataFrame) -> pd.DataFrame:
-    """A row an attachment: `device`, `broker`, `at` (s), `moved` (there was another before), `away` (s since that),
+    """A row an attachment: `device`, `broker`, `at` (s), `moved` (from another, in this life), `away` (s since that),
     `speed` (m/s, nan where it is not known), `let_in` (s until READY), `waited` (a former broker did not answer in
     time), `first` (s until the first event), `fetched` (events from former brokers), `duplicates` (that came twice).
 
     `came` has for rows of `attached` (its index) what came meanwhile: `first` (s, when) and `duplicates`."""
     begun = tables["moved_in"][["node", "t", "turn", "away"]].rename(columns={"node": "device", "t": "at"})
-    let = tables["let_in"][["node", "turn", "seconds", "waited"]].rename(
+    let = tables["let_in"][["node", "t", "turn", "seconds", "waited"]].rename(
         columns={"node": "device", "seconds": "let_in"}
     )
     found = (
@@ -119,9 +119,13 @@ def moves(run: Run, tables: dict[str, pd.DataFrame], attached: pd.DataFrame, cam
         .rename(columns={"up": "at"})
     )
     found["first"] -= found["at"]
-    found = found.merge(begun, on=["device", "turn", "at"], how="left").merge(let, on=["device", "turn"], how="left")
-    found = found.sort_values(["device", "at"], ignore_index=True)
-    found["moved"] = found["device"].eq(found["device"].shift()) & found["broker"].ne(found["broker"].shift())
+    found = found.merge(begun, on=["device", "turn", "at"], how="left").sort_values(["device", "at"], ignore_index=True)
+    # turns begin anew in each life of a device, so only the time tells which attachment was let in
+    let = found[["device", "turn", "at", "down"]].reset_index().merge(let, on=["device", "turn"])
+    let = let[let["t"].between(let["at"], let["down"])].drop_duplicates("index").set_index("index")
+    found = found.join(let[["let_in", "waited"]])
+    same_life = found["device"].eq(found["device"].shift()) & found["away"].notna()
+    found["moved"] = same_life & found["broker"].ne(found["broker"].shift())
     found["waited"] = found["waited"].eq(True)
     taken, ways = tables["handoff"], _ways(run)
     rows = []

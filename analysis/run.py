@@ -20,7 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from analysis import clocks
+from analysis import clocks, intact
 from analysis.errors import AnalysisError
 from node.schema.once import Twice, once
 
@@ -221,7 +221,15 @@ def read(path: Path | str) -> Run:
             "give a run directory that it wrote"
         ) from None
     run = _with_logs(run, notes)
-    return replace(run, notes=(*notes, *_radio_notes(run), *_manifest_notes(run)))
+    return replace(run, notes=(*notes, *_radio_notes(run), *_manifest_notes(run), *file_notes(run)))
+
+
+def file_notes(run: Run) -> list[str]:
+    """Notes on files that are not as the run left them."""
+    return [
+        f"files were {what} after the run ended, so the numbers may not be this run's: {some(names)}"
+        for what, names in intact.changes(run.path, run.manifest, run.logs).items()
+    ]
 
 
 def _check_folder(path: Path) -> None:

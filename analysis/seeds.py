@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from analysis.errors import AnalysisError
 from analysis.run import Run
-from analysis.sides import FREE, differing, fixed, must_replay_alike
+from analysis.sides import FREE, clock_of, differing, fixed, must_replay_alike
 
 SEED_ALONE = "a mean needs runs that differ only in their seed; `roamcast compare` compares others"
 FEW = 5  # runs, below which an interval stands on little
@@ -36,24 +36,26 @@ def samples(runs: Sequence[Run]) -> tuple[list[Run], list[str]]:
             )
         else:
             kept[run.seed] = run
-    versions = {_version(run): run for run in kept.values()}
-    if len(versions) > 1:
-        notes.append(
-            "the runs were made by different versions: "
-            + ", ".join(f"{name} ({run.path.name})" for name, run in sorted(versions.items()))
-        )
-    clocks = {_clock(run): run for run in kept.values()}
-    if len(clocks) > 1:
-        notes.append(
-            "the runs used different clocks, so their latencies do not measure the same thing: "
-            + ", ".join(f"{name} ({run.path.name})" for name, run in sorted(clocks.items()))
-        )
+    notes += unlike(list(kept.values()))
     if len(kept) < FEW and len(runs) > 1:
         notes.append(
             f"{len(kept)} {'runs are' if len(kept) > 1 else 'run is'} few for an interval, which assumes that "
             f"means over seeds are normally distributed; use {FEW} seeds or more"
         )
     return list(kept.values()), notes
+
+
+def unlike(runs: Sequence[Run]) -> list[str]:
+    """Notes on what differs between runs besides their scenarios."""
+    ways = {
+        "were made by different versions": {_version(run): run for run in runs},
+        "used different clocks, so their latencies do not measure the same thing": {clock_of(run): run for run in runs},
+    }
+    return [
+        f"the runs {what}: " + ", ".join(f"{name} ({run.path.name})" for name, run in sorted(found.items()))
+        for what, found in ways.items()
+        if len(found) > 1
+    ]
 
 
 def _must_agree(first: Run, run: Run) -> None:
@@ -63,11 +65,6 @@ def _must_agree(first: Run, run: Run) -> None:
         raise AnalysisError(
             f"{run.path / 'scenario.toml'}: {key}: found {found[:60]}, and {wanted[:60]} in {first.path}; {SEED_ALONE}"
         )
-
-
-def _clock(run: Run) -> str:
-    guest = (run.manifest.get("fidelity") or {}).get("virtual_time")
-    return f"virtual time in {str(guest)[:20]}" if guest else "real time"
 
 
 def _version(run: Run) -> str:

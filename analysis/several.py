@@ -66,7 +66,7 @@ def write_runs(summary: Summary, path: Path) -> None:
     ]
     table = Table(
         "All numbers",
-        ["Means with 95 % confidence intervals (Student's t), and each seed's value."],
+        ["Means with 95 % confidence intervals (Student's t) over the seeds that have a value, and each seed's value."],
         ["number", "mean", *(f"seed {seed}" for seed in summary.seeds)],
         rows,
     )

@@ -23,7 +23,10 @@ from analysis.facts import Families, Sent
 from analysis.metrics import FAMILIES
 from analysis.run import Run, read, table_bytes
 from analysis.summary import SAFETY
+from mobility import outside
 from mobility.models import MODELS
+from mobility.wholefile import fingerprint
+from topologies.mininet import TOPOLOGY
 from topologies.motion import CONTACTS
 from topologies.obstacles import FOOTPRINTS
 
@@ -38,7 +41,9 @@ REPLAYED = {
     CONTACTS: "the contacts differ from those in",
     LOG: "the publication log differs from the one in",
     FOOTPRINTS: "the obstacles differ from those in",
+    TOPOLOGY: "the script that built the network differs from the one in",
 }
+REAL_TIME = "real time"
 ONE_SCENARIO = "only runs of one scenario can be compared"
 _NOTHING = object()
 
@@ -57,6 +62,7 @@ class Member:
     invalid_because: Sequence[str] = ()  # of an analysed run
     version: tuple[str | None, str | None] = (None, None)  # of Roamcast, and its commit, by which it was run
     swept: bool = False  # a row of a study's table: its keys are those that settings give, and it has no run directory
+    clock: str = ""  # as `clock_of` names it
 
     @property
     def settings(self) -> dict[str, object]:
@@ -334,7 +340,14 @@ def _member(run: Run, found: dict[str, Any]) -> Member:
         tuple(map(str, found["notes"])),
         run.invalid_because,
         (run.manifest.get("roamcast"), run.manifest.get("commit")),
+        clock=clock_of(run),
     )
+
+
+def clock_of(run: Run) -> str:
+    """Whether a real-time world ran in a guest's virtual time, which its scenario does not say."""
+    guest = (run.manifest.get("fidelity") or {}).get("virtual_time")
+    return f"virtual time in {str(guest)[:20]}" if guest else REAL_TIME
 
 
 def _summary_of(run: Run, needed: Sequence[str], say: Callable[[str], None]) -> dict[str, Any]:
@@ -373,8 +386,25 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
         and ended != min(run.duration, run.ended)
         or any(log.stat().st_mtime > written for log in run.logs if log.is_file())
     )
-    changed = found.get("scenario_sha256", run.digest) != run.digest or not as_ingested(run)
+    digests = {"scenario_sha256": run.digest, "inputs_sha256": inputs(run)}
+    changed = any(found.get(key, now) != now for key, now in digests.items()) or not as_ingested(run)
     return found if whole and not gone_on and not changed and run.tables.is_dir() else None
+
+
+def inputs(run: Run) -> str:
+    """A digest of what decides a run's numbers besides its scenario: its records, the bounds of its clocks, and the
+    code of metrics from outside. The tables cannot vouch for a summary, because `ingest` renews them without it."""
+    logs = [(log.name, fingerprint(log)) for log in run.logs]
+    code = sorted(part.sha256 for part in outside.parts(outside.METRICS))
+    return hashlib.sha256(json.dumps([logs, sorted(run.clocks.items()), code]).encode()).hexdigest()
+
+
+def caveats(run: Run) -> list[str]:
+    """What a figure that is drawn from a run's tables must say about them."""
+    if (found := _summary(run, ())) is None:
+        return [f"{run.path} has changed since its analysis, or another version made it; analyse it again"]
+    unsafe = [] if found["correct"] else ["safety (nothing twice, unpublished, unsubscribed) is VIOLATED"]
+    return [f"{run.path}: {note}" for note in (*unsafe, *found["notes"])]
 
 
 def check_outcomes(folder: Path, pairs: int) -> None:

@@ -21,7 +21,7 @@ from analysis import fades, stored
 from analysis.facts import Fades, Signals
 from analysis.frames import capture, datagrams, layers
 from analysis.local import Context
-from analysis.run import Run
+from analysis.run import Run, some
 
 CAPTURED = pa.schema(
     [
@@ -96,6 +96,7 @@ class Heard(NamedTuple):
     without: dict[int, bool]  # host whose capture tells no signal -> whether it has radiotap headers at all
     spans: dict[int, tuple[float, float]]  # host -> s of the run, the earliest and the latest frame that counts
     fades: tuple[float, ...] = (0.0, 0.0, 0.0)  # their number, sum (dB) and sum of squares
+    strangers: frozenset[int] = frozenset()  # senders that are not hosts of the run
 
 
 def signals(
@@ -110,6 +111,7 @@ def signals(
     """
     began, folder = run.began or 0.0, out.resolve() / "signals.parquet"
     folder.mkdir()
+    hosts = frozenset(run.hosts)
 
     def written(host: int, path: str) -> Heard:
         rows, damaged, tells = heard(host, Path(path), began)
@@ -128,6 +130,7 @@ def signals(
             {} if rows else {host: tells},
             {host: (min(times), max(times))} if times else {},
             (len(faded), float(faded.sum()), float(faded @ faded)),
+            frozenset(row[1] for row in rows) - hosts,
         )
 
     files = [(host, str(path.resolve())) for host, path in captures.items()]
@@ -138,6 +141,7 @@ def signals(
         {host: tells for one in found for host, tells in one.without.items()},
         {host: span for one in found for host, span in one.spans.items()},
         tuple(sum(one.fades[k] for one in found) for k in range(3)),
+        frozenset(sender for one in found for sender in one.strangers),
     )
 
 
@@ -168,12 +172,14 @@ def broken_off(found: Heard, ended: float = math.inf) -> list[str]:
     ]
     if count := sum(frames for level, frames in found.levels.items() if layers.is_placeholder(level)):
         notes.append(f"the captures have {count:,} frames {layers.PLACEHOLDER}")
+    if found.strangers:
+        notes.append(f"the signals include frames from nodes that are not in this run: {some(sorted(found.strangers))}")
     return notes + [
         f"the capture of host {host} was made from {first:,.0f} to {last:,.0f} s of the run, which "
-        f"ended at {ended:g} s: its clock was wrong, or it is from another run; its signals are "
+        f"ended at {ended:g} s: its clock was wrong, or it covers other times too; its signals are "
         "counted anyway"
         for host, (first, last) in sorted(found.spans.items())
-        if first > ended + ASTRAY or last < -ASTRAY
+        if last > ended + ASTRAY or first < -ASTRAY
     ]
 
 

@@ -55,10 +55,15 @@ class Summary(Mapping[str, float]):
         """(section, label, value, note) of everything worth a line."""
         there = [(metric, self.estimate(metric.key)) for metric in METRICS if metric.key in self]
         return [
-            (metric.section, metric.label, show(found, metric.form), "" if metric.plain else metric.says)
+            (metric.section, metric.label, show(found, metric.form), self._says(metric, found))
             for metric, found in there
             if _worth(metric, found)
         ]
+
+    def _says(self, metric: Metric, found: Estimate) -> str:
+        """The runs without a number are often the worst ones, so a mean says when it leaves some out."""
+        fewer = f"only {found.runs} of {len(self.numbers)} runs have it" if 0 < found.runs < len(self.numbers) else ""
+        return "; ".join(filter(None, [fewer, "" if metric.plain else metric.says]))
 
     def _by_seed(self) -> list[str]:
         """What each of several runs said, a line a seed."""

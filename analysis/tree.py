@@ -66,10 +66,10 @@ def link_changes(tables: dict[str, pd.DataFrame]) -> LinkChanges:
     )
 
 
-def exchanges(ended: pd.DataFrame, possible: bool) -> Exchanges | None:
+def exchanges(ended: pd.DataFrame, started: int, possible: bool) -> Exchanges | None:
     """From the counted records `exchange_ended` (portion.COUNTED); None for a run in which none was `possible`."""
     if ended.empty:
-        return Exchanges(0, 0, 0, 0.0, 0, 0.0) if possible else None
+        return Exchanges(0, 0, 0, 0.0, 0, 0.0, started) if possible or started else None
     own = ended[ended["initiator"]]
     done, refused = own["outcome"] == "done", own["outcome"].isin(_REFUSED)
     return Exchanges(
@@ -79,6 +79,7 @@ def exchanges(ended: pd.DataFrame, possible: bool) -> Exchanges | None:
         float(own.loc[done, "seconds"].sum()),
         int(ended["queued"].sum()),
         float(ended["queued_seconds"].sum()),
+        max(started - int(own["n"].sum()), 0),
     )
 
 

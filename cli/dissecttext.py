@@ -58,4 +58,10 @@ def _line(packet: Packet, link: int) -> str:
         line += f" (sent {found.retries + 1} times)"
     if found.failed:
         line += " (not acknowledged)"
+    if packet.fault:
+        line += f" ({packet.fault})"
+    elif len(packet.data) < (packet.length or 0):
+        line += f" (only {len(packet.data)} of {packet.length} bytes were captured)"
+    if found.fault:
+        line += f" (malformed: {found.fault})"
     return one_line(line)

@@ -92,6 +92,7 @@ def _over(args: Arguments, what: str) -> int:
 
 def _study(args: Arguments, study: Path) -> int:
     from analysis import AnalysisError, plot, table
+    from analysis.summary import SAFETY
 
     folder = args.out or study
     try:
@@ -120,6 +121,10 @@ def _study(args: Arguments, study: Path) -> int:
         raise UserError(str(error)) from None
     if found.edited:
         print(f"note: {table.EDITED}")
+    if unsafe := sum(any(row.numbers.get(key, 0) > 0 for key in SAFETY) for row in found.rows):
+        print(f"note: safety is VIOLATED in {unsafe} of {len(found.rows)} runs; see {', '.join(SAFETY)} in runs.csv")
+    if noted := sum(bool(row.notes) for row in found.rows):
+        print(f"note: {noted} of {len(found.rows)} runs have notes, in the column notes of runs.csv")
     if failed := sum(bool(row.failed) for row in found.rows):
         print(f"{failed} failed runs are excluded; see the column failed in runs.csv for the reasons")
     return 0

@@ -19,7 +19,7 @@ from cli.progress import say
 
 HELP = "list, show and remove run directories"
 FOLDER = Path("runs")
-MOST_MANIFEST = 1 << 20  # bytes
+MOST_MANIFEST = 1 << 24  # bytes
 DAY = 86_400.0  # s
 PARTS = ("captures", "nodes", "journals", "tables")  # folders of which sizes are told
 OURS = ("roamcast", "world", "outcome", "started")  # keys of a manifest that no other program writes together

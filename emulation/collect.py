@@ -35,7 +35,6 @@ from node.shell.logs import pieces
 from topologies.run import Run
 
 MOST_ID = 9_999  # the analysis has tables that grow with the highest id
-MOST_CLOCKS = 60  # that a manifest names
 CONFIRMED = 5.0  # s within which a wall clock confirms another
 NAMED = 6  # kinds, lives or files that a sentence names
 # factor between the interval of reports on traffic and that of the settings, from which on they are of other nodes
@@ -502,10 +501,6 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sle
     for node, found in surveys.items():
         yield from _notes_of(node, found)
         yield from _holes(node, found, aligned.clocks, sleeps)
-    if len(aligned.clocks) > MOST_CLOCKS:
-        yield (
-            f"the manifest names the clocks of {MOST_CLOCKS} lives; there are {len(aligned.clocks) - MOST_CLOCKS} more"
-        )
 
 
 def _notes_of(node: NodeId, found: Survey) -> Iterator[str]:
@@ -568,7 +563,7 @@ def _told(clocks: dict[LifeId, Clock]) -> list[dict[str, object]]:
             "by": clock.by,
             "wrong": None if math.isnan(clock.wrong) else round(clock.wrong, 6),
         }
-        for (node, epoch), clock in sorted(clocks.items())[:MOST_CLOCKS]
+        for (node, epoch), clock in sorted(clocks.items())
     ]
 
 

@@ -85,6 +85,8 @@ def read(path: Path) -> Iterator[Line]:
             else:
                 if line.record is not None and line.record["kind"] not in OF_THE_SHELL:
                     last = line.record["t"]
+                elif line.record is not None and line.record["kind"] == "records_thinned":  # in place of the last
+                    last = max(last, line.record["t"])
                 yield line
         before = int(piece.suffix[1:]) if piece != path else None
 

@@ -25,11 +25,14 @@ from pathlib import Path
 
 from emulation.capture import Captures, datagrams
 from emulation.records import CUT, AppendOnly, DiskFull, RecordWriter, flush_all, is_full
+from mobility.wholefile import fingerprint
 from node import __version__
 
 MANIFEST_BYTES = 1 << 14  # reserved when the run starts, so that a full disk cannot hinder the last word
 MOST_NOTES, LONGEST_NOTE = 20, 300  # on the scenario, in the manifest; bytes of each
 MOST_NAME = 128  # bytes: file systems take 255
+# what an analysis reads, and the manifest has fingerprints of
+READ_AGAIN = ("scenario.toml", "trace.*.gz", "world.jsonl", "nodes/*.jsonl", "captures/*.pcap")
 PACKAGES = ("numpy", "scipy", "cbor2", "trio", "pydantic")
 
 RUNNING, COMPLETE, INTERRUPTED, DISK_FULL, FAILED = "running", "complete", "interrupted", "disk_full", "failed"
@@ -150,8 +153,15 @@ class RunDirectory:
             seconds=round(time.monotonic() - self._began, 3),
             **more,
         )
-        self._write_manifest(last=True)
+        try:
+            self._write_manifest(last=True, files=self._fingerprints())
+        except DiskFull:  # no room was reserved for them
+            self._write_manifest(last=True)
         return outcome
+
+    def _fingerprints(self) -> dict[str, str | None]:
+        files = (file for pattern in READ_AGAIN for file in sorted(self.path.glob(pattern)))
+        return {file.relative_to(self.path).as_posix(): fingerprint(file) for file in files}
 
     def _tell_cut(self) -> None:
         """Say in the manifest which captures reached their cap."""
@@ -194,9 +204,9 @@ class RunDirectory:
         file.append(content)
         file.flush()
 
-    def _write_manifest(self, last: bool = False) -> None:
+    def _write_manifest(self, last: bool = False, **more: object) -> None:
         """In place: the bytes were reserved (as blanks, which JSON allows) while there was room."""
-        text = json.dumps(self.manifest, indent=1).encode() + b"\n"
+        text = json.dumps(self.manifest | more, indent=1).encode() + b"\n"
         path = self.path / "manifest.json"
         try:
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666)

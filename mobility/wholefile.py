@@ -11,9 +11,11 @@ import errno
 import os
 import secrets
 import stat
+import zlib
 from pathlib import Path
 
 SCRATCH = ".part"  # how the names of files end that are not whole yet
+SAMPLED = 1 << 16  # bytes at each end of a file that its fingerprint covers
 _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
@@ -51,3 +53,17 @@ def write_whole(path: Path, content: bytes | str) -> None:
             raise
     except OSError as error:  # about the file that was asked for
         raise OSError(error.errno, error.strerror, str(path)) from None
+
+
+def fingerprint(path: Path) -> str | None:
+    """The size of a file and a checksum of both its ends, which is quick for any size and survives copying. None if it
+    is not a file that can be read."""
+    try:
+        if not path.is_file():
+            return None
+        with path.open("rb") as file:
+            head, size = file.read(SAMPLED), file.seek(0, os.SEEK_END)
+            file.seek(max(size - SAMPLED, len(head)))
+            return f"{size} {zlib.crc32(head + file.read(SAMPLED)):08x}"
+    except OSError:
+        return None

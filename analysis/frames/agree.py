@@ -24,7 +24,7 @@ def disagreements(told: Mapping[str, pa.Table], run: Run, asked: Asked) -> pa.Ta
     `told`: by the job (job.py)."""
     if run.manifest.get("captures_cut"):  # their frames are fewer for that reason, and the manifest's notes say so
         return SCHEMA.empty_table()
-    nodes = {asked.hosts[capture] for capture in told["captures"]["capture"].to_pylist()} - {None}
+    nodes = set(asked.hosts) - {None}  # also those whose capture holds nothing of ours
     frames, records = _counts(told["sent"]), _counts(told["recorded"])
     rows = [(node, what, records[node, what], frames[node, what]) for node, what in sorted({*frames, *records})]
     rows += sorted(

@@ -163,13 +163,18 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
             f"{rates[0] / 1e6:g} Mbit/s to all and {rates[1] / 1e6:g} Mbit/s to one host, "
             f"{'by the scenario' if known else 'a guess'}"
         )
-    yield from (
-        f"note: {note}"
-        for note in (*notes(), *(stored.captures(run)[1] if run is not None else _numbered(captures)), *merged)
-    )
+    about = _numbered(captures) if run is None else [*stored.captures(run)[1], *_about(run)]
+    yield from (f"note: {note}" for note in (*notes(), *about, *merged))
+    # "none" would suggest that there were no retries, or that cut captures were compared and agree
+    untold = {"rates", *(["disagreements"] if run is not None and run.manifest.get("captures_cut") else [])}
     for name, table in tables.items():
-        if name != "rates" or len(table):  # "none" would suggest that there were no retries
+        if name not in untold or len(table):
             yield _table(TITLES[name], ordered(name, table))
+
+
+def _about(run: Run) -> list[str]:
+    """The run's notes, which say if its captures are cut or its files have changed, and why it is not valid."""
+    return [*run.notes, *(f"the run is not valid: {reason}" for reason in run.invalid_because)]
 
 
 def ordered(name: str, table: pa.Table) -> pa.Table:

@@ -35,6 +35,7 @@ from topologies.spelling import PAIRS
 from topologies.study import Setting, Stop, Study
 
 WIDEST = 0.25  # half of an interval, as a share of all that a metric can be: wider ones say nothing
+OTHER_CODE = "other code made this run: its worker has another checkout, or the code changed during the sweep"
 
 
 class StudyError(Exception):
@@ -183,6 +184,8 @@ class _Sweep:
         def keep(given: dict[str, Any], result: dict[str, Any]) -> None:
             nonlocal ended, failed
             key = given["key"]
+            if result.get("code", self._code) != self._code:
+                result = result | {"notes": [OTHER_CODE, *result.get("notes", ())]}
             results.keep(self._folder / f"{key}.json", result | {"key": key, "parameters": given["scenario"]})
             self._results[key] = result
             ended, failed = ended + 1, failed + ("failed" in result)

@@ -20,35 +20,44 @@ _HEAD = re.compile(rb'\{"t":([-+.\de]+),"node":(\d+),"kind":"(\w+)"(?:,"(?:other
 def thin(piece: Path, scratch: Path) -> Generator[None, None, None]:
     """Rewrite the piece without its cheap records, whole or not at all; yields after each STEP. Raises OSError.
 
-    The lines that the piece carries over from the one before stay, because its first line counts them.
+    The lines that the piece carries over from the one before stay, because its first line counts them. Each life
+    gets its own count of what it lost, because the lives of one piece may belong to different walks.
     """
     carried = dropped = size = 0
     neighbors: set[bytes] = set()
-    last = None
+    last, thinned = None, False
     try:
         with piece.open("rb") as lines, scratch.open("wb") as kept:
             for line in lines:
                 head = _HEAD.match(line)
-                last = head or last
                 kind = head[3].decode() if head else ""
+                if kind == "node_started" and dropped and last:
+                    kept.write(_mark(last, dropped))
+                    dropped = 0
+                last = head if head and not carried else last  # carried lines have earlier times
                 if head and kind == "neighbor_up":
                     neighbors.add(head[4])
                 aligns_clocks = head and kind == "datagram_heard" and head[4] in neighbors
                 if not head or carried or aligns_clocks or kind in PRECIOUS:  # damage is for `collect` to report
                     kept.write(line)
                 else:
-                    dropped += 1
+                    dropped, thinned = dropped + 1, True
                 count = re.search(rb'"carried":(\d+)', line) if kind == "continued" else None
                 carried = int(count[1]) if count else max(carried - 1, 0)
                 if (size := size + len(line)) >= STEP:
                     size = 0
                     yield
-            if not dropped or last is None:
+            if not thinned:
                 return
-            mark = {"t": float(last[1]), "node": int(last[2]), "kind": "records_thinned", "records": dropped}
-            kept.write(json.dumps(mark, separators=(",", ":")).encode() + b"\n")
+            if dropped and last:
+                kept.write(_mark(last, dropped))
             kept.flush()
             os.fsync(kept.fileno())
         scratch.replace(piece)
     finally:
         scratch.unlink(missing_ok=True)
+
+
+def _mark(last: re.Match[bytes], dropped: int) -> bytes:
+    mark = {"t": float(last[1]), "node": int(last[2]), "kind": "records_thinned", "records": dropped}
+    return json.dumps(mark, separators=(",", ":")).encode() + b"\n"

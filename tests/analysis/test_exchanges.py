@@ -32,6 +32,8 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
         for host in range(3):
             waits = {"queued": host, "queued_seconds": 0.5 * host}
             log.add(host, t, "exchange_ended", new=new, initiator=host == 0, outcome=outcome, seconds=seconds, **waits)
+    for t in (3.9, 4.9, 5.0, 9.75, 29.9):
+        log.add(0, t, "exchange_started", new=new, cycle=[0, 1, 2], old=1, attempt=1)
     log.add(2, 8.0, "order_given_up", new=new, reason="timeout", events=2)
     whole = findings(Local(), runs.read(log.write(tmp_path / "run")))
     assert {key: value for key, value in whole.numbers.items() if key.startswith("exchange")} == pytest.approx(
@@ -40,6 +42,7 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
             "exchange_time": 0.25,
             "exchanges_refused": 2,
             "exchanges_fell_back": 1,
+            "exchanges_unfinished": 1,
             "exchange_queued": 12,
             "exchange_queue_time": 0.5,
         }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import json
 import re
+import struct
 import subprocess
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from emulation import dissect
 from emulation.capture import ETHERNET, file_header
 from node import filters, schema, wire
 from node.ids import Peer
+from tests.analysis import captures
 from tests.node.sealed import SEAL
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "worlds.md"
@@ -162,6 +164,17 @@ def test_a_capture_that_ends_within_a_frame_shows_the_others_and_says_so(tmp_pat
     path.write_bytes(kept(b"a text"))
     with pytest.raises(ValueError, match="not a capture"):
         list(dissecttext.lines(path))
+
+
+def test_a_frame_that_was_snapped_or_garbled_says_so(tmp_path):
+    whole = captures.ethernet(1, captures.hello(1, 1))
+    head = struct.pack("<IIII", 1, 0, 50, len(whole))
+    (tmp_path / "snapped").write_bytes(file_header(ETHERNET) + head + whole[:50])
+    [line] = dissecttext.lines(tmp_path / "snapped")
+    assert f"only 50 of {len(whole)} bytes were captured" in line
+    (tmp_path / "odd").write_bytes(file_header(ETHERNET) + struct.pack("<IIII", 1, 0, len(whole), 20) + whole)
+    [line] = dissecttext.lines(tmp_path / "odd")
+    assert f"says that {len(whole)} bytes of 20 were kept" in line
 
 
 def test_a_capture_without_a_frame_is_told(tmp_path):

@@ -7,9 +7,11 @@ from collections.abc import Callable, Mapping
 
 import pytest
 
+from analysis.run import read
 from emulation.collect import Collected, collect
 from node.config import NodeConfig
-from tests.system.test_collect import WALK, record, write, written
+from node.shell.thinning import thin
+from tests.system.test_collect import WALK, a_life, record, write, written
 
 DELAY = 0.005  # s, of every event
 
@@ -96,3 +98,46 @@ def test_a_clock_that_is_set_in_company_or_after_booting_is_no_sleep(tmp_path, a
 def test_wall_clocks_that_disagree_are_told(tmp_path, off, told):
     [note] = walk(tmp_path, 120, [1, 1, 1], set_by=lambda node, t: off * (node == 1)).notes
     assert note.startswith("the walk is dated by the wall clock of node") and told in note
+
+
+def test_every_life_has_its_clock_in_the_manifest(tmp_path):
+    """The analysis takes a node's worst life, so one that is missing would flatter its bound."""
+    lives = [
+        record(t, 0, kind, **fields)
+        for k in range(1, 71)
+        for t, kind, fields in (
+            (0, "node_started", {"epoch": k, "version": "1"}),
+            (0, "clock", {"wall": WALK + 10 * k}),
+            (5, "node_stopped", {"epoch": k}),
+        )
+    ]
+    found = collect([write(tmp_path / "in", n0=lives, n1=a_life(1, None, until=800))], tmp_path / "run", NodeConfig())
+    assert len(json.loads((found.path / "manifest.json").read_text())["clocks"]) == len(found.clocks) == 71
+
+
+def test_records_that_are_added_to_a_collected_walk_are_named(tmp_path):
+    found = walk(tmp_path, 60, [1, 1])
+    write(found.path / "nodes", n5=a_life(5, None))
+    assert any(note.startswith("files were added") and "nodes/5.jsonl" in note for note in read(found.path).notes)
+
+
+def test_each_walk_of_a_thinned_piece_knows_what_it_lost(tmp_path):
+    def life(node: int, epoch: int, day: int) -> list[dict]:
+        *before, stop = a_life(node, 1 - node, epoch, WALK + 86400 * day, until=20)
+        cheap = record(30, node, "duplicate", event=f"{1 - node}.{epoch}.1", link=None)
+        return [*before, *[cheap] * (day + 2), stop]
+
+    cards = write(tmp_path / "in", **{f"n{node}": life(node, 900, 0) + life(node, 7, 1) for node in (0, 1)})
+    list(thin(cards / "0.jsonl", tmp_path / "scratch"))
+    for number, lost in ((1, [2]), (2, [3])):
+        found = collect([cards], tmp_path / f"run{number}", NodeConfig(), number)
+        assert [one["records"] for one in written(found.path)[0] if one["kind"] == "records_thinned"] == lost
+
+
+def test_a_thinned_piece_is_not_taken_for_a_cut_one(tmp_path):
+    *before, stop = a_life(0, None, until=20)
+    cards = write(tmp_path / "in", n0=[*before, record(30, 0, "duplicate", event="1.1.1", link=None)])
+    piece = (cards / "0.jsonl").rename(cards / "0.jsonl.1")
+    write(cards, n0=[record(30, 0, "continued", piece=2, carried=1), before[0], stop])
+    list(thin(piece, tmp_path / "scratch"))
+    assert collect([cards], tmp_path / "run", NodeConfig()).notes == []

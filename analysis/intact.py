@@ -1,0 +1,33 @@
+"""Whether the files of a run directory are those that the run wrote.
+
+A file from another run, or one that was cut or edited, can look sound line by line. The manifest's `files` has a
+fingerprint of each, taken when the run ended.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+from mobility.wholefile import fingerprint
+
+
+def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> dict[str, list[str]]:
+    """What happened -> the names of those files. `logs`: the record files that are read."""
+    written = manifest.get("files")
+    if not isinstance(written, dict):  # the run was killed, or is older than fingerprints
+        return {}
+    found = {name: fingerprint(path / name) for name in written if _inside(name)}
+    gone = [name for name, now in found.items() if now is None and fingerprint(path / f"{name}.gz") is None]
+    told = {
+        "changed": [name for name, now in found.items() if now not in (None, written[name])],
+        "added": [name for log in logs if (name := log.relative_to(path).as_posix()) not in written],
+        # other readers miss the other files themselves, and without any captures there is nothing to misread
+        "removed": [name for name in gone if name.startswith("captures/") and (path / "captures").is_dir()],
+    }
+    return {what: names for what, names in told.items() if names}
+
+
+def _inside(name: str) -> bool:
+    return not Path(name).is_absolute() and ".." not in Path(name).parts

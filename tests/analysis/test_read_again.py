@@ -1,0 +1,162 @@
+"""What a run left behind is read again later: files that were swapped, analyses that are stale, and means and figures
+that must pass on what their runs say."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import math
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+import topologies
+from analysis import _save, clocks, over, sides, signals, stored, table
+from analysis import run as runs
+from analysis.errors import AnalysisError
+from analysis.findings import findings
+from analysis.frames import capture, show
+from analysis.local import Local
+from analysis.summary import Summary
+from emulation import runner
+from tests.analysis import test_compare, test_over, test_roaming, test_signals
+from tests.analysis.rundirs import Log
+from tests.cli.command import here
+
+CHAIN = Path(__file__).parents[2] / "topologies" / "chain-5.toml"
+
+
+def analysed(path: Path) -> Path:
+    found = findings(Local(), runs.read(path))
+    _save(path / "summary.json", found.run, Summary("", [found.numbers], found.notes))
+    return path
+
+
+def chain(path: Path, **keys: object) -> Path:
+    given = {"duration": 30, "window": [5, 15], **keys}
+    return runner.run(topologies.load(CHAIN, {f"run.{key}": value for key, value in given.items()}), path)
+
+
+@pytest.fixture(scope="module")
+def two(tmp_path_factory):
+    return [chain(tmp_path_factory.mktemp("seeds") / "run", seed=seed) for seed in (1, 2)]
+
+
+@pytest.mark.parametrize("name", ["scenario.toml", "world.jsonl", "nodes/3.jsonl", "captures/2.pcap"])
+def test_a_file_of_another_run_is_named(two, tmp_path, name):
+    path = shutil.copytree(two[0], tmp_path / "run", copy_function=shutil.copy)
+    assert runs.read(path).notes == runs.read(two[0]).notes and runs.file_notes(runs.read(path)) == []
+    shutil.copy(two[1] / name, path / name)
+    note = runs.read(path).notes[-1]
+    assert note.startswith("files were changed after the run") and note.endswith(f": {name}")
+
+
+def test_a_capture_may_be_packed_but_not_lost(two, tmp_path):
+    captures = shutil.copytree(two[0], tmp_path / "run") / "captures"
+    (captures / "1.pcap.gz").write_bytes(gzip.compress((captures / "1.pcap").read_bytes()))
+    for name in ("1.pcap", "2.pcap"):
+        (captures / name).unlink()
+    [note] = runs.file_notes(runs.read(captures.parent))
+    assert note.startswith("files were removed") and note.endswith(": captures/2.pcap")
+
+
+def test_frames_say_that_captures_were_cut_and_claim_no_agreement(spark, tmp_path):
+    text = "\n".join(show.texts(spark, runs.read(chain(tmp_path / "run", capture_most=5000)), [], None))
+    assert "reached run.capture_most" in text and "Frames against records" not in text
+
+
+def test_a_capture_without_a_frame_disagrees_with_the_records(spark, two, tmp_path):
+    path = shutil.copytree(two[0], tmp_path / "run")
+    os.truncate(path / "captures" / "2.pcap", capture.HEAD)
+    tables, *_ = show.of_run(spark, runs.read(path), (6e6, 24e6), None)
+    assert set(tables["disagreements"]["node"].to_pylist()) == {2}
+
+
+def test_a_summary_is_stale_when_only_the_tables_followed_other_records(two, tmp_path):
+    path = analysed(shutil.copytree(two[0], tmp_path / "run"))
+    assert sides._summary(runs.read(path), ()) is not None
+    shutil.copy(two[1] / "nodes" / "3.jsonl", path / "nodes")
+    os.utime(path / "nodes" / "3.jsonl", (4, 4))  # as rsync keeps it
+    with stored.growing(run := runs.read(path)) as folder:  # as `roamcast ingest` does
+        stored.records(Local(), run, folder)
+    assert sides._summary(run, ()) is None
+
+
+def test_a_figure_of_a_killed_run_knows_its_reconfigurations_and_says_what_the_analysis_said(tmp_path):
+    path = test_over.chain(1, tmp_path / "run")
+    (path / "manifest.json").write_text(json.dumps({"outcome": "killed"}))
+    [chart] = over.charts([analysed(path)], "change", ["ratio"])
+    assert "0.5 to 1" not in chart.missing
+    assert any("the run was killed" in note for note in chart.notes)
+
+
+def test_a_figure_says_that_its_scenario_was_edited_or_its_runs_are_of_two_versions(tmp_path):
+    paths = [analysed(test_over.chain(seed, tmp_path / str(seed))) for seed in (1, 2)]
+    scenario, manifest = paths[0] / "scenario.toml", paths[1] / "manifest.json"
+    scenario.write_text(scenario.read_text() + "# edited\n")
+    manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"roamcast": "9.9"}))
+    notes = "\n".join(over.charts(paths, "time", ["ratio"])[0].notes)
+    assert f"{paths[0]} has changed since its analysis" in notes and "different versions" in notes
+
+
+def test_the_figure_of_a_study_tells_of_unsafe_runs_and_notes(tmp_path):
+    rows = [
+        table.Row("a", {}, 1, {"ratio": 0.5, "twice": 3.0}),
+        table.Row("a", {}, 2, {"ratio": 0.6, "twice": 0.0}, notes="something"),
+    ]
+    table.write(tmp_path, table.Table([], rows))
+    said = here("plot", tmp_path, cwd=tmp_path).stdout
+    assert "safety is VIOLATED in 1 of 2 runs" in said and "1 of 2 runs have notes" in said
+
+
+def test_a_mean_says_when_some_runs_lack_the_number():
+    numbers = [test_compare.NUMBERS | {"heal_tables": value} for value in (2.0, math.nan, 4.0)]
+    [line] = [line for line in Summary("", numbers).table().splitlines() if "only" in line and "runs have it" in line]
+    assert "tables right again" in line and "only 2 of 3 runs have it" in line
+
+
+def test_runs_on_networks_of_different_scripts_are_not_compared(tmp_path):
+    paths = [test_compare.made(tmp_path / str(seed), seed) for seed in (1, 2)]
+    for path in paths:
+        (path / "topology.py").write_text(f"POWER = {path.name}\n")
+    with pytest.raises(AnalysisError, match="topology.py: the script that built the network differs"):
+        test_compare.compare(paths)
+
+
+def test_a_comparison_says_which_side_ran_in_virtual_time(tmp_path):
+    paths = [test_compare.made(tmp_path / name, run__world="netns") for name in "ab"]
+    manifest = paths[1] / "manifest.json"
+    manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"fidelity": {"virtual_time": "uml"}}))
+    [note] = test_compare.compare(paths).notes
+    assert note.startswith("right, seeds 1: ran in virtual time in uml")
+
+
+def test_a_device_that_restarts_has_each_attachment_once(tmp_path):
+    log, device = Log(4, 60.0), test_roaming.DEVICE
+    log.up(*range(4))
+    test_roaming.moved(log, 5.0, 0, 1, [], None, waited=True)
+    log.add(-1, 20.0, "host_down", host=device, how="crash")
+    log.up(device, t=25.0, epoch=2)
+    test_roaming.moved(log, 26.0, 1, 1, [], None)
+    numbers = findings(Local(), runs.read(log.write(tmp_path / "run"))).numbers
+    assert [numbers[key] for key in ("roam_attachments", "roam_waited", "roam_moves")] == [2, 1, 0]
+
+
+def test_signals_from_before_the_run_or_from_other_nodes_are_said(tmp_path):
+    log = Log(3, 30.0)
+    log.manifest["epoch"] = 110.0  # the first frame is from 100 s
+    path = log.write(tmp_path / "run")
+    (path / "captures").mkdir()
+    test_signals.capture(path / "captures" / "0.pcap", [test_signals.datagram(host) for host in [7] + [1] * 20])
+    found = signals.signals(Local(), runs.read(path), signals.captured(runs.read(path))[0], tmp_path)
+    assert signals.broken_off(found._replace(spans={}), 30.0) == [
+        "the signals include frames from nodes that are not in this run: 7"
+    ]
+    assert "was made from -10 to 10 s" in signals.broken_off(found._replace(spans={0: (-10, 10)}), 30.0)[1]
+
+
+def test_two_clocks_may_be_apart_by_both_their_errors(tmp_path):
+    told = [{"node": node, "by": "datagrams", "wrong": wrong} for node, wrong in enumerate((0.0, 0.002, 0.003))]
+    assert "agree to 5.0 ms" in clocks.notes(tmp_path, {"clocks": told})[0]
