@@ -449,7 +449,7 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, Replay
 
 def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:
     """Those of `keys` that a line names. Raises JournalError if one is missing."""
-    found = []
+    found: list[Key] = []
     for number in line["keys"]:
         key = None if keys is None else keys.get(number)
         if key is None:

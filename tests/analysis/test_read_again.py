@@ -21,6 +21,7 @@ from analysis.frames import capture, show
 from analysis.local import Local
 from analysis.summary import Summary
 from emulation import runner
+from mobility import outside
 from tests.analysis import test_compare, test_over, test_roaming, test_signals
 from tests.analysis.rundirs import Log
 from tests.cli.command import here
@@ -160,3 +161,13 @@ def test_signals_from_before_the_run_or_from_other_nodes_are_said(tmp_path):
 def test_two_clocks_may_be_apart_by_both_their_errors(tmp_path):
     told = [{"node": node, "by": "datagrams", "wrong": wrong} for node, wrong in enumerate((0.0, 0.002, 0.003))]
     assert "agree to 5.0 ms" in clocks.notes(tmp_path, {"clocks": told})[0]
+
+
+def test_a_summary_is_stale_when_a_metric_from_outside_has_other_code(tmp_path, monkeypatch):
+    path = test_over.chain(1, tmp_path / "run")
+    for name in ("first", "second"):
+        (tmp_path / f"{name}.py").write_text(f"{outside.METRICS[2]} = []  # {name}\n")
+    monkeypatch.setenv(outside.METRICS[1], str(tmp_path / "first.py"))
+    assert sides._summary(runs.read(analysed(path)), ()) is not None
+    monkeypatch.setenv(outside.METRICS[1], str(tmp_path / "second.py"))
+    assert sides._summary(runs.read(path), ()) is None

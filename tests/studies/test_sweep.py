@@ -96,6 +96,14 @@ def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
         study.sweep(studies.load(tmp_path / "other.toml"), out)
 
 
+def test_a_run_that_a_worker_made_with_other_code_says_so(tmp_path, monkeypatch):
+    ours = simulators.simulator("analyse")._replace(code="another checkout")
+    monkeypatch.setattr(simulators, "simulator", lambda name: ours)  # here, and not in Spark's workers
+    one = STUDY.replace('"1-2"', '"1"').replace(', "strawman"', "")
+    [row] = study.sweep(made(tmp_path, one), tmp_path / "out").table.rows
+    assert row.notes.startswith(study.OTHER_CODE)
+
+
 def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
     """A trace that lost a host after the check."""
     (tmp_path / "trace.movements").write_text("0 0 0 20 0 0\n0 1 1 20 1 1\n")
