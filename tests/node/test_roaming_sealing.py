@@ -20,6 +20,7 @@ from node.journal import JournaledBroker, open_journal, replay
 from node.roaming import door, sealing
 from node.roaming.proofs import holds
 from node.roaming.sealing import PRIME, Sealer
+from node.settings import Settings
 from tests.node.roaming_world import DEVICE, World, attached, begun, broker_of, one, published
 from tests.node.test_roaming_liars import Liar, liar_world, overheard
 
@@ -154,7 +155,7 @@ def test_a_real_broker_takes_its_secret_from_the_system_and_not_from_its_random_
     invites = []
     for _ in range(2):
         port = SimpleNamespace(epoch=1, random=Random(1), now=lambda: 0.0)
-        broker = daemon.make_broker(SimpleNamespace(node=0, config=NodeConfig(), keys=None), port)
+        broker = daemon.make_broker(Settings(0, "lo", config=NodeConfig()), port)
         said = overheard(broker)
         broker.sessions._door.knock(Peer(4, 1), wire.Knock(7))
         invites += said
@@ -210,7 +211,7 @@ def test_the_journal_of_a_real_broker_does_not_depend_on_its_secret():
 
         def make(host, epoch, config, env, decode, journal=journal) -> Broker:
             port = SimpleNamespace(epoch=epoch, **{name: getattr(env, name) for name in PORT})
-            return daemon.make_broker(SimpleNamespace(node=host, config=config, keys=None), port, journal)
+            return daemon.make_broker(Settings(host, "lo", config=config), port, journal)
 
         world = World(1, make=maker(1, frozenset([1]), make))
         world.run(2.0)
