@@ -43,6 +43,7 @@ FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what c
 FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
+LARGE = 8192  # bytes of a link's filters
 MOST_EARLY = 64  # messages of the tree that wait for the commit
 MOST_BEHIND = 1 << 19  # steps of work that may come over the old link while its filters are being moved
 
@@ -380,8 +381,15 @@ class Course:
         self._leave()
         if begun and place.is_old_end and place.inward in routing.links:
             routing.retell(place.inward, (), missed=True)
-            routing.send_snapshot(place.inward)
+            self._send_snapshot(place.inward)
         self._finish(reason)
+
+    def _send_snapshot(self, old: LinkId) -> None:
+        """It follows the SUBs only to remove what is stale, so a large one can wait for an input of its own."""
+        if self._routing.told_bytes(old) > LARGE:
+            self._env.call_later(PAUSE, lambda: self._routing.send_snapshot(old))
+        else:
+            self._routing.send_snapshot(old)
 
     def _leave(self) -> None:
         self._enter(Phase.OVER)

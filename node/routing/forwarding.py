@@ -39,6 +39,7 @@ from node.routing.told import Told
 from node.seams import Digest
 
 MAX_UNSUB = 96  # hashes in one UNSUB, which then fits a datagram
+OWN_MESSAGE = 64  # steps to send a client's withdrawal by itself
 MAX_DIGESTS = 16  # in a HELLO
 MANY_TO_TELL, MANY_TO_REMOVE = 1024, 256  # filters; beyond these, a new or lost link is handled in slices
 
@@ -306,6 +307,7 @@ class SubscriptionForwarding(Replaying):
         self._refreshing.forget(client, key)
         if self._owners:
             key = self._owners.key(client, key)
+        self._at_once.allows(OWN_MESSAGE)
         self._take_out(client, [key])
         self.flush()
 
