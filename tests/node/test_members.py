@@ -421,21 +421,22 @@ def test_damage_heals_in_slices_and_under_umbrellas(forwarding, variant, count, 
         world.stays_right(world.config.lease)
 
 
-@pytest.mark.parametrize("forwarding", ["identity", "covering"])
-def test_a_new_link_gets_the_events_of_leases_that_it_has_not_been_told_yet(forwarding):
-    world = test_leases.chain(2, forwarding=forwarding, replay_window=10.0, lease=5.0)
+@pytest.mark.parametrize(("forwarding", "window"), [("identity", 0.0), ("covering", 10.0)])
+def test_a_new_link_gets_the_events_of_leases_that_it_has_not_been_told_yet(forwarding, window):
+    world = test_leases.chain(2, forwarding=forwarding, replay_window=window, lease=5.0)
     world.cut(1)
     for x in range(1000):
         world.cores[1].subscribe("a", parse(f"x = {x}"), phase=0)
     world.run(0.2)
-    due = world.publish(0, 999)
+    missed, due = world.publish(0, 999), set()
     world.delay = lambda: 0.0
     world.join(0, 1)
-    world.run(0)
-    due |= world.publish(0, 998)
-    assert len(world.cores[0].routing.table) < 500
+    for x, wait in (998, 0), (997, 1.5 * backlog.PAUSE):
+        world.run(wait)
+        due |= world.publish(0, x)
+    assert len(world.cores[0].routing.table) < 900
     world.run(0.7)
-    assert [world.delivered[one] for one in due] == [1, 1]
+    assert [world.delivered[one] for one in [*missed, *due]] == [bool(window), 1, 1]
     world.stays_right(0)
 
 
