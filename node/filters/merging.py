@@ -37,7 +37,7 @@ def merging(filters: Iterable[Filter], found: dict[Filter, Group], known: Known)
     known.clear()
     for one in sorted(filters, key=lambda one: one.hash):
         found[one] = (one,)
-        yield 1
+        yield 2
     for position in range(max((len(one.constraints) for one in found), default=0)):
         for alike in (yield from _differing_at(position, found)):
             merged = []
@@ -56,7 +56,7 @@ def _differing_at(position: int, filters: Iterable[Filter]) -> Generator[int, No
     groups: dict[Hashable, list[Filter]] = {}
     for one in filters:
         own = one.constraints
-        yield 1 + len(own) // 3
+        yield 3 + len(own) // 3
         if position < len(own) and own[position].op in _MERGEABLE:
             groups.setdefault((own[:position], own[position].name, own[position + 1 :]), []).append(one)
     return [tuple(group) for group in groups.values() if len(group) > 1]
