@@ -47,12 +47,20 @@ TAG = schema.header().tag_bytes
 GUESSED = wire.Seal(Key(0, bytes(32)), b"stranger", None)
 
 
-def configuration(chance: random.Random) -> dict[str, Any]:
-    """Choices that go together. Every choice of every key comes up, whatever config.toml has."""
-    choices = [(name, value) for name, key in config.keys().items() for value in key.choices]
-    chosen: dict[str, Any] = {}
-    for name, value in chance.sample(choices, 12):
-        for more in ({name: value}, {name: value, "strategy": "colored"}, {name: value, "strategy": "flood"}):
+def choices() -> list[tuple[str, Any]]:
+    """Every choice of every key, and both sides of every switch, whatever config.toml has."""
+    return [
+        (name, value)
+        for name, key in config.keys().items()
+        for value in ((False, True) if type(key.default) is bool else key.choices)
+    ]
+
+
+def configuration(chance: random.Random, keyed: bool) -> dict[str, Any]:
+    """Choices that go together."""
+    chosen: dict[str, Any] = {"secret": "emulated"} if keyed else {"signatures": False}  # they need a key
+    for name, value in chance.sample(choices(), 14):
+        for more in ({name: value}, *({name: value, "strategy": one} for one in ("colored", "flood", "leased"))):
             if not chosen.keys() & more.keys() and not any(NodeConfig(**TIMES | chosen | more).mismatches()):
                 chosen |= more
                 break
@@ -100,11 +108,11 @@ class Field(RadioWorld):
     a fixed time, so that only the nodes can make two rounds differ."""
 
     def __init__(self, seed: int, keyed: bool) -> None:
-        self.chosen = configuration(random.Random(seed))
+        self.chosen = configuration(random.Random(seed), keyed)
         self.air: deque[Overheard] = deque(maxlen=256)
         roaming = not self.chosen.keys() & {"tree", "advertisements"}  # as topologies/check.py has it
         self.hosts = NODES + (DEVICES if roaming else 0)
-        super().__init__(0, seed, make=_node, **TIMES | self.chosen, secret="emulated" if keyed else "")
+        super().__init__(0, seed, make=_node, **TIMES | self.chosen)
         self.records, self.decode = History(keyed), wire.decode
         self.hears = {node: set() for node in range(self.hosts)}
         self.link(*range(NODES), 0, 2)

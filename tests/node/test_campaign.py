@@ -24,6 +24,6 @@ def test_it_notices_a_node_that_takes_any_tag(monkeypatch):
 
 
 def test_every_choice_of_every_key_comes_up():
-    met = {pair for seed in range(400) for pair in campaign.configuration(random.Random(seed)).items()}
-    choices = {(name, value) for name, key in config.keys().items() for value in key.choices if value != key.default}
-    assert met == choices
+    met = {pair for seed in range(400) for pair in campaign.configuration(random.Random(seed), True).items()}
+    choices = {(name, value) for name, value in campaign.choices() if value != config.keys()[name].default}
+    assert met == choices | {("secret", "emulated")}
