@@ -346,6 +346,7 @@ def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
         f"node --config {tmp_path}/node.toml",
     ]
     assert all(Path(program).is_file() for program, _ in starts) and "$" not in shown.replace("$MAINPID", "")
+    assert "RestartForceExitStatus=SIGHUP" in shown.splitlines(), "a reload would stop a node without a key file"
 
 
 @pytest.mark.needs("systemd-analyze")
