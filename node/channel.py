@@ -137,6 +137,7 @@ class Channel:
         self._progress_at = 0.0
         self.timer: Timer | None = None
         self.timer_at = 0.0
+        self.objected = False  # to a CLAIM of the far end
         self.claims = 0  # CLAIMs still to send
         self.claim_timer: Timer | None = None
         # receiving

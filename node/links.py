@@ -18,6 +18,7 @@ doubts its neighbor's datagrams broadcasts what was acknowledged (CLAIM), and th
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import TypeVar
 
 from node import wire
@@ -418,7 +419,7 @@ class Links:
             if channel.far == node:
                 channel.claims = CLAIMS
                 if channel.claim_timer is None:
-                    self._send_claim(channel)
+                    channel.claim_timer = self._env.call_later(0.0, partial(self._send_claim, channel))
 
     def _send_claim(self, channel: Channel) -> None:
         channel.claim_timer = None
@@ -432,10 +433,13 @@ class Links:
         return channel if message.to == self._me and channel is not None and not channel.closed else None
 
     def _claim(self, sender: Peer, message: wire.Claim) -> None:
-        """The link stays open here, so that the next CLAIM is answered if this answer gets lost."""
+        """The link ends here, too, but only after the next CLAIM, in case this answer gets lost."""
         channel = self._addressed(sender, message)
         if channel is not None and channel.expected < message.acknowledged:
             self._station.broadcast(wire.Lack(channel.far, message.nonce, channel.expected))
+            if not channel.objected:
+                channel.objected = True
+                self._env.call_later(1.5 * self._config.hello_interval, lambda: self._forged(channel))
 
     def _lack(self, sender: Peer, message: wire.Lack) -> None:
         channel = self._addressed(sender, message)
@@ -444,6 +448,8 @@ class Links:
 
     def _forged(self, channel: Channel) -> None:
         """Somebody has acknowledged in the name of one end. The gap cannot be filled, so the tree makes a new link."""
+        if channel.closed:
+            return
         self._env.record("acknowledgement_forged", link=str(channel.link), neighbor=channel.far)
         self._fail(channel, "forged")
 

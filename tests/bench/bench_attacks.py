@@ -35,7 +35,7 @@ def gap(n: Numbers) -> str:
 
 def losses(n: Numbers) -> str:
     cut_off = n["published"] - n["arrived"] - n["vanished"] - n["recorded"]
-    lost = f"{n['recorded']} recorded as dropped, {cut_off} published without a link, "
+    lost = f"{n['recorded']} recorded as dropped, {cut_off} had no route, "
     return f"{arrived(n)}; {lost if n['arrived'] < n['published'] else ''}{n['vanished']} vanish"
 
 
@@ -49,7 +49,7 @@ def rotation(n: Numbers) -> str:
 
 
 def refusals(n: Numbers) -> str:
-    return f"{gap(n)}; programs hear of {n['denied']:,} refusals"
+    return f"{losses(n)}; longest gap {n['gap']:.1f} s; programs hear of {n['denied']:,} refusals"
 
 
 def blocked(n: Numbers) -> str:

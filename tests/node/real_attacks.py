@@ -339,12 +339,8 @@ ATTACKS: dict[str, Callable[[Chain, float], Numbers | None]] = {
 
 # ---- numbers ---------------------------------------------------------------------------------------------
 def _losses(chain: Chain) -> Numbers:
-    """Lost events that a node has recorded as dropped, and the others that the publisher had a link for."""
-    links, sent = 0, set()
-    for record in chain.records(PUBLISHER, "node_started", "link_gained", "link_lost", "published"):
-        links = {"node_started": 0, "link_gained": links + 1, "link_lost": links - 1}.get(record["kind"], links)
-        if record["kind"] == "published":
-            (sent.add if links else sent.discard)(record["event"])  # an id may come twice if the epoch does
+    """Lost events that a node has recorded as dropped, and the others that the publisher has sent."""
+    sent = {record["event"] for record in chain.records(PUBLISHER, "forwarded") if record["to"]}
     dropped = {record["event"] for node in NODES for record in chain.records(node, "event_dropped")}
     lost = chain.published.keys() - chain.arrived.keys()
     return {"recorded": len(lost & dropped), "vanished": len((lost & sent) - dropped)}

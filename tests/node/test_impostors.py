@@ -151,6 +151,16 @@ def test_an_attacker_who_diverts_all_and_acknowledges_all_is_exposed_by_broadcas
     assert field.of_kind("acknowledgement_forged", 0)[0]["t"] - field.began < (4.0 if loss else 2.0)
 
 
+def test_the_end_that_objects_gives_the_link_up_too():
+    field = Field(leader_interval=30.0)
+    (link,) = field.brokers[2].routing.links
+    field.envs[1].unicast = lambda to, datagram: None  # diverted, so the child hears no LEAVE
+    parent = field.brokers[1].station
+    parent.broadcast(wire.Claim(2, link.nonce, 1000))
+    field.run(1.0)
+    assert [record["reason"] for record in field.of_kind("link_lost", 2)] == ["forged"]
+
+
 def test_a_repeated_datagram_costs_a_few_claims_and_no_link():
     field = Field(loss=0.1)
     known = field.brokers[0].neighbors._table[1]
