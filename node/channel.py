@@ -128,7 +128,8 @@ class Channel:
         self.next_sequence = 0
         self.queued_bytes = 0  # waiting and in flight
         self.queued_seconds = 0.0  # of the far end's allowance, likewise
-        self._clear_at = 0.0  # when they were last seen within CLOGGED
+        self._clear_at = 0.0  # when the queue was last seen short enough
+        self._drained = 0.0  # s of allowance acknowledged since then
         self.missing = 0.0  # share of broadcasts that did not reach the far end
         self._answered = 0.6  # share of unicasts answered at the first try; a new link gets some credit
         self._orders = 0
@@ -160,14 +161,21 @@ class Channel:
     def add(self, parcels: list[Parcel], size: int, now: float) -> None:
         """Queue the parcels of one message, `size` bytes in all."""
         if self.queued_seconds <= CLOGGED:
-            self._clear_at = now
+            self._clear_at, self._drained = now, 0.0
         self.queue.extend(parcels)
         self.queued_bytes += size
         self.queued_seconds += parcels[-1].seconds
 
     def is_clogged(self, now: float) -> bool:
-        """Whether the queue has for too long held more than the far end's allowance lets through soon."""
-        return self.queued_seconds > CLOGGED and now - self._clear_at > CLOGGED_FOR
+        """Whether the queue has for too long held more than the far end lets through soon. A far end that still has
+        allowance left takes messages faster than its rate, so its recent pace counts."""
+        watched = now - self._clear_at
+        if self.queued_seconds <= CLOGGED or watched <= CLOGGED_FOR:
+            return False
+        if self.queued_seconds * watched > CLOGGED * self._drained:
+            return True
+        self._clear_at, self._drained = now, 0.0
+        return False
 
     def take(self) -> list[Flight]:
         """Parcels that the window lets go now; `transmitted` is to be called for each."""
@@ -220,6 +228,7 @@ class Channel:
             flight = flights.pop(sequence)
             self.queued_bytes -= flight.parcel.size
             self.queued_seconds -= flight.parcel.seconds
+            self._drained += flight.parcel.seconds
             self._acknowledged.append((sequence, flight.floor, flight.parcel.event))
             if sequence > expected and flight.parcel.event is not None:
                 self._waiting[sequence] = flight.parcel.event

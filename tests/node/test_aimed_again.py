@@ -170,6 +170,22 @@ def test_neighbors_that_each_keep_their_allowance_do_not_stall_a_link_for_long()
     assert len(got) == 1
 
 
+def test_a_slow_link_that_keeps_draining_is_not_given_up(monkeypatch):
+    world = grown((0, 1))
+
+    def slowly(sender, receiver, datagram):
+        world.at(world.time + 0.09, lambda: world.arrive(sender, receiver, datagram))
+        return True
+
+    monkeypatch.setattr(world, "transmit", slowly)
+    for client in "ab":
+        world.brokers[1].attach(client, print)
+        for n in range(1024):
+            world.brokers[1].subscribe(client, f"{client} = {n}")
+    world.run(30)
+    assert not world.of_kind("link_lost") and len(world.brokers[0].routing.table) >= 2048
+
+
 def test_a_session_remembers_no_filter_that_it_does_not_hold():
     world = World(1, devices=1, delay=0.002)
     liar = Liar(world, 1, 0)

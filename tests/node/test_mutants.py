@@ -46,7 +46,7 @@ def test_a_room_without_mutants_is_named(capsys):
 
 def test_what_computes_for_ever_hangs_and_what_has_to_wait_does_not(tmp_path):
     shutil.copytree(ROOT / "tests/mutants", tmp_path / "tests/mutants")
-    for name, body in (("spins", "while True:\n        pass"), ("waits", "__import__('time').sleep(2.5)")):
+    for name, body in (("spins", "while True:\n        pass"), ("waits", "__import__('time').sleep(5.5)")):
         (tmp_path / f"test_{name}.py").write_text(f"def test_it():\n    {body}\n")
     assert first_failure(tmp_path, ["test_spins.py"], patience=2) == "hangs for 2 s of processor time"
-    assert first_failure(tmp_path, ["test_waits.py"], patience=2) == ""
+    assert first_failure(tmp_path, ["test_waits.py"], patience=5) == ""
