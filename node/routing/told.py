@@ -71,7 +71,7 @@ class Told:
     def has_room(self, wanted: Filter) -> bool:
         """One place is reserved for `*`. SUB goes before UNSUB, so unsent withdrawals still take theirs."""
         return wanted.hash == UMBRELLA.hash or (
-            len(self.filters) + len(self.to_unsub) < MAX_FILTERS_PER_LINK - 1
+            len(self.filters) - (UMBRELLA.hash in self.filters) + len(self.to_unsub) < MAX_FILTERS_PER_LINK - 1
             and self.bytes + len(wanted.key) <= MAX_TOLD_BYTES
         )
 
