@@ -16,6 +16,7 @@ LINK_LOST = {
     "forged": "somebody acknowledged messages that the receiving end lacks",
     "unanswered": "the far end did not answer a relayed message or a probe",
     "left": "the far end reported that it closed the link",
+    "overflow": "the channel held more changes of filters than the far end would take soon",
     "no_leader": "the parent forwarded no leader beacon, or no RECOLOR, for too long",
     "far_end": "the far end is already looking for a replacement for this link",
     "replaced": "the tree has already replaced this link",
