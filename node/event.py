@@ -5,18 +5,24 @@ from __future__ import annotations
 from typing import NamedTuple, TypeAlias
 
 from node import wire
-from node.ids import EventId
+from node.ids import Epoch, EventId, NodeId
 
 ENTRY = 200  # bytes that what holds an event takes for it, counted in
 OLDEST = (1 << 32) - 1  # ms
 COUNTER = 13  # bytes of a filter's hash and number
 
 AnyEvent: TypeAlias = "wire.Event | wire.TaggedEvent"
+Version: TypeAlias = tuple[NodeId, Epoch, int, float]
 
 
 def id_of(event: AnyEvent) -> EventId:
     """The event's permanent id; both kinds of event begin with these fields."""
     return EventId(event[0], event[1], event[2])
+
+
+def version_of(event: AnyEvent) -> Version:
+    """Its id and time of publication. A forger can claim an id in advance, but not the time (routing/duplicates.py)."""
+    return event[0], event[1], event[2], event[3]
 
 
 def age_of(born: float, now: float) -> int:

@@ -21,7 +21,7 @@ from typing import Protocol
 from node import wire
 from node.bucket import Bucket
 from node.ids import LinkId, NodeId, Peer
-from node.memory import Once
+from node.memory import Lately
 from node.quality import Qualities, Quality
 from node.rhythm import Periodic
 from node.routes import Route, between, has_come
@@ -91,7 +91,7 @@ class Fading:
         self._watched: dict[LinkId, _Watched] = {}  # the tree links at the last look
         self._search: _Search | None = None
         self._request = self._env.random.getrandbits(16)
-        self._passed: Once[tuple[NodeId, int]] = Once(PASSED)
+        self._passed: Lately[tuple[NodeId, int]] = Lately(PASSED)
         self._served = Bucket(SERVED, SERVED, 0.0)
         self.hop_messages: HopMessages = {wire.Scout: self._scout}
         self.routed_messages: RoutedMessages = {
@@ -195,7 +195,8 @@ class Fading:
 
     def _pass_on(self, message: wire.Scout) -> None:
         path, below = self._tree.root_path, message.below + 1
-        if below <= message.reach and below + 1 < len(path) and self._passed.first_time((path[below], message.request)):
+        reached = below <= message.reach and below + 1 < len(path)
+        if reached and self._passed.first_time((path[below], message.request), self._env.now()):
             self._serve(lambda: self._station.broadcast(message._replace(path=path, below=below)))
 
     def _offer(self, near: NodeId, message: wire.Scout, depth: int) -> None:

@@ -8,6 +8,8 @@ from typing import TypeVar
 K = TypeVar("K")
 V = TypeVar("V")
 
+LATELY = 5.0  # s; far longer than a copy of a message is under way
+
 
 class Memory(OrderedDict[K, V]):
     """A dict of at most `most` entries, the one remembered longest ago first. (A plain dict that loses its first
@@ -32,4 +34,16 @@ class Once(Memory[K, None]):
         if key in self:
             return False
         self.remember(key, None)
+        return True
+
+
+class Lately(Memory[K, float]):
+    """What has come within LATELY seconds. For numbers that count up: a forger can claim them in advance, and `Once`
+    would keep his claims until their owner gets there."""
+
+    def first_time(self, key: K, now: float) -> bool:
+        """Remember it; False if it has come lately, as far back as is remembered."""
+        if key in self and now - self[key] < LATELY:
+            return False
+        self.remember(key, now)
         return True

@@ -10,19 +10,18 @@ Everything is bounded: messages in flight, tries, and what is remembered of each
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 
 from node import wire
 from node.environment import Timer
 from node.ids import Epoch, NodeId, Peer
-from node.memory import Memory
+from node.memory import Lately, Memory
 from node.seams import HopMessages, Neighborhood, Radio
-from node.window import Window, slid
 
 WAITS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s for the acknowledgement of each try; a lost frame costs the first
 IN_FLIGHT = 128  # messages that wait for an acknowledgement
-WINDOW = 64  # numbers behind the highest of a neighbor that are told apart
-MASK = (1 << WINDOW) - 1
+WINDOW = 64  # numbers of each neighbor that are remembered
 PEERS = 256  # neighbors of whom numbers are remembered
 
 Failed = Callable[[], None]
@@ -52,7 +51,7 @@ class Relay:
         self._handlers: HopMessages = {}
         self._number = 0
         self._flights: dict[int, _Flight] = {}
-        self._seen: Memory[NodeId, tuple[Epoch, Window]] = Memory(PEERS)
+        self._seen: Memory[NodeId, Lately[tuple[Epoch, int]]] = Memory(PEERS)
         self.hop_messages: HopMessages = {wire.Relay: self._relay, wire.RelayAck: self._ack}
 
     def begin(self, handlers: HopMessages) -> None:
@@ -80,7 +79,7 @@ class Relay:
         if not wire.fits(flight.relay):
             self._station.dropped("oversize")
             return
-        if (to not in self._neighbors.two_way and not last_word) or len(self._flights) >= IN_FLIGHT:
+        if (to not in self._neighbors.two_way and not last_word) or not self._make_room(to):
             if failed is not None:
                 self._env.call_later(0.0, failed)
             return
@@ -91,6 +90,18 @@ class Relay:
         """The neighbor is gone: whatever was on its way to it has failed."""
         for flight in [f for f in self._flights.values() if f.to == to]:
             self._give_up(flight)
+
+    def _make_room(self, to: NodeId) -> bool:
+        """If all places are taken, the neighbor with the most gives up its latest. Otherwise one that never answers
+        could make messages to all others fail, and a message that fails can cost a link."""
+        if len(self._flights) < IN_FLIGHT:
+            return True
+        taken = Counter(flight.to for flight in self._flights.values())
+        fullest, most = taken.most_common(1)[0]
+        if taken[to] == most:
+            return False
+        self._give_up(next(flight for flight in reversed(self._flights.values()) if flight.to == fullest))
+        return True
 
     def _try(self, flight: _Flight) -> None:
         if flight.tries == len(flight.waits):
@@ -131,11 +142,7 @@ class Relay:
             handler(sender, message.message)
 
     def _first(self, sender: Peer, number: int) -> bool:
-        """Whether this number of the sender's life has not come before, as far back as is remembered."""
-        epoch, known = self._seen.get(sender.node, (0, (0, 0)))
-        # nothing legitimate is that late: its count began anew
-        if epoch != sender.epoch or number <= known[0] - WINDOW:
-            known = number - 1, 0
-        window = slid(*known, number, MASK)
-        self._seen.remember(sender.node, (sender.epoch, window or known))
-        return window is not None
+        """Whether this number of the sender's life has not come lately."""
+        seen = self._seen.get(sender.node) or Lately(WINDOW)
+        self._seen.remember(sender.node, seen)
+        return seen.first_time((sender.epoch, number), self._env.now())

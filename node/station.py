@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from node import __version__, schema, wire
+from node import __version__, wire
 from node.challenge import Challenges
 from node.config import NodeConfig
 from node.environment import Environment
@@ -19,8 +19,8 @@ from node.traffic import Traffic
 DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
 MOST_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
 
-# The types of which a datagram may hold several. The channels answer theirs together, and nothing answers a REPLY.
-_BATCHED = frozenset(name for name, table in schema.messages().items() if table.family == "links" or name == "REPLY")
+# The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
+_BATCHED = frozenset(kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Reply))
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 Heard = Callable[[Peer, int, bytes], bool]

@@ -21,7 +21,7 @@ from node.recovery.cache import Cache
 from node.recovery.digest import Digest, too_large
 from node.recovery.interval import Interval
 from node.routes import Route, has_come
-from node.routing.duplicates import SeenEvents
+from node.routing.duplicates import RecoveredEvents, SeenEvents
 from node.routing.table import Hop
 from node.seams import LinkMessages, RoutedMessages
 
@@ -43,7 +43,7 @@ class Gossip:
         self.cache = Cache(config.cache_bytes, config.cache_lifetime, config.cache_eviction, env.now, env.random)
         self._answers = Answers(self._station, self._courier)
         # apart from what the tree brought: that must be passed on whatever was recovered
-        self._recovered = SeenEvents(env.now, config.signatures)
+        self._recovered = SeenEvents(env.now, True) if config.signatures else RecoveredEvents(env.now)
         self._interval = Interval(config.gossip_interval, config.gossip_adaptive, env.random)
         self._timer: Timer | None = None
         self._useful = False  # something was missing, here or elsewhere, since the last round

@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Callable, Iterable
 
 from node import wire
-from node.event import Held, id_of
+from node.event import Held, id_of, version_of
 from node.ids import EventId
 
 ON_THE_AIR = 16384  # bytes handed to a channel and not acknowledged, before more are
@@ -110,13 +110,13 @@ class Buffer:
     def put_before(self, earlier: Iterable[Held], now: float) -> int:
         """Merge with what came earlier, each event once, those of one publisher in order; how many were there
         twice. Nothing must be on the air."""
-        waits = {id_of(entry.held.event): (entry.since, entry.late) for entry in self._entries}
+        waits = {version_of(entry.held.event): (entry.since, entry.late) for entry in self._entries}
         both = [*earlier, *self.events()]
-        events = {id_of(one.event): one for one in both}
+        events = {version_of(one.event): one for one in both}
         self._entries.clear()
         self.bytes = 0
         for one in in_order(list(events.values())):
-            self.add(one, *waits.get(id_of(one.event), (now, False)))
+            self.add(one, *waits.get(version_of(one.event), (now, False)))
         return len(both) - len(events)
 
     def clear(self) -> list[Held]:

@@ -112,7 +112,7 @@ class Handoffs:
         self._me = station.me.node
         self._open: dict[NodeId, Handoff] = {}
         self._stopped: Memory[NodeId, Stopped] = Memory(STOPPED)
-        self._came: Once[tuple[int, ...]] = Once(REMEMBERED)
+        self._came: Once[wire.Stop] = Once(REMEMBERED)
         # of the latest STOP; drawn at the first, or all that is drawn would be another
         self._request: int | None = None
         self._passes: Memory[NodeId, Bucket] = Memory(NEIGHBORS)  # of STOPs, by the tree neighbor that brings them
@@ -313,7 +313,8 @@ class Handoffs:
         if way and way[: len(here)] != here:
             self._station.dropped("bad_route")
             return
-        question = (message.device, message.epoch, message.turn, message.request, route[0], *way[-1:])
+        # with the proof, or a forger could claim the next requests in advance
+        question = message._replace(route=route[:1], way=way[-1:])
         if question in self._came:
             return
         if not self._may_bring(link.far_end(self._me)):

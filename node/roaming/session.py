@@ -11,7 +11,7 @@ from enum import auto
 from node import wire
 from node.bucket import Bucket
 from node.clients import PREFIX
-from node.event import Held, id_of
+from node.event import Held, Version, version_of
 from node.filters import Filter
 from node.ids import Epoch, EventId, LinkId, NodeId
 from node.memory import Memory
@@ -65,7 +65,7 @@ class Session:
         self.told: set[bytes] = set()  # filters told since ATTACH
         self.buffer = Buffer(config.client_buffer, config.client_age, self._dropped)
         self._serial = 0  # of the event sent last
-        self._recent: Memory[EventId, None] = Memory(RECENT)
+        self._recent: Memory[Version, None] = Memory(RECENT)
         self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self.heard_at)  # of filters
         self.refused_filters = False  # recorded once
 
@@ -85,7 +85,7 @@ class Session:
         """An event that the device wants; False if it went this way before, or is the device's own. `born`: when it was
         published (s) if it comes late; the device knows what it wanted then. `late`: later ones of its publisher may
         have gone before."""
-        name = id_of(event)
+        name = version_of(event)
         if name in self._recent or event.source == self.device:
             return False
         self._recent.remember(name, None)
@@ -97,7 +97,7 @@ class Session:
     def merge(self, earlier: list[Held]) -> int:
         """Put what the holders had before all that came here; how many of those came here too."""
         for one in earlier:
-            self._recent.remember(id_of(one.event), None)
+            self._recent.remember(version_of(one.event), None)
         return self.buffer.put_before(earlier, self._env.now())
 
     def pump(self) -> None:

@@ -121,7 +121,7 @@ class SeenEvents:
         if known is None:
             return False
         window = known.window_of(sequence)
-        return sequence < known.window.highest if window is None else window.holds(sequence)
+        return self._too_old(known, sequence, True) if window is None else window.holds(sequence)
 
     def _too_old(self, known: _Source, sequence: int, late: bool) -> bool:
         return sequence < known.window.highest and (late or self._now() - known.heard < self._stale)
@@ -153,3 +153,11 @@ class SeenEvents:
         lives = Counter(map(itemgetter(0), self._sources))
         most = max(lives.values())
         return next(key for key in self._sources if lives[key[0]] == most)
+
+
+class RecoveredEvents(SeenEvents):
+    """Unsigned events that came from caches. All are late, so none would ever start a window below a forged number.
+    Here nothing is too old to tell; the memory of what the tree brought judges that."""
+
+    def _too_old(self, known: _Source, sequence: int, late: bool) -> bool:
+        return False

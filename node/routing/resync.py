@@ -23,7 +23,7 @@ from node.routing.told import Told
 from node.seams import Channels, Digest, Host
 
 FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...
-LAST_PAUSE = 160.0  # s ... up to this
+LAST_PAUSE = 20.0  # s ... up to this; a forger can stretch the pause, and healing then takes two of them
 ANSWER_PAUSE = 2.0  # s between two snapshots sent over a link
 OVERTAKEN = 5.0  # s for which beacons may lag behind a change; after that, their sender has not made it
 GATHERED = 2000  # steps; once the filters that wait for the last part weigh more, they enter the table

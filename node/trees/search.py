@@ -24,7 +24,7 @@ from typing import NamedTuple
 from node import wire
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
-from node.memory import Once
+from node.memory import Lately
 from node.quota import Quota
 from node.routes import Route, has_come, place
 from node.seams import HopMessages
@@ -106,7 +106,7 @@ class Search:
         self._tree = tree
         self._join = join
         self._request = self._first_request = self._env.random.getrandbits(31)  # of this repair
-        self._seen: Once[tuple[NodeId, int]] = Once(SEEN)
+        self._seen: Lately[tuple[NodeId, int]] = Lately(SEEN)
         self._of_seeker = Quota(self._env, "route requests of node {}", *OF_SEEKER)
         self._of_neighbor = Quota(self._env, "route requests from neighbor {}", *OF_NEIGHBOR)
         self._phase = Phase.IDLE
@@ -312,7 +312,7 @@ class Search:
     def _first(self, message: wire.Rreq) -> bool:
         """Whether a request is new and within the rates: one request makes a whole tree send."""
         seeker, neighbor = message.hops[0], message.hops[-1]
-        if not self._seen.first_time((seeker, message.request)):
+        if not self._seen.first_time((seeker, message.request), self._env.now()):
             return False
         if self._of_seeker.allows(seeker) and self._of_neighbor.allows(neighbor):
             return True

@@ -43,7 +43,7 @@ MUTANTS = listed(
             ("the pause never shrinks", "watched.pause = 1\n", "pass\n"),
             ("the parent keeps quiet", 'quality.cause != "signal"', "False"),
             ("the subtree is not asked", "not search.reach and", "False and"),
-            ("a scout goes any distance", "if below <= message.reach and", "if"),
+            ("a scout goes any distance", "= below <= message.reach and", "="),
             ("the worst spare wins", "max(search.spares)", "min(search.spares)"),
             ("depth is ignored", "HOP * (message.depth + old)", "0"),
             ("the weak link need not be on the cycle", " or cycle[: len(way)] != way", ""),

@@ -112,7 +112,7 @@ MUTANTS = [
     _in(
         "session",
         "merged events not remembered",
-        "for one in earlier:\n            self._recent.remember(id_of(one.event), None)",
+        "for one in earlier:\n            self._recent.remember(version_of(one.event), None)",
         "for one in ():\n            pass",
         "what was merged is delivered again when the tree brings it",
     ),

@@ -25,6 +25,9 @@ class Core:
         self.drops = []
         self.neighbors = {1: Peer(1, 1), 2: Peer(2, 1)}
 
+    def now(self):
+        return 0.0
+
     def call_later(self, delay, action):
         timer = Timer(action)
         self.timers.append((delay, timer))

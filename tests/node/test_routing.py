@@ -331,7 +331,7 @@ def test_requests_and_answers_are_bounded_in_rate():
         hello(world, 0, 1)  # never answered
         asked += [round(world.cores[1].env.time - began, 6) for _ in world.cores[1].take_sent()]
         world.cores[1].env.time += 1.0
-    assert asked == [0.0, 5.0, 15.0, 35.0, 75.0, 155.0]
+    assert asked == [0.0, 5.0, *range(15, 200, 20)]
     core = world.cores[0]
     core.sent.clear()
 
