@@ -162,7 +162,7 @@ def broker_with(recovery):
 class PushThatDeliversTwice(Push):
     """An answer and a late copy over the tree are not held against each other."""
 
-    def _not_recovered(self, event, arrival, clients):
+    def _not_recovered(self, event, arrival, clients, born):
         return clients
 
 
