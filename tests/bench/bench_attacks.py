@@ -100,6 +100,7 @@ ROWS = {
     ),
     "2 forged": Row(FORGED, "", "", losses),
     "2 diverted": Row("the same, and forged ARP diverts the link", "", "", losses),
+    "2 pinned": Row("the same, against [permanent ARP entries](field.md#forged-arp)", "", "", losses),
     "3": Row(
         "to Z, a replay of what X sent to Y, 10 a second", "1 ms became 229 ms median, 1.55 s p95", "nothing", latency
     ),

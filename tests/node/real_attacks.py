@@ -66,7 +66,7 @@ def counter_and_epoch(chain: Chain, seconds: float, source: int) -> None:
     chain.stream(seconds)
 
 
-def acknowledgements(chain: Chain, seconds: float, forged: bool, diverted: bool = False) -> None:
+def acknowledgements(chain: Chain, seconds: float, forged: bool, diverted: bool = False, pinned: bool = False) -> None:
     """Acknowledge whatever the publisher and the middle send each other. Both ways, or the link would soon end."""
     positions: dict[tuple[int, int], tuple[int, int]] = {}  # by sender and receiver: nonce, next sequence number
 
@@ -86,6 +86,8 @@ def acknowledgements(chain: Chain, seconds: float, forged: bool, diverted: bool 
     counters = dict.fromkeys(NODES, 0)
     chain.listeners.append(note)
     chain.begin()
+    if pinned:
+        chain.pin_neighbors()
     chain.every(1 / 15, seconds, acknowledge)
     chain.stream(seconds)
 
@@ -321,6 +323,7 @@ ATTACKS: dict[str, Callable[[Chain, float], Numbers | None]] = {
     "2": partial(acknowledgements, forged=False),
     "2 forged": partial(acknowledgements, forged=True),
     "2 diverted": partial(acknowledgements, forged=True, diverted=True),
+    "2 pinned": partial(acknowledgements, forged=True, diverted=True, pinned=True),
     "3": replay_elsewhere,
     "4": provoked_records,
     "5": full_tables,

@@ -131,6 +131,15 @@ class Chain:
             f"link set port{host} up",
         )
 
+    def pin_neighbors(self) -> None:
+        """Give each node permanent ARP entries for the others, as docs/field.md advises."""
+        for host, other in itertools.permutations(NODES, 2):
+            kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
+            try:
+                _ip(f"neigh replace {address(other)} lladdr {_mac(other).hex(':')} dev radio nud permanent")
+            finally:
+                kernel.setns(self._air, kernel.CLONE_NEWNET)
+
     def spawn(self, host: int, program: Callable[[], object]) -> None:
         """Run the program on this host, which is made if it is new."""
         if host not in self._namespaces:

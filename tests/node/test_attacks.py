@@ -79,7 +79,7 @@ def within_rate(records, rate, seconds):
     return records <= most + a_second * (seconds + 1)
 
 
-@pytest.mark.parametrize("attack", ["1", "1 forged", "2", "2 forged", "3", "8", "8 forged", "10 RREQ"])
+@pytest.mark.parametrize("attack", ["1", "1 forged", "2", "2 forged", "2 pinned", "3", "8", "8 forged", "10 RREQ"])
 def test_rows_1_2_3_8_10_with_a_key_forgeries_change_nothing(judge, attack):
     judge(attack, True, lambda n: unharmed(n) and turned_away(n, "forged") and not n["identity_conflict"])
 
