@@ -243,10 +243,10 @@ def dotted(names: Iterable[str]) -> str:
     return ".".join(name if re.fullmatch(r"[\w-]+", name) else json.dumps(name, ensure_ascii=False) for name in names)
 
 
-def blamed(error: ScenarioError, found: Sequence[tuple[Path, Tables]], top: Path | None = None) -> ScenarioError:
-    """The same problems, which name the file `top`, the first one unless given, each told of the file that has its key:
-    a value may come from a base."""
-    top = top or found[0][0]
+def blamed(error: ScenarioError, found: Sequence[tuple[Path, Tables]]) -> ScenarioError:
+    """The same problems, which name the first file, each told of the file that has its key: a value may come from a
+    base."""
+    top = found[0][0]
 
     def where(problem: str) -> str:
         said = re.match(r"([\w.-]+)(?:\[\d+\][\w.\[\]-]*)?: ", problem.removeprefix(f"{top}: "))

@@ -6,14 +6,14 @@ every default, so that a run can be repeated from its own output.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from pathlib import Path
 from typing import Annotated, Any
 
 import numpy as np
 import tomli_w
-from pydantic import Field, TypeAdapter, ValidationError
+from pydantic import Field, PrivateAttr, TypeAdapter, ValidationError
 
 import mobility
 from mobility import Movement
@@ -21,6 +21,7 @@ from mobility.models import RandomWaypoint
 from node.schema import config, secret
 from topologies import check, file, fill
 from topologies.faults import Fault, Faults, HostFault, LinkFault
+from topologies.inherited import Inherited, inherited
 from topologies.mininet import Mininet
 from topologies.motion import Mobility, Outside, Static, Trace, reader_options
 from topologies.naming import Naming
@@ -79,6 +80,12 @@ class Scenario(Section):
     parts: dict[str, str] = Field(
         {}, description="the table [parts]: SHA-256 of parts of the node from outside the checkout, by name"
     )
+    _inherited: Inherited = PrivateAttr(default_factory=Inherited)
+
+    @property
+    def inherited(self) -> tuple[str, ...]:
+        """Notes on how it was put together from its bases."""
+        return self._inherited.notes
 
     @property
     def names(self) -> list[str]:
@@ -173,11 +180,21 @@ def load(path: str | Path, overrides: Mapping[str, Any] = {}) -> Scenario:
     Raises ScenarioError with every problem found, one line each: file, key, finding, cure.
     """
     path = Path(path)
-    found = file.layers(path)
+    return extend(path, file.layers(path), overrides)
+
+
+def extend(
+    path: Path, below: Sequence[tuple[Path, file.Tables]], values: Mapping[str, Any], source: str = "override"
+) -> Scenario:
+    """The scenario of `file.layers` with other values on top, whose paths are relative to `path`. `source` names them
+    in errors. Raises ScenarioError, as `load` does."""
+    layers = [(path, file.override({}, values, source)), *below]
     try:
-        return build(file.override(file.whole(found), overrides), path)
+        scenario = build(file.override(file.whole(below), values, source), path)
     except ScenarioError as error:
-        raise file.blamed(error, [(path, file.override({}, overrides)), *found]) from None
+        raise file.blamed(error, layers) from None
+    scenario._inherited = inherited(layers)
+    return scenario
 
 
 def build(tables: dict[str, Any], path: Path = Path("scenario")) -> Scenario:

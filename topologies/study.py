@@ -26,7 +26,7 @@ from pydantic import Field, ValidationError
 from node.schema import secret
 from topologies import file
 from topologies.problems import ScenarioError, from_validation, line, show
-from topologies.scenario import Scenario, build
+from topologies.scenario import Scenario, extend
 from topologies.section import Section
 from topologies.seeds import FORM, LARGEST, seeds
 
@@ -240,13 +240,9 @@ def word(value: object) -> str:
 def _checked(path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]]]) -> Iterator[Setting]:
     """Each setting with its scenario; no two may be the same. Raises ScenarioError."""
     below = file.layers_below(path, base)
-    tables = file.whole(below)
     known: dict[str, str] = {}
     for label, values in settings:
-        try:
-            scenario = build(file.override(tables, values, str(path)), path)
-        except ScenarioError as error:
-            raise file.blamed(error, [(path, file.override({}, values)), *below], path) from None
+        scenario = extend(path, below, values, str(path))
         alike = known.setdefault(scenario.model_dump_json(), label)
         if alike != label:
             raise ScenarioError(

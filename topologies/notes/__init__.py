@@ -26,5 +26,5 @@ def notes(scenario: Scenario) -> list[str]:
     return [
         *map(one_line, trace.remarks(scenario)),
         *(one_line(f"radio.obstacles: {note}") for note in obstacles),
-        *(note for kind in (*kinds, idle.notes(scenario)) for note in few(kind)),
+        *(note for kind in (*kinds, idle.notes(scenario), map(one_line, scenario.inherited)) for note in few(kind)),
     ]
