@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -53,6 +54,7 @@ def run(args: Arguments) -> int:
     from emulation.collect import CollectError, collect
     from emulation.records import DiskFull
     from emulation.rundir import RunDirError
+    from node.schema.secret import STAND_IN
     from node.settings import SettingsError, read
 
     try:
@@ -60,6 +62,8 @@ def run(args: Arguments) -> int:
         if file is not None and file.scenario:
             note(f"{args.config}: this is a scenario; only its table [node] counts here, not the times of [run]")
         config = None if file is None else file.config
+        if file is not None and "keys" in file.keys:  # the report must say that the nodes had a group key
+            config = replace(file.config, secret=STAND_IN)
         found = collect(args.source, args.out, config, args.walk)
     except (CollectError, RunDirError, SettingsError) as error:
         raise UserError(str(error)) from None

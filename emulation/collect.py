@@ -12,17 +12,16 @@ import json
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
-from itertools import pairwise
 from pathlib import Path
-from statistics import median
 
 import tomli_w
 
 from emulation import fieldlog
 from emulation.alignment import WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
+from emulation.fieldsettings import contradictions
 from emulation.records import AppendOnly
 from emulation.rundir import COMPLETE, RunDirectory
 from emulation.sleep import STEP, Jump, Sleeps
@@ -37,8 +36,6 @@ from topologies.run import Run
 MOST_ID = 9_999  # the analysis has tables that grow with the highest id
 CONFIRMED = 5.0  # s within which a wall clock confirms another
 NAMED = 6  # kinds, lives or files that a sentence names
-# factor between the interval of reports on traffic and that of the settings, from which on they are of other nodes
-RHYTHM = 1.5
 QUIET = 2.0  # intervals of its reports on traffic that a living node may be without a record, with some to spare
 DEADLINE, GRACE = (float(Run.model_fields[key].default) for key in ("deadline", "grace"))  # s
 UNTOLD = (
@@ -72,6 +69,7 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
     the nodes; None where nobody knows it. `walk`: the number of the one to take, where there are several; None for that
     of the most nodes. Raises CollectError, RunDirError and DiskFull."""
     told, config = config is not None, config or NodeConfig()
+    config = replace(config, secret=STAND_IN if config.secret or config.signatures else "")  # signatures need a key
     files = _files(sources)
     with stage("survey the records"):
         surveys = {node: fieldlog.survey(path, node) for node, path in files.items()}
@@ -105,7 +103,7 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
             *_short(duration),
             *_notes(surveys, aligned, writer, gathered.sleeps),
             *unread,
-            *(_against(surveys, config) if told else [UNTOLD]),
+            *(_against(surveys, clocks, config) if told else [UNTOLD]),
         ]
         began = datetime.fromtimestamp(walls[-1][0], UTC) if walls else None
         made.manifest["started"] = began and began.isoformat(timespec="seconds")
@@ -343,8 +341,7 @@ def _scenario(name: str, nodes: Sequence[NodeId], duration: float, config: NodeC
         "grace": GRACE,
         "window": [0.0, max(duration - DEADLINE, 0.0)],
     }
-    node = asdict(config) | {"secret": STAND_IN if config.signatures else ""}  # signatures need a group key
-    return tomli_w.dumps({"run": run, "hosts": {"count": len(nodes)}, "node": node})
+    return tomli_w.dumps({"run": run, "hosts": {"count": len(nodes)}, "node": asdict(config)})
 
 
 # ---- notes -----------------------------------------------------------------------------------
@@ -410,24 +407,13 @@ def _early(
             )
 
 
-def _against(surveys: dict[NodeId, Survey], config: NodeConfig) -> Iterator[str]:
-    """Settings that are not those of the nodes by their records: another walk's, or another device's."""
-    rhythms = {
-        node: median(between)
-        for node, found in surveys.items()
-        if len(between := [b - a for life in found.lives for a, b in pairwise(life.reports)]) >= fieldlog.FEW
-    }
-    others = [node for node, rhythm in rhythms.items() if not 1 / RHYTHM < rhythm / config.traffic_interval < RHYTHM]
-    cure = "reasons for losses depend on them; pass the node.toml of these nodes with --config"
-    if others:
+def _against(surveys: dict[NodeId, Survey], clocks: dict[LifeId, Clock], config: NodeConfig) -> Iterator[str]:
+    """Settings that are not those of the nodes on this walk."""
+    lives = {node: [life for life in found.lives if life.name in clocks] for node, found in surveys.items()}
+    for nodes, why in contradictions(lives, config):
         yield (
-            f"the settings that were given are not those of {_of(others)}: node.traffic_interval = "
-            f"{config.traffic_interval:g}, but traffic was recorded every {rhythms[others[0]]:.3g} s; {cure}"
-        )
-    if config.tree == "none" and (trees := [node for node, found in surveys.items() if found.kinds["link_gained"]]):
-        yield (
-            f'the settings that were given are not those of {_of(trees)}: node.tree = "none", but tree links were '
-            f"recorded; {cure}"
+            f"the settings that were given are not those of {_of(nodes)}: {why}; reasons for losses depend on them; "
+            "pass the node.toml of these nodes with --config"
         )
 
 

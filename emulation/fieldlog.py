@@ -46,6 +46,7 @@ ENDLESS = "missing at the end of a piece, perhaps with others; copy it again"
 
 _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
+BEACONS = ("HELLO", "BEAT", "NEWS")
 OF_THE_SHELL = ("records_lost", "records_thinned", "slow_sync", "continued")  # written with the time of a later record
 
 LifeId = tuple[int, int]
@@ -182,11 +183,22 @@ class Life:
     times: array[float] = field(default_factory=lambda: array("d"))
     # times of its reports on traffic: it lives, and in which rhythm
     reports: array[float] = field(default_factory=lambda: array("d"))
+    beacons: array[int] = field(default_factory=lambda: array("q"))  # sent, by each of these reports
+    made: set[str] = field(default_factory=set)  # kinds of its records, and types of the messages that it sent
     movable: set[int] = field(default_factory=set)  # numbers of lines whose time is not their own
     others: set[LifeId] = field(default_factory=set)  # lives of this node that its lines name
     foreign: int = 0  # lines that name them
     stopped: bool = False  # in order
     late: bool = False  # its first records are gone, so that a pause behind its start means nothing
+
+    def take(self, record: Record) -> None:
+        """Keep what a record shows of the node's settings."""
+        if record["kind"] in schema.records():
+            self.made.add(record["kind"])
+        if record["kind"] == "traffic":
+            self.reports.append(record["t"])
+            self.beacons.append(min(sum(row["messages"] for row in record["sent"] if row["type"] in BEACONS), ID[1]))
+            self.made.update(row["type"] for row in record["sent"] if row["type"] in schema.messages())
 
 
 @dataclass
@@ -237,8 +249,7 @@ class Survey:
             return
         life.lines.append(number)
         life.times.append(record["t"])
-        if kind == "traffic":
-            life.reports.append(record["t"])
+        life.take(record)
         named = (
             publisher(record["event"])
             if kind == "published"

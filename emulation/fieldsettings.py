@@ -1,0 +1,89 @@
+"""Holds the settings that `collect` was given against what the nodes did: they may be another walk's, or another
+device's. Records do not state the settings, but many messages are sent only with one choice, and some intervals show.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import pairwise
+from statistics import median
+
+from emulation.fieldlog import FEW, HOLE, Life
+from node.config import NodeConfig
+from node.ids import NodeId
+from node.schema.config import keys
+from node.schema.secret import STAND_IN
+
+# factors between a recorded interval and that of the settings, from which on they are of other nodes
+REPORTS, BEACONS = 1.5, 1.2
+_PULLS = ("subscriber_pull", "publisher_pull", "combined")
+_FILTERING = ("subscription", "hierarchical", "leased", "wrapped", "colored")
+# key -> a type of message or a kind of record -> the values with which a node makes it
+SIGNS: dict[str, dict[str, tuple[object, ...]]] = {
+    "tree": {"link_gained": ("maodv", "colored"), "LEADER": ("maodv",), "RECOLOR": ("colored",)},
+    "strategy": {"FLOOD": ("flood",), "SWITCH": ("wrapped",), "SUB": _FILTERING, "EVENT": (*_FILTERING, "event")},
+    "reconcile": {
+        "RESERVE": ("path",),
+        "INFORMED_ACTIVATE": ("informed", "path"),
+        "FLUSH": ("notified", "informed", "path"),
+    },
+    "advertisements": {"ADV": ("on",)},
+    "recovery": {
+        "PUSH_GOSSIP": ("push",),
+        "SUBSCRIBER_PULL": ("subscriber_pull", "combined"),
+        "PUBLISHER_PULL": ("publisher_pull", "combined"),
+        "TAGGED_EVENT": _PULLS,
+        "EVENT": ("none", "push"),
+    },
+    "optimize": {"COST_BROADCAST": ("ci", "mst", "mit"), "ZONE": ("associativity",)},
+    "make_before_break": {"SCOUT": ("on",)},
+    "secret": {"CHALLENGE": (STAND_IN,)},
+    "signatures": {"event_rejected": (True,)},
+}
+
+
+def contradictions(lives: Mapping[NodeId, Sequence[Life]], config: NodeConfig) -> Iterator[tuple[list[NodeId], str]]:
+    """For each key whose value the records rule out: the nodes, and a sentence. `config` has no private secret."""
+    every, hello = config.traffic_interval, config.hello_interval
+    for key, what, found, low, high in (
+        # a node that neither sends nor hears anything records no traffic
+        ("traffic_interval", "traffic was recorded", _reporting, every / REPORTS, max(every, hello) * REPORTS),
+        ("hello_interval", "beacons were sent", _beaconing, hello / BEACONS, hello * BEACONS),
+    ):
+        odd = {node: seconds for node, own in lives.items() if (seconds := found(own)) and not low < seconds < high}
+        if odd:
+            yield list(odd), f"node.{key} = {getattr(config, key):g}, but {what} every {odd[min(odd)]:.3g} s"
+    for key, signs in SIGNS.items():
+        value, choices = getattr(config, key), keys()[key].choices
+        if choices and value not in choices:  # a part from outside may send anything
+            continue
+        for sign, values in signs.items():
+            nodes = [node for node, own in lives.items() if any(sign in life.made for life in own)]
+            if nodes and value not in values:
+                yield nodes, f"node.{key} = {json.dumps(value)}, but {_shown(sign)}"
+                break
+
+
+def _shown(sign: str) -> str:
+    words = {"link_gained": "tree links were recorded", "event_rejected": "signatures were checked"}
+    return words.get(sign, f"{sign} messages were sent")
+
+
+def _reporting(lives: Sequence[Life]) -> float | None:
+    """The usual time between two reports on traffic (s); None where there are too few."""
+    between = [b - a for life in lives for a, b in pairwise(life.reports)]
+    return median(between) if len(between) >= FEW else None
+
+
+def _beaconing(lives: Sequence[Life]) -> float | None:
+    """The mean time between two beacons (s), apart from holes in the records; None where there are too few."""
+    longest = HOLE * (_reporting(lives) or 0.0)
+    spans = [
+        (b - a, beacons)
+        for life in lives
+        for (a, b), beacons in zip(pairwise(life.reports), life.beacons[1:], strict=True)
+        if 0 < b - a <= longest
+    ]
+    count = sum(beacons for _, beacons in spans)
+    return sum(seconds for seconds, _ in spans) / count if count >= FEW else None

@@ -1,0 +1,73 @@
+"""`collect --config` notices settings that the nodes did not have, by the records of real brokers."""
+
+from __future__ import annotations
+
+import tomllib
+from argparse import Namespace
+from dataclasses import replace
+
+import pytest
+
+import topologies
+from cli import collect
+from emulation import fieldlog, runner
+from emulation.fieldsettings import SIGNS, contradictions
+from node import schema
+from node.config import NodeConfig
+from tests.analysis.injections import FORK, burst, flips, scenario
+from tests.system.test_collect import a_life, reports, write
+
+# Each differs from the defaults, and the records show that in its first key.
+SETTINGS = [
+    {"hello_interval": 0.25},
+    {"hello_interval": 0.8},
+    {"tree": "colored", "strategy": "colored", "diameter": 4, "lease": 10, "refresh": 2},
+    {"strategy": "flood", "tree": "none"},
+    {"strategy": "wrapped", "diameter": 4, "lease": 10, "refresh": 2},
+    {"reconcile": "notified"},
+    {"reconcile": "informed"},
+    {"reconcile": "path"},
+    {"advertisements": "on", "replay_window": 2},
+    {"recovery": "push"},
+    {"recovery": "combined"},
+    {"optimize": "ci"},
+    {"optimize": "associativity"},
+    {"secret": "emulated"},
+]
+
+
+def lives_of(node, out):
+    tables = scenario(1, FORK, [burst(10, 20, every=1)], [1, 2, 3], flips(1, -3), node=node)
+    tables["run"] |= {"duration": 25, "window": [1, 20]}
+    given = topologies.build(tables)
+    path = runner.run(given, out)
+    lives = {host: fieldlog.survey(path / "nodes" / f"{host}.jsonl", host).lives for host in range(len(FORK))}
+    return lives, NodeConfig(**given.node.model_dump())
+
+
+@pytest.mark.parametrize("node", SETTINGS, ids=str)
+def test_the_right_settings_pass_and_a_wrong_key_is_named(tmp_path, node):
+    lives, config = lives_of(node, tmp_path / "run")
+    assert not list(contradictions(lives, config))
+    key = next(iter(node))
+    [(_, why)] = contradictions(lives, replace(config, **{key: getattr(NodeConfig(), key)}))
+    assert why.startswith(f"node.{key} = ")
+
+
+@pytest.mark.parametrize("strategy", ["subscription", "hierarchical", "leased", "event"])
+def test_other_strategies_pass_too(tmp_path, strategy):
+    assert not list(contradictions(*lives_of({"strategy": strategy}, tmp_path / "run")))
+
+
+def test_every_sign_exists():
+    assert {sign for signs in SIGNS.values() for sign in signs} <= {*schema.messages(), *schema.records()}
+
+
+@pytest.mark.parametrize(
+    ("text", "secret"), [("", ""), ('keys = "walk.keys"', "emulated"), ('[node]\nsecret = "pass phrase"', "emulated")]
+)
+def test_the_run_says_whether_the_nodes_had_a_group_key(tmp_path, text, secret):
+    (config := tmp_path / "node.toml").write_text(text)
+    cards = write(tmp_path / "in", n0=reports(a_life(0, 1)), n1=reports(a_life(1, 0)))
+    collect.run(Namespace(source=[cards], out=tmp_path / "run", config=config, walk=None))
+    assert tomllib.loads((tmp_path / "run" / "scenario.toml").read_text())["node"]["secret"] == secret
