@@ -110,3 +110,36 @@ def test_a_map_with_a_tag_twice_is_refused(tmp_path):
         (tmp_path / name).write_text(text)
         with pytest.raises(TraceError, match='"wall_loss" twice'):
             site.read(tmp_path / name, Origin(50, 7), (9, 0.4))
+
+
+FIX = f'<trkpt lat="5" lon="7">{TIME.format(1)}{{}}</trkpt>'
+GPX = f"<gpx><trk><trkseg>{FIX}</trkseg></trk>{{}}</gpx>"
+TRACK = "<gx:Track><when>2020-01-01T00:00:00Z</when><gx:coord>7 5 0</gx:coord></gx:Track>"
+KML = f"<kml><Placemark>{TRACK}</Placemark>{{}}</kml>"
+DEVICE = '<device id="{}" canvas="{}"><position x="5" y="5" alt="{}"/></device>'
+CORE = f"<scenario><devices>{DEVICE.format(1, 1, 2)}{{}}</devices></scenario>"
+IMN = "node n1 {{\ncanvas c1\niconcoords {{1 2}}\n}}\nnode n2 {{\ntype {}\ncanvas {}\niconcoords {{5 2}}\n}}\n"
+
+
+@pytest.mark.parametrize(
+    ("name", "plain", "odd", "told"),
+    [
+        (
+            "x.gpx",
+            GPX.format("<extensions><hr>90</hr></extensions>", ""),
+            GPX.format("<elevation>90</elevation>", ""),
+            'ignored: "elevation"',
+        ),
+        ("x.gpx", GPX.format("", ""), GPX.format("", "<track><pt/></track>"), 'ignored: "track"'),
+        ("x.kml", KML.format(""), KML.format(f"<Folder>{TRACK}</Folder>"), "outside a <Placemark>"),
+        ("x.xml", CORE.format(""), CORE.format('<host id="2"/>'), 'ignored: "host"'),
+        ("x.xml", CORE.format(DEVICE.format(2, 1, 2)), CORE.format(DEVICE.format(2, 2, 2)), "on 2 canvases"),
+        ("x.xml", CORE.format(DEVICE.format(2, 1, 2)), CORE.format(DEVICE.format(2, 1, 500)), "from 2 to 500 m"),
+        ("x.imn", IMN.format("pc", "c1"), IMN.format("pc", "c2"), "on 2 canvases"),
+        ("x.imn", IMN.format("pc", "c1"), IMN.format("OVS", "c1"), 'read as hosts: "OVS"'),
+    ],
+)
+def test_what_gps_and_core_files_hold_besides_gets_one_note(tmp_path, name, plain, odd, told):
+    usual = read(tmp_path, name, plain).notes
+    assert not any("ignored" in note for note in usual)
+    assert [told in note for note in read(tmp_path, name, odd).notes if note not in usual] == [True]

@@ -10,16 +10,32 @@ from mobility.formats.format import Files, Format, Match, Target
 from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
 from mobility.formats.gps.writing import TRACKS, waypoints
 from mobility.formats.samples import RECORDED
+from mobility.formats.simulators.common import accounted_children
 from mobility.formats.values import iso
 from mobility.formats.xmlfile import Element, elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError
 
+# The children of these elements in GPX 1.0 and 1.1. Any other may hold a track or a height under a wrong name.
+_ABOUT = "name cmt desc src link url urlname type extensions"
+_POINT = "ele time course speed magvar geoidheight sym fix sat hdop vdop pdop ageofdgpsdata dgpsid"
+_CHILDREN = {
+    parent: {*_ABOUT.split(), *own.split()}
+    for parent, own in {
+        "gpx": "metadata wpt rte trk author email time keywords bounds",
+        "trk": "number trkseg trkpt",
+        "rte": "number rtept",
+        "trkseg": "trkpt",
+        "trkpt": _POINT,
+        "rtept": _POINT,
+    }.items()
+}
+
 
 def _parse(reading: Reading) -> None:
     track = None
     details: dict[str, Element] = {}
-    for opens, element in elements(reading.path):
+    for opens, element in accounted_children(elements(reading.path), _CHILDREN, reading.notes):
         match opens, element.parent and element.parent.tag, element.tag:
             case True, "gpx", "trk":
                 track = reading.track(element.line, "empty tracks", 0)

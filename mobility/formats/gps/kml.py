@@ -47,6 +47,8 @@ def _folder(reading: Reading, events: Events, folder: Element, name: str) -> Non
                 _folder(reading, events, element, name)
             case True, _, "NetworkLink":
                 reading.count(element.line, "links to other files are not followed")
+            case True, _, "coord" | "coordinates":
+                reading.count(element.line, "positions outside a <Placemark> are skipped")
             case True, _, "Placemark" if fix := _placemark(reading, events, element):
                 points = points or reading.track(element.line, "folders of points", 1, name)
                 reading.count(element.line, "points with timestamps form one track per <Folder>")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -74,6 +74,20 @@ def accounted(events: Iterable[tuple[bool, Element]], known: str, notes: list[st
                 others.add(element.tag)
             yield opens, element
     finally:  # also if the file is truncated
+        notes += ignored("other elements", others)
+
+
+def accounted_children(
+    events: Iterable[tuple[bool, Element]], known: Mapping[str, Collection[str]], notes: list[str]
+) -> Iterator[tuple[bool, Element]]:
+    """The same for a format with too many elements to list: only the children of the tags in `known` are looked at."""
+    others = set[str]()
+    try:
+        for opens, element in events:
+            if opens and element.parent and element.tag not in known.get(element.parent.tag, (element.tag,)):
+                others.add(element.tag)
+            yield opens, element
+    finally:
         notes += ignored("other elements", others)
 
 

@@ -9,14 +9,31 @@ from pathlib import Path
 
 from mobility.formats.format import Files, Format, Holds, Source, Target
 from mobility.formats.samples import Samples
-from mobility.formats.simulators.common import FROM_1, SHOWN, ignored, lines, numbers, sure, unexpected
-from mobility.formats.values import number, quoted
+from mobility.formats.simulators.common import (
+    FROM_1,
+    SHOWN,
+    accounted_children,
+    ignored,
+    lines,
+    numbers,
+    sure,
+    unexpected,
+)
+from mobility.formats.values import is_number, number, quoted
 from mobility.formats.xmlfile import elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError
 
 _NETWORKS = ("wlan", "lanswitch", "hub", "rj45", "tunnel", "ktunnel", "pseudo")  # .imn types that are not hosts
-_SETTINGS = ("type", "iconcoords", "scale")
+_HOSTS = ("router", "host", "pc", "docker", "lxc")
+_SETTINGS = ("type", "iconcoords", "scale", "canvas")
+_CHILDREN = {"devices": ("device",), "device": ("position", "services", "configservices")}
+
+
+def _canvases(canvases: set[str]) -> list[str]:
+    if len(canvases) < 2:
+        return []
+    return [f"hosts are on {len(canvases)} canvases, which are laid on top of each other"]
 
 
 def _movement(samples: Samples, networks: set[str], script: str, scale: float | None) -> Movement:
@@ -30,13 +47,17 @@ def _movement(samples: Samples, networks: set[str], script: str, scale: float | 
 
 def _read_xml(source: Source) -> Movement:
     samples, networks, script, scale = Samples(source), set[str](), "", None
-    for opens, element in elements(source.path):
+    canvases, altitudes = set[str](), set[float]()
+    for opens, element in accounted_children(elements(source.path), _CHILDREN, samples.notes):
         if not opens or (parent := element.parent) is None:
             continue
         match parent.tag, element.tag:
             case "devices", "device":
                 samples.declare(element.line, element.need("id"), once=True)
+                canvases.add(element.attributes.get("canvas", ""))
             case "device", "position":
+                if "z" not in element.attributes and is_number(element.attributes.get("alt", "")):
+                    altitudes.add(round(element.number("alt"), 1))
                 axes = "xyz" if "z" in element.attributes else "xy"
                 samples.add(element.line, parent.need("id"), 0.0, *map(element.number, axes))
             case "networks", "network" if len(networks) <= SHOWN:
@@ -45,6 +66,9 @@ def _read_xml(source: Source) -> Movement:
                 script = Path(element.need("value")).name or script
             case "scenario", "session_origin" if "scale" in element.attributes:
                 scale = element.number("scale")
+    samples.notes += _canvases(canvases - {""})
+    if len(altitudes) > 1:
+        samples.notes.append(f"altitudes from {min(altitudes):g} to {max(altitudes):g} m are not read; give z instead")
     return _movement(samples, networks, script, scale)
 
 
@@ -71,6 +95,7 @@ def _blocks(path: Path, notes: list[str]) -> Iterator[tuple[int, list[str], dict
 
 def _read_imn(source: Source) -> Movement:
     path, samples, networks, script, scale = source.path, Samples(source), set[str](), "", None
+    canvases, types = set[str](), set[str]()
     for start, title, settings in _blocks(path, samples.notes):
         match title:
             case ["canvas", _] if "scale" in settings:
@@ -80,11 +105,16 @@ def _read_imn(source: Source) -> Movement:
                 script = Path(settings["file"][1]).name if "file" in settings else script
             case ["node", name]:
                 samples.declare(start, host := name.removeprefix("n"), once=True)
+                canvases.add(settings.get("canvas", (0, ""))[1])
+                types.add(settings.get("type", (0, "host"))[1])
                 if "iconcoords" in settings:
                     line, text = settings["iconcoords"]
                     if len(text.split()) != 2:
                         raise unexpected(path, line, "iconcoords {x y}")
                     samples.add(line, host, 0.0, *numbers(path, line, text.split()))
+    samples.notes += _canvases(canvases - {""})
+    if unknown := sorted(types - set(_HOSTS)):
+        samples.notes.append(f"nodes of unknown types are read as hosts: {', '.join(map(quoted, unknown[:SHOWN]))}")
     return _movement(samples, networks, script, scale)
 
 
