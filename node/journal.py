@@ -5,10 +5,10 @@ and stop. `JournaledBroker` writes each down with its time before it is handled;
 the same code again from that file alone, no radio and no neighbors, and yields the records it makes.
 They equal the original ones exactly, so a fault met in a field is debugged on a desk.
 
-The file is JSON Lines. A life begins with a header line
-`{"journal": 1, "version", "node", "epoch", "config", "random"}`, and "parts" for those from outside the checkout (by
-key the name and the SHA-256 of its text, without which a replay refuses); then one line an input:
-`{"t", "in", ...}` with `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal:
+The file is JSON Lines. A life begins with a header line `{"journal": 1, "version", "node", "epoch", "config",
+"random"}`, and "parts" for those from outside the checkout (by key the name and the SHA-256 of its text, without which
+a replay refuses); then one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so
+that a missing one shows, and `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal:
 dBm, if the radio reported it; source: base64, if the world has sources), rekey, timer (number: timers count from 0 in
 the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
 stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A node that
@@ -126,7 +126,7 @@ class JournaledBroker(Broker):
         signing: Signing | None = None,
     ) -> None:
         self._journal = journal
-        self._checks = count()
+        self._checks, self._inputs = count(), count()
         if keys is None and secret.is_private(config.secret):
             keys = Keyring.of_text(config.secret)
         parts = {key: {"name": part.name, "sha256": part.sha256} for key, part in from_outside(asdict(config)).items()}
@@ -149,7 +149,7 @@ class JournaledBroker(Broker):
         self._journal.write(json.dumps(line, separators=(",", ":")) + "\n")
 
     def _input(self, kind: str, **values: object) -> None:
-        self._write({"t": self.env.now(), "in": kind, **values})
+        self._write({"t": self.env.now(), "n": next(self._inputs), "in": kind, **values})
 
     def _timer_fired(self, number: int) -> None:
         self._input("timer", number=number)
@@ -274,7 +274,7 @@ KEYS = {
     "publish": ("client", "attributes", "payload"),
     "untaken": ("client", "event"),
     "disproved": ("number",),
-}  # of an input, beside t and in
+}  # of an input, beside t, n and in
 HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending", "checks", "roster")
 MOST_SAID = 10
 
@@ -286,11 +286,13 @@ class _Doubts:
         self._say = say
         self._said: set[str] = set()
         self._open = ""  # where the journal stands, unless its life has ended there
+        self._next = 0  # the number of the next input
 
     def look(self, where: str, line: Mapping[str, object]) -> None:
         self._open = "" if line.get("in") in ("stop", "flush") else where
+        self._count(where, line)
         known: Collection[str] = (
-            HEADER if "journal" in line else ("t", "in", *KEYS.get(str(line.get("in")), tuple(line)))
+            HEADER if "journal" in line else ("t", "n", "in", *KEYS.get(str(line.get("in")), tuple(line)))
         )
         kind = "the header" if "journal" in line else f"input {line.get('in')}"
         for key in line:
@@ -310,6 +312,16 @@ class _Doubts:
                     f"written by version {str(line.get('version'))[:40]}; this is {__version__}, which may behave "
                     "differently",
                 )
+
+    def _count(self, where: str, line: Mapping[str, object]) -> None:
+        number = -1 if "journal" in line else line.get("n", self._next)  # older journals have none
+        if "journal" not in line and number != self._next:
+            self._once(
+                where,
+                f"found input {str(number)[:20]} in place of {self._next}: lines are missing or repeated, so the "
+                "records from here on may not be the node's",
+            )
+        self._next = (number if type(number) is int else self._next) + 1
 
     def end(self) -> None:
         if self._open:

@@ -43,6 +43,8 @@ def _name(raw: str) -> str:
 
 
 def _choices(found: re.Match[str]) -> str:
+    if re.fullmatch(r"\s*\d+\s*(?:-|\.\.)\s*\d+\s*", found["values"]):
+        return "there are no ranges: write `>=` and `<=`, joined with `and`"
     values = ", ".join(map(_value, re.findall(_VALUE, found["values"])))
     if found["no"]:
         return f"there is no `not in`: write `{_name(found['name'])} != ...` for each value, joined with `and`"
@@ -62,16 +64,18 @@ def _like(found: re.Match[str]) -> str:
         )
     begins, ends = text[:1] in "%*" and text != inner, text[-1:] in "%*" and text != inner
     op = "contains" if begins and ends else "prefix" if ends else "suffix" if begins else "="
-    return f'write `{name} {op} "{inner}"`'
+    return f'write `{name} {op} "{inner}"`' + (", but case matters here" if found["any_case"] else "")
 
 
 def _between(found: re.Match[str]) -> str:
     name = _name(found["name"])
+    if found["no"]:
+        return "there is no `not`: subscribe once with `<` and once with `>`"
     return f"write `{name} >= {_value(found['low'])} and {name} <= {_value(found['high'])}`"
 
 
 def _null(found: re.Match[str]) -> str:
-    if found["no"] or found["op"] in ("!=", "<>"):
+    if found["no"] or found["op"] in ("!=", "<>", "ne"):
         return f"there is no null: write `{_name(found['name'])} exists`"
     return "there is no null, and no filter can match a missing attribute"
 
@@ -132,9 +136,12 @@ def _topic(found: re.Match[str]) -> str:
     topic = found["topic"]
     whole = re.split(r"[#+*]", topic)[0]
     how = f"prefix {quoted(whole)}" if whole != topic else f"= {quoted(topic)}"
+    wider = "" if topic in (whole, f"{whole}#") else ", which matches more than the topic does"
     if whole == "":
-        return "this is an MQTT topic; write `*` to match every event"
-    return f"this is an MQTT topic, but events have attributes; for an attribute called topic, write `topic {how}`"
+        return f"this is an MQTT topic; write `*` to match every event{wider}"
+    return (
+        f"this is an MQTT topic, but events have attributes; for an attribute called topic, write `topic {how}`{wider}"
+    )
 
 
 def _path(found: re.Match[str]) -> str:
@@ -171,12 +178,24 @@ _KNOWN = [
         lambda found: f"write `{_name(found['name'])} prefix {quoted(found['value'])}`",
     ),
     _known(r"'(?:[^'\\]|'')*''(?:[^'\\]|'')*'", _doubled),
-    _known(rf"{_FREE}(?P<name>{_NAME})\s+(?P<no>not\s+)?(?:i?like|glob)\s+(?P<value>{_VALUE})", _like),
-    _known(rf"{_FREE}(?P<name>{_NAME})\s+between\s+(?P<low>{_VALUE})\s+and\s+(?P<high>{_VALUE})", _between),
-    _known(rf"{_FREE}(?P<name>{_NAME})\s*(?P<op>is|==?|!=|<>)\s+(?P<no>not\s+)?(?:null|none|nil|undefined)\b", _null),
+    _known(rf"{_FREE}(?P<name>{_NAME})\s+(?P<no>not\s+)?(?:(?P<any_case>i)?like|glob)\s+(?P<value>{_VALUE})", _like),
+    _known(
+        rf"{_FREE}(?P<name>{_NAME})\s+(?P<no>not\s+)?between\s+(?P<low>{_VALUE})\s+and\s+(?P<high>{_VALUE})", _between
+    ),
+    _known(
+        rf"{_FREE}(?P<name>{_NAME})\s*(?P<op>is|eq|ne|==?|!=|<>)\s+(?P<no>not\s+)?(?:null|none|nil|undefined)\b", _null
+    ),
     _known(
         rf"(?:^|\band)\s*exists\s*\(?\s*(?P<name>(?!exists\b){_NAME})",
         lambda found: f"write `{_name(found['name'])} exists`",
+    ),
+    _known(
+        rf"{_FREE}(?P<name>{_NAME})\s+is\s+not\s+(?P<value>{_VALUE})",
+        lambda found: f"write `{_name(found['name'])} != {_value(found['value'])}`",
+    ),
+    _known(
+        rf"{_FREE}(?:not\b|!)\s*\([^()]*(?:\band\b|&&)",
+        "there is no `not`: subscribe once for the opposite of each constraint",
     ),
     _known(rf"{_FREE}(?:not\b|!)\s*\(?\s*(?P<name>{_NAME})\s*(?P<op><=|>=|==|!=|=|<|>)\s*(?P<value>{_VALUE})", _not),
     _known(

@@ -290,3 +290,12 @@ def test_who_has_no_journal_is_told_what_one_is(tmp_path, records):
         with pytest.raises(UserError, match=sentence) as error:
             roamcast(path)
         assert "\n" not in str(error.value)
+
+
+def test_a_line_that_is_missing_from_the_middle_is_said(run, tmp_path):
+    lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
+    gone = max(k for k, line in enumerate(lines[:-1]) if json.loads(line).get("in") == "datagram")
+    path, told = tmp_path / "short", []
+    path.write_text("".join(lines[:gone] + lines[gone + 1 : gone + 2]))
+    list(replay(path, told.append))
+    assert told[0].startswith(f"{path}:{gone + 1}: found input ") and "lines are missing" in told[0]
