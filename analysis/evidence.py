@@ -11,7 +11,7 @@ import pandas as pd
 from analysis import lives
 from analysis.ingest import Ingest
 from analysis.intervals import Intervals
-from analysis.losses import Evidence, Span
+from analysis.losses import Evidence, Rejections, Span
 from analysis.run import Run
 from topologies.corruption import floods
 
@@ -31,6 +31,10 @@ def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Ev
         ended,
         full,
         not floods(run.scenario.get("node", {})),
+        {
+            way: Rejections(frozenset(rows["event"]), sorted(rows["t"]))
+            for way, rows in tables["event_rejected"].groupby(["node", "giver"])
+        },
     )
 
 

@@ -112,20 +112,26 @@ def _cut_off(axes: Axes, where: str) -> None:
     axes.text(1.0, 1.03, f"cut off {where}", transform=axes.transAxes, ha="right", fontsize=9, color=FAINT)
 
 
+def _steps(shares: pd.Series, width: float) -> tuple[np.ndarray, np.ndarray]:
+    """A line through shares by the start of their bins (s). It breaks where no event was expected, or one loss would
+    seem to last until the next event."""
+    at, values = shares.index.to_numpy(float), shares.to_numpy(float)
+    breaks = 2 * (np.flatnonzero(np.diff(at) > 1.5 * width) + 1)
+    x, y = np.column_stack((at, at + width)).ravel(), np.repeat(values, 2)
+    return np.insert(x, breaks, x[breaks - 1]), np.insert(y, breaks, np.nan)
+
+
 def delivery_over_time(bins: pd.DataFrame, width: float, window: tuple[float, float], bounded: bool) -> Chart:
     """Delivery ratio and bound of the events published in each bin."""
 
     def draw(axes: Axes) -> None:
-        at = bins["bin"].to_numpy(float)
-        edges = np.append(at, at[-1:] + width)
+        counts = bins.set_index("bin")
         if bounded:
-            bound = (bins["reachable"] / bins["expected"]).to_numpy(float)
-            axes.step(
-                edges, np.append(bound, bound[-1:]), where="post", color=BOUND, label="physical bound", linewidth=1.4
-            )
-        ratio = (bins["delivered"] / bins["expected"]).to_numpy(float)
-        axes.step(edges, np.append(ratio, ratio[-1:]), where="post", color=MAIN, label="delivered in time")
-        axes.fill_between(edges, np.append(ratio, ratio[-1:]), step="post", color=MAIN, alpha=0.15, linewidth=0)
+            bound = _steps(counts["reachable"] / counts["expected"], width)
+            axes.plot(*bound, color=BOUND, label="physical bound", linewidth=1.4)
+        ratio = _steps(counts["delivered"] / counts["expected"], width)
+        axes.plot(*ratio, color=MAIN, label="delivered in time")
+        axes.fill_between(*ratio, color=MAIN, alpha=0.15, linewidth=0)
         axes.set(ylim=(0, 1.03), xlim=window, xlabel="published at (s)")
         axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
         _legend(axes)
@@ -147,23 +153,15 @@ def delivery_of_runs(runs: Sequence[tuple[str, str, pd.DataFrame]], width: float
     sides = list(dict.fromkeys(side for side, *_ in runs))
 
     def draw(axes: Axes) -> None:
-        at = ratios.index.to_numpy(float)
         for color, side in zip(_colors(len(sides)), sides, strict=True):
-            names = [name for of, name, _ in runs if of == side]
-            for name in names:
-                axes.step(at + width / 2, ratios[name], where="mid", color=color, linewidth=0.8, alpha=0.35)
+            for name in (name for of, name, _ in runs if of == side):
+                axes.plot(*_steps(ratios[name], width), color=color, linewidth=0.8, alpha=0.35)
             counts = (
                 pd.concat([bins.set_index("bin")[["delivered", "expected"]] for of, _, bins in runs if of == side])
                 .groupby(level=0)
                 .sum()
             )
-            axes.step(
-                counts.index.to_numpy(float) + width / 2,
-                counts["delivered"] / counts["expected"],
-                where="mid",
-                color=color,
-                label=side or "all runs",
-            )
+            axes.plot(*_steps(counts["delivered"] / counts["expected"], width), color=color, label=side or "all runs")
         axes.set(ylim=(0, 1.03), xlabel="published at (s)")
         axes.yaxis.set_major_formatter(matplotlib.ticker.PercentFormatter(1.0))
         _legend(axes)

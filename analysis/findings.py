@@ -191,7 +191,8 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         *healing.notes(run.scenario, tables["corrupted"], episodes),
         *unread,
         *frames,
-        *incidents.incidents(found.sums, run.hosts),
+        *overhead.notes(sent, run.treeless),
+        *incidents.incidents(found.sums | {"event_rejected": tables["event_rejected"]}, run.hosts),
     ]
     return whole
 

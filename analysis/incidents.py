@@ -11,13 +11,14 @@ from collections.abc import Iterable, Sequence
 import pandas as pd
 
 SHOWN = 5  # names in a line
+REJECTIONS = ("unsigned", "signed_elsewhere", "unknown_signer", "unchecked", "bad_signature")  # of codes.DROPPED
 
 
 def incidents(counted: dict[str, pd.DataFrame], hosts: dict[int, str]) -> list[str]:
-    """A note for each kind that was met. `counted`: how often, by node and what portion.COUNTED says; `hosts`: their
-    names."""
+    """A note for each kind that was met. `counted`: how often, by node and what portion.COUNTED says, and all records
+    of `event_rejected`; `hosts`: their names."""
     told = [tell(counted[kind], hosts) for kind, tell in _TELL.items() if len(counted[kind])]
-    return [note for note in told if note is not None]
+    return [note for note in (*told, _rejected_unrecorded(counted)) if note is not None]
 
 
 def _identities(table: pd.DataFrame, hosts: dict[int, str]) -> str:
@@ -38,10 +39,22 @@ def _forged(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 
 
 def _rejected(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    told = [f"{reason} ({n})" for reason, n in table.groupby("reason")["n"].sum().items()]
+    told = [f"{reason} ({n})" for reason, n in table.groupby("reason").size().items()]
     return (
         f"{_names(table['node'], hosts)} dropped events without a valid signature: {_some(told)}; "
         "unless they were forged, give all nodes the same roster"
+    )
+
+
+def _rejected_unrecorded(counted: dict[str, pd.DataFrame]) -> str | None:
+    """Nodes limit the rate of these records, but their reports on traffic count every event."""
+    drops, recorded = counted["dropped"], len(counted["event_rejected"])
+    total = int(drops[drops["reason"].isin(REJECTIONS)]["datagrams"].sum()) if len(drops) else 0
+    if total <= recorded:
+        return None
+    return (
+        f"only {recorded:,} of the {total:,} events that were dropped for their signatures have a record; the "
+        "others count as rejected if their host had just rejected another from the same neighbor"
     )
 
 

@@ -9,6 +9,7 @@ brought and did not, the radio lost. What no record tells is `unknown`.
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
@@ -35,6 +36,7 @@ REASONS = {  # what each says; docs/analysis.md has the rules
     "node_down": "the host holding the event went down, or the next host on its route was down",
     "late": "delivered after the deadline",
     "handoff": "a roaming client had no broker, or moved too soon",
+    "rejected": "a host on the way found no valid signature, and dropped it",
     "unknown": "the records do not show the cause",
 }
 # The node's word when it gives an event up on its way over a link, in `event_dropped`.
@@ -51,6 +53,7 @@ GIVEN_UP = {
 }
 SPREAD = 2.0  # s after which a link that opened has told what is wanted beyond it; it is given up sooner if it cannot
 REPORT = 1.0  # s between two reports of a world on its radio
+REJECTING = 1.0  # s between two `event_rejected` of a host that drops more events than it may record
 LOOSE = ("stale_route", "radio", "unknown")  # what a fault, or a client that left its broker, explains better
 MOVED = "handoff", "the client moved before the deadline"
 WITHHELD = "handoff", "its broker did not deliver it"
@@ -71,6 +74,13 @@ class Loss(NamedTuple):
     far: int | None
 
 
+class Rejections(NamedTuple):
+    """What one host recorded of the events that it dropped for their signatures, from one giver."""
+
+    events: frozenset[str]
+    times: list[float]  # s, ascending
+
+
 class Evidence(NamedTuple):
     """What the records of a run tell beside those that name events. Times in s."""
 
@@ -80,6 +90,7 @@ class Evidence(NamedTuple):
     ended: Mapping[int, float]  # host that lived on -> when its records end; -inf for one without records
     overflowed: Mapping[int, list[float]]  # host -> reports that its radio's queue had been full
     tables: bool  # whether events go only where tables say so
+    rejected: Mapping[tuple[int, int], Rejections]  # by (host, giver)
 
 
 class Signs:
@@ -146,6 +157,8 @@ class Losses:
         place = None if self._run.treeless else signs.broken(path)
         way = [] if place is None or path is None else path[place:]
         why = self._anywhere(event, signs, pair, outcome)
+        if why is None:
+            why = self._rejected(event, signs, pair, way)
         if why is None and self._attached is not None:
             why = self._handoff(event, signs, pair, self._attached)
         if why is None and self._run.radio_known and not outcome.connected:
@@ -176,6 +189,26 @@ class Losses:
             return "overflow", "the client read too slowly, and its node had no room for the event"
         if outcome.source_down and not signs.queued and signs.seen.keys() == {event.source} and not self._run.treeless:
             return "node_down", "the publisher's host went down before anything took the event over"
+        return None
+
+    def _rejected(self, event: Published, signs: Signs, pair: Pair, way: list[Hop]) -> Why | None:
+        """Whether the host that should have taken the event next dropped it. Its giver must have had the real one:
+        anybody can forge an event of the same name."""
+        rejected = self._evidence.rejected
+        if not self._run.treeless:
+            hops = [(hop.far, hop.near) for hop in way[:1]]
+        elif signs.seen.keys() <= {event.source}:  # all of the publisher's neighbors stopped it
+            hops = [hop for hop in rejected if hop[1] == event.source]
+        else:
+            hops = [hop for hop in rejected if hop[0] == pair.node]
+        found = [(rejected[hop], signs.seen[hop[1]]) for hop in hops if hop in rejected and hop[1] in signs.seen]
+        if any(event.name in one.events for one, _ in found):
+            return "rejected", REASONS["rejected"]
+        passed = not way or (way[0].near, way[0].link) in signs.queued.keys() - signs.dropped.keys()
+        for one, at in found:
+            nearest = bisect_left(one.times, at - REJECTING)
+            if len(one.times) > nearest and one.times[nearest] <= at + REJECTING and passed:
+                return "rejected", "the next host was dropping events from the same neighbor for their signatures"
         return None
 
     # ---- without a tree -----------------------------------------------------------------------------

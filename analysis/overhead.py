@@ -13,6 +13,8 @@ from analysis.weights import weights
 from node.schema import messages
 from node.schema import records as record_kinds
 
+FRAGMENT = "FRAGMENT"
+
 
 def families() -> dict[str, str]:
     """Message type -> its family."""
@@ -44,8 +46,10 @@ def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:
 
     nan for a type that the table does not weigh, and where records lack the number of filters.
     """
-    # of one run all are the one or the other
-    events = [name for name in ("TAGGED_EVENT", "EVENT") if (sent["type"] == name).any()]
+    # of one run all are the one or the other; if all are too large for a datagram, they travel only as fragments
+    events = [name for name in ("TAGGED_EVENT", "EVENT") if (sent["type"] == name).any()] or [FRAGMENT] * (
+        misrouted > 0
+    )
 
     def cost(kind: str, messages: int, filters: float) -> float:
         if kind in events:
@@ -63,8 +67,19 @@ def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:
 def cost(sent: pd.DataFrame, treeless: bool) -> float:
     """The normalized cost of a run, from `by_type` with its column `cost`; nan without a tree, or when nothing was sent
     that the table weighs."""
-    weighed = sent[sent["type"].isin(weights())]
+    weighed = sent[sent["type"].isin(weights()) | sent["cost"].notna()]
     return float(weighed["cost"].sum(skipna=False)) if len(weighed) and not treeless else np.nan
+
+
+def notes(sent: pd.DataFrame, treeless: bool) -> list[str]:
+    """What the normalized cost may lack. `sent`: from `by_type`."""
+    count = int(sent[sent["type"] == FRAGMENT]["messages"].sum())
+    if treeless or not count:
+        return []
+    return [
+        f"large messages were sent as {count:,} fragments, which hide their type: the table by type lacks them, and "
+        "the normalized cost lacks any filters in them"
+    ]
 
 
 def totals(sums: dict[str, pd.DataFrame]) -> dict[str, float]:

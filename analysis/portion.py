@@ -42,6 +42,7 @@ KEPT = {
     "repair_started": ["cause"],
     "repair_ended": ["cause", "outcome", "seconds"],
     "event_recovered": ["event", "giver", "rounds", "seconds"],
+    "event_rejected": ["event", "giver", "reason"],
     "corrupted": ["fault", "what", "changes"],
     "table_watched": [],
     "source_changed": ["advertised", "client", "present", "hash", "constraints"],
@@ -57,7 +58,6 @@ KEPT = {
 COUNTED = {
     "identity_conflict": (["other", "epochs"], [], []),
     "acknowledgement_forged": ([], [], []),
-    "event_rejected": (["reason"], [], []),
     "refused": (["what", "limit"], [], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),

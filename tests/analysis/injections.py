@@ -35,6 +35,7 @@ class Injection(NamedTuple):
     real: bool = True  # whether real time and namespaces are exact enough for it
     limit: int | None = None  # of hops, in place of the node's 255
     silence: int | None = None  # the host whose records are taken away
+    distrusting: int | None = None  # the host whose roster is empty
 
 
 def moments(times: int) -> list[float]:
@@ -328,6 +329,12 @@ def corrupted(times: int) -> Table:
     return scenario(times, ROW, [burst(t, t + 0.5) for t in moments(times)], [2], faults, node={"digest": False})
 
 
+def rejected(times: int, **node: object) -> Table:
+    """More events at a time than the host in the middle may record; once is enough."""
+    published = [burst(t, t + 1.5, every=0.005) for t in moments(1)]
+    return scenario(1, ROW[:3], published, [1, 2], node={"secret": "emulated", "signatures": True, **node})
+
+
 def unrecorded(times: int) -> Table:
     return hops(times)
 
@@ -353,5 +360,9 @@ INJECTIONS = {
     "late replay": Injection("late", late_replay, "by a replay"),
     "late frames": Injection("late", late_frames, "in its publisher's order"),
     "away": Injection("handoff", away),
+    "rejected": Injection("rejected", rejected, real=False, distrusting=1),
+    "rejected flood": Injection(
+        "rejected", lambda times: rejected(times, tree="none", strategy="flood"), real=False, distrusting=1
+    ),
     "unrecorded": Injection("unknown", unrecorded, limit=2, real=False, silence=1),
 }

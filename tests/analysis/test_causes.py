@@ -11,6 +11,8 @@ import topologies
 from analysis.losses import REASONS
 from emulation import runner
 from node.routing import strategy
+from node.signatures import Signatures
+from node.signing import Signing
 from tests.analysis.injections import INJECTIONS, Injection
 
 NAMED = 0.99  # of the losses of an injection, at least
@@ -20,6 +22,11 @@ IN_REAL_TIME = 30  # losses; a fault may come late there, when some of its event
 SEEDS = 10  # of the long sweep
 REAL = {name: one for name, one in INJECTIONS.items() if one.real}
 LIMITS = {"medium": 60, "nodes": 60, "positions": 60, "host": 60, "stall": 60, "dropped": 1}  # the machine may be busy
+
+
+def distrusting(host: int, use=Signatures.use):
+    """A scenario cannot give one host another roster."""
+    return lambda self, given: use(self, Signing(given.private, {}) if self._station.me.node == host else given)
 
 
 def lost(
@@ -32,6 +39,8 @@ def lost(
         tables["run"]["fidelity"] = LIMITS
     if injection.limit is not None:
         monkeypatch.setattr(strategy, "MAX_HOPS", injection.limit)
+    if injection.distrusting is not None:
+        monkeypatch.setattr(Signatures, "use", distrusting(injection.distrusting))
     path = runner.run(topologies.build(tables), out)
     if injection.silence is not None:
         (path / "nodes" / f"{injection.silence}.jsonl").unlink()
