@@ -42,7 +42,7 @@ def _rejected(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     told = [f"{reason} ({n})" for reason, n in table.groupby("reason").size().items()]
     return (
         f"{_names(table['node'], hosts)} dropped events without a valid signature: {_some(told)}; "
-        "unless they were forged, give all nodes the same roster"
+        "unless they were forged, give all nodes the same roster; the messages that brought them count as misrouted"
     )
 
 

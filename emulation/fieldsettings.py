@@ -33,8 +33,7 @@ SIGNS: dict[str, dict[str, tuple[object, ...]]] = {
         "PUSH_GOSSIP": ("push",),
         "SUBSCRIBER_PULL": ("subscriber_pull", "combined"),
         "PUBLISHER_PULL": ("publisher_pull", "combined"),
-        "TAGGED_EVENT": _PULLS,
-        "EVENT": ("none", "push"),
+        "TAGGED_EVENT": _PULLS,  # EVENT proves nothing: a device's events are never tagged
     },
     "optimize": {"COST_BROADCAST": ("ci", "mst", "mit"), "ZONE": ("associativity",)},
     "make_before_break": {"SCOUT": ("on",)},

@@ -49,7 +49,7 @@ NOTES = [
     "host h0 gave up a link once because of forged acknowledgements: events may have been lost on it without a "
     "record; use a group key",
     "host h0 dropped events without a valid signature: unknown_signer (1); unless they were forged, give all nodes the "
-    "same roster",
+    "same roster; the messages that brought them count as misrouted",
     "nodes refused something at a limit: event … of … bytes, to be flooded (limit 1150; 2 times at host h3), "
     "neighbors (limit 64; once at host h1)",
     "full channel queues refused 3 messages at hosts h1, h2: EVENT (2), SUB (1)",

@@ -36,8 +36,8 @@ SETTINGS = [
 ]
 
 
-def lives_of(node, out):
-    tables = scenario(1, FORK, [burst(10, 20, every=1)], [1, 2, 3], flips(1, -3), node=node)
+def lives_of(node, out, **workload):
+    tables = scenario(1, FORK, [burst(10, 20, host=4, every=1)], [1, 2, 3], flips(1, -3), node=node, workload=workload)
     tables["run"] |= {"duration": 25, "window": [1, 20]}
     given = topologies.build(tables)
     path = runner.run(given, out)
@@ -57,6 +57,10 @@ def test_the_right_settings_pass_and_a_wrong_key_is_named(tmp_path, node):
 @pytest.mark.parametrize("strategy", ["subscription", "hierarchical", "leased", "event"])
 def test_other_strategies_pass_too(tmp_path, strategy):
     assert not list(contradictions(*lives_of({"strategy": strategy}, tmp_path / "run")))
+
+
+def test_a_roaming_publisher_passes_with_pulls(tmp_path):
+    assert not list(contradictions(*lives_of({"recovery": "combined"}, tmp_path / "run", roam=[4])))
 
 
 def test_every_sign_exists():
