@@ -11,8 +11,8 @@ what is wanted by then.
 The limits lie far above what protocols do: a program that starts with 1,024 filters, and stops, makes as many messages
 of one filter each.
 
-A channel that has waited for a lost datagram has up to 64 messages to deliver at once. If their filters are too much
-for one input, the rest waits in the same way, for a moment.
+A channel that has waited for a lost datagram has up to 64 messages to deliver at once. If their filters, or decoding
+them, are too much for one input, the rest waits in the same way, for a moment.
 """
 
 from __future__ import annotations
@@ -79,9 +79,13 @@ class Allowance:
         self.exceeded = "", 0.0  # of what there was too much last, and how much a second would do
         self._told = -math.inf  # when that was last recorded (s)
 
+    def spend(self, steps: int, now: float) -> None:
+        """The neighbor has caused this much work."""
+        self._instant, self._steps = now, steps + (self._steps if now == self._instant else 0)
+
     def charge(self, message: wire.Message, now: float) -> None:
         """A message of CHARGED has come."""
-        self._instant, self._steps = now, work_of(message) + (self._steps if now == self._instant else 0)
+        self.spend(work_of(message), now)
         kind = type(message)
         if kind in _PASSED_ON:
             self._passed_on.charge(1, now)

@@ -456,10 +456,14 @@ class Links:
     # ---- neighbors that spread too much -----------------------------------------------------------
     def _charge(self, channel: Channel, message: wire.Message) -> None:
         """Others are told because of this message; what follows it may have to wait."""
-        allowance = self._allowances.get(channel.far) or Allowance(self._env.now())
-        self._allowances.remember(channel.far, allowance)
+        allowance = self._allowance(channel)
         allowance.charge(message, self._env.now())
         self._pause(channel, allowance)
+
+    def _allowance(self, channel: Channel) -> Allowance:
+        allowance = self._allowances.get(channel.far) or Allowance(self._env.now())
+        self._allowances.remember(channel.far, allowance)
+        return allowance
 
     def _pause(self, channel: Channel, allowance: Allowance) -> None:
         """Let the channel wait, if it has to."""
@@ -480,13 +484,15 @@ class Links:
             self._env.record("refused", what=f"{what} from neighbor {channel.far}, a second", limit=int(limit))
         self._take_in(channel, channel.resumed())
 
-    @staticmethod
-    def _assemble(channel: Channel, content: wire.Data | wire.Fragment) -> wire.Message | None:
+    def _assemble(self, channel: Channel, content: wire.Data | wire.Fragment) -> wire.Message | None:
         if isinstance(content, wire.Data):
             raise ValueError("a message between the pieces of another")
         whole = channel.assemble(content)
         if whole is None:
             return None
+        allowance = self._allowance(channel)
+        allowance.spend(wire.message_steps(whole), self._env.now())
+        self._pause(channel, allowance)
         try:
             return wire.decode_message(whole)
         except wire.Malformed as error:

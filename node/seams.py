@@ -230,6 +230,12 @@ class Advertiser(Protocol):
 
 
 class FencedRouter(Router, Protocol):
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        """Like `subscribe` for each, but they share messages."""
+
+    def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
+        """Likewise."""
+
     def told_links(self) -> list[LinkId]:
         """The tree links that have been sent all needed filters, so that any later message acts as a fence for them."""
 

@@ -40,6 +40,8 @@ _HEADER = schema.header()
 _LAYOUT = _HEADER.layout
 MAX_DATAGRAM = _HEADER.max_datagram  # bytes, header and tag included
 MAX_MESSAGE = 65536  # bytes of one encoded message, put together from fragments
+MAX_STEPS = 6000  # of decoding one message (canonical.steps); a datagram is too short to take more
+MAX_FILTER_STEPS = 3400  # likewise of one list of filters, which must also be entered and passed on
 MAX_EVENT = 60000  # bytes of an event's payload, names and values; the rest is for whatever carries it
 PORT = _HEADER.port
 _AUTHENTICATED, _ADDRESSED = 1, 2  # bits of the header's flags
@@ -48,7 +50,7 @@ _ARRAY_OF = bytes(range(0x80, 0x98))  # first byte of an array, by its length; l
 
 # Why a datagram or a message was dropped; every Malformed has one of these.
 REASONS = (
-    "oversize",  # longer than a datagram or a message may be
+    "oversize",  # longer than a datagram or a message may be, or of too many items
     "short",  # no room for the header, the tag, or any message
     "magic",
     "version",
@@ -185,7 +187,7 @@ def _messages(datagram: bytes) -> tuple[Message, ...]:
 
 
 def encode_message(message: Message) -> bytes:
-    """One message of the reliable channels, to be cut into fragments. TooLong beyond MAX_MESSAGE."""
+    """One message of the reliable channels, to be cut into fragments. TooLong beyond MAX_MESSAGE or MAX_STEPS."""
     try:
         out = bytearray()
         _INSIDE_WRITERS[type(message)](out, message)
@@ -194,7 +196,19 @@ def encode_message(message: Message) -> bytes:
         encoded = cbor2.dumps(_pack(message, "inside"), default=_splice)
     if len(encoded) > MAX_MESSAGE:
         raise TooLong(f"{len(encoded)} bytes of {message.name}; a message has at most {MAX_MESSAGE}")
+    if canonical.exceeds(encoded, MAX_STEPS):
+        raise TooLong(f"{message.name} takes more than {MAX_STEPS} steps to decode")
     return encoded
+
+
+def message_steps(encoded: bytes) -> int:
+    """What it takes to decode these bytes, or to refuse them."""
+    return canonical.steps(encoded, MAX_STEPS)
+
+
+def filter_steps(one: Filter) -> int:
+    """What `canonical.steps` finds in a filter's bytes."""
+    return canonical.NESTED + sum([canonical.NESTED + 2 + len(constraint.values) for constraint in one.constraints])
 
 
 def encoded(message: Message) -> bytes:
@@ -219,6 +233,8 @@ def decode_message(encoded: bytes) -> Message:
     """The message that was cut into fragments; Malformed as for `decode`."""
     if len(encoded) > MAX_MESSAGE:
         raise Malformed("oversize", f"{len(encoded)} bytes")
+    if canonical.exceeds(encoded, MAX_STEPS):
+        raise Malformed("oversize", f"more than {MAX_STEPS} steps to decode")
     return _unpack(_loads(encoded), "inside")
 
 
@@ -283,6 +299,8 @@ def _check(kind: schema.Type, outward: bool) -> Check:
         if kind.kind == "tuple" and all(item.kind in schema.UNSIGNED for item in kind.items):
             return _integers([_range(item.kind) for item in kind.items], outward)
         inner = [_check(item, outward) for item in kind.items]
+        if kind.kind == "list" and kind.items[0].kind == "filter" and not outward:
+            return _filters_in(_list(kind.bound, inner[0], outward))
         return _list(kind.bound, inner[0], outward) if kind.kind == "list" else _tuple(inner, outward)
     if kind.kind == "optional":
         some = _check(kind.items[0], outward)
@@ -409,6 +427,18 @@ def _filter_in(value: Any) -> Filter:
         return Filter.from_wire(value)
     except FilterError as error:
         raise _Wrong(f"is not to be believed: {error}") from None
+
+
+def _filters_in(each: Check) -> Check:
+    """Senders keep this limit when they make the list: see `parts` in routing/table.py, REC and the zones."""
+
+    def check(value: Any) -> Any:
+        filters = each(value)
+        if sum(map(filter_steps, filters)) > MAX_FILTER_STEPS:
+            raise _Wrong(f"takes more than {MAX_FILTER_STEPS} steps to decode")
+        return filters
+
+    return check
 
 
 def _filter_out(value: Any) -> Filter:

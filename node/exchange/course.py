@@ -34,7 +34,7 @@ from node.allowance import work_of
 from node.exchange import Surroundings
 from node.exchange.colors import Colors, Place
 from node.ids import LinkId
-from node.routing.backlog import PAUSE, Budget
+from node.routing.backlog import LARGE, PAUSE, Budget
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from node.state import Changes, State, changed
 from node.trees import Plan
@@ -43,7 +43,6 @@ FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what c
 FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
-LARGE = 8192  # bytes of a link's filters
 MOST_EARLY = 64  # messages of the tree that wait for the commit
 MOST_BEHIND = 1 << 19  # steps of work that may come over the old link while its filters are being moved
 
@@ -68,7 +67,10 @@ CHANGES: Changes[Phase] = {
 def _fits_relayed(message: wire.Message) -> bool:
     """Whether the wire still takes it inside a RELAYED. Otherwise it would break the next link, not its sender's."""
     nested = isinstance(message, wire.Owned) and not isinstance(message.message, (wire.Sub, wire.Snapshot))
-    return not nested and len(wire.encode_message(message)) <= LONGEST_RELAYED
+    try:
+        return not nested and len(wire.encode_message(wire.Relayed(0, message))) <= LONGEST_RELAYED
+    except wire.TooLong:
+        return False
 
 
 class Course:
@@ -320,8 +322,9 @@ class Course:
     def _commit_when_ready(self) -> None:
         place = self.place
         ready = self.colors.cleared if place.is_old_end else place.inward in self.unlocked  # rules 2 and 3
-        if self.phase is Phase.RELAYED and ready and place.is_old_end and place.inward in self._table.leaving:
-            # UNLOCK must follow the withdrawals, or the new link would be told the filters of its own far side.
+        # UNLOCK must follow the withdrawals, or the new link would be told the filters of its own far side.
+        withdraws = place.is_old_end and place.inward in self._table.leaving
+        if self.phase is Phase.RELAYED and ready and (withdraws or self.colors.is_releasing):
             self._env.call_later(PAUSE, self._commit_later)
         elif ready and not self.committed and (self._held is not None or not place.is_new_end):
             self._commit()
@@ -394,6 +397,7 @@ class Course:
     def _leave(self) -> None:
         self._enter(Phase.OVER)
         self._timer.cancel()
+        self.colors.over = True
         self._gate.diverted = self._routing.barred = None
 
     def _finish(self, outcome: str) -> None:

@@ -39,6 +39,7 @@ from node.seams import LinkMessages
 
 MAX_ZONE = 64  # filters of a zone in a message (schema/messages.toml)
 MAX_ZONE_BYTES = 8192
+MAX_ZONE_STEPS = 2900  # to decode it; a DREQ has two zones and a route, within wire.MAX_STEPS
 MAX_ROUTE = 64  # brokers, likewise
 TRIES = 6  # requests over one link after a trigger; the pauses between them double
 PATIENCE = 10.0  # s that a request blocks a link if no reply comes
@@ -74,11 +75,12 @@ def exceeds(one: float, other: float) -> bool:
 
 def bounded(filters: Iterable[Filter]) -> Zone:
     """As many of these filters as a message carries, the shortest first."""
-    kept, size = [], 0
+    kept, size, steps = [], 0, 0
     for one in sorted(set(filters), key=lambda one: (len(one.key), one.key))[:MAX_ZONE]:
-        size += len(one.key)
-        if size <= MAX_ZONE_BYTES:
-            kept.append(one)
+        size, steps = size + len(one.key), steps + wire.filter_steps(one)
+        if size > MAX_ZONE_BYTES or steps > MAX_ZONE_STEPS:
+            break
+        kept.append(one)
     return frozenset(kept)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from node import wire
 from node.event import id_of
 from node.filters import Filter
@@ -20,8 +22,16 @@ class Tap:
         self._routing.subscribe(client, wanted)
         self._optimizer.subscriptions_changed()
 
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        self._routing.subscribe_all(client, filters)
+        self._optimizer.subscriptions_changed()
+
     def unsubscribe(self, client: str, key: bytes) -> None:
         self._routing.unsubscribe(client, key)
+        self._optimizer.subscriptions_changed()
+
+    def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
+        self._routing.unsubscribe_all(client, keys)
         self._optimizer.subscriptions_changed()
 
     def publish(self, event: wire.Event) -> None:

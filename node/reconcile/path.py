@@ -36,11 +36,12 @@ from node.reconcile.new_end import NewEnd
 from node.reconcile.old_end import OldEnd
 from node.reconcile.pending import Pending
 from node.reconcile.reservation import Course, Reservation
+from node.routing.backlog import LARGE, PAUSE
 from node.routing.table import FilterHash
 from node.seams import LinkMessages, RoutedMessages
 
-MAX_ADD = 1024  # filters in a REC (schema/messages.toml)
-MAX_BYTES = 40000  # of them, so that REC is one message of a channel
+MAX_REMOVE = 1024  # hashes in a REC (schema/messages.toml)
+MAX_BYTES = 40000  # of its filters, so that REC is one message of a channel
 SUBSTITUTED = 64  # replacements that a far old end remembers
 
 
@@ -49,6 +50,12 @@ class Substitute(NamedTuple):
 
     new: LinkId
     path: Path
+
+
+def _is_large(filters: Sequence[Filter]) -> bool:
+    """Whether they are too much for a REC, which has room for 309 filters of one constraint."""
+    size = sum(len(wanted.key) for wanted in filters)
+    return size > MAX_BYTES or sum(map(wire.filter_steps, filters)) > wire.MAX_FILTER_STEPS
 
 
 class ReconfigurationPath:
@@ -123,7 +130,7 @@ class ReconfigurationPath:
         turn = crossing(path, new)
         if turn is None or path[0] != self._me:
             self._refused(rid, new, path, "unknown")
-        elif len(filters) > MAX_ADD or sum(len(wanted.key) for wanted in filters) > MAX_BYTES:
+        elif _is_large(filters):
             self._refused(rid, new, path, "large")
         elif self.reservation.course is not None:
             self._refused(rid, new, path, "busy")
@@ -161,9 +168,16 @@ class ReconfigurationPath:
         if course.begun:
             self.new_end.activate(course.new, (), "broken")
             for link in links:
-                self._routing.send_snapshot(link)
+                self._send_snapshot(link)
         elif course.prev is None:
             self._refused(course.rid, course.new, course.path, "timeout" if reason == "timeout" else "broken")
+
+    def _send_snapshot(self, link: LinkId, asked: bool = False) -> None:
+        """A large one gets an input of its own."""
+        if link in self._routing.links and self._routing.told_bytes(link) > LARGE:
+            self._env.call_later(PAUSE, lambda: self._routing.send_snapshot(link, asked))
+        else:
+            self._routing.send_snapshot(link, asked)
 
     # ---- REC ----------------------------------------------------------------------------------------
     def _reserved(self, course: Course) -> None:
@@ -172,7 +186,9 @@ class ReconfigurationPath:
 
     def _rec_received(self, link: LinkId, message: wire.Rec) -> None:
         course = self.reservation.course
-        if course is None or course.rid != message.rid or course.prev != link or course.begun:
+        if _is_large(message.add):  # no broker sends it, and it could outgrow a message when it is passed on
+            self._station.dropped("oversize")
+        elif course is None or course.rid != message.rid or course.prev != link or course.begun:
             self._rec_astray(link, message)
         elif course.next is None and not course.last():  # the path is not reserved yet
             self._rec_astray(link, message)
@@ -208,7 +224,7 @@ class ReconfigurationPath:
         withdrawn: tuple[FilterHash, ...] = ()
         if course.at < course.turn:
             # P'del: what only the lost link had wanted there
-            withdrawn = routing.take_withdrawn(onward, MAX_ADD)
+            withdrawn = routing.take_withdrawn(onward, MAX_REMOVE)
         routing.flush()
         if course.at == course.turn:
             self.new_end.tell_all(course.new)  # [2]
@@ -246,7 +262,7 @@ class ReconfigurationPath:
         self._routing.erase(link, message.remove)
         self._routing.prune(link)
         self._routing.flush()
-        self._routing.send_snapshot(link, asked=True)
+        self._send_snapshot(link, asked=True)
         self._routing.mark(link)
 
     def _rec_ack_received(self, link: LinkId, message: wire.RecAck) -> None:

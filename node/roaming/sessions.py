@@ -212,8 +212,7 @@ class Sessions:
         if not session.is_telling:
             self._station.dropped("misplaced")
             return
-        for key in [key for key in session.filters if key not in session.told]:
-            self._take_back(session, key)
+        self._take_back(session, [key for key in session.filters if key not in session.told])
         session.enter(Phase.SERVED if session.is_served else Phase.FETCHING)
         self.handoffs.begin(session)
 
@@ -240,7 +239,7 @@ class Sessions:
         fresh = [wanted for wanted in message.filters if wanted.hash not in session.filters]
         if not self._unhurried(session, len(fresh)):
             return
-        denied = []
+        admitted, denied = [], []
         for wanted in {wanted.hash: wanted for wanted in fresh}.values():
             if exceeded := self._shares.take(session.device, wanted):
                 denied.append(wanted.hash)
@@ -249,7 +248,10 @@ class Sessions:
                     self._env.record("refused", what=f"{exceeded[0]} of device {session.device}", limit=exceeded[1])
                 continue
             session.filters[wanted.hash] = wanted
-            self._routing.subscribe(session.hop, wanted)
+            admitted.append(wanted)
+        if admitted:
+            self._routing.subscribe_all(session.hop, admitted)
+        for wanted in admitted:
             self._watcher(session.hop, wanted, True)
         if session.is_telling:
             session.told.update(wanted.hash for wanted in message.filters if wanted.hash in session.filters)
@@ -261,8 +263,7 @@ class Sessions:
         session = self.links[link]
         keys = [key for key in message.filters if key in session.filters]
         if self._unhurried(session, len(keys)):
-            for key in keys:
-                self._take_back(session, key)
+            self._take_back(session, keys)
 
     def _unhurried(self, session: Session, changes: int) -> bool:
         """Whether the device keeps to the rate of changes; one that does not is barred for a while, because each
@@ -276,11 +277,13 @@ class Sessions:
         self._bar(session, "flood")
         return False
 
-    def _take_back(self, session: Session, key: bytes) -> None:
-        if (wanted := session.filters.pop(key, None)) is not None:
+    def _take_back(self, session: Session, keys: list[bytes]) -> None:
+        gone = {key: session.filters.pop(key) for key in keys if key in session.filters}
+        if gone:
+            self._routing.unsubscribe_all(session.hop, list(gone))
+        for key, wanted in gone.items():
             session.told.discard(key)
             self._shares.give_back(session.device, wanted)
-            self._routing.unsubscribe(session.hop, key)
             self._watcher(session.hop, wanted, False)
 
     def _publish(self, link: LinkId, message: wire.Publish) -> None:
@@ -359,8 +362,7 @@ class Sessions:
         self._close_channel(session)
         if linked is not None and reason != "left":
             self._station.unicast(session.device, wire.Reset(linked.nonce))
-        for key in list(session.filters):
-            self._take_back(session, key)
+        self._take_back(session, list(session.filters))
         del self.of[session.device], self.hops[session.hop]
         self.handoffs.forget(session)
         self._env.record(

@@ -111,13 +111,12 @@ class AdvertisedForwarding(SubscriptionForwarding):
         return super().kept(lost) + self.advertisements.kept(lost)
 
     def let_go(self, lost: LinkId, flush: bool = True) -> None:
-        for key in self.holding.let_go(lost):  # even if others want it, its advertisements may have gone meanwhile
-            for link, state in self.links.items():
-                if key in state.filters:
-                    self._begin(link, state, ("kept", key), Comparing(self, link, state).review(key))
-        if flush:
-            self.flush()
+        super().let_go(lost, flush)
         self.advertisements.let_go(lost)
+
+    def _review(self, link: LinkId, state: Told, key: FilterHash) -> None:
+        """Even if others want the filter, its advertisements may have gone meanwhile."""
+        self._begin(link, state, ("kept", key), Comparing(self, link, state).review(key))
 
     def discard(self) -> None:
         super().discard()

@@ -15,6 +15,7 @@ from node.filters import Filter
 
 STEPS = 4000  # per instant; a step takes about a microsecond
 PAUSE = 0.01  # s from one slice to the next
+LARGE = 8192  # bytes of a link's filters; a larger snapshot gets an input of its own
 
 Job = Iterator[int]
 
@@ -34,8 +35,7 @@ class Budget:
 
     def run(self, job: Job) -> bool:
         """Advance the job until it ends (True) or the budget does (False)."""
-        if (now := self._env.now()) != self._instant:
-            self._instant, self._left = now, STEPS
+        self._renew()
         while self._left > 0:
             steps = next(job, None)
             if steps is None:
@@ -45,7 +45,13 @@ class Budget:
 
     def allows(self, steps: int) -> bool:
         """Spend these steps; returns whether any are left."""
-        return self.run(iter((steps,)))
+        self._renew()
+        self._left = max(self._left - steps, 0)
+        return self._left > 0
+
+    def _renew(self) -> None:
+        if (now := self._env.now()) != self._instant:
+            self._instant, self._left = now, STEPS
 
 
 class Unlimited(Budget):
@@ -54,6 +60,9 @@ class Unlimited(Budget):
     def run(self, job: Job) -> bool:
         for _ in job:
             pass
+        return True
+
+    def allows(self, steps: int) -> bool:
         return True
 
 

@@ -17,6 +17,7 @@ from node.config import NodeConfig
 from node.event import AnyEvent, id_of, size_of
 from node.filters import Filter
 from node.ids import LinkId
+from node.routing.backlog import Budget
 from node.routing.damage import Damage, Entries
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.rewriting import Rewriting
@@ -32,11 +33,12 @@ EARLY = 1024  # control messages that may wait for the next RECOLOR
 class Table(Rewriting):
     """The forwarding of one color. It also serves as that forwarding's channels, and colors what it sends."""
 
-    def __init__(self, around: Surroundings, config: NodeConfig) -> None:
+    def __init__(self, around: Surroundings, config: NodeConfig, at_once: Budget) -> None:
         super().__init__(around.channels)
         self.color = 0
         self.retired = False  # the old table starts nothing, because its color may be the new one on arrival
         self.inner = SubscriptionForwarding(around._replace(channels=self, table=SubscriptionTable()), config)
+        self.inner.at_once = at_once  # one for all tables, because a client leaves them all in one input
 
     def follow(self, links: Sequence[LinkId]) -> None:
         for link in [link for link in self.inner.links if link not in links]:
@@ -72,7 +74,7 @@ class ColoredRouting(Strategy):
         super().__init__(around._replace(channels=self._brush))
         self._config = config = around.station.config
         self._tree = cast(Colored, around.tree)  # config.toml refuses any other tree
-        self._empty = partial(Table, around, replace(config, replay_window=0.0))
+        self._empty = partial(Table, around, replace(config, replay_window=0.0), Budget(self._env))
         self.old, self.current, self.new = self._empty(), self._empty(), self._empty()
         self._turn = 0
         self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
@@ -127,9 +129,12 @@ class ColoredRouting(Strategy):
 
     # ---- subscriptions --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
-        self._renewed[client, wanted.hash] = wanted
+        self.subscribe_all(client, [wanted])
+
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        self._renewed |= {(client, wanted.hash): wanted for wanted in filters}
         for table in (self.current, self.new):
-            table.inner.subscribe(client, wanted)
+            table.inner.subscribe_all(client, filters)
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         subscriptions = list(subscriptions)
@@ -137,9 +142,13 @@ class ColoredRouting(Strategy):
         self.new.inner.refresh(subscriptions)
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
-        self._renewed.pop((client, key), None)
+        self.unsubscribe_all(client, [key])
+
+    def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
+        for key in keys:
+            self._renewed.pop((client, key), None)
         for table in self.tables:
-            table.inner.unsubscribe(client, key)
+            table.inner.unsubscribe_all(client, keys)
 
     def _control_received(self, link: LinkId, message: wire.ForTable) -> None:
         """RECOLOR does not travel over a link that it announces, so the far end may have moved on first."""

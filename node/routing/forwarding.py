@@ -16,6 +16,7 @@ Simple forwarding (simple.py) builds on identity, and merging (merged.py) on cov
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
+from itertools import product
 
 from node import wire
 from node.config import NodeConfig
@@ -25,8 +26,9 @@ from node.filters import Filter, weight
 from node.filters.candidates import Candidates
 from node.ids import LinkId, NodeId
 from node.reconcile import EVERYTHING, Everything
-from node.routing.backlog import PAUSE, Backlog, Budget, Job
+from node.routing.backlog import PAUSE, Backlog, Budget, Job, Unlimited
 from node.routing.comparing import Comparing, Question
+from node.routing.differences import differences
 from node.routing.holding import Holding
 from node.routing.merged import MergedTold
 from node.routing.refreshing import Refreshing, Subscriptions
@@ -38,8 +40,8 @@ from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
 from node.routing.told import Told
 from node.seams import Digest
 
-MAX_UNSUB = 96  # hashes in one UNSUB, which then fits a datagram
 OWN_MESSAGE = 64  # steps to send a client's withdrawal by itself
+REVIEW = 6  # steps to withdraw a filter from one link
 MAX_DIGESTS = 16  # in a HELLO
 MANY_TO_TELL, MANY_TO_REMOVE = 1024, 256  # filters; beyond these, a new or lost link is handled in slices
 
@@ -62,7 +64,7 @@ class SubscriptionForwarding(Replaying):
         self.budget = Budget(self._env)
         self._behind: dict[LinkId, Told] = {}  # the links that wait for a slice, in turn
         self._removals = Backlog()  # of the entries of lost links
-        self._at_once = Budget(self._env)  # for entries that are withdrawn; the rest are retired
+        self.at_once = Budget(self._env)  # for entries that are withdrawn; the rest are retired
         self._slicing: Timer | None = None
         self._refreshing = Refreshing(self._env, self._subscribe, self.links, around.slices_links)
         self._owners: Owners | None = None
@@ -152,10 +154,17 @@ class SubscriptionForwarding(Replaying):
         if state is None:
             return
         self.holding.hold(link, still)
-        for key in [key for key, _ in self.table] if isinstance(held, Everything) else sorted(held):
+        self._tell_wanted(link, state, [key for key, _ in self.table] if isinstance(held, Everything) else sorted(held))
+        self.flush()
+
+    def _tell_wanted(self, link: LinkId, state: Told, keys: Sequence[FilterHash]) -> None:
+        """Tell the link those of these filters that it needs. If they are many, treat it like a new link."""
+        if self._slices_links and len(keys) > MANY_TO_TELL:
+            self._begin(link, state, "all", self._offering(link, state), urgent=True, since=state.missed_since)
+            return
+        for key in keys:
             if self.is_wanted(link, key):
                 self.more_wanted(link, state, key, self.table.filter(key), state.missed_since)
-        self.flush()
 
     def holds_back(self, link: LinkId) -> bool:
         return bool(self.holding.back.get(link))
@@ -166,12 +175,26 @@ class SubscriptionForwarding(Replaying):
 
     def let_go(self, lost: LinkId, flush: bool = True) -> None:
         """Withdraw what was kept of a lost link, where nobody wants it any more."""
-        for key in self.holding.let_go(lost):
-            for link, state in self.links.items():
-                if key in state.filters and not self.is_wanted(link, key):
-                    self.less_wanted(link, state, key)
+        self._withdraw_unwanted(("kept", lost), list(self.links), list(self.holding.let_go(lost)))
         if flush:
             self.flush()
+
+    def _withdraw_unwanted(self, subject: Hashable, links: Sequence[LinkId], keys: Sequence[FilterHash]) -> None:
+        """Withdraw those of these filters that the links were told and no longer need, in slices if they are many."""
+        if self._slices_links and len(keys) > MANY_TO_REMOVE:
+            self._removals.add(subject, self._reviewing(links, keys), self.budget)
+        else:
+            Unlimited(self._env).run(self._reviewing(links, keys))
+
+    def _reviewing(self, links: Sequence[LinkId], keys: Sequence[FilterHash]) -> Job:
+        for key, link in product(keys, links):
+            yield REVIEW
+            if (state := self.links.get(link)) is not None and key in state.filters:
+                self._review(link, state, key)
+
+    def _review(self, link: LinkId, state: Told, key: FilterHash) -> None:
+        if not self.is_wanted(link, key):
+            self.less_wanted(link, state, key)
 
     # ---- the steps of a reconfiguration path (node/reconcile/path.py); `flush` ends them ---------------
     def assume(self, link: LinkId, filters: Iterable[Filter], rid: LinkId) -> None:
@@ -196,6 +219,7 @@ class SubscriptionForwarding(Replaying):
         if state is None:
             return
         for wanted in filters:
+            self.at_once.allows(weight(wanted))  # so the same REC's withdrawals may have to wait
             state.assume(wanted)
 
     def prune(self, link: LinkId) -> None:
@@ -203,9 +227,8 @@ class SubscriptionForwarding(Replaying):
         state = self.links.get(link)
         if state is None:
             return
-        for key in list(state.filters):
-            if key in state.filters and not self.is_wanted(link, key):
-                self.less_wanted(link, state, key)
+        unwanted = [key for key in state.filters if not self.is_wanted(link, key)]
+        self._withdraw_unwanted(("prune", link), [link], unwanted)
         if self._covering:
             self._begin(link, state, "thin", Comparing(self, link, state).thin())
         self.unsent[link] = state
@@ -213,9 +236,7 @@ class SubscriptionForwarding(Replaying):
     def erase(self, link: LinkId, keys: Iterable[FilterHash]) -> None:
         """As an UNSUB of these would, without telling anyone yet."""
         assumed = self.holding.assumed_of(link)
-        for key in keys:
-            if key not in assumed:
-                self.leave(link, key)
+        self._take_out(link, [key for key in keys if key not in assumed])
         if link in self.links:
             self._resync.changed(link)
 
@@ -294,6 +315,9 @@ class SubscriptionForwarding(Replaying):
     def subscribe(self, client: str, wanted: Filter) -> None:
         self._subscribe([(client, wanted)])
 
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        self._subscribe([(client, wanted) for wanted in filters])
+
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         self._refreshing.add(subscriptions)
 
@@ -304,11 +328,13 @@ class SubscriptionForwarding(Replaying):
         self.flush()
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
-        self._refreshing.forget(client, key)
-        if self._owners:
-            key = self._owners.key(client, key)
-        self._at_once.allows(OWN_MESSAGE)
-        self._take_out(client, [key])
+        self.unsubscribe_all(client, [key])
+
+    def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
+        for key in keys:
+            self._refreshing.forget(client, key)
+        self.at_once.allows(OWN_MESSAGE)
+        self._take_out(client, [self._owners.key(client, key) for key in keys] if self._owners else keys)
         self.flush()
 
     # ---- messages from tree neighbors -----------------------------------------------------------
@@ -432,7 +458,7 @@ class SubscriptionForwarding(Replaying):
         own, in_time = self.table.filters_of(hop), True
         for key in keys:
             if key in own:
-                in_time = in_time and (not self._slices_links or self._at_once.allows(weight(own[key])))
+                in_time = in_time and (not self._slices_links or self.at_once.allows(weight(own[key])))
                 (self.leave if in_time else self.retire)(hop, key)
 
     def retire(self, hop: Hop, key: FilterHash) -> None:
@@ -555,34 +581,12 @@ class SubscriptionForwarding(Replaying):
             self._slicing = self._env.call_later(PAUSE, self._slice)
 
     def _send_unsent(self) -> None:
-        subs: dict[tuple[int | None, tuple[FilterHash, ...]], tuple[list[LinkId], dict[FilterHash, Filter]]] = {}
-        unsubs: dict[tuple[FilterHash, ...], list[LinkId]] = {}
-        for link, state in self.unsent.items():
-            told, since = state.take_subscriptions()
-            if told:
-                subs.setdefault((self._ago(since), tuple(told)), ([], told))[0].append(link)
-            if state.to_unsub:
-                unsubs.setdefault(tuple(state.to_unsub), []).append(link)
-                state.to_unsub = {}
         sent, self.unsent = self.unsent, {}
-        for (ago, _), (links, filters) in subs.items():
-            pieces = list(parts(filters.values()))
-            for part in pieces[:-1]:
-                self._channels.send(links, wire.Sub(part, ago))
-            if self._rider is None:
-                self._channels.send(links, wire.Sub(pieces[-1], ago))
-            else:
-                self._channels.send(links, wire.SubFlush(pieces[-1], ago, self._rider))
+        for links, message in differences(sent, self._ago, self._rider):
+            self._channels.send(links, message)
+            if type(message) is wire.SubFlush:
                 self._ridden.update(links)
-        for keys, links in unsubs.items():
-            for message in withdrawals(keys):
-                self._channels.send(links, message)
         for link, state in sent.items():
             state.position = self._channels.sent_position(link)
             if state.is_behind():
                 self._behind[link] = state
-
-
-def withdrawals(keys: tuple[FilterHash, ...]) -> list[wire.Unsub]:
-    """The UNSUB messages for these filters, each small enough for a datagram."""
-    return [wire.Unsub(keys[i : i + MAX_UNSUB]) for i in range(0, len(keys), MAX_UNSUB)]

@@ -36,12 +36,10 @@ class HierarchicalForwarding(SubscriptionForwarding):
             return
         self._parent = parent
         for link, state in self.links.items():
-            up = link.far_end(self._me) == parent
-            for key in [key for key, _ in self.table] if up else list(state.filters):
-                if up and self.is_wanted(link, key):
-                    self.more_wanted(link, state, key, self.table.filter(key), state.missed_since)
-                elif key in state.filters:
-                    self.less_wanted(link, state, key)
+            if link.far_end(self._me) == parent:
+                self._tell_wanted(link, state, [key for key, _ in self.table])
+            else:
+                self._withdraw_unwanted(("former parent", link), [link], list(state.filters))
         self.flush()
         self._replay_up()
 

@@ -10,17 +10,17 @@ never hold up renewals or expiry.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from node import wire
 from node.event import AnyEvent
-from node.filters import Filter
+from node.filters import Filter, weight
 from node.ids import LinkId
 from node.reconcile import Everything
 from node.rhythm import Periodic
 from node.routing.backlog import PAUSE, Backlog, Budget, Job, Unlimited, sending
 from node.routing.damage import Damage
-from node.routing.forwarding import withdrawals
+from node.routing.differences import withdrawals
 from node.routing.hierarchical import EVERYTHING
 from node.routing.leases import Leases
 from node.routing.refreshing import Refreshing, Subscriptions
@@ -44,6 +44,7 @@ class Leased(Replaying):
         self.renewals: dict[LinkId, Renewals] = {}  # of the links that subscriptions are forwarded over
         self._budget = Budget(self._env)
         self._upkeep = Budget(self._env) if around.slices_links else Unlimited(self._env)
+        self._at_once = type(self._upkeep)(self._env)  # for UNSUBs
         self._removals = Backlog()  # of the entries that have expired or lost their link
         self._removed: list[FilterHash] = []  # in this input
         self._refreshing = Refreshing(self._env, self._subscribe, self.renewals, around.slices_links)
@@ -106,6 +107,9 @@ class Leased(Replaying):
     def subscribe(self, client: str, wanted: Filter) -> None:
         self._subscribe([(client, wanted)])
 
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        self._subscribe([(client, wanted) for wanted in filters])
+
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         self._refreshing.add(subscriptions)
 
@@ -114,8 +118,12 @@ class Leased(Replaying):
         self._renew([(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions])
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
-        self._refreshing.forget(client, key)
-        self._remove(client, [self._owners.key(client, key) if self._owners else key])
+        self.unsubscribe_all(client, [key])
+
+    def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
+        for key in keys:
+            self._refreshing.forget(client, key)
+        self._remove(client, [self._owners.key(client, key) for key in keys] if self._owners else keys)
 
     # ---- messages from tree neighbors -----------------------------------------------------------
     def _sub_received(self, link: LinkId, message: wire.Sub) -> None:
@@ -157,7 +165,16 @@ class Leased(Replaying):
         self._flush()
 
     def _remove(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
-        self._gone([key for key in keys if self.leases.remove(hop, key)])
+        """What is too much for this input ends like an expired entry."""
+        own, gone = self.table.filters_of(hop), []
+        for key in keys:
+            if key in own and type(hop) is LinkId and not self._at_once.allows(weight(own[key])):
+                self.leases.end(hop, [key])
+                if not self._removals:
+                    self._removals.queue(None, self._removing())
+            elif self.leases.remove(hop, key):
+                gone.append(key)
+        self._gone(gone)
 
     def _overrun(self) -> None:
         self.leases.overrun()

@@ -101,6 +101,11 @@ class Strategy:
     def subscribe(self, client: str, wanted: Filter) -> None:
         self.table.add(client, wanted)
 
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        """Like `subscribe` for each. A strategy that tells its neighbors should put them into few messages."""
+        for wanted in filters:
+            self.subscribe(client, wanted)
+
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         """Renew these (client, filter) pairs. Called once per refresh period if the strategy supplies "renewals"."""
         for client, wanted in subscriptions:
@@ -108,6 +113,11 @@ class Strategy:
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
         self.table.remove(client, key)
+
+    def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
+        """Like `unsubscribe` for each; see `subscribe_all`."""
+        for key in keys:
+            self.unsubscribe(client, key)
 
     def advertise(self, offered: Filter) -> None:
         """Local clients may publish events that match this filter. Called only with `advertisements = "on"`."""

@@ -5,9 +5,13 @@ jaeger-self-managing-thesis, section 4.5.4.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 
 from node.environment import Runtime
+from node.routing.backlog import PAUSE
+
+AT_ONCE = 128  # events that are released in one input
 
 
 class Waiting:
@@ -16,22 +20,34 @@ class Waiting:
     def __init__(self, env: Runtime, seconds: float, most: int) -> None:
         """`most`: bytes."""
         self._env, self._most = env, most
-        self._steps: list[Callable[[], None]] = []
+        self._steps: deque[Callable[[], None]] = deque()
         self._bytes = 0
-        self.over = False
+        self._open = False
         env.call_later(seconds, self.release)
+
+    @property
+    def over(self) -> bool:
+        """Whether events may pass the queue by."""
+        return self._open and not self._steps
 
     def add(self, size: int, step: Callable[[], None]) -> None:
         """Run `step`, which sends an event of `size` bytes on its way, when the wait is over."""
         self._steps.append(step)
         self._bytes += size
-        if self.over:
-            self.release()
+        if self._open:  # one out for one in, so that the queue cannot grow
+            self._steps.popleft()()
         elif self._bytes > self._most:
             self._env.record("refused", what="bytes of events that wait for their order", limit=self._most)
             self.release()
 
     def release(self) -> None:
-        steps, self._steps, self.over = self._steps, [], True
-        for step in steps:
-            step()
+        """End the wait. A long queue leaves in slices."""
+        if not self._open:
+            self._open = True
+            self._slice()
+
+    def _slice(self) -> None:
+        for _ in range(min(len(self._steps), AT_ONCE)):
+            self._steps.popleft()()
+        if self._steps:
+            self._env.call_later(PAUSE, self._slice)

@@ -18,6 +18,7 @@ from node.ids import LinkId
 from node.reconcile import Everything
 from node.rhythm import Periodic
 from node.routing.advertised import AdvertisedForwarding
+from node.routing.backlog import Budget
 from node.routing.damage import Damage, Entries
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.hierarchical import HierarchicalForwarding
@@ -34,7 +35,7 @@ CATCH_UPS = 4  # per lease; limits the work that forged SWITCH messages can caus
 class Table(Rewriting):
     """One instance of the inner strategy. It also serves as that instance's channels, and tags what it sends."""
 
-    def __init__(self, around: Surroundings, wrapper: Replaying) -> None:
+    def __init__(self, around: Surroundings, wrapper: Wrapped) -> None:
         super().__init__(around.channels)
         self.begun = around.station.env.now()  # s
         self.tags: dict[LinkId, int] = {}  # the name of this table on each link
@@ -42,6 +43,7 @@ class Table(Rewriting):
         self.advertisements: dict[FilterHash, Filter] = {}  # likewise
         self.inner = _inner(around._replace(channels=self, table=SubscriptionTable()))
         self.inner.share_replay(wrapper)
+        self.inner.at_once = wrapper.at_once
         self.inner.tree_changed()
 
     def add_link(self, link: LinkId, tag: int) -> None:
@@ -80,6 +82,7 @@ class Wrapped(Replaying):
         self._around = around
         self._config = config = around.station.config
         self._tree = around.tree
+        self.at_once = Budget(self._env)  # one for both tables, because a client leaves both in one input
         self.older, self.newer = Table(around, self), Table(around, self)
         self.clock = Periodic(self._env, config.lease, self._overrun)
         self._catch_ups = Bucket(CATCH_UPS, CATCH_UPS / config.lease, self._env.now())
@@ -155,17 +158,25 @@ class Wrapped(Replaying):
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
-        if self._config.advertisements == "on":  # the advertisements that it must follow may not be renewed yet
-            self.older.subscribe([(client, wanted)])
-        self.refresh([(client, wanted)])
+        self.subscribe_all(client, [wanted])
+
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        # The advertisements that a subscription must follow may not be renewed yet.
+        for table in self.tables if self._config.advertisements == "on" else (self.newer,):
+            table.subscriptions |= {(client, wanted.hash): wanted for wanted in filters}
+            table.inner.subscribe_all(client, filters)
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         self.newer.subscribe(list(subscriptions))
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
+        self.unsubscribe_all(client, [key])
+
+    def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
         for table in self.tables:
-            table.subscriptions.pop((client, key), None)
-            table.inner.unsubscribe(client, key)
+            for key in keys:
+                table.subscriptions.pop((client, key), None)
+            table.inner.unsubscribe_all(client, keys)
 
     def advertise(self, offered: Filter) -> None:
         for table in self.tables:  # the subscriptions that it must pull may not be renewed yet

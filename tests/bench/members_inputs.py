@@ -15,12 +15,15 @@ from functools import partial
 from node import wire
 from node.filters import Filter, parse
 from node.ids import LinkId, Peer
+from node.links import Links
 from node.roaming.session import Session
 from node.routing.table import parts
+from node.seams import COLORS, Coloring
 from tests.node.exchange_world import ExchangeWorld
 from tests.node.radio_world import RadioWorld
 
 SETTLE = 0.25
+CURRENT = 1  # the tag of the wrapper's newer table, and the current color
 STEPS = ("held messages", "send snapshot", "replay", "zone", "program leaves", "session ends", "exchange", "abort")
 SETTINGS = {
     "identity": {},
@@ -29,6 +32,7 @@ SETTINGS = {
     "merging": {"forwarding": "merging"},
     "advertisements, covering": {"forwarding": "covering", "advertisements": "on"},
     "wrapped, covering": {"forwarding": "covering", "strategy": "wrapped"},
+    "colored, covering": {"forwarding": "covering", "strategy": "colored", "tree": "colored", "diameter": 3},
 }
 
 
@@ -58,10 +62,14 @@ class Victim:
         self.watch, self.world = watch, RadioWorld(1, **config)
         self.broker = self.world.brokers[0]
         self.links = [LinkId.between(0, far, far) for far in (1, 2, 3)]
-        self._wrapped = config.get("strategy") == "wrapped"
+        self._strategy = config.get("strategy")
         self._sequences = dict.fromkeys(self.links, 0)
+        self.coloring = Coloring(0, CURRENT + 1, (tuple(self.links),) * COLORS, False)
         for link in self.links:
             self.broker.gained(link)
+        if self._strategy == "colored":
+            self.broker.tree.coloring = lambda: self.coloring
+            self.broker.routing.tree_changed()
 
     def do(self, step: str, action: Callable[[], object], seconds: float = SETTLE) -> None:
         self.watch.timed(step, action)
@@ -74,13 +82,16 @@ class Victim:
     def _arrive(self, link: LinkId, message: wire.Message) -> None:
         self.broker.links.hop_messages[type(message)](Peer(link.high, 1), message)
 
+    def _tagged(self, message: wire.Message) -> wire.Message:
+        if isinstance(message, wire.Event):
+            return wire.InColor(CURRENT, message) if self._strategy == "colored" else message
+        return wire.ForTable(CURRENT, message) if self._strategy in ("wrapped", "colored") else message
+
     def receive(self, step: str, link: LinkId, messages: Sequence[wire.Message], seconds: float = SETTLE) -> None:
-        """The first of up to 64 messages is lost, and arrives last."""
+        """The first of up to 64 datagrams is lost, and arrives last."""
         arrivals = []
-        for message in messages:
-            if self._wrapped and not isinstance(message, wire.Event):
-                message = wire.ForTable(1, message)
-            arrivals.append(wire.Data(((0, link.nonce, self._sequences[link]),), message))
+        for parcel in (one for message in messages for one in Links._parcels(self._tagged(message))):
+            arrivals.append(parcel.addressed(((0, link.nonce, self._sequences[link]),)))
             self._sequences[link] += 1
         for data in arrivals[1:]:
             self._arrive(link, data)
@@ -88,8 +99,9 @@ class Victim:
 
     def fill(self, step: str, link: LinkId, filters: Sequence[Filter]) -> None:
         subs = [wire.Sub(part, None) for part in parts(filters)]
-        for at in range(0, len(subs), 64):
-            self.receive(step, link, subs[at : at + 64], 0.0)
+        together = 64 // len(Links._parcels(subs[-1]))
+        for at in range(0, len(subs), together):
+            self.receive(step, link, subs[at : at + together], 0.0)
             while self.broker.links.received_position(link) < self._sequences[link]:
                 self.do(step, lambda: None, 0.01)
         self.do(step, lambda: None)
@@ -99,16 +111,23 @@ class Victim:
             self.do("", partial(subscribe, wanted), 0.0 if at % 32 else 0.01)
         self.do("", lambda: None)
 
+    def fill_older_tables(self, client: str, filters: Sequence[Filter]) -> None:
+        """After a few leases, a subscription is in every table of the wrapper or the colored tree."""
+        if self._strategy in ("wrapped", "colored"):
+            self.do("", partial(self.broker.routing.tables[0].inner.refresh, [(client, one) for one in filters]), 1.0)
+
 
 def clients_leave(victim: Victim, filters: Sequence[Filter]) -> None:
     broker = victim.broker
     broker.attach("program", lambda event: None)
     victim.client(partial(broker.subscribe, "program"), filters[:1024])
+    victim.fill_older_tables("program", filters[:1024])
     victim.do("program leaves", partial(broker.detach, "program"))
     sessions, link = broker.sessions, LinkId.between(0, 9, 9)
     session = Session(broker.station, broker.links, 9, 1, b"")
     sessions.of[9] = sessions.hops[session.hop] = sessions.links[link] = session
     victim.client(lambda one: sessions.device_messages[wire.Want](link, wire.Want((one,))), filters[:1024])
+    victim.fill_older_tables(session.hop, filters[:1024])
     victim.do("session ends", partial(sessions.end, session, "left"))
 
 
@@ -163,7 +182,8 @@ def attack(setting: str, filters: Sequence[Filter], quick: bool) -> dict[str, fl
     victim.fill("held messages", victim.links[0], filters)
     if "strategy" not in config:
         victim.do("send snapshot", partial(victim.broker.routing.send_snapshot, victim.links[1]))
-    replay(victim, filters)
+    if config.get("strategy") != "colored":  # it has no replay
+        replay(victim, filters)
     if setting == "identity":
         zones(watch, filters)
     # The exchange must wait until all filters are compared, which takes minutes for patterns.

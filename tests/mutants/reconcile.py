@@ -324,14 +324,14 @@ MUTANTS = [
     _in(
         "path",
         "no snapshots after a break",
-        "self._routing.send_snapshot(link)\n",
+        "self._send_snapshot(link)\n",
         "pass\n",
         "links of a broken path are not compared",
     ),
     _in(
         "path",
         "REC astray without snapshot",
-        "self._routing.send_snapshot(link, asked=True)",
+        "self._send_snapshot(link, asked=True)",
         "pass",
         "a path given up here does not get its sender's table compared",
     ),
@@ -345,7 +345,7 @@ MUTANTS = [
     _in(
         "path",
         "P'del by UNSUB",
-        "withdrawn = routing.take_withdrawn(onward, MAX_ADD)",
+        "withdrawn = routing.take_withdrawn(onward, MAX_REMOVE)",
         "pass",
         "what REC carries goes by UNSUB instead",
     ),
@@ -393,7 +393,7 @@ MUTANTS = [
         "pass",
         "the far new end does not unsubscribe what nobody there wants of Padd",
     ),
-    _in("path", "too large for a REC", "if len(filters) > MAX_ADD or", "if", "more filters than a REC carries"),
+    _in("path", "too large for a REC", "elif _is_large(filters):", "elif False:", "more filters than a REC carries"),
     _in(
         "path",
         "the wait goes on",

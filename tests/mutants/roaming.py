@@ -14,8 +14,8 @@ MUTANTS = [
     _in(
         "sessions",
         "untold filters kept",
-        "for key in [key for key in session.filters if key not in session.told]:",
-        "for key in []:",
+        "[key for key in session.filters if key not in session.told]",
+        "[]",
         "filters that a device withdrew while away draw events for ever",
     ),
     _in(
@@ -98,7 +98,7 @@ MUTANTS = [
     _in(
         "sessions",
         "filters left behind",
-        "for key in list(session.filters):\n            self._take_back(session, key)",
+        "self._take_back(session, list(session.filters))",
         "pass",
         "the filters of a session that ends stay in the table",
     ),

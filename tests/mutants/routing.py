@@ -57,9 +57,8 @@ MUTANTS = [
     _in(
         "forwarding",
         "wanted ones let go",
-        "for link, state in self.links.items():\n                if key in state.filters and not "
-        "self.is_wanted(link, key):",
-        "for link, state in self.links.items():\n                if key in state.filters:",
+        "if not self.is_wanted(link, key):\n            self.less_wanted",
+        "if True:\n            self.less_wanted",
         "what others want is withdrawn with a lost link",
     ),
     _in(
@@ -80,8 +79,8 @@ MUTANTS = [
     _in(
         "forwarding",
         "UNSUB counts against REC",
-        "if key not in assumed:\n                self.leave(link, key)",
-        "if True:\n                self.leave(link, key)",
+        "[key for key in keys if key not in assumed]",
+        "keys",
         "an UNSUB that crosses REC takes out what was assumed",
     ),
     _in(

@@ -41,7 +41,7 @@ _WRAPPER = {  # file -> (what is wrong, old text, new text)
         ),
         ("unsubscribing spares the older table", "table.inner.unsubscribe", "self.newer.inner.unsubscribe"),
         ("renewals go to the older table", "self.newer.subscribe(list(", "self.older.subscribe(list("),
-        ("a subscription waits for advertisements", "self.older.subscribe([(client, wanted)])", "pass"),
+        ("a subscription waits for advertisements", 'self._config.advertisements == "on" else', "False else"),
         ("an advertisement waits for subscriptions", "self.tables:  # the sub", "[self.newer]:  # the sub"),
         ("advertisements are not withdrawn", "table.inner.unadvertise(key)", "pass"),
         ("a new link misses the older table", "self.older.add_link(link, OLDER)", "pass"),

@@ -8,7 +8,7 @@ from node import wire
 from node.filters import parse
 from node.ids import LinkId
 from node.reconcile import crossing
-from node.reconcile.path import MAX_ADD, ReconfigurationPath
+from node.reconcile.path import ReconfigurationPath
 from node.reconcile.reservation import Course
 from node.reconcile.words import WORDS
 from tests.node import histories
@@ -179,9 +179,10 @@ def test_a_refusal_that_comes_before_the_trees_notice_counts():
 
 def test_more_filters_than_one_rec_carries_go_by_informed():
     world = TimedWorld(4, [(0, 1), (1, 2), (0, 3)], ReconfigurationPath)
-    world.subscribe(3, *[parse(f"x = {number}") for number in range(MAX_ADD // 2)])
+    most = wire.MAX_FILTER_STEPS // wire.filter_steps(parse("x = 0"))
+    world.subscribe(3, *[parse(f"x = {number}") for number in range(most // 2)])
     world.cores[0].attach("d")
-    for number in range(MAX_ADD // 2, MAX_ADD + 1):
+    for number in range(most // 2, most + 1):
         world.cores[0].clients.subscribe("d", parse(f"x = {number}"))
     world.settle()
     world.exchange((1, 0), 2, 3)

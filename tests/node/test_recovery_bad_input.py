@@ -50,9 +50,10 @@ def test_a_digest_of_a_million_identifiers_is_no_message(name):
     assert found.value.reason == "oversize"
 
 
-def test_the_largest_digest_that_is_a_message_is_refused_before_it_is_looked_through():
+def test_the_largest_digest_of_the_schema_is_refused_before_it_is_looked_through():
     most = digest_of(64 * 256)
-    wire.encode_message(wire.PushGossip((2,), A, most))
+    with pytest.raises(wire.TooLong):  # so the wire stops it even earlier
+        wire.encode_message(wire.PushGossip((2,), A, most))
     core = Core(Push).wants("c", "a").wants(3, "a")
     core.over(2, wire.PushGossip((2,), A, most))
     core.routed((2, ME), wire.GossipRequest(most))

@@ -7,7 +7,7 @@ import pytest
 from node import wire
 from node.filters import parse
 from node.ids import LinkId
-from node.routing import forwarding, resync
+from node.routing import differences, resync
 from node.routing.duplicates import MAX_SOURCES, WINDOW, SeenEvents
 from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
 from tests.node.tree_world import TreeWorld
@@ -174,7 +174,7 @@ def test_long_unsubscriptions_are_cut():
         core.timers[0].run()
     hashes = [key for to, message in core.sent for key in message.filters]
     assert hashes == [f.hash for f in filters]
-    assert all(len(to) == 2 and len(message.filters) <= forwarding.MAX_UNSUB for to, message in core.sent)
+    assert all(len(to) == 2 and len(message.filters) <= differences.MAX_UNSUB for to, message in core.sent)
 
 
 # ---- events --------------------------------------------------------------------------------------
