@@ -12,7 +12,6 @@ acknowledgements, and so end the links to everybody else.
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import socket
 import struct
@@ -28,6 +27,7 @@ from node.memory import Memory
 from node.settings import Settings
 from node.shell import DaemonError, say
 from node.shell.interface import Bell, Look, look, managed, named
+from node.shell.room import Room, look_up
 from node.shell.signals import Signals, stations
 
 MAX_ADDRESSES = 1024  # nodes whose address is remembered
@@ -36,7 +36,6 @@ WAITING = 256  # datagrams that were read and wait for their turn; more stay wit
 TURN = 0.005  # s of handling datagrams before timers and programs have their turn
 ECHOES = 64  # broadcasts of ours of which the kernel may still bring us the echo
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
-DISCARD = 9  # UDP port, RFC 863
 IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12
 
 _HEADER = schema.header().layout
@@ -67,7 +66,7 @@ class Radio:
 
     def __init__(self, settings: Settings) -> None:
         self.unsent = 0
-        self.refused = 0  # of these: by the kernel, not for want of an address
+        self.refused = 0  # of these: by the kernel or for its full buffer, not for want of an address
         self.called = self.heard = 0  # broadcasts that the kernel took, datagrams of others
         self.interface = named(settings.interface, settings.address)
         self.record: Callable[..., None] | None = None  # for a field node: what the shell itself has to say
@@ -80,6 +79,7 @@ class Radio:
         self._waiting: dict[tuple[str, int], deque[bytes]] = {}  # by address and port, whose turn is next first
         self._echoes: dict[bytes, None] = {}
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
+        self._room = Room()
         self._scope: tuple[int, ...] = ()
         self._seen = look(self.interface, self._family)
         self._check(self._seen)
@@ -103,8 +103,13 @@ class Radio:
         address = self._from if to == self._asker else self._known.get(to)
         if address is None:
             self.unsent += 1
-        else:
+        elif self._seen is None or self._room.admits(self._socket, self._seen.number, address):
             self._send(datagram, address)
+        else:
+            self.unsent += 1
+            self.refused += 1
+            if self._room.is_due(address):
+                self._resolve(address)
 
     def source(self) -> bytes:
         """What receivers see as the source of our datagrams."""
@@ -189,9 +194,7 @@ class Radio:
         return self._signals.of(self._seen.number, self._from.partition("%")[0], known)
 
     def _resolve(self, address: str) -> None:
-        """The kernel looks up an address only in order to send to it."""
-        with contextlib.suppress(OSError):
-            self._socket.sendto(b"", (address, DISCARD, *self._scope))
+        look_up(self._socket.family, self.interface, address, self._scope)
 
     # ---- the interface --------------------------------------------------------------------------
     def describe(self) -> str:

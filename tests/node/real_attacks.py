@@ -1,4 +1,4 @@
-"""The twelve attacks of docs/security.md, each on a `Chain` of real nodes, and the numbers that they leave.
+"""The attacks of docs/security.md, each on a `Chain` of real nodes, and the numbers that they leave.
 
 test_attacks.py judges the numbers of short runs, and tests/bench/bench_attacks.py publishes those of long ones. Both
 call `measure`, which starts this module as a program: chains fork, and a test's process has threads.
@@ -228,6 +228,21 @@ def floods(chain: Chain, seconds: float) -> Numbers:
     return _caused(chain, wire.Flood, began) | {"delivered": len(chain.arrived)}
 
 
+def unresolved(chain: Chain, seconds: float) -> None:
+    """Ask the middle questions from addresses that nobody has. Its answers wait for ARP, in its socket's buffer.
+    Meanwhile it forgets its true neighbors' addresses, so it must look them up like a newcomer's."""
+    chain.begin()
+
+    def ten(i: int) -> None:
+        for counter in range(10 * i, 10 * i + 10):
+            host = 100 + counter % 8
+            chain.forge(MIDDLE, Peer(host, 1), 1 + counter, wire.Alive(1), source=host)
+
+    chain.every(0.05, seconds, ten)
+    chain.every(seconds / 2, seconds, lambda i: i and chain.forget_neighbors(MIDDLE))
+    chain.stream(seconds)
+
+
 def refused_connections(chain: Chain, seconds: float) -> Numbers:
     """A local program holds all the connections that it may, and asks for a thousand more per second of the trial."""
     chain.begin()
@@ -337,6 +352,7 @@ ATTACKS: dict[str, Callable[[Chain, float], Numbers | None]] = {
     "10 FLOOD": floods,
     "11": ghost,
     "12": refused_connections,
+    "unresolved": unresolved,
 }
 
 

@@ -140,6 +140,14 @@ class Chain:
             finally:
                 kernel.setns(self._air, kernel.CLONE_NEWNET)
 
+    def forget_neighbors(self, host: int) -> None:
+        """Remove the other nodes from the host's ARP table."""
+        kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
+        try:
+            _ip(*(f"neigh flush to {address(other)} dev radio" for other in NODES))
+        finally:
+            kernel.setns(self._air, kernel.CLONE_NEWNET)
+
     def spawn(self, host: int, program: Callable[[], object]) -> None:
         """Run the program on this host, which is made if it is new."""
         if host not in self._namespaces:

@@ -169,3 +169,8 @@ def test_row_12_refused_connections_are_recorded_at_a_rate(judge, keyed):
         return counted and within_rate(n["provoked"], STRANGERS, n["lasted"]) and all_arrived(n)
 
     judge("12", keyed, holds)
+
+
+@KEYS
+def test_answers_to_addresses_that_nobody_has_do_not_silence_a_node(judge, keyed):
+    judge("unresolved", keyed, lambda n: unharmed(n) and n["forged"] >= 900 and n["gap"] < 1.5)
