@@ -28,10 +28,15 @@ GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
 FEWEST_TRIES, MOST_TRIES = 3, 10
 PAST = 4  # consecutive numbers beyond SPAN that are no stray ones
+RECALLED = 8  # delivered messages that a watched channel compares with their repeats
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 
 Carrier: TypeAlias = "wire.Data | wire.Fragment"  # of a message, or of a piece of one
+
+
+def _carried(content: Carrier) -> bytes:
+    return wire.encoded(content._replace(addressees=()))
 
 
 class Phase(State):
@@ -108,7 +113,9 @@ class Flight:
 class Channel:
     """The state of one link incarnation at one of its ends."""
 
-    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig) -> None:
+    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig, watched: bool = False) -> None:
+        """`watched`: nothing else would heal what a forged message does here, so the channel looks out for them."""
+        self.watched = watched
         self.link = link
         self.far = far
         self._phase = Phase.OPEN
@@ -144,6 +151,7 @@ class Channel:
         # receiving
         self.expected = 0
         self.held: dict[int, Carrier] = {}  # came before its turn; at most SPAN, a datagram each
+        self.delivered: deque[Carrier] = deque(maxlen=RECALLED if watched else 0)  # the latest, up to `expected`
         self._past = 0, 0  # the latest run of numbers beyond SPAN: its first, and the next
         self.paused = False  # what comes is held, in its turn or not
         self.pause_timer: Timer | None = None
@@ -263,6 +271,10 @@ class Channel:
             return False
         return self.lacks(expected)
 
+    def names_unsent(self, expected: int, beyond: int) -> bool:
+        """Whether this ACK has a number that was never sent."""
+        return expected + (beyond and beyond.bit_length() + 1) > self.next_sequence
+
     def lacks(self, expected: int) -> bool:
         """The far end says that it still waits for this number. Whether that was acknowledged; if so, the events from
         there on count as undelivered."""
@@ -319,10 +331,18 @@ class Channel:
                 self.held[sequence] = content
             return
         self.expected += 1
+        self.delivered.append(content)
         yield content
         yield from self._in_turn()
         if self.held or self.unacknowledged >= ACK_AT:
             self.ack_now = True
+
+    def contradicts(self, sequence: int, content: Carrier) -> bool:
+        """Whether something else has come under this number. Few are remembered, because the sender notices the
+        rest: its numbers either reach the last forged one, or the ACK `names_unsent`."""
+        ahead = sequence - self.expected
+        before = self.delivered[ahead] if -len(self.delivered) <= ahead < 0 else self.held.get(sequence)
+        return before is not None and _carried(before) != _carried(content)
 
     def left_behind(self, sequence: int) -> bool:
         """Note a number beyond SPAN. Whether the far end's window has moved past what is missing here, which only
@@ -343,6 +363,7 @@ class Channel:
     def _in_turn(self) -> Iterator[Carrier]:
         while not self.closed and not self.paused and (held := self.held.pop(self.expected, None)) is not None:
             self.expected += 1
+            self.delivered.append(held)
             yield held
 
     def assemble(self, fragment: wire.Fragment) -> bytes | None:
@@ -386,5 +407,6 @@ class Channel:
         self._waiting.clear()
         self._acknowledged.clear()
         self.held.clear()
+        self.delivered.clear()
         self.lost = []
         self._pieces.clear()

@@ -13,6 +13,9 @@ neither delivered nor acknowledged for a while, so its own window and queue hold
 
 Without a key, an attacker can divert a link's unicasts and acknowledge them. Broadcasts still arrive, so a node that
 doubts its neighbor's datagrams broadcasts what was acknowledged (CLAIM), and the neighbor objects (LACK).
+
+A digest heals what a forged message does to a tree link. A device's channel has none, so it is *watched*: it ends when
+one number carries two messages, or when a number is acknowledged that was never sent.
 """
 
 from __future__ import annotations
@@ -89,13 +92,13 @@ class Links:
         }
 
     # ---- what others ask --------------------------------------------------------------
-    def open(self, link: LinkId, progress: Callable[[], object] | None = None) -> None:
+    def open(self, link: LinkId, progress: Callable[[], object] | None = None, watched: bool = False) -> None:
         """Begin a channel at sequence number 0; harmless when it is open. `progress()` is called at each
         acknowledgement that tells something new."""
         if link in self._links:
             return
         far = link.far_end(self._me)
-        channel = Channel(link, far, self._config)
+        channel = Channel(link, far, self._config, watched)
         channel.progress = progress
         self._links[link] = self._channels[far, link.nonce] = channel
         if far in self._allowances:
@@ -382,6 +385,8 @@ class Links:
     def _arrived(self, channel: Channel, sequence: int, message: wire.Data | wire.Fragment) -> None:
         if sequence >= channel.expected + SPAN and channel.left_behind(sequence):
             self._forged(channel)
+        elif channel.watched and channel.contradicts(sequence, message):
+            self._forged(channel)
         else:
             self._take_in(channel, channel.arrived(sequence, message))
 
@@ -447,7 +452,7 @@ class Links:
             self._forged(channel)
 
     def _forged(self, channel: Channel) -> None:
-        """Somebody has acknowledged in the name of one end. The gap cannot be filled, so the tree makes a new link."""
+        """Somebody has acknowledged or sent in the name of one end. That cannot be undone, so a new link is made."""
         if channel.closed:
             return
         self._env.record("acknowledgement_forged", link=str(channel.link), neighbor=channel.far)
@@ -505,6 +510,8 @@ class Links:
         if channel is None or channel.closed:
             return
         if channel.exposes_forgery(message.expected, message.beyond):
+            self._forged(channel)
+        elif channel.watched and channel.names_unsent(message.expected, message.beyond):
             self._forged(channel)
         elif channel.is_clogged(self._env.now()):
             self._env.record("refused", what=f"seconds of waiting changes on link {channel.link}", limit=int(CLOGGED))
