@@ -13,7 +13,7 @@ LINK_LOST = {
     "channel": "the reliable channel gave up: too many retransmissions, or too long without an acknowledgement",
     "reset": "the far end reported that it does not know the link",
     "malformed": "the channel delivered data that was not a valid message",
-    "forged": "somebody acknowledged messages that the receiving end lacks",
+    "forged": "somebody acknowledged messages that the receiving end lacks, or forged one to or from a device",
     "unanswered": "the far end did not answer a relayed message or a probe",
     "left": "the far end reported that it closed the link",
     "overflow": "the channel held more changes of filters than the far end would take soon",

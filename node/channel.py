@@ -153,6 +153,7 @@ class Channel:
         self.held: dict[int, Carrier] = {}  # came before its turn; at most SPAN, a datagram each
         self.delivered: deque[Carrier] = deque(maxlen=RECALLED if watched else 0)  # the latest, up to `expected`
         self._past = 0, 0  # the latest run of numbers beyond SPAN: its first, and the next
+        self.gap_timer: Timer | None = None
         self.paused = False  # what comes is held, in its turn or not
         self.pause_timer: Timer | None = None
         self.unacknowledged = 0  # arrivals that no ACK has told
@@ -278,7 +279,7 @@ class Channel:
     def lacks(self, expected: int) -> bool:
         """The far end says that it still waits for this number. Whether that was acknowledged; if so, the events from
         there on count as undelivered."""
-        if expected >= self.floor:
+        if expected >= self.next_sequence or expected in self.flights:
             return False
         self._waiting |= {s: event for s, _, event in self._acknowledged if s >= expected and event is not None}
         return True
@@ -344,6 +345,11 @@ class Channel:
         before = self.delivered[ahead] if -len(self.delivered) <= ahead < 0 else self.held.get(sequence)
         return before is not None and _carried(before) != _carried(content)
 
+    @property
+    def has_gap(self) -> bool:
+        """Whether messages wait for an earlier one."""
+        return bool(self.held) and self.expected not in self.held
+
     def left_behind(self, sequence: int) -> bool:
         """Note a number beyond SPAN. Whether the far end's window has moved past what is missing here, which only
         forged acknowledgements can make it do."""
@@ -398,10 +404,10 @@ class Channel:
     def end(self) -> None:
         """Likewise, and the memory is given back."""
         self._phase, self.closed = changed(CHANGES, self._phase, Phase.ENDED), True
-        for timer in (self.timer, self.ack_timer, self.pause_timer, self.claim_timer):
+        for timer in (self.timer, self.ack_timer, self.pause_timer, self.claim_timer, self.gap_timer):
             if timer is not None:
                 timer.cancel()
-        self.timer = self.ack_timer = self.pause_timer = self.claim_timer = None
+        self.timer = self.ack_timer = self.pause_timer = self.claim_timer = self.gap_timer = None
         self.queue.clear()
         self.flights.clear()
         self._waiting.clear()

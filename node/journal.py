@@ -19,6 +19,9 @@ signed events, the header and the input `signing` hold the "roster", but not the
 Nor does a journal hold the life's entropy, so a replay cannot open the keys of devices. It takes the verdicts from the
 journal instead: behind an input stands a `disproved` (number: a life's checks count from 0) for each key or proof that
 was wrong. All others were right.
+
+With a group key, a datagram without a right tag is only counted, or any stranger could fill the journal. The input
+`junk` (dropped: how many, by reason) holds those that came since the input before it.
 """
 
 from __future__ import annotations
@@ -26,6 +29,7 @@ from __future__ import annotations
 import hmac
 import json
 import os
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import asdict, fields
 from functools import partial
@@ -127,6 +131,7 @@ class JournaledBroker(Broker):
     ) -> None:
         self._journal = journal
         self._checks, self._inputs = count(), count()
+        self._junk: Counter[str] = Counter()
         if keys is None and secret.is_private(config.secret):
             keys = Keyring.of_text(config.secret)
         parts = {key: {"name": part.name, "sha256": part.sha256} for key, part in from_outside(asdict(config)).items()}
@@ -149,6 +154,9 @@ class JournaledBroker(Broker):
         self._journal.write(json.dumps(line, separators=(",", ":")) + "\n")
 
     def _input(self, kind: str, **values: object) -> None:
+        if self._junk:
+            junk, self._junk = self._junk, Counter()
+            self._input("junk", dropped=junk)
         self._write({"t": self.env.now(), "n": next(self._inputs), "in": kind, **values})
 
     def _timer_fired(self, number: int) -> None:
@@ -185,6 +193,13 @@ class JournaledBroker(Broker):
         self._input("signing", **as_json(signing))
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
+        if self.station.keys is not None and self.station.running:
+            try:
+                wire.verify(datagram, self.station.keys, source, self.me.node)
+            except wire.Malformed as error:
+                self.station.dropped(error.reason)
+                self._junk[error.reason] += 1
+                return False
         self._input(
             "datagram",
             data=binary_out(datagram),
@@ -262,6 +277,7 @@ KEYS = {
     "flush": (),
     "inject": Injection._fields,
     "datagram": ("data", "signal", "source"),
+    "junk": ("dropped",),
     "rekey": ("keys", "sending", "checks"),
     "signing": ("roster",),
     "timer": ("number",),
@@ -508,6 +524,8 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
         if len(source) > 255:
             raise ValueError("the source is longer than 255 bytes")
         return partial(broker.datagram_received, binary_in("data", line["data"]), signal, source)
+    if kind == "junk":
+        return partial(_count_junk, broker, _junk(line))
     if kind == "rekey" and broker.station.keyed:
         return partial(broker.rekey, _ring(line, keys))
     if kind == "signing" and broker.signatures is not None:
@@ -521,6 +539,18 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
     if kind == "inject":
         return partial(broker.inject, _injection(line))
     return partial(_again, _client_operation(broker, env, line))
+
+
+def _junk(line: dict[str, Any]) -> dict[str, int]:
+    junk = dict(line["dropped"].items())
+    if not all(reason in wire.REASONS and type(many) is int and many > 0 for reason, many in junk.items()):
+        raise ValueError("these are no counts of dropped datagrams")
+    return junk
+
+
+def _count_junk(broker: Broker, junk: Mapping[str, int]) -> None:
+    for reason, many in junk.items():
+        broker.station.traffic.dropped(reason, many)
 
 
 def _injection(line: dict[str, Any]) -> Injection:

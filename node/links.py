@@ -12,7 +12,8 @@ A neighbor that has had this node tell others more than it may (`allowance`) wai
 neither delivered nor acknowledged for a while, so its own window and queue hold it back.
 
 Without a key, an attacker can divert a link's unicasts and acknowledge them. Broadcasts still arrive, so a node that
-doubts its neighbor's datagrams broadcasts what was acknowledged (CLAIM), and the neighbor objects (LACK).
+doubts its neighbor's datagrams broadcasts what was acknowledged (CLAIM), and the neighbor objects (LACK). It also
+sends LACK for a gap that nobody fills: an ACK cannot say that, because a channel that has paused sends the same.
 
 A digest heals what a forged message does to a tree link. A device's channel has none, so it is *watched*: it ends when
 one number carries two messages, or when a number is acknowledged that was never sent.
@@ -27,7 +28,7 @@ from typing import TypeVar
 from node import wire
 from node.airtime import broadcast_is_cheaper
 from node.allowance import CHARGED, CLOGGED, Allowance, seconds_of
-from node.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Parcel
+from node.channel import MOST_TRIES, PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Parcel
 from node.event import id_of
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory
@@ -410,6 +411,8 @@ class Links:
             self._notices.link_message(channel.link, inner)
             if channel.closed:
                 return
+        if channel.held:
+            self._watch_gap(channel)
         if channel.ack_now:
             self._wake(channel)
         elif channel.ack_timer is None:
@@ -445,6 +448,20 @@ class Links:
             if not channel.objected:
                 channel.objected = True
                 self._env.call_later(1.5 * self._config.hello_interval, lambda: self._forged(channel))
+
+    def _watch_gap(self, channel: Channel) -> None:
+        """Wait until the far end must have filled the gap or given up."""
+        if channel.gap_timer is None and channel.has_gap:
+            wait = self._config.channel_give_up + MOST_TRIES * self._config.rto_max
+            channel.gap_timer = self._env.call_later(wait, partial(self._gap_lasted, channel, channel.expected))
+
+    def _gap_lasted(self, channel: Channel, expected: int) -> None:
+        channel.gap_timer = None
+        if channel.closed:
+            return
+        if channel.has_gap and channel.expected == expected:
+            self._station.broadcast(wire.Lack(channel.far, channel.link.nonce, expected))
+        self._watch_gap(channel)
 
     def _lack(self, sender: Peer, message: wire.Lack) -> None:
         channel = self._addressed(sender, message)

@@ -80,8 +80,8 @@ class Traffic:
         self._datagrams_received += 1
         _count(self._received, messages, size)
 
-    def dropped(self, reason: str) -> None:
-        self._dropped[reason] = self._dropped.get(reason, 0) + 1
+    def dropped(self, reason: str, many: int = 1) -> None:
+        self._dropped[reason] = self._dropped.get(reason, 0) + many
 
 
 def _count(counters: Counters, messages: tuple[wire.Message, ...], size: int) -> None:

@@ -27,6 +27,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from node import wire
+from node.environment import Timer
 from node.filters import Filter
 from node.ids import LinkId
 from node.memory import Memory
@@ -43,6 +44,7 @@ from node.seams import LinkMessages, RoutedMessages
 MAX_REMOVE = 1024  # hashes in a REC (schema/messages.toml)
 MAX_BYTES = 40000  # of its filters, so that REC is one message of a channel
 SUBSTITUTED = 64  # replacements that a far old end remembers
+UNANSWERED = 20.0  # s until REC counts as known without a RECACK; the digest does not heal its link meanwhile
 
 
 class Substitute(NamedTuple):
@@ -67,6 +69,7 @@ class ReconfigurationPath:
         # at a far old end, by rid: what informed link activation would do; PATH_REFUSED that overtook the tree's notice
         self._substituted: Memory[LinkId, Substitute] = Memory(SUBSTITUTED)
         self._refusals: Memory[LinkId, Path] = Memory(SUBSTITUTED)
+        self._unanswered: dict[tuple[LinkId, LinkId], Timer] = {}  # RECs, by link and rid
         self.pending = Pending(around)
         self.flush = Flush(around, self._flushed)
         self.old_end = OldEnd(around)
@@ -215,6 +218,8 @@ class ReconfigurationPath:
             routing.was_assumed(prev, add)
         # with "ignore": also of the new link, whose far end may have given up waiting and told already
         routing.assume(onward, add, rid)
+        if (onward, rid) not in self._unanswered:
+            self._unanswered[onward, rid] = self._env.call_later(UNANSWERED, lambda: self._assured(onward, rid))
         if prev is not None:
             routing.erase(prev, remove)  # subTab[n] - Pdel
             routing.prune(prev)
@@ -267,10 +272,15 @@ class ReconfigurationPath:
 
     def _rec_ack_received(self, link: LinkId, message: wire.RecAck) -> None:
         rid = LinkId(*message.rid)
-        self._routing.assured(link, rid)  # [1d]
+        self._assured(link, rid)
         course = self.reservation.course
         if course is not None and course.rid == rid and course.next == link and course.on_head():
             self.reservation.leave(course)
+
+    def _assured(self, link: LinkId, rid: LinkId) -> None:
+        if (timer := self._unanswered.pop((link, rid), None)) is not None:
+            timer.cancel()
+        self._routing.assured(link, rid)  # [1d]
 
     # ---- FLUSH --------------------------------------------------------------------------------------
     def _flush_received(self, link: LinkId, message: wire.Flush) -> None:

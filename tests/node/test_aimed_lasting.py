@@ -2,11 +2,21 @@
 
 from __future__ import annotations
 
+import io
+from functools import partial
+
 import pytest
 
 from node import wire
 from node.filters import parse
+from node.ids import LinkId, Peer
+from node.journal import JournaledBroker, replay
+from node.keyring import KEY_BYTES, Key
+from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, World, begun, published
+from tests.node.test_aimed import drops, grown, say
+from tests.node.test_aimed_again import event, hear
+from tests.node.test_aimed_ahead import listen
 
 WANTED = parse('kind = "a"')
 
@@ -51,3 +61,63 @@ def test_repeats_on_a_lossy_link_are_not_taken_for_forgeries():
     published(world, 100, 0.05, host=DEVICE)
     published(world, 100, 0.05)
     assert len(world.got(DEVICE)) > 150 and not world.kinds("acknowledgement_forged")
+
+
+# ---- tree links that waited for ever ---------------------------------------------------------------------
+def test_a_forged_selective_acknowledgement_does_not_stall_a_quiet_link():
+    """The radio loses a SUB. The true ACKs that follow look like those of a neighbor that has paused."""
+    world = grown((0, 1))
+    parent, child, got = world.brokers[0], world.brokers[1], []
+    link = child.tree.links[0]
+    parent.attach("c", print)
+    child.attach("c", got.append)
+    world.hears[1].clear()
+    child.subscribe("c", "a exists")
+    child.subscribe("c", "b exists")
+    lost = child.links.sent_position(link) - 1
+    world.run(0.01)
+    world.link(0, 1)
+    hear(world, 0, 1, wire.Ack(1, link.nonce, lost - 1, 1))
+    world.run(1)
+    child.subscribe("c", "c exists")
+    world.run(45)
+    parent.publish("c", {"c": 1})
+    world.run(1)
+    assert got
+    assert world.of_kind("acknowledgement_forged", 1)
+
+
+def test_a_rec_that_is_never_acknowledged_does_not_end_the_healing_of_its_link():
+    """A member has broker 1 send a REC to broker 0, and takes the place of the RECACK with an UNSUB."""
+    world = grown((0, 1), (1, 2), reconcile="path")
+    got, victim, link = listen(world, 0), world.brokers[1], world.brokers[0].tree.links[1]
+    rid = LinkId(0, 2, 7)
+    say(world, 2, 1, wire.Reserve(rid, link, (2, 1, 0)))
+    world.run(0.1)
+    say(world, 2, 1, wire.Rec(rid, (), ()))
+    for pause in (10, 59):  # the snapshot at the path's end undoes the first UNSUB
+        unsub = wire.Data(((1, link.nonce, victim.links.received_position(link)),), wire.Unsub((parse("*").hash,)))
+        hear(world, 0, 1, unsub)
+        world.run(pause)
+    victim.attach("c", print)
+    victim.publish("c", {})
+    world.run(1)
+    assert got
+    assert not victim.routing.holding.assumed
+
+
+# ---- a stranger without the key ----------------------------------------------------------------------------
+def test_junk_does_not_fill_the_journal_and_is_replayed_as_it_was_counted(tmp_path):
+    journal = io.StringIO()
+    world = RadioWorld(1, make=partial(JournaledBroker, journal), secret="emulated")
+    world.run(10)
+    quiet, broker = journal.tell(), world.brokers[0]
+    seal = wire.Seal(Key(0, bytes(KEY_BYTES)), b"stranger")
+    junk = [wire.encode(Peer(7, 1), 1, [wire.Flood(event(bytes(1000)))], one) for one in (seal, None)] + [bytes(2048)]
+    for _ in range(1000):
+        assert not any(broker.datagram_received(datagram, None, b"stranger") for datagram in junk)
+        world.run(0.01)
+    world.stop(0)
+    assert journal.tell() - quiet < 10_000 and drops(world, "forged") == drops(world, "oversize") == 1000
+    (path := tmp_path / "journal").write_text(journal.getvalue())
+    assert list(replay(path, pytest.fail)) == world.records
