@@ -165,7 +165,12 @@ def _of_study(folder: Path) -> list[Side]:
 
 def differing(left: dict[str, object], right: dict[str, object]) -> list[str]:
     """The keys whose values differ, in the order of the scenario."""
-    return [k for k in {**left, **right} if left.get(k, _NOTHING) != right.get(k, _NOTHING)]
+    return [k for k in {**left, **right} if not _same(k, left.get(k, _NOTHING), right.get(k, _NOTHING))]
+
+
+def _same(key: str, one: object, other: object) -> bool:
+    """In a workload the type matters, too: true is not 1, and `uniform = [0, 1]` draws only whole numbers."""
+    return one == other and (not key.startswith("workload.") or repr(one) == repr(other))
 
 
 def flat(table: object, key: str = "") -> dict[str, object]:

@@ -100,6 +100,7 @@ class Tally:
         self.window = (first, max(first, min(last, run.duration - run.deadline)))
         self.roams = bool(scenario.workload.roam)
         self.treeless = scenario.node.tree == "none" or scenario.node.strategy == "flood"
+        self._repairs_recorded = not self.treeless and scenario.node.tree != "colored"
         self.counts: Counter[str] = Counter()  # records by kind
         self._of: dict[str, list[Record]] = {kind: [] for kind in KEPT}
         self._changes: list[tuple[str, Record]] = []  # kinds of CHANGES, in order
@@ -130,7 +131,7 @@ class Tally:
                 _delivered(bounds, arrivals),
                 self._breaches(spans),
                 *whole,
-                *([] if self.treeless else [Repairs(self._repairs())]),
+                *([Repairs(self._repairs())] if self._repairs_recorded else []),
                 unknown=(Repairs,),
             ),
             "unavoidable_p95": _p95([one.bound - one.published for one in arrivals if one.bound < np.inf]),

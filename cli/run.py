@@ -214,7 +214,23 @@ def _overrides(args: Arguments) -> dict[str, object]:
     found = assignments(args.values, "node.reconcile=path", found)
     if again := twice([*found.items(), *([] if args.seeds is None else [("run.seed", args.seeds)])]):
         raise UserError(f"--set {again}: found its value twice; give it once")
+    _refuse_namesakes(found, args.scenario or Path())
     return found
+
+
+def _refuse_namesakes(values: dict[str, object], scenario: Path) -> None:
+    """Paths are relative to the scenario, but a shell completes them in the current folder. Raises UserError."""
+    from os.path import abspath, exists, samefile
+
+    from topologies.file import PATHS, flat
+
+    for key, value in flat(values):
+        if key in PATHS and isinstance(value, str) and exists(value):
+            if exists(there := scenario.parent / value) and not samefile(value, there):
+                raise UserError(
+                    f"--set {key}: found {value} both in the current folder and next to the scenario; give the one "
+                    f"that you mean by its whole path, such as '\"{abspath(value)}\"'"
+                )
 
 
 def _seeds(args: Arguments) -> tuple[int, ...]:

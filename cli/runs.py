@@ -132,7 +132,8 @@ def look(path: Path) -> Found | None:
             or not all(key in manifest for key in OURS)
         ):
             return None
-        started = datetime.fromisoformat(str(manifest["started"]))
+        # a walk without any wall clock has only the time at which it was collected
+        started = datetime.fromisoformat(str(manifest["started"] or manifest.get("stopped")))
         started = (started if started.tzinfo else started.replace(tzinfo=UTC)).astimezone(UTC)
         started.astimezone()  # the list shows local time, which may be out of range
         parts = {name: size_of(path / name) for name in PARTS}

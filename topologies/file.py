@@ -28,6 +28,7 @@ MOST_PARTS = 8  # of a dotted key, for which tomllib takes memory with their squ
 MOST_BASES = 16  # files one on top of another
 BASE = "base"  # the key that names the file below
 SHUT_OUT = {"hosts": ("count", "names")}  # keys of a table of which a file on top replaces all by giving one
+PATHS = ("mobility.trace", "workload.log", "radio.obstacles.file", "mininet.topology")  # keys that name files
 # tables of several kinds, and the kind of one that does not say
 KINDS = {"mobility": "random_waypoint", "radio": "unit_disk"}
 _PART = r"""(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+\.[ \t]*+"""
@@ -139,14 +140,10 @@ def _below(above: Path, base: object) -> Path:
 
 
 def _anchor(tables: Tables, path: Path) -> None:
-    radio = tables.get("radio")
-    obstacles = radio.get("obstacles") if isinstance(radio, dict) else None
-    for table, key in (
-        (tables.get("mobility"), "trace"),
-        (tables.get("workload"), "log"),
-        (obstacles, "file"),
-        (tables.get("mininet"), "topology"),
-    ):
+    for *sections, key in map(names_of, PATHS):
+        table: object = tables
+        for section in sections:
+            table = table.get(section) if isinstance(table, dict) else None
         if isinstance(table, dict) and isinstance(table.get(key), str):
             table[key] = str(path.parent.absolute() / table[key])
 
@@ -190,8 +187,12 @@ def _shared(key: str, above: Mapping[str, Any]) -> list[str]:
         return list(AnyRadio.model_fields)
     model = MODELS.get(kind_of(dict(above)) or "")
     fields = model.model_fields if model else {}
-    spellings = [(pair, *names) for pair, names in PAIRS.items() if pair in fields]
-    return [name for names in spellings if above.keys().isdisjoint(names) for name in names]
+    open_pairs = [
+        (pair, *halves)
+        for pair, halves in PAIRS.items()
+        if pair in fields and pair not in above and not above.keys() >= set(halves)
+    ]
+    return [name for names in open_pairs for name in names] + ["ignore"] * ("ignore" in fields)
 
 
 def override(tables: Tables, overrides: Mapping[str, Any], source: str = "override") -> Tables:

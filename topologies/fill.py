@@ -41,7 +41,7 @@ def defaults(
     if radio.get("model") == "log_distance" and "sensitivity" in radio:
         radio.setdefault("data_sensitivity", radio["sensitivity"])
     workload = _table(tables, "workload")
-    workload.setdefault("kinds", 0 if any(workload.get(key) for key in ("subscribe", "publish", "log")) else 20)
+    workload.setdefault("kinds", 0 if is_explicit(workload) else 20)
     workload.setdefault("subscriptions", 0 if workload["kinds"] == 0 else 2)
     for table, key in ((workload, "log"), (radio.get("obstacles"), "file"), (tables.get("mininet"), "topology")):
         if isinstance(table, dict) and isinstance(table.get(key), str):
@@ -53,6 +53,21 @@ def defaults(
     unknown, where = _ids(path, tables)
     rounded = list(_rounded(path, workload))
     return problems + unknown + rounded, broken | where | ({"workload"} if rounded else set())
+
+
+def is_explicit(workload: Tables) -> bool:
+    """Whether [workload] has its own events or subscriptions, which switch the generator off by default."""
+    return any(workload.get(key) for key in ("subscribe", "publish", "log"))
+
+
+def numbered(tables: Tables) -> list[str]:
+    """The keys that name a host by a bare number, whose meaning depends on hosts.numbers."""
+    return [
+        key_text((*place, key))
+        for place, table, keys in _naming(dict(tables))
+        for key, value in table.items()
+        if key in keys and int in map(type, value if isinstance(value, list) else [value])
+    ]
 
 
 def _table(tables: Tables, name: str) -> Tables:

@@ -10,7 +10,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from topologies import file
+from mobility.models import MODELS
+from topologies import file, fill
+from topologies.motion import kind_of
+from topologies.node import spells_out
+from topologies.spelling import PAIRS
 
 FILES = ("trace", "file")  # keys whose values are paths
 # key -> the keys beside it that describe its value
@@ -19,7 +23,11 @@ DESCRIBED = {
     "trace": ("start", "columns", "time_unit", "length_unit", "coordinates", "origin", "step", "dimensions"),
     "file": ("origin",),
     "name": ("parameters",),
+    "mode": ("modeDelta",),
 }
+DEFAULTS = {"mode": "t"}  # of the keys in DESCRIBED
+# keys of [mobility] by which different models say the same
+ALIKE = (("speed", *PAIRS["speed"], "meanSpeed"), ("pause", *PAIRS["pause"], "pauseProb", "maxPause"))
 
 
 @dataclass(frozen=True)
@@ -36,6 +44,8 @@ def inherited(layers: Sequence[tuple[Path, file.Tables]]) -> Inherited:
     for path, own in reversed(layers):
         merged = file.on_top(below, own)
         notes += _notes(below, own, merged, path.parent, ())
+        for kind in (_model, _generator, _ends, _numbers) if below else ():
+            notes += kind(below, own, merged)
         below = merged
     return Inherited(tuple(dict.fromkeys(notes)))
 
@@ -44,9 +54,9 @@ def _notes(
     below: Mapping[str, Any], above: Mapping[str, Any], merged: Mapping[str, Any], folder: Path, place: tuple[str, ...]
 ) -> Iterator[str]:
     for name, new in above.items():
-        if name not in below:
+        if name not in below and name not in DEFAULTS:
             continue
-        old, key = below[name], file.dotted((*place, name))
+        old, key = below.get(name, DEFAULTS.get(name)), file.dotted((*place, name))
         if isinstance(old, dict) and isinstance(new, dict):
             yield from _notes(old, new, merged[name], folder, (*place, name))
         elif _are_tables(old) and _are_tables(new):
@@ -61,6 +71,66 @@ def _notes(
                     f"{key}: the new value inherits {', '.join(kept)} from the one that it replaces; repeat or "
                     f"change {'it' if len(kept) == 1 else 'them'}"
                 )
+
+
+def _model(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+    """Speeds and pauses that a new model has other keys for, and so takes its defaults."""
+    old, new = _table(below, "mobility"), _table(merged, "mobility")
+    if (model := MODELS.get(kind_of(new) or "")) is None:
+        return
+    for keys in ALIKE:
+        lost, wanted = [key for key in keys if key in old], [key for key in keys if key in model.model_fields]
+        if lost and wanted and new.keys().isdisjoint(keys):
+            yield (
+                f"mobility.model: the new model does not inherit {', '.join(lost)}; give {' or '.join(wanted)}, or "
+                "it uses its default"
+            )
+
+
+def _generator(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+    old, new = _table(below, "workload"), _table(merged, "workload")
+    if "kinds" not in new and fill.is_explicit(old) != fill.is_explicit(new):
+        yield (
+            f"workload: this switches {'off' if fill.is_explicit(new) else 'on'} the generator, because it inherits "
+            "no workload.kinds; give kinds = 20 to have the generator's events, or 0 for none"
+        )
+
+
+def _ends(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+    """Times at which measuring, publishing or subscribing ends, which were chosen for a shorter run."""
+    old, new = (_table(tables, "run").get("duration") for tables in (below, merged))
+    if isinstance(old, int | float) and isinstance(new, int | float) and new > old:
+        given = set(_end_keys(own))
+        if spells_out(_table(merged, "node")):
+            given.add("run.window")  # which has a note of its own then
+        if kept := [key for key in _end_keys(merged) if key not in given]:
+            yield (
+                f"run.duration: the longer run inherits {', '.join(kept[:3])}, chosen for {old:g} s; repeat or "
+                f"change {'it' if len(kept) == 1 else 'them'}"
+            )
+
+
+def _end_keys(tables: file.Tables) -> list[str]:
+    workload = _table(tables, "workload")
+    places = {"run": (_table(tables, "run"), "window"), "workload": (workload, "until")}
+    for name in ("publish", "subscribe"):
+        if _are_tables(rows := workload.get(name, [])):
+            places |= {f"workload.{name}[{k}]": (row, "until") for k, row in enumerate(rows)}
+    return [f"{place}.{key}" for place, (table, key) in places.items() if isinstance(table, dict) and key in table]
+
+
+def _numbers(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+    old, new = (_table(tables, "hosts").get("numbers") == "names" for tables in (below, merged))
+    if old != new and (kept := sorted(set(fill.numbered(merged)) - set(fill.numbered(own)))):
+        yield (
+            f"hosts.numbers: the inherited {', '.join(kept[:3])} now {'means' if len(kept) == 1 else 'mean'} "
+            f"{'names, not ids' if new else 'ids, not names'}; give those hosts again, or put their names in quotes"
+        )
+
+
+def _table(tables: file.Tables, name: str) -> file.Tables:
+    table = tables.get(name)
+    return table if isinstance(table, dict) else {}
 
 
 def _are_tables(value: object) -> bool:

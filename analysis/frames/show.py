@@ -26,6 +26,7 @@ from analysis.frames.walk import doubled, doubts, notes, walk
 from analysis.run import Run
 
 MOST = job.FIRST - 1  # rows of a table that are printed
+MOST_ALIKE = 3  # notes of one kind
 NUMBER = re.compile("[0-9]+")  # a capture so named must not be taken for the node
 # datagrams that a capture has again, at least so many and this share: more than a damaged driver makes
 LEAST_AGAIN = (10, 0.1)
@@ -234,7 +235,15 @@ def _capture_notes(told: Mapping[str, pa.Table], ask: Asked) -> list[str]:
         for name, datagrams, again in doubled(told, ask)
         if again >= max(least, share * datagrams)
     ]
-    return merged[:MOST] + list(doubts(told, ask))[:MOST]
+    kinds: dict[str, list[str]] = {}  # by their ends, which name neither a capture nor a number
+    for note in (*merged, *doubts(told, ask)):
+        kinds.setdefault(note.rpartition(": ")[2], []).append(note)
+    return [
+        note
+        for alike in kinds.values()
+        for note in alike[:MOST_ALIKE]
+        + [f"and {len(alike) - MOST_ALIKE} more of this kind"] * (len(alike) > MOST_ALIKE)
+    ]
 
 
 def _size(part: capture.Part) -> int:

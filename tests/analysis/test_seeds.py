@@ -36,6 +36,15 @@ def test_another_parameter_is_refused_by_its_key(tmp_path):
     assert "\n" not in str(told.value)
 
 
+@pytest.mark.parametrize("values", [({"uniform": [0, 1]}, {"uniform": [0.0, 1.0]}), (1, True)])
+def test_values_of_events_that_python_takes_for_equal_are_not(tmp_path, values):
+    runs = [made(tmp_path / str(seed), seed=seed) for seed in (1, 2)]
+    for one, value in zip(runs, values, strict=True):
+        one.scenario["workload"] = {"event": {"v": value}}
+    with pytest.raises(AnalysisError, match=r"workload.event.v\S*: found (\[0.0, 1.0\]|true), and (\[0, 1\]|1) in"):
+        samples(runs)
+
+
 def test_what_changes_no_number_may_differ(tmp_path):
     assert len(samples([made(tmp_path / "a", seed=1), made(tmp_path / "b", seed=2, journal=True)])[0]) == 2
 

@@ -10,7 +10,7 @@ from scapy.layers.inet import IP, UDP
 from scapy.layers.inet6 import IPv6
 
 from analysis import signals
-from analysis.frames import capture, job, walk
+from analysis.frames import capture, job, show, walk
 from analysis.frames.flat import Asked
 from tests.analysis import captures as made
 
@@ -72,6 +72,15 @@ def test_a_datagram_in_a_tunnel_does_not_pass_for_foreign_traffic(tmp_path, fram
 def test_what_bends_the_tables_gets_a_note(tmp_path, frame, note):
     notes = list(walk.doubts(told(tmp_path, made.pcap([AIR, frame], 127)), ASKED))
     assert note in "".join(notes) and len(notes) == bool(note)
+
+
+def test_many_notes_of_one_kind_hide_no_other(tmp_path):
+    frames = [AIR, AIR[:16] + b"\x40" + AIR[17:], made.radiotap(9, HELLO)]
+    found = told(tmp_path, made.pcap(frames, 127))
+    rows = found["kinds"].to_pylist()
+    found["kinds"] = found["kinds"].from_pylist([row | {"capture": k} for k in range(30) for row in rows])
+    notes = show._capture_notes(found, ASKED._replace(captures=tuple(f"c{k}" for k in range(30))))
+    assert "came from 2 addresses" in notes[-1] and "27 more" in notes[-2]
 
 
 def test_the_signals_of_a_run_name_placeholders_too():

@@ -66,8 +66,11 @@ NARROW = {"run": {"duration": 30, "warm_up": 5, "deadline": 2, "capture": False,
         WALK | NARROW | {"node": {"tree": "none", "strategy": "flood"}},
         WALK | {"node": {"strategy": "event"}, "workload": {"kinds": 0, "subscriptions": 0}},
         ROAM,
+        NARROW
+        | {"mobility": {"positions": [[0, 0], [100, 0], [200, 0]]}}
+        | {"node": {"tree": "colored", "strategy": "colored", "diameter": 2}},
     ],
-    ids=["informed", "churn", "flood", "nothing", "roaming"],
+    ids=["informed", "churn", "flood", "nothing", "roaming", "colored"],
 )
 def test_numbers_are_those_of_the_analysis(study, tmp_path, given):
     scenario = topologies.build(_copy(given))

@@ -199,3 +199,15 @@ def test_dissect_adds_the_time_offset_of_each_interface():
     shifted = block(1, struct.pack("<IIHHq", layers.IEEE802_11, 0, 14, 8, 3661))
     told = dissecttext.lines(pcapng(shifted + packet(first=1) + packet()))
     assert [line[:15] for line in told] == ["01:01:01.000001", "00:00:00.000001"]
+
+
+@pytest.mark.parametrize("value", ["workload.log=log.csv", 'workload={log="log.csv"}', "mobility.trace=log.csv"])
+def test_a_path_that_means_one_file_here_and_another_beside_the_scenario_is_refused(tmp_path, monkeypatch, value):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "old").mkdir()
+    (tmp_path / "old" / "log.csv").touch()
+    assert run._overrides(arguments(run, f"old/x.toml --set {value}"))
+    (tmp_path / "log.csv").touch()
+    assert run._overrides(arguments(run, f"x.toml --set {value}"))
+    with pytest.raises(UserError, match="both in the current folder and next to the scenario"):
+        run._overrides(arguments(run, f"old/x.toml --set {value}"))

@@ -74,6 +74,13 @@ def test_runs_are_listed_oldest_first_and_nothing_else(folder, capsys):
     assert [(row["path"], row["state"]) for row in told] == [("runs/r4", "interrupted"), ("runs/r3", "invalid")]
 
 
+def test_a_walk_without_a_date_is_listed_by_when_it_was_collected(folder, capsys):
+    path = folder / "r4" / "manifest.json"
+    manifest = json.loads(path.read_text())
+    path.write_text(json.dumps(manifest | {"started": None, "stopped": datetime.now(UTC).isoformat()}))
+    assert [line.split("/")[-1] for line in roamcast(capsys=capsys)[1].splitlines()] == ["r3", "r2", "r1", "r4"]
+
+
 def test_one_is_shown_and_sizes_are_summed(folder, capsys):
     code, out, _ = roamcast("show", "runs/r3", capsys=capsys)
     assert (

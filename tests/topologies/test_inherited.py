@@ -65,3 +65,56 @@ def test_a_value_from_outside_and_a_setting_of_a_study(top):
     top.write_text(f'base = "base.toml"\nseeds = "1-2"\n[grid]\n{key} = [[1, 2], [3, 4]]')
     same, other = (setting.scenario for setting in study.load(top).settings)
     assert not said(same) and said(other) == said(topologies.load(top.with_name("base.toml"), {key: [3, 4]})) != []
+
+
+PARK = "run.duration = 100\nhosts.count = 9\nmobility.area = [300, 300]\n"
+FLOW = 'workload.publish = [{ hosts = [0], every = 5, event = { a = 1 }%s }]\nworkload.subscribe = [{ filter = "*" }]\n'
+NUMBERED = (
+    'run.duration = 100\nhosts = { names = ["1", "2"], numbers = "names" }\nmobility.positions = [[0, 0], [50, 0]]\n'
+)
+MANHATTAN = 'mobility.model = "manhattan_grid"\n'
+
+
+def on(tmp_path, base, text):
+    (tmp_path / "base.toml").write_text(base)
+    (tmp_path / "top.toml").write_text(f'base = "base.toml"\n{text}')
+    return topologies.load(tmp_path / "top.toml")
+
+
+@pytest.mark.parametrize(
+    ("base", "text", "told"),
+    [
+        (PARK + "mobility.speed = [10, 20]", MANHATTAN, "mobility.model: the new model does not inherit speed"),
+        (PARK + "mobility.speed = [10, 20]", MANHATTAN + "mobility.meanSpeed = 15", None),
+        (PARK + "mobility.speed = [10, 20]", 'mobility.model = "static_grid"', None),
+        (PARK + "mobility.pause = [5, 9]", MANHATTAN, "does not inherit pause; give pauseProb or maxPause"),
+        (PARK + "mobility.pause = [5, 9]", 'mobility.model = "random_walk"', None),
+        (PARK + MANHATTAN + "mobility.meanSpeed = 14", 'mobility.model = "rpgm"', "inherit meanSpeed; give speed"),
+        (PARK + 'mobility.model = "random_walk"\nmobility.modeDelta = 9', 'mobility.mode = "s"', "inherits modeDelta"),
+        (PARK + 'mobility.model = "random_walk"\nmobility.modeDelta = 9', 'mobility.mode = "t"', None),
+        (PARK, FLOW % "", "workload: this switches off the generator"),
+        (PARK, FLOW % "" + "workload.kinds = 0", None),
+        (PARK + "workload.kinds = 2", FLOW % "", None),
+        (PARK + FLOW % "", "workload = { publish = [], subscribe = [] }", "workload: this switches on the generator"),
+        (PARK + "run.window = [20, 90]", "run.duration = 150", "run.duration: the longer run inherits run.window,"),
+        (PARK + "workload.until = 90", "run.duration = 900", "inherits workload.until,"),
+        (PARK + FLOW % ", until = 90", "run.duration = 900", "inherits workload.publish[0].until,"),
+        (PARK + "workload.until = 90", "run.duration = 900\nworkload.until = 90", None),
+        (PARK + "workload.until = 90", "run.duration = 95", None),
+        (NUMBERED + CRASH.format(1), 'hosts.numbers = "ids"', "hosts.numbers: the inherited faults[0].host"),
+        (NUMBERED + CRASH.format('"1"'), 'hosts.numbers = "ids"', None),
+        (NUMBERED + CRASH.format(1), 'hosts.numbers = "ids"\n' + CRASH.format(1), None),
+        (NUMBERED + CRASH.format(1), "run.seed = 2", None),
+    ],
+)
+def test_a_change_that_alters_what_the_base_means_gets_a_note(tmp_path, base, text, told):
+    assert [(told or "nothing") in note for note in on(tmp_path, base, text).inherited] == [True] * bool(told)
+
+
+def test_another_model_keeps_the_half_of_a_pair_and_the_time_that_is_discarded(tmp_path):
+    base = PARK + 'mobility.model = "rpgm"\nmobility.ignore = 70\n'
+    text = 'mobility = { model = "gauss_markov", maxspeed = 20 }'
+    motion = on(tmp_path, base + "mobility.minspeed = 5\nmobility.maxspeed = 10", text).mobility
+    assert (motion.speed, motion.ignore) == ((5, 20), 70)
+    with pytest.raises(topologies.ScenarioError, match="give either speed or minspeed and maxspeed"):
+        on(tmp_path, base + "mobility.speed = [5, 10]", text)
