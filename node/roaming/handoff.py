@@ -57,13 +57,19 @@ class Handoff:
         self.session = session
         self.began = now
         self.holders = {node: Holder(node, held) for node, held, _ in session.holders}
-        self.requests: dict[int, None] = {}  # numbers of the STOPs so far
+        self.requests: dict[int, list[Route]] = {}  # the STOPs so far, by number: their ways; none for the whole tree
+        self.disputed = False  # a broker that the device did not name knows another one by its id
         self.asked_all = False  # a STOP went through the whole tree
         self.pause = pause  # s until the next
 
     @property
     def open(self) -> list[Holder]:
         return [holder for holder in self.holders.values() if not holder.outcome]
+
+    def expects(self, message: wire.Handed) -> bool:
+        """Whether it answers one of our STOPs. If that took certain ways, it must have come back along one of them."""
+        ways, back = self.requests.get(message.request), message.route[::-1]
+        return ways is not None and (not ways or any(way[: len(back)] == back for way in ways))
 
 
 class Stopped:
@@ -150,14 +156,13 @@ class Handoffs:
         if self._request is None:
             self._request = self._env.random.getrandbits(32)
         self._request = self._request + 1 & 0xFFFFFFFF
-        handoff.requests[self._request] = None
+        ways = handoff.requests[self._request] = [] if handoff.requests else self._ways(session)
         proof = proofs.of_stop(
             session.key, session.device, session.epoch, session.turn, self._request, session.holders, self._me
         )
         message = wire.Stop(
             session.device, session.epoch, session.turn, self._request, session.holders, proof, (self._me,), ()
         )
-        ways = [] if len(handoff.requests) > 1 else self._ways(session)
         if not ways:
             handoff.asked_all = True
             self._channels.send(self._routing.told_links(), message)
@@ -204,7 +209,7 @@ class Handoffs:
         if not self._along(link, message):
             return
         handoff = self._open.get(message.device)
-        if handoff is None or message.request not in handoff.requests:
+        if handoff is None or not handoff.expects(message):
             self._station.dropped("unasked")
             return
         session, holder = handoff.session, handoff.holders.get(message.route[0])
@@ -212,7 +217,7 @@ class Handoffs:
             if not handoff.asked_all and handoff.open:
                 self._stop_others(handoff)
         elif message.status == "refused":
-            self._sessions.refuse(session)
+            self._refused(handoff, holder, message.route[0])
         elif holder is None or holder.outcome:
             self._station.dropped("unasked")
         elif message.status == "unknown":
@@ -233,6 +238,18 @@ class Handoffs:
             self._station.dropped("bad_proof")
         else:
             self._take(handoff, holder, message)
+
+    def _refused(self, handoff: Handoff, holder: Holder | None, broker: NodeId) -> None:
+        """A broker has another key for this id, so it can prove nothing. It ends the session only if the device named
+        it as a former broker, and it has neither answered nor shown that it knows the key."""
+        if holder is not None and not holder.outcome and not holder.serial:
+            self._sessions.refuse(handoff.session)
+            return
+        self._station.dropped("unasked")
+        if holder is None and not handoff.disputed:  # two devices may share an id by mistake
+            handoff.disputed = True
+            what = f"a second device {handoff.session.device}, which broker {broker} reports; this one stays"
+            self._env.record("refused", what=what, limit=1)
 
     def _take(self, handoff: Handoff, holder: Holder, message: wire.Handed) -> None:
         """A part of what the holder has; ask for the next, or tell that it was the last."""

@@ -238,15 +238,15 @@ MUTANTS = [
     _in(
         "handoff",
         "STOP to everybody",
-        "ways = [] if len(handoff.requests) > 1 else self._ways(session)",
-        "ways: list[Route] = []",
+        "[] if handoff.requests else self._ways(session)",
+        "[]",
         "each move floods the tree",
     ),
     _in(
         "handoff",
         "STOP never to everybody",
-        "ways = [] if len(handoff.requests) > 1 else self._ways(session)",
-        "ways = self._ways(session)",
+        "[] if handoff.requests else self._ways(session)",
+        "self._ways(session)",
         "a way that is no more is taken again and again",
     ),
     _in(

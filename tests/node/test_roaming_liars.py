@@ -5,6 +5,8 @@ from __future__ import annotations
 from random import Random
 from types import SimpleNamespace
 
+import pytest
+
 from node import schema, wire
 from node.config import NodeConfig
 from node.filters import parse
@@ -327,6 +329,61 @@ def test_a_broker_that_answers_for_a_device_that_it_never_had():
     # broker 3 has answered that it knows nothing; the handoff is over
     assert one(world, "handoff")["outcome"] == "unknown" and one(world, "handoff_waited")["seconds"] < 0.5
     assert not len(broker.sessions.of[5].buffer)
+
+
+def moved(monkeypatch, silent: bool) -> tuple[World, handoff.Handoff]:
+    """The device goes from broker 0 to broker 2, whose first STOP goes by way of 1. `silent`: 0 does not answer."""
+    world = begun(handoff_wait=8.0)
+    if silent:
+        monkeypatch.setattr(handoff.Handoffs, "_asked", lambda *_: None)
+    world.hear(DEVICE, [2])
+    while DEVICE not in world.sim.brokers[2].sessions.handoffs._open:
+        world.run(0.1)
+    world.run(0.5)
+    return world, world.sim.brokers[2].sessions.handoffs._open[DEVICE]
+
+
+def answer(world: World, asked: handoff.Handoff, status: str, route: tuple[int, ...]) -> None:
+    """Without a proof, to the first STOP."""
+    sender = world.sim.brokers[route[-2]]
+    message = wire.Handed(DEVICE, next(iter(asked.requests)), status, 0, True, (), b"", route)
+    sender.links.send([sender.tree.links[route[-1]]], message)
+    world.run(0.2)
+
+
+@pytest.mark.parametrize(
+    ("silent", "status", "route"),
+    [
+        pytest.param(True, "refused", (3, 2), id="by a broker that was not asked"),
+        pytest.param(True, "refused", (1, 2), id="by a broker on the way"),
+        pytest.param(True, "refused", (0, 3, 2), id="in the former broker's name, by another way"),
+        pytest.param(True, "unknown", (0, 3, 2), id="unknown, likewise"),
+        pytest.param(True, "astray", (3, 2), id="astray, to have everybody asked"),
+        pytest.param(False, "refused", (0, 1, 2), id="after the handoff"),
+    ],
+)
+def test_an_answer_without_proof_counts_only_from_who_was_asked_and_has_not_answered(
+    monkeypatch, silent, status, route
+):
+    world, asked = moved(monkeypatch, silent)
+    answer(world, asked, status, route)
+    assert world.sim.brokers[2].sessions.of.get(DEVICE) is asked.session
+    assert world.drops()["unasked"] == 1 and bool(asked.open) == silent and not asked.asked_all
+
+
+def test_the_former_broker_can_refuse_along_the_way_of_the_stop(monkeypatch):
+    world, asked = moved(monkeypatch, True)
+    answer(world, asked, "refused", (0, 1, 2))
+    assert one(world, "session_closed", reason="identity")
+
+
+def test_a_refusal_of_a_first_attachment_is_recorded_once_and_ends_nothing():
+    world = begun()
+    asked = world.sim.brokers[0].sessions.handoffs._open[DEVICE]
+    for _ in range(2):
+        answer(world, asked, "refused", (3, 2, 1, 0))
+    assert world.sim.brokers[0].sessions.of.get(DEVICE) is asked.session
+    assert "which broker 3 reports" in one(world, "refused")["what"] and len(world.kinds("refused")) == 1
 
 
 def test_an_answer_with_a_wrong_proof_or_a_wrong_way_is_refused(monkeypatch):
