@@ -15,7 +15,7 @@ from node import wire
 from node.advertising import MAX_ADVERTISEMENTS, Advertising
 from node.event import id_of
 from node.filters import Attributes, Filter, attributes_as_record, check_attributes, never, parse
-from node.ids import EventId
+from node.ids import PREFIX, EventId
 from node.seams import Advertiser, Host, Router, Signer
 
 MAX_CLIENTS = 256
@@ -25,7 +25,6 @@ MAX_FILTER_BYTES_PER_CLIENT = 1 << 18  # of filters as they go over the wire
 MAX_FILTER_BYTES = 1 << 20
 MAX_NAME = 64  # characters
 LONGEST_SHOWN = 120  # characters of advertisements in an error
-PREFIX = "@"  # of what the routing calls a device (node/roaming/session.py)
 MAX_PAYLOAD = 32768  # bytes, schema/messages.toml
 
 Deliver = Callable[[wire.Event], object]  # False: it was not taken

@@ -10,6 +10,8 @@ from typing import NamedTuple, final
 NodeId = int  # 0 <= id < 2**32, unique in a network
 Epoch = int  # 1 <= epoch < 2**32, another at every start of a node: higher, or with a group key any
 
+PREFIX = "@"  # of what the routing calls a device (node/roaming/session.py)
+
 
 class Peer(NamedTuple):
     """One life of one node: an id and the boot epoch it lives in."""

@@ -13,6 +13,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Any
 
 from node.filters.language import ORDERINGS, Attributes, Constraint, Filter, Value, type_of
+from node.filters.meter import Meter, satisfied, searching
 
 MOST = 16384  # filters in a block: memory for the bits of a filter grows with it
 PIECE = 64  # bounds that stand together; what an event costs and the memory for a bound balance there
@@ -22,15 +23,6 @@ MANY_HOPS = 64  # hops beyond which it is not known in bits which filters a hop 
 
 Hops = dict[Hashable, None]
 _Key = tuple[str, str | None, str]  # of a kind of constraints: attribute, type, operator
-
-
-def satisfied(constraints: Iterable[Constraint], attributes: Attributes) -> bool:
-    """Whether an event with these attributes satisfies all of the constraints."""
-    for constraint in constraints:
-        name = constraint.name
-        if name not in attributes or not constraint.test(attributes[name]):
-            return False
-    return True
 
 
 class Entry:
@@ -123,19 +115,20 @@ class Block:
             if not self._hops[hop]:
                 del self._hops[hop]
 
-    def match(self, attributes: Attributes, hops: set[Hashable]) -> None:
+    def match(self, attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
         """Add the hops of the entries that match; all attributes that they are about are there."""
+        meter.spend(len(self._tests) * (2 + len(self._entries) // 1024))
         left = self._all
         for name, wanted, kind in self._tests:
             value = attributes[name]
             if wanted is None or wanted == type_of(value):
-                left ^= left & kind.violated(value)
+                left ^= left & kind.violated(value, meter)
             else:
                 left ^= left & kind.all
             if not left:
                 return
         if self._checks:
-            left = self._checked(left, attributes)
+            left = self._checked(left, attributes, meter)
         count = left.bit_count()
         if self._hops is not None and len(self._hops) <= count:
             for hop, slots in self._hops.items():
@@ -145,14 +138,18 @@ class Block:
             for slot in _low_bits(left):
                 hops.update(self._entries[slot].hops)
         else:
+            meter.spend(count // 3)
             for slot in _bits(left):
                 hops.update(self._entries[slot].hops)
 
-    def _checked(self, left: int, attributes: Attributes) -> int:
+    def _checked(self, left: int, attributes: Attributes, meter: Meter) -> int:
         """Of the slots left those that satisfy their other constraints too."""
+        meter.spend(len(self._checks) // 6)
         for slot, constraints in self._checks.items():
-            if left >> slot & 1 and not satisfied(constraints, attributes):
-                left ^= 1 << slot
+            if left >> slot & 1:
+                meter.spend(1 + len(constraints) // 2)
+                if not satisfied(constraints, attributes, meter):
+                    left ^= 1 << slot
         return left
 
     def _split(self, entry: Entry) -> Iterator[tuple[_Key | None, Constraint]]:
@@ -208,8 +205,9 @@ class _Kind:
     def remove(self, constraint: Constraint, slot: int) -> None:
         raise NotImplementedError
 
-    def violated(self, value: Value) -> int:
-        """The slots whose constraint this value, of the kind's type, does not satisfy."""
+    def violated(self, value: Value, meter: Meter) -> int:
+        """The slots whose constraint this value, of the kind's type, does not satisfy. A kind charges the
+        meter for work that can exceed a few steps."""
         raise NotImplementedError
 
 
@@ -288,7 +286,7 @@ class _Bounds(_Kind):
         del self._ends[piece], self._bits[piece], self._below[piece + 1 :]
         return self._bounds.pop(piece), self._slots.pop(piece)
 
-    def violated(self, value: Value) -> int:
+    def violated(self, value: Value, meter: Meter) -> int:
         if value != value:  # not a number: nothing is above or below it
             return self.all
         piece = self._find(self._ends, value)
@@ -364,53 +362,62 @@ class _Values(_Kind):
 class _Equal(_Values):
     __slots__ = ()
 
-    def violated(self, value: Value) -> int:
+    def violated(self, value: Value, meter: Meter) -> int:
         return self.all ^ self.having(key_of(value))
 
 
 class _Unequal(_Values):
     __slots__ = ()
 
-    def violated(self, value: Value) -> int:
+    def violated(self, value: Value, meter: Meter) -> int:
         return self.having(key_of(value))
 
 
 class _Patterns(_Values):
     """Prefixes, suffixes, infixes: the pieces of a value of each length that a pattern has are looked up."""
 
-    __slots__ = ("_lengths", "_op")
+    __slots__ = ("_lengths", "_op", "_scan")
 
     def __init__(self, op: str) -> None:
         super().__init__(op)
         self._op = op
         self._lengths: dict[int, int] = {}  # and how many slots have each
+        self._scan = 0  # of the distinct patterns together
 
     def add(self, constraint: Constraint, slot: int) -> None:
+        if constraint.values[0] not in self._slots:
+            self._scan += constraint.scan
         super().add(constraint, slot)
         length = _length(constraint)
         self._lengths[length] = self._lengths.get(length, 0) + 1
 
     def remove(self, constraint: Constraint, slot: int) -> None:
         super().remove(constraint, slot)
+        if constraint.values[0] not in self._slots:
+            self._scan -= constraint.scan
         length = _length(constraint)
         self._lengths[length] -= 1
         if not self._lengths[length]:
             del self._lengths[length]
 
-    def violated(self, value: Any) -> int:  # text or bytes, as the patterns
+    def violated(self, value: Any, meter: Meter) -> int:  # text or bytes, as the patterns
+        meter.spend(len(self._lengths) // 2)
         size = len(value)
         lengths = [length for length in self._lengths if length <= size]
         if self._op == "prefix":
             pieces: Iterable[Hashable] = [value[:length] for length in lengths]
         elif self._op == "suffix":
             pieces = [value[size - length :] for length in lengths]
-        elif sum(size - length + 1 for length in lengths) < len(self._slots):
+        elif (places := sum(size - length + 1 for length in lengths)) < len(self._slots):
+            meter.spend(places * (256 + max(lengths, default=0)) >> 10)
             pieces = {value[at : at + length] for length in lengths for at in range(size - length + 1)}
         else:
+            meter.spend(len(self._slots) // 16 + searching(self._scan, size))
             pieces = [pattern for pattern in self._slots if pattern in value]
         found = 0
         for piece in pieces:
             if piece in self._slots:
+                meter.spend(1)
                 found |= self.having(piece)
         return self.all ^ found
 

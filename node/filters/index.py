@@ -12,8 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
 
-from node.filters.bits import MOST, Block, Entry, key_of, satisfied
+from node.filters.bits import MOST, Block, Entry, key_of
 from node.filters.language import Attributes, Constraint, Filter
+from node.filters.meter import UNLIMITED, Exhausted, Meter, satisfied
 
 _FEW = 8  # filters up to which each is tested by itself, for speed and memory
 
@@ -27,6 +28,10 @@ class Index:
         # the same by attribute and value: each `in` stands under all of its values
         self._equal: dict[str, dict[Hashable, dict[Constraint, _Cluster]]] = {}
         self._others = _Cluster()  # filters without an equality
+
+    def __len__(self) -> int:
+        """Distinct filters."""
+        return len(self._entries)
 
     def add(self, filter: Filter, hop: Hashable) -> bool:
         """Put a filter in for a hop; False if it was there."""
@@ -59,19 +64,26 @@ class Index:
         del entry.hops[hop]
         return True
 
-    def match(self, attributes: Attributes) -> set[Hashable]:
-        """The hops that have a filter which an event with these attributes matches."""
+    def match(self, attributes: Attributes, meter: Meter = UNLIMITED) -> set[Hashable]:
+        """The hops that have a filter which an event with these attributes matches. If the meter is exhausted
+        afterwards, they are only those found until then."""
         hops: set[Hashable] = set()
+        try:
+            self._match(attributes, hops, meter)
+        except Exhausted:
+            pass
+        return hops
+
+    def _match(self, attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
         equal = self._equal
         for name in equal if len(equal) < len(attributes) else attributes:
             if name in equal and name in attributes:
                 clusters = equal[name].get(key_of(attributes[name]))
                 if clusters is not None:
                     for cluster in clusters.values():
-                        cluster.match(attributes, hops)
+                        cluster.match(attributes, hops, meter)
         if self._others.size:
-            self._others.match(attributes, hops)
-        return hops
+            self._others.match(attributes, hops, meter)
 
     def _access_of(self, filter: Filter) -> Constraint | None:
         """The equality that finds the filter: the one in the smallest cluster."""
@@ -146,19 +158,21 @@ class _Cluster:
                 self.few = {one.filter: one for one in entries}
                 self.groups = {}
 
-    def match(self, attributes: Attributes, hops: set[Hashable]) -> None:
+    def match(self, attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
         """Add the hops of the filters that match, given that the access predicate is satisfied."""
         if self.bare is not None:
+            meter.spend(1)
             hops.update(self.bare.hops)
         if self.few is not None:
             if self.few:
-                _match_each(self.few.values(), attributes, hops)
+                _match_each(self.few.values(), attributes, hops, meter)
             return
+        meter.spend(2)
         groups = self.groups
         for name in groups if len(groups) < len(attributes) else attributes:
             if name in groups and name in attributes:
                 for group in groups[name].values():
-                    group.match(attributes, hops)
+                    group.match(attributes, hops, meter)
 
     def _group(self, entry: Entry) -> None:
         names = _names(entry)
@@ -227,15 +241,16 @@ class _Group:
         self.blocks = []
         return entries
 
-    def match(self, attributes: Attributes, hops: set[Hashable]) -> None:
+    def match(self, attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
         if self.few is not None:
-            _match_each(self.few.values(), attributes, hops)
+            _match_each(self.few.values(), attributes, hops, meter)
             return
+        meter.spend(1)
         for name in self.names:
             if name not in attributes:
                 return
         for block in self.blocks:
-            block.match(attributes, hops)
+            block.match(attributes, hops, meter)
 
     def _block(self, entry: Entry) -> None:
         block = next((one for one in self.blocks if len(one) < MOST), None)
@@ -250,7 +265,8 @@ def _names(entry: Entry) -> tuple[str, ...]:
     return tuple(dict.fromkeys(constraint.name for constraint in entry.rest))
 
 
-def _match_each(entries: Iterable[Entry], attributes: Attributes, hops: set[Hashable]) -> None:
+def _match_each(entries: Iterable[Entry], attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
     for entry in entries:
-        if not hops.issuperset(entry.hops) and satisfied(entry.rest, attributes):
+        meter.spend(1 + len(entry.rest) // 2)
+        if not hops.issuperset(entry.hops) and satisfied(entry.rest, attributes, meter):
             hops.update(entry.hops)

@@ -122,13 +122,14 @@ def type_of(value: Value) -> str:
 class Constraint:
     """One condition on one attribute; immutable. `values`: none for `exists`, several for `in`, else one."""
 
-    __slots__ = ("key", "name", "op", "test", "values")
+    __slots__ = ("key", "name", "op", "scan", "test", "values")
 
     name: str
     op: str
     values: tuple[Value, ...]
     key: bytes  # the CBOR of the wire form; two constraints are equal when their keys are
     test: Test  # whether an attribute's value satisfies it, of whatever type the value is
+    scan: int  # the worst cost of `contains` per character of a value, in about a nanosecond; 0 for other operators
 
     def __init__(self, name: str, op: str, values: Iterable[Value] = ()) -> None:
         check_name(name)
@@ -139,6 +140,7 @@ class Constraint:
         put(self, "values", values)
         put(self, "key", cbor2.dumps((name, op, *values)))
         put(self, "test", _test(op, values))
+        put(self, "scan", _scan(values[0]) if op == "contains" else 0)
 
     def matches(self, attributes: Attributes) -> bool:
         return self.name in attributes and self.test(attributes[self.name])
@@ -345,6 +347,11 @@ def _canonical(op: str, values: tuple[Value, ...]) -> tuple[str, tuple[Value, ..
     elif op in PATTERNS and type(values[0]) not in (str, bytes):
         raise FilterError(f"found {value_text(values[0])} for `{op}`; expected text or bytes")
     return op, values
+
+
+def _scan(pattern: Any) -> int:
+    """A search can compare a character of the value once for each time that the pattern has its own first one."""
+    return 4 + int(pattern.count(pattern[:1]))
 
 
 def _test(op: str, values: tuple[Value, ...]) -> Test:

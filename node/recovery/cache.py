@@ -9,12 +9,14 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
+from itertools import takewhile
 from random import Random
 from typing import NamedTuple
 
 from node import wire
 from node.event import AnyEvent, id_of, size_of
 from node.filters import Filter
+from node.filters.meter import UNLIMITED, Meter, verdict
 from node.ids import Epoch, EventId, NodeId
 from node.memory import Memory
 
@@ -84,21 +86,24 @@ class Cache:
         name = self._numbered.get(number)
         return self.get(name) if name is not None else None
 
-    def matching(self, wanted: Filter) -> list[EventId]:
-        """Of all events that match, the oldest first. Each event is held against each filter once only."""
+    def matching(self, wanted: Filter, meter: Meter = UNLIMITED) -> list[EventId]:
+        """Of all events that match, the oldest first. Each event is held against each filter once only. If the meter
+        runs out, the newest events wait for the next call."""
         self._expire()
         before, found = self._scans.get(wanted.hash, (0, {}))
-        fresh = []
-        for name in reversed(self._entries):
-            entry = self._entries[name]
-            if entry.serial <= before:
-                break
-            if wanted.matches(entry.event.attributes):
-                fresh.append(name)
         # an event that went and came again since then is among the fresh ones
         found = {name: None for name in found if (kept := self._entries.get(name)) and kept.serial <= before}
-        found |= dict.fromkeys(reversed(fresh))
-        self._scans.remember(wanted.hash, (self._serial, found))
+        fresh = list(takewhile(lambda item: item[1].serial > before, reversed(self._entries.items())))
+        scanned = before
+        for name, entry in reversed(fresh):
+            # a short filter is free, because the owner chose the size of the cache
+            matches = verdict(wanted, entry.event.attributes, meter, least=0)
+            if matches is None:
+                break
+            if matches:
+                found[name] = None
+            scanned = entry.serial
+        self._scans.remember(wanted.hash, (scanned, found))
         return list(found)
 
     def _expire(self) -> None:

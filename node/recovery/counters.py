@@ -15,6 +15,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 
 from node.filters import Attributes, Filter
+from node.filters.meter import UNLIMITED, Meter, verdict
 from node.ids import Epoch, NodeId
 from node.memory import Memory
 
@@ -49,15 +50,20 @@ class Published:
         """The filter has left the table, or a part of it."""
         self._withdrawn.remember(wanted.hash, (wanted, self._now() + self._lifetime))
 
-    def attach(self, sequence: int, attributes: Attributes, live: list[bytes]) -> tuple[tuple[bytes, int], ...]:
+    def attach(
+        self, sequence: int, attributes: Attributes, live: list[bytes], meter: Meter = UNLIMITED
+    ) -> tuple[tuple[bytes, int], ...]:
         """Count an event; `live`: hashes of the filters that it matches and that are in the table. Of more than fit
-        some are counted, others with the next event."""
+        some are counted, others with the next event. Withdrawn filters count as far as the meter goes."""
         now = self._now()
         while self._withdrawn and (key := next(iter(self._withdrawn))) and self._withdrawn[key][1] < now:
             del self._withdrawn[key]
-        keys = live + [
-            key for key, (wanted, _) in self._withdrawn.items() if key not in live and wanted.matches(attributes)
-        ]
+        keys, known = list(live), set(live)
+        for key, (wanted, _) in self._withdrawn.items():
+            if meter.is_exhausted:
+                break
+            if key not in known and verdict(wanted, attributes, meter):
+                keys.append(key)
         if len(keys) > ATTACHED:
             start = sequence * ATTACHED % len(keys)
             keys = (keys + keys)[start : start + ATTACHED]

@@ -22,6 +22,7 @@ from node.recovery.digest import Digest, too_large
 from node.recovery.interval import Interval
 from node.routes import Route, has_come
 from node.routing.duplicates import RecoveredEvents, SeenEvents
+from node.routing.effort import Effort
 from node.routing.table import Hop
 from node.seams import LinkMessages, RoutedMessages
 
@@ -50,6 +51,7 @@ class Gossip:
         self._handled: dict[NodeId, int] = {}  # by direct sender, of whom there are as many as neighbors
         self._handled_since = 0.0
         self._steps, self._steps_at, self._steps_recorded = 0, -math.inf, -math.inf  # left at this instant
+        self._effort = Effort(env, "steps of matching for recovery, which leaves out some filters")
         self.link_messages: LinkMessages = {}
         self.routed_messages: RoutedMessages = {wire.GossipAnswer: self._answered}
 

@@ -30,6 +30,7 @@ class Pull(Gossip):
         config, now = self._config, self._env.now
         self.lost = Lost(config.lost_patience, now)
         self._published = Published(config.cache_lifetime, now)
+        self._table.by_filter()  # now, or the first event would pay for a table that others have filled
         self._latest = Numbers()  # of whatever passes here
         self._expected = Numbers()  # of what local clients want
         self._adverts = Adverts(self._station, self._channels, self._table, self._latest)
@@ -55,10 +56,10 @@ class Pull(Gossip):
     def _tagged(self, event: AnyEvent) -> wire.TaggedEvent:
         """An event of this node with the numbers that others will miss it by."""
         table = self._table
-        live = [
-            key for key in table.matching(event.attributes) if any(type(hop) is LinkId for hop in table.hops_of(key))
-        ]
-        counters = self._published.attach(event.sequence, event.attributes, live)
+        self._effort.refill()
+        matching = table.matching(event.attributes, self._effort)
+        live = [key for key in matching if any(type(hop) is LinkId for hop in table.hops_of(key))]
+        counters = self._published.attach(event.sequence, event.attributes, live, self._effort)
         for key, number in counters:
             self._heard((key, event.source, event.epoch), number, None)
         return wire.TaggedEvent(*event[:7], counters, (self._me,) if self.routes else (), event.signature)

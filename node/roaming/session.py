@@ -10,10 +10,9 @@ from enum import auto
 
 from node import wire
 from node.bucket import Bucket
-from node.clients import PREFIX
 from node.event import Held, Version, version_of
 from node.filters import Filter
-from node.ids import Epoch, EventId, LinkId, NodeId
+from node.ids import PREFIX, Epoch, EventId, LinkId, NodeId
 from node.memory import Memory
 from node.roaming.buffer import Buffer
 from node.routes import Route

@@ -16,7 +16,9 @@ from collections.abc import Collection, Generator
 
 from node.event import AnyEvent, size_of
 from node.filters import Filter, Index, weight
+from node.filters.meter import may_match
 from node.ids import LinkId
+from node.routing.effort import STEPS, Effort
 
 MOST_BYTES = 262144  # of events remembered, about
 FEW = 8  # filters that are matched one by one; more go into an index
@@ -61,10 +63,12 @@ class Recent:
             forgotten.kept = False
             self._bytes -= forgotten.size
 
-    def missed(self, link: LinkId, filters: Collection[Filter], since: float) -> Generator[int, None, list[Passed]]:
+    def missed(
+        self, link: LinkId, filters: Collection[Filter], since: float, effort: Effort
+    ) -> Generator[int, None, list[Passed]]:
         """A job (backlog.py) that finds what came since then (s), matches any of the filters and has not been at the
         link's far end as far as is known here, in the order in which it came. What it finds counts as gone over the
-        link."""
+        link. An event that takes too many steps to match counts as matching."""
         found: list[Passed] = []
         index: Index | None = None
         constraints = sum(len(wanted.constraints) for wanted in filters)
@@ -79,12 +83,19 @@ class Recent:
             if index is None and len(filters) > FEW:
                 index = yield from _indexing(filters)
             yield steps
-            attributes = one.event.attributes
-            if index.match(attributes) if index else any(wanted.matches(attributes) for wanted in filters):
+            effort.refill()
+            if _may_match(one.event, index or filters, effort):
                 one.links.add(link)
                 found.append(one)
+            yield max(int(STEPS - effort.left) - steps, 0)
         found.reverse()
         return found
+
+
+def _may_match(event: AnyEvent, filters: Index | Collection[Filter], effort: Effort) -> bool:
+    if isinstance(filters, Index):
+        return bool(filters.match(event.attributes, effort)) or effort.is_exhausted
+    return may_match(filters, event.attributes, effort)
 
 
 def _indexing(filters: Collection[Filter]) -> Generator[int, None, Index]:

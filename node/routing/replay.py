@@ -20,6 +20,7 @@ from node.filters import Filter
 from node.ids import LinkId
 from node.routing.backlog import PAUSE as SLICE_PAUSE
 from node.routing.backlog import Budget, Job
+from node.routing.effort import Effort
 from node.routing.recent import Passed, Recent
 from node.routing.table import MAX_FILTERS_PER_LINK
 from node.seams import AcknowledgedChannels
@@ -53,6 +54,7 @@ class Replay:
         self._forward = forward
         self._links: dict[LinkId, _Link] = {}
         self._budget = Budget(env)
+        self._effort = Effort(env, "steps of matching an event for replay, which is replayed instead")
         self._searches: dict[LinkId, Job] = {}  # the unfinished ones, in turn
         self._slicing: Timer | None = None
 
@@ -70,7 +72,7 @@ class Replay:
         while state.asked:
             filters, since = state.asked, state.since
             state.asked, state.since = {}, math.inf
-            missed = yield from self._recent.missed(link, filters, since)
+            missed = yield from self._recent.missed(link, filters, since, self._effort)
             state.waiting.extend(missed)
             if missed and state.timer is None:
                 self._portion(link, state)

@@ -18,6 +18,7 @@ from node.reconcile import Everything
 from node.recovery import Recovery
 from node.routing.damage import Damage, Entries
 from node.routing.duplicates import SeenEvents
+from node.routing.effort import Effort
 from node.routing.recent import Recent
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, SubscriptionTable
 from node.routing.told import Told
@@ -60,6 +61,7 @@ class Strategy:
         self._recent: Recent | None = None  # where links may ask for what they missed
         self.barred: LinkId | None = None  # the link that events may not cross right now (node/exchange/colors.py)
         self.table = around.table
+        self.table.effort = Effort(self._env, "steps of matching an event, which all links or devices get instead")
         self.links: dict[LinkId, Told] = {}  # what was told over each: nothing, by most strategies
         self.link_messages: LinkMessages = {
             **dict.fromkeys(wire.EVENTS, self._event_received),

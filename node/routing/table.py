@@ -6,16 +6,21 @@ which, except that `match` tells the two apart. Per hop it keeps a digest, the e
 filters' hashes, so that two ends of a link can compare what one told with what the other holds.
 
 An entry that is *retired* no longer counts as its hop's, but stays in the indexes until a later slice removes it.
+
+Programs, devices and links each have an index. Programs are matched exactly. The other two chose their filters
+elsewhere, so they have a limit (effort.py): beyond it all devices, or all links, get the event and sort it out.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import cast
+from typing import Any, cast
 
 from node.filters import Attributes, Filter, Index
 from node.filters.candidates import Candidates
-from node.ids import LinkId
+from node.filters.meter import UNLIMITED, Meter, may_match
+from node.ids import PREFIX, LinkId
+from node.routing.effort import Effort
 
 Hop = LinkId | str
 FilterHash = bytes  # Filter.hash, 8 bytes
@@ -56,7 +61,8 @@ class SubscriptionTable:
         self._hops: dict[FilterHash, dict[Hop, None]] = {}  # a dict is a set that keeps its order
         self._of: dict[Hop, dict[FilterHash, Filter]] = {}
         self._digests: dict[Hop, int] = {}
-        self.index = Index()  # hops by what an event matches
+        self.programs, self.devices, self.links = Index(), Index(), Index()  # hops by what an event matches
+        self.effort: Effort | None = None  # a strategy sets it; without one, all matching is exact
         # entries beyond the first with the same hop and filter; simple forwarding gives each its own hash
         self._repeats: dict[tuple[Hop, Filter], int] = {}
         self._by_filter: Index | None = None  # answers with hashes; made when first asked
@@ -95,9 +101,14 @@ class SubscriptionTable:
             known = self._filters[key]  # one object a filter, however many hops want it
             hops[hop] = None
         self._own(hop, known)
-        if not self.index.add(known, hop):
+        if not self._index_of(hop).add(known, hop):
             self._repeats[hop, known] = self._repeats.get((hop, known), 0) + 1
         return True
+
+    def _index_of(self, hop: Hop) -> Index:
+        if isinstance(hop, str):
+            return self.devices if hop.startswith(PREFIX) else self.programs
+        return self.links
 
     def _own(self, hop: Hop, known: Filter) -> None:
         self._of.setdefault(hop, {})[known.hash] = known
@@ -131,7 +142,7 @@ class SubscriptionTable:
                 self.cover.discard(known)
         repeats = self._repeats.pop((hop, known), 0) if self._repeats else 0
         if not repeats:
-            self.index.remove(known, hop)
+            self._index_of(hop).remove(known, hop)
         elif repeats > 1:
             self._repeats[hop, known] = repeats - 1
         return known
@@ -159,34 +170,48 @@ class SubscriptionTable:
     def digest(self, hop: Hop) -> int:
         return self._digests.get(hop, 0)
 
-    def matching(self, attributes: Attributes) -> list[FilterHash]:
-        """Hashes of all filters that an event matches, in their order. The first call takes a while."""
+    def by_filter(self) -> Index:
+        """The index that `matching` needs. Making it for a large table takes a while."""
         if self._by_filter is None:
             self._by_filter = Index()
             for key, wanted in self._filters.items():
                 self._by_filter.add(wanted, key)
-        return sorted(cast("set[FilterHash]", self._by_filter.match(attributes)))
+        return self._by_filter
+
+    def matching(self, attributes: Attributes, meter: Meter = UNLIMITED) -> list[FilterHash]:
+        """Hashes of all filters that an event matches, in their order; only of some if the meter runs out."""
+        return sorted(cast("set[FilterHash]", self.by_filter().match(attributes, meter)))
 
     def match(self, attributes: Attributes) -> tuple[list[LinkId], list[str]]:
-        """Links and local clients that want an event, each in order and once."""
-        links: list[LinkId] = []
-        clients: list[str] = []
-        for hop in cast("set[Hop]", self.index.match(attributes)):
-            if self.leaving and hop in self.leaving and not self._still_wants(hop, attributes):
-                continue
-            if type(hop) is not LinkId:
-                clients.append(hop)
-            elif hop not in self.lost:
-                links.append(hop)
+        """Links and local clients that want an event, each in order and once. Beyond the limit of `effort`, they
+        include links and devices that do not."""
+        clients = self._wanting(self.programs, attributes, None) if self.programs else []
+        if self.devices:  # before the links, which could use up the steps: devices have small buffers
+            clients += self._wanting(self.devices, attributes, self.effort)
+        links = self._wanting(self.links, attributes, self.effort) if self.links else []
+        if self.lost:
+            links = [link for link in links if link not in self.lost]
         # the index answers with a set, whose order hangs on the process's string hashes
         links.sort()
         clients.sort()
         return links, clients
 
-    def _still_wants(self, hop: Hop, attributes: Attributes) -> bool:
+    def _wanting(self, index: Index, attributes: Attributes, effort: Effort | None) -> list[Any]:
+        """The hops of one index that get the event."""
+        if effort is not None:
+            effort.next_event()
+        meter = effort or UNLIMITED
+        hops = cast("set[Hop]", index.match(attributes, meter))
+        if meter.is_exhausted:
+            return [hop for hop in self._of if self._index_of(hop) is index]
+        if self.leaving:
+            hops -= {hop for hop in self.leaving if hop in hops and not self._still_wants(hop, attributes, meter)}
+        return list(hops)
+
+    def _still_wants(self, hop: Hop, attributes: Attributes, meter: Meter) -> bool:
         """The index may have matched a retired entry. That does a link no harm, but a client must not see the event."""
         own = self.filters_of(hop)
-        return bool(own) if type(hop) is LinkId else any(wanted.matches(attributes) for wanted in own.values())
+        return bool(own) if type(hop) is LinkId else may_match(own.values(), attributes, meter)
 
 
 def _pop(entries: dict[Hop, dict[FilterHash, Filter]], hop: Hop, key: FilterHash) -> Filter | None:

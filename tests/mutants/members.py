@@ -15,7 +15,7 @@ MUTANTS = listed(
             ("the umbrella goes too early", "if not state.backlog and not state.excess:", "if not state.backlog:"),
         ],
         "routing/backlog": [("steps cost nothing", "self._left -= steps", "pass")],
-        "routing/table": [("a lost link attracts events", "elif hop not in self.lost:", "else:")],
+        "routing/table": [("a lost link attracts events", "if self.lost:", "if False:")],
         "filters/candidates": [
             ("unusual filters are shelved", "if any(map(is_unusual, one.constraints)):", "if False:")
         ],

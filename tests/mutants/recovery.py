@@ -176,8 +176,8 @@ MUTANTS = [
     _in(
         "cache",
         "a scan too few",
-        "if entry.serial <= before:\n                break",
-        "if entry.serial <= before + 1:\n                break",
+        "item[1].serial > before,",
+        "item[1].serial > before + 1,",
         "an event is not found by its filter",
     ),
     _in(

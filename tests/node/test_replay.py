@@ -11,6 +11,7 @@ from node.broker import RECONCILERS
 from node.filters import parse
 from node.ids import LinkId
 from node.routing import recent, replay
+from node.routing.effort import Effort
 from node.routing.recent import Recent
 from node.routing.replaying import REPAIR
 from tests.node.jobs import finished
@@ -238,10 +239,10 @@ def test_the_memory_is_bounded_in_bytes():
     memory = Recent(100.0)
     for number in range(20):
         memory.passed(event(number, size=30000), 0.0, 0.0, None, ())
-    missed = finished(memory.missed(LINK, [ALL], 0.0))
+    missed = finished(memory.missed(LINK, [ALL], 0.0, Effort(None, "")))
     assert len(missed) == recent.MOST_BYTES // missed[0].size and missed[-1].event.sequence == 19
-    assert not finished(memory.missed(LINK, [ALL], 0.0)), "it has gone over the link"
-    assert len(finished(memory.missed(OTHER, [ALL], 0.0))) == len(missed)
+    assert not finished(memory.missed(LINK, [ALL], 0.0, Effort(None, ""))), "it has gone over the link"
+    assert len(finished(memory.missed(OTHER, [ALL], 0.0, Effort(None, "")))) == len(missed)
 
 
 @pytest.mark.parametrize("filters", [['kind = "b"'], []])
@@ -250,12 +251,12 @@ def test_only_what_matches_and_has_not_been_there(filters):
     memory.passed(event(1), 0.0, 0.0, LINK, ())
     memory.passed(event(2), 0.0, 0.0, OTHER, [LINK])
     memory.passed(event(3), 0.0, 0.0, None, [OTHER])
-    assert finished(memory.missed(LINK, [parse(text) for text in filters], 0.0)) == []
-    assert [one.event.sequence for one in finished(memory.missed(LINK, [ALL], 0.0))] == [3]
+    assert finished(memory.missed(LINK, [parse(text) for text in filters], 0.0, Effort(None, ""))) == []
+    assert [one.event.sequence for one in finished(memory.missed(LINK, [ALL], 0.0, Effort(None, "")))] == [3]
 
 
 def test_what_is_older_than_the_window_is_forgotten():
     memory = Recent(10.0)
     memory.passed(event(1), 0.0, 0.0, None, ())
     memory.passed(event(2), 11.0, 11.0, None, ())
-    assert [one.event.sequence for one in finished(memory.missed(LINK, [ALL], 0.0))] == [2]
+    assert [one.event.sequence for one in finished(memory.missed(LINK, [ALL], 0.0, Effort(None, "")))] == [2]

@@ -12,6 +12,7 @@ import random
 from functools import cache
 
 from node.filters import Attributes, Constraint, Filter, Index
+from node.filters.meter import UNLIMITED, Meter
 from node.ids import LinkId
 from node.routing.table import FilterHash, Hop, SubscriptionTable
 
@@ -82,7 +83,7 @@ class PatternTable(SubscriptionTable):
 
     def __init__(self) -> None:
         super().__init__()
-        self.index = _Nothing()
+        self.programs = self.devices = self.links = _Nothing()
         self._masks: dict[FilterHash, int] = {}
         self._bits: dict[Hop, int] = {}  # of hops that have a pattern
         self._meaning: dict[int, tuple[list[LinkId], list[str]]] = {}
@@ -131,7 +132,11 @@ class PatternTable(SubscriptionTable):
                 found.setdefault(hop_of[mask], set()).add(key)
         return found
 
-    def matching(self, attributes: Attributes) -> list[FilterHash]:
+    def by_filter(self) -> Index:
+        """`matching` needs none here."""
+        return _Nothing()
+
+    def matching(self, attributes: Attributes, meter: Meter = UNLIMITED) -> list[FilterHash]:
         """Hashes of the filters that the event matches."""
         assert isinstance(attributes, Text)
         return [key for key in attributes.patterns if key in self._masks]
