@@ -94,6 +94,12 @@ def _generator(below: file.Tables, own: file.Tables, merged: file.Tables) -> Ite
             f"workload: this switches {'off' if fill.is_explicit(new) else 'on'} the generator, because it inherits "
             "no workload.kinds; give kinds = 20 to have the generator's events, or 0 for none"
         )
+    is_started = old.get("kinds") == 0 != new.get("kinds")
+    if is_started and new.get("subscriptions") == 0 and "subscriptions" not in _table(own, "workload"):
+        yield (
+            "workload.kinds: the generator inherits subscriptions = 0 from a scenario without it, so it only "
+            "publishes; give subscriptions = 2 to have it subscribe too, or repeat the 0"
+        )
 
 
 def _ends(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:

@@ -72,6 +72,7 @@ FLOW = 'workload.publish = [{ hosts = [0], every = 5, event = { a = 1 }%s }]\nwo
 NUMBERED = (
     'run.duration = 100\nhosts = { names = ["1", "2"], numbers = "names" }\nmobility.positions = [[0, 0], [50, 0]]\n'
 )
+NO_GENERATOR = FLOW % "" + "workload.kinds = 0\nworkload.subscriptions = 0"  # as a run directory spells it out
 MANHATTAN = 'mobility.model = "manhattan_grid"\n'
 
 
@@ -96,6 +97,9 @@ def on(tmp_path, base, text):
         (PARK, FLOW % "" + "workload.kinds = 0", None),
         (PARK + "workload.kinds = 2", FLOW % "", None),
         (PARK + FLOW % "", "workload = { publish = [], subscribe = [] }", "workload: this switches on the generator"),
+        (PARK + NO_GENERATOR, "workload.kinds = 20", "workload.kinds: the generator inherits subscriptions = 0"),
+        (PARK + NO_GENERATOR, "workload = { kinds = 20, subscriptions = 0 }", None),
+        (PARK + "workload = { kinds = 5, subscriptions = 0 }", "workload.kinds = 20", None),
         (PARK + "run.window = [20, 90]", "run.duration = 150", "run.duration: the longer run inherits run.window,"),
         (PARK + "workload.until = 90", "run.duration = 900", "inherits workload.until,"),
         (PARK + FLOW % ", until = 90", "run.duration = 900", "inherits workload.publish[0].until,"),
