@@ -33,7 +33,7 @@ def _identities(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 
 def _forged(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return (
-        f"{_names(table['node'], hosts)} gave up a link {_times(table['n'].sum())} because of forged acknowledgements: "
+        f"{_names(table['node'], hosts)} gave up a link {_times(table['n'].sum())} because of forged messages: "
         "events may have been lost on it without a record; use a group key"
     )
 

@@ -46,7 +46,7 @@ def troubled(tmp_path_factory, spark):
 
 NOTES = [
     "two running nodes used one identity: h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)",
-    "host h0 gave up a link once because of forged acknowledgements: events may have been lost on it without a "
+    "host h0 gave up a link once because of forged messages: events may have been lost on it without a "
     "record; use a group key",
     "host h0 dropped events without a valid signature: unknown_signer (1); unless they were forged, give all nodes the "
     "same roster; the messages that brought them count as misrouted",

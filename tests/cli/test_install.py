@@ -22,6 +22,7 @@ from importlib import metadata
 from pathlib import Path
 
 import pytest
+from packaging.requirements import Requirement
 
 from cli import bootstrap
 from cli.main import commands
@@ -35,12 +36,10 @@ def closure(*names: str) -> set[str]:
     """These distributions and what they need on this system, all installed here."""
     found, open_ = set(), list(names)
     while open_:
-        name = re.split(r"[ ;<>=!~\[]", open_.pop())[0].lower()
-        if name not in found:
-            try:
-                open_ += [r for r in metadata.requires(name) or [] if "extra ==" not in r]
-            except metadata.PackageNotFoundError:
-                continue  # for another system
+        needed = Requirement(open_.pop())
+        name = needed.name.lower()
+        if name not in found and (needed.marker is None or needed.marker.evaluate({"extra": ""})):
+            open_ += metadata.requires(name) or []
             found.add(name)
     return found
 

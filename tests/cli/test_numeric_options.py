@@ -27,6 +27,7 @@ WORDS = {
     "reproduce self-optimizing": [],
     "reproduce self-stabilizing": [],
     "collect": ["x.jsonl", "--out", "x"],
+    "key sign": ["x.key", "--roster", "x.roster"],
     "node": [],
     "sweep": ["x.toml"],
     "serve": [],
@@ -43,6 +44,7 @@ WORDS = {
 BELOW = {
     ("run", "--seed"),
     ("collect", "--walk"),
+    ("key sign", "--id"),
     ("node", "--id"),
     ("node", "--port"),
     ("node", "--disk"),

@@ -237,14 +237,19 @@ def test_it_notices_a_hole_in_the_tables(fault, told):
     assert told in notices(fault, publish=False)
 
 
+def finds_nothing(*_):
+    yield 1
+    return []
+
+
 @pytest.mark.parametrize(
     ("of", "name", "instead", "told"),
     [
         (SubscriptionForwarding, "_missed_since", lambda self, link: self._env.now(), "is owed by"),  # a wrong `since`
         (strategy, "age_of", lambda born, now: 0, "of before it subscribed"),  # no age
-        (Recent, "missed", lambda self, link, filters, since: [], "is owed by"),
+        (Recent, "missed", finds_nothing, "is owed by"),
     ],
-)  # nothing is sent
+)
 def test_it_notices_a_fault_of_replay(of, name, instead, told, monkeypatch):
     monkeypatch.setattr(of, name, instead)
     assert told in notices(RECONCILERS["timed"], publish=True)
