@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import math
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from itertools import combinations, groupby, permutations
 from typing import Any, AnyStr, NamedTuple
@@ -159,7 +159,10 @@ def _exclude(together: Sequence[Constraint]) -> bool:
 def _apart(kind: str, sets: Sequence[_Set]) -> bool:
     """Whether these sets of one type have nothing in common."""
     chosen = next((one.low for one in sets if one.shape == "values"), None)
-    if chosen is None and kind == "number":  # the least number of all of them is one of these
+    if chosen is not None:  # finite sets are intersected at once, not value by value
+        chosen = chosen.intersection(*(one.low for one in sets if one.shape == "values"))
+        sets = [one for one in sets if one.shape != "values"]
+    elif kind == "number":  # the least number of all of them is one of these
         chosen = [
             -_LARGEST,
             *(one.low if one.shape == "between" else math.nextafter(one.low, math.inf) for one in sets),
@@ -180,6 +183,9 @@ def _texts_apart(one: _Set, other: _Set) -> bool:
             return bool(one.low >= other.low)
         case "prefix", "from":
             return bool(one.low < other.low and not other.low.startswith(one.low))
+        case (("suffix" | "contains"), "below"):  # below least letters there are only fewer of them
+            least = "\0" if isinstance(other.low, str) else b"\0"
+            return not other.low.strip(least) and one.low not in other.low[1:]
     return False
 
 
@@ -229,7 +235,8 @@ class _Set(NamedTuple):
 _NOTHING = _Set("values", frozenset())
 
 
-def _sets(constraint: Constraint) -> dict[str, _Set]:
+@lru_cache(maxsize=256)  # a comparison asks for each constraint up to 16 times, and `cost` pays for one
+def _sets(constraint: Constraint) -> Mapping[str, _Set]:
     """The non-empty sets of a constraint, by type; not for `exists`, which is everything of all types."""
     op, values = constraint.op, constraint.values
     if op == "in":
@@ -260,8 +267,9 @@ def _interval(op: str, value: float) -> _Set:
 
 
 def _lower(kind: str, bound: str | bytes) -> _Set:
-    """What is less than `bound`; a finite set if that is least letters only: less than "\\0" is just ""."""
-    if bound.strip(_FIRST[kind]):
+    """What is less than `bound`; a finite set if that is least letters only: less than "\\0" is just "". One
+    that no `in` could cover is not spelled out, because that would take far longer than `cost` says."""
+    if len(bound) > MAX_CHOICES or bound.strip(_FIRST[kind]):
         return _Set("below", bound)
     return _Set("values", frozenset(bound[:size] for size in range(len(bound))))
 
@@ -367,15 +375,8 @@ def _all_contain(kind: str, infix: AnyStr, low: AnyStr) -> bool:
     """Whether everything >= `low` contains `infix`, which consists of greatest letters only.
 
     What is greater than `low` follows it for i letters and then has a greater one. That adds nothing to find
-    but where the greatest letter is the only greater one.
+    but where the greatest letter is the only greater one. So before the infix, each other letter of `low` must be the
+    greatest but one, and stand where the greatest would complete the infix.
     """
-    if infix not in low:
-        return False
-    for i in range(len(low)):
-        letter = low[i : i + 1]
-        start = low[:i] + _LAST[kind] if letter == _LAST_BUT_ONE[kind] else low[:i]
-        if letter != _LAST[kind] and infix not in start:
-            return False
-        if infix in low[:i]:
-            return True
-    return True
+    before, found, _ = low.partition(infix)
+    return bool(found) and before == (infix[1:] + _LAST_BUT_ONE[kind]) * (len(before) // len(infix))

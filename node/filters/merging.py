@@ -13,7 +13,7 @@ from node.filters.language import HASH_BYTES, MAX_CHOICES, Filter
 
 Group = tuple[Filter, ...]
 Merged = tuple[tuple[Filter, Group], ...]  # (merger, members)
-Known = dict[bytes, Merged]  # by the hashes of a group
+Known = dict[Group, Merged]  # not by hashes, which a member can make equal
 
 _MERGEABLE = ("=", "in", "<", ">")  # the operators whose unions `merge` can find
 
@@ -43,9 +43,8 @@ def merging(filters: Iterable[Filter], found: dict[Filter, Group], known: Known)
             merged = []
             for group in _split(alike):
                 yield 8 * len(group)  # mostly for splitting
-                name = b"".join([one.hash for one in group])
-                known[name] = before.get(name) or (yield from _merge_group(group))
-                for merger, members in known[name]:
+                known[group] = result = before.get(group) or (yield from _merge_group(group))
+                for merger, members in result:
                     merged.append((merger, tuple(one for member in members for one in found.pop(member))))
             for merger, constituents in merged:
                 found[merger] = found.get(merger, ()) + constituents

@@ -20,6 +20,7 @@ SOON = 0.25  # gossip intervals until what a link does not know is told
 FILTERS, SOURCES = 32, 64  # in one message (schema/messages.toml)
 ENTRIES = 100  # in one message, which so fits a datagram
 MESSAGES = 8  # to one link at once
+LOOKED_AT = 2 * MESSAGES * ENTRIES  # counters, to fill these; a member can make 16,384 due
 
 
 class Adverts:
@@ -61,11 +62,12 @@ class Adverts:
         due, self._due = self._due, {}
         for link, counters in due.items():
             wanted = self._table.filters_of(link)  # nothing, once the link is lost
-            left = [counter for counter in counters if counter[0] in wanted]
+            left = [counter for counter in counters if counter[0] in wanted and self._numbers.get(counter) is not None]
+            left, later = left[:LOOKED_AT], left[LOOKED_AT:]
             for _ in range(MESSAGES):
                 left = self._send_some(link, left)
-            if left:
-                self._due[link] = dict.fromkeys(left)
+            if left or later:
+                self._due[link] = dict.fromkeys(left + later)
         if self._due:
             self._wake(SOON)
 

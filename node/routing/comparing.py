@@ -125,5 +125,6 @@ class Comparing:
 
 
 def dominates(f: Filter, g: Filter) -> bool:
-    """f makes telling g needless: it covers g; of two that cover each other the lower hash counts."""
-    return f is not g and covers(f, g) and (f.hash < g.hash or not covers(g, f))
+    """f makes telling g needless: it covers g; of two that cover each other the lower hash counts. Tables
+    know a filter by its hash, so one that stood for another with the same hash would stand for itself."""
+    return f.hash != g.hash and covers(f, g) and (f.hash < g.hash or not covers(g, f))

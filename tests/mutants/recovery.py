@@ -256,8 +256,8 @@ MUTANTS = [
     _in(
         "adverts",
         "of closed links",
-        "left = [counter for counter in counters if counter[0] in wanted]",
-        "left = list(counters)",
+        "if counter[0] in wanted and self._numbers.get(counter)",
+        "if self._numbers.get(counter)",
         "counters are told over links that are closed, or want them no more",
         "channels drop the one, and who does not want the other looks past it",
     ),
