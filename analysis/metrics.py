@@ -398,6 +398,11 @@ def _from_outside() -> list[Metric]:
                     f"{part.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
                     f"forms {', '.join(FORMS)} and another key"
                 )
+            if (group := metric.computed.facts) not in (groups := {known.computed.facts for known in OURS}):
+                raise outside.OutsideError(
+                    f"{part.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group of "
+                    f"facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
+                )
             found.append(replace(metric, says=f"{metric.says} (from {part.source}, sha256 {part.sha256[:12]})"))
     return found
 

@@ -26,7 +26,7 @@ from analysis.metrics import BY_KEY
 from analysis.roaming import SPEEDS
 from analysis.run import Run, read
 from analysis.seeds import samples, unlike
-from analysis.sides import SETTINGS, caveats, check_outcomes, flat, sides
+from analysis.sides import SETTINGS, caveats, check_outcomes, differing, flat, settings_of, sides
 
 MOST_BINS = 12  # of the window: fewer than in the report, so that each has pairs enough for an interval
 SINCE = (0.0, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, math.inf)  # s since the last reconfiguration
@@ -57,7 +57,7 @@ def charts(paths: Sequence[Path], over: str, keys: Sequence[str]) -> list[plot.C
     lines = _lines(paths)
     found = {label: {run.seed: numbers(run, over) for run in runs} for label, runs in lines.items()}
     names = _ordered([list(of) for by_seed in found.values() for of in by_seed.values()])
-    notes = _notes(paths, [run for runs in lines.values() for run in runs])
+    notes = _notes(paths, [run for runs in lines.values() for run in runs]) + _legend(lines)
     return [_chart(found, names, over, key)._replace(notes=notes) for key in keys]
 
 
@@ -68,6 +68,18 @@ def _notes(paths: Sequence[Path], drawn: Sequence[Run]) -> tuple[str, ...]:
     if len(drawn) < len(paths):
         notes.append(f"left out for repeating a seed: {len(paths) - len(drawn)} of {len(paths)} runs")
     return tuple(notes)
+
+
+def _legend(lines: Mapping[str, Sequence[Run]]) -> tuple[str, ...]:
+    """All settings that tell the lines apart. A label may name only one of them, or none."""
+    settings = {label: settings_of(flat(runs[0].scenario)) for label, runs in lines.items()}
+    first = next(iter(settings.values()))
+    keys = sorted({key for one in settings.values() for key in differing(first, one)})
+    return tuple(
+        f"line {label}: " + ", ".join(f"{key} = {json.dumps(one[key])}" for key in keys if key in one)
+        for label, one in settings.items()
+        if keys
+    )
 
 
 def _chart(

@@ -67,7 +67,7 @@ class Member:
     @property
     def settings(self) -> dict[str, object]:
         """What may tell one side from the other."""
-        return self.keys if self.swept else _settings(self.keys)
+        return self.keys if self.swept else settings_of(self.keys)
 
 
 @dataclass(frozen=True)
@@ -279,7 +279,7 @@ def _parted(runs: Sequence[Run]) -> list[list[Run]]:
         return [[runs[0]], [runs[1]]]
     kinds: list[tuple[dict[str, object], list[Run]]] = []
     for run in runs:
-        settings = _settings(flat(run.scenario))
+        settings = settings_of(flat(run.scenario))
         same = next((part for known, part in kinds if known == settings), None)
         if same is None:
             kinds.append((settings, [run]))
@@ -293,7 +293,7 @@ def _parted(runs: Sequence[Run]) -> list[list[Run]]:
     return [part for _, part in kinds]
 
 
-def _settings(keys: dict[str, object]) -> dict[str, object]:
+def settings_of(keys: dict[str, object]) -> dict[str, object]:
     """Of a scenario's keys those that a comparison may be about. How namespaces are set up matters only where there are
     any."""
     real = keys.get("run.world") in ("netns", "hwsim", "mininet")
@@ -303,9 +303,9 @@ def _settings(keys: dict[str, object]) -> dict[str, object]:
 def _one_kind(runs: Sequence[Run]) -> None:
     """A mean over runs of one side is over seeds and over nothing else."""
     seen: dict[int, Run] = {}
-    first = _settings(flat(runs[0].scenario))
+    first = settings_of(flat(runs[0].scenario))
     for run in runs:
-        settings = _settings(flat(run.scenario))
+        settings = settings_of(flat(run.scenario))
         if run.seed in seen:
             raise AnalysisError(
                 f"{run.path}: run.seed: found {run.seed}, as in {seen[run.seed].path} on the "

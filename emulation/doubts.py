@@ -13,8 +13,9 @@ from itertools import islice
 from emulation import timing
 from node.filters import Filter, parse
 from topologies import Scenario, publications
+from topologies.churn import Spans
 from topologies.notes.words import named
-from topologies.notes.workload import MANY_AT_ONCE, Spans, down, why_down
+from topologies.notes.workload import MANY_AT_ONCE, down, why_down
 from topologies.publications import Publication
 from topologies.workload import Subscribe
 
@@ -100,7 +101,7 @@ def only_of_log(scenario: Scenario, row: Subscribe, found: Filter) -> str:
 
 
 def at_random(scenario: Scenario) -> Iterator[str]:
-    """Events at times that are drawn, of hosts that are down or frozen then: they are not published."""
+    """Events at times that are drawn, of hosts that are down then: they are not published."""
     spans, run, left = down(scenario), scenario.run, MOST_DRAWN
     for number, row in enumerate(scenario.workload.publish if spans else ()):
         if row.is_exact:

@@ -27,6 +27,7 @@ from node.routing.flooding import MAX_EVENT
 from node.signatures import SIGNATURE_BYTES
 from topologies import Scenario
 from topologies import publications as logged
+from topologies.churn import Spans
 from topologies.draws import Choice, Draw, Scalar, Zipf, bounds
 from topologies.faults import HostFault
 from topologies.notes import few
@@ -468,14 +469,16 @@ class Workload:
         counts: Counts | None = None,
         log: Sequence[Publication] = (),
         advertise: bool = False,
+        down: Spans | None = None,
     ) -> None:
         """`only`: the hosts that are driven from here; all of them by default. `log`: publications that are replayed,
-        by time. `advertise`: whether publishers advertise their events."""
+        by time. `advertise`: whether publishers advertise their events. `down`: when hosts publish nothing, even if
+        a signal has not reached their nodes yet."""
         self.counts = OwnCounts() if counts is None else counts
         self._clock = clock
-        self._end = end
+        self._end, self._down = end, down or {}
         self._broker_of = broker_of
-        self._wanted: list[dict[str, None]] = [{} for _ in range(hosts)]  # filters subscribed now
+        self._wanted: list[dict[str, float]] = [{} for _ in range(hosts)]  # filters subscribed now, and since when
         self._advertising = advertise
         self._offered: list[Counter[Filter]] = [Counter() for _ in range(hosts)]  # advertised now, by how many sources
         driven = range(hosts) if only is None else only
@@ -532,7 +535,8 @@ class Workload:
 
     def _next(self, host: int, events: Iterator[Event], event: Event) -> None:
         self._follow(host, events)
-        self._publish(host, event[1], event[2])
+        if not any(begin <= event[0] < end for begin, end in self._down.get(host, ())):
+            self._publish(host, event[1], event[2])
 
     def _hold(self, host: int, holdings: Iterator[timing.Holding]) -> None:
         """Subscribe and unsubscribe at the times of each holding."""
@@ -545,7 +549,8 @@ class Workload:
 
     def _release(self, host: int, filters: Sequence[str], holdings: Iterator[timing.Holding]) -> None:
         for wanted in filters:
-            self._unsubscribe(host, wanted)
+            if self._wanted[host].get(wanted) != self._clock.now():  # another table takes over at this instant
+                self._unsubscribe(host, wanted)
         self._hold(host, holdings)
 
     # ---- on the brokers -----------------------------------------------------------------------
@@ -554,7 +559,7 @@ class Workload:
             self._clock.call_at(time, lambda: action(*arguments))
 
     def _subscribe(self, host: int, wanted: str) -> None:
-        self._wanted[host][wanted] = None
+        self._wanted[host][wanted] = self._clock.now()
         broker = self._broker_of(host)
         if broker is not None:
             broker.subscribe(CLIENT, wanted)

@@ -5,6 +5,7 @@ A host runs only while the movement has it present and the faults have it up. Al
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
@@ -13,6 +14,8 @@ from topologies.faults import AnyFault, Corruption, HostFault, LinkFault
 
 SHORTEST = 1e-5  # s: a shorter life is left out, because records could not tell its start from its end
 _LEAVES, _FAULT, _ARRIVES = range(3)  # the order within one instant, so that no host starts only to stop at once
+
+Spans = dict[int, list[tuple[float, float]]]  # by host: from, until (s)
 
 
 class Churn(NamedTuple):
@@ -26,6 +29,26 @@ class Churn(NamedTuple):
         """Everything that happens to hosts, sorted by time."""
         changes = [change for change in (*self.presence, *self.faults) if isinstance(change, HostFault)]
         return sorted(changes, key=lambda change: change.at)
+
+    def down(self) -> Spans:
+        """When hosts are absent, down, or frozen without a thaw, at which they would catch up. A span includes its
+        start, but not its end."""
+        spans = {host: [(0.0, math.inf)] for host in self.late}
+        for fault in self.of_hosts():
+            of = spans.setdefault(fault.host, [])
+            is_open = bool(of) and of[-1][1] == math.inf
+            if fault.action == "start":
+                of.append((of.pop()[0], fault.at))
+            elif fault.action == "thaw":
+                of.pop()
+            elif not is_open:
+                of.append((fault.at, math.inf))
+        return {host: of for host, of in spans.items() if of}
+
+    def last_start(self, host: int, now: float) -> float:
+        """s: when the life that a host has at `now` was due to begin."""
+        starts = (one.at for one in self.of_hosts() if one.host == host and one.action == "start" and one.at <= now)
+        return max(starts, default=0.0)
 
     def never_up(self) -> list[int]:
         """The hosts that are down for the whole run."""

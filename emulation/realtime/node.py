@@ -192,9 +192,11 @@ class _Client:
             counts=_Counts(self._tally),
             log=publications.of(scenario),
             advertise=scenario.node.advertisements == "on",
+            down=plan.churn.down(),
         )
         self._corrupter = Corrupter(self._clock, scenario, [host], self._of, Path("saved"))
-        self._clock.run(max(port.tick(), 0.0))  # what was to happen while the host was down
+        # what was to happen while the host was down; what fell due while its process started is still to be done
+        self._clock.run(plan.churn.last_start(host, port.tick() + CLOCKS_AGREE))
 
     def _of(self, host: int) -> Broker | Device | None:
         return self._broker if self._up else None
@@ -206,10 +208,11 @@ class _Client:
 
     async def drive(self) -> None:
         """Do each thing of the plan when it is due."""
+        ready = self._port.tick()
         while (due := self._clock.due()) is not None:
             await trio.sleep(max(due - self._port.tick(), 0.0))
             now = self._port.tick()
-            self._tally.late_at(now, now - due)
+            self._tally.late_at(now, now - max(due, ready))
             self._clock.run(math.nextafter(due, math.inf))
 
     async def end(self) -> None:

@@ -131,6 +131,19 @@ def test_settings_make_a_line_each(runs, spark, tmp_path):
     assert chart.ticks[:3] == ("1", "2", "3") and chart.missing == ["5", "6", "7", "8 and more"]
 
 
+def test_a_note_names_what_differs_besides_the_labels(runs, spark, tmp_path):
+    other = chain(1, tmp_path / "other")
+    text = (other / "scenario.toml").read_text()
+    text = text.replace("hello_interval = 1.0", "hello_interval = 2.0").replace('"subscription"', '"event"')
+    (other / "scenario.toml").write_text(text)
+    [chart] = over.charts([runs[0], other], "distance", ["ratio"])
+    assert list(chart.lines) == ["subscription", "event"]
+    assert [note for note in chart.notes if "hello_interval" in note] == [
+        'line subscription: node.hello_interval = 1.0, node.strategy = "subscription"',
+        'line event: node.hello_interval = 2.0, node.strategy = "event"',
+    ]
+
+
 @pytest.mark.parametrize(
     ("words", "told"),
     [

@@ -160,7 +160,9 @@ def test_a_metric_from_a_file_is_measured_and_a_bad_one_is_refused(parts):
     found = found.get("numbers", found)
     assert found["latency_max"] >= found["latency_p99" if "latency_p99" in found else "latency_median"] > 0
     (parts / "twice.py").write_text(example("slowest.py").replace("latency_max", "latency_median"))
+    (parts / "never.py").write_text(example("slowest.py").replace("of(Delivered,", "of(dict,"))
     for name, told in (
+        ("never.py", "latency_max: found dict, which is not a group of facts"),
         ("none.py", "none.py: cannot be read"),
         ("twice.py", "latency_median: found an unknown form, or a key that is taken"),
         ("circle.py", "found no METRICS in it"),

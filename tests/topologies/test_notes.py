@@ -155,6 +155,8 @@ ODD = [  # what is odd about it, the key that the note begins with
     ({"tail": '[radio]\nmodel = "log_distance"\nshadowing = 0\ncoherence = 5'}, "radio.coherence: has no effect"),
     ({"run": 'world = "hwsim"', "tail": "[radio]\nbase_rate = 7e6"},
      "radio.base_rate: 7e+06 bit/s is not a rate of 802.11a; frames are sent at 6e+06"),
+    ({"run": 'world = "mininet"', "tail": "[radio]\nbase_rate = 3e6"},
+     "radio.base_rate: 3e+06 bit/s is not a rate of 802.11g; frames are sent at 2e+06"),
     ({"run": 'world = "mininet"', "tail": "[radio]\nqueue = 5"}, "radio.queue: has no effect"),
     ({"tail": "[node]\ngossip_interval = 2\ncache_bytes = 5000"},
      "node.gossip_interval, node.cache_bytes: have no effect without node.recovery"),

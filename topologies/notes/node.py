@@ -140,6 +140,12 @@ def _faults(scenario: Scenario) -> Iterator[str]:
             f"faults: {named(scenario, sorted(late))} {'is' if len(late) == 1 else 'are'} absent before the first "
             '"start"'
         )
+    thawed = {fault.host for fault in scenario.faults if isinstance(fault, HostFault) and fault.action == "thaw"}
+    if thawed:
+        yield (
+            f'faults: events that fall due at {named(scenario, sorted(thawed))} during a "freeze" are published '
+            'together at the "thaw", and their latency counts from then'
+        )
     twice = Counter((fault.host, fault.at) for fault in scenario.faults if isinstance(fault, HostFault))
     for (host, at), times in twice.items():
         if times > 1:

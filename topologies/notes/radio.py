@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from mobility import TraceError
 from mobility.models import Model
-from node.schema.air import OFDM
+from node.schema.air import DSSS, OFDM
 from topologies.notes import trace
 from topologies.radio import LogDistanceRadio, UnitDiskRadio
 from topologies.scenario import Scenario
@@ -104,10 +104,11 @@ def _radio(scenario: Scenario) -> Iterator[str]:
                 f"{800 / getattr(radio, key):.2g} s; expected a rate in bit/s"
             )
     world = scenario.run.world
+    standard, rates = ("802.11g", (*DSSS, *OFDM)) if world == "mininet" else ("802.11a", OFDM)
     for key in ("base_rate", "data_rate") if world == "hwsim" else ("base_rate",) if world == "mininet" else ():
-        if (rate := getattr(radio, key)) not in OFDM:
-            sent = max((known for known in OFDM if known <= rate), default=OFDM[0])
-            yield f"radio.{key}: {rate:g} bit/s is not a rate of 802.11a; frames are sent at {sent:g} bit/s"
+        if (rate := getattr(radio, key)) not in rates:
+            sent = max((known for known in rates if known <= rate), default=rates[0])
+            yield f"radio.{key}: {rate:g} bit/s is not a rate of {standard}; frames are sent at {sent:g} bit/s"
     if radio.data_rate < radio.base_rate:
         yield (
             f"radio.data_rate: {radio.data_rate:g} bit/s, slower than base_rate = {radio.base_rate:g}; "

@@ -9,7 +9,7 @@ from contextlib import suppress
 from itertools import islice
 
 from mobility import TraceError
-from topologies.churn import Churn, churn, joining_late
+from topologies.churn import Churn, Spans, churn, joining_late
 from topologies.draws import bounds, mean
 from topologies.faults import HostFault
 from topologies.motion import Outside, Trace
@@ -20,8 +20,6 @@ FEWEST = 0.1  # subscribers of an event on average: below, next to nothing happe
 FRAME = 2e-4  # s: of a frame on the air, whatever it carries
 MOST_INSTANTS = 200_000  # of explicit events that are looked at
 MANY_AT_ONCE = 3  # hosts that publish at one time, from which on it is said: two wait for each other, and that is all
-
-Spans = dict[int, list[tuple[float, float]]]  # by host: from, until (s)
 
 
 def _workload(scenario: Scenario) -> Iterator[str]:
@@ -213,10 +211,10 @@ def _bursts(scenario: Scenario) -> Iterator[str]:
 
 
 def down(scenario: Scenario) -> Spans:
-    """When hosts are absent, down or frozen."""
+    """When hosts publish nothing, because they are absent, down or frozen for good."""
     if isinstance(scenario.mobility, Trace | Outside):
         with suppress(TraceError):  # the run reports a trace that has changed since the check
-            return _spans(churn(scenario.faults, scenario.movement()))
+            return churn(scenario.faults, scenario.movement()).down()
     return _down_by_faults(scenario)
 
 
@@ -229,21 +227,8 @@ def why_down(scenario: Scenario, spans: Spans, hosts: Iterable[int]) -> str:
 
 
 def _down_by_faults(scenario: Scenario) -> Spans:
-    return _spans(
-        Churn(joining_late(scenario.faults), [], [one for one in scenario.faults if isinstance(one, HostFault)])
-    )
-
-
-def _spans(schedule: Churn) -> Spans:
-    spans = {host: [(0.0, math.inf)] for host in schedule.late}
-    for fault in schedule.of_hosts():
-        of = spans.setdefault(fault.host, [])
-        is_open = bool(of) and of[-1][1] == math.inf
-        if fault.action in ("start", "thaw"):
-            of.append((of.pop()[0], fault.at))
-        elif not is_open:
-            of.append((fault.at, math.inf))
-    return spans
+    faults = scenario.faults
+    return Churn(joining_late(faults), [], [one for one in faults if isinstance(one, HostFault)]).down()
 
 
 def _gone(scenario: Scenario) -> Iterator[str]:
@@ -268,7 +253,7 @@ def _gone(scenario: Scenario) -> Iterator[str]:
 
 
 def _absent(scenario: Scenario) -> Iterator[str]:
-    """Explicit events of hosts that are down or frozen at the time: they are not published."""
+    """Explicit events of hosts that are down at the time: they are not published."""
     spans = down(scenario)
     missed: dict[int, Counter[int]] = {}
     for time, k, host in islice(_instants(scenario), MOST_INSTANTS if spans else 0):

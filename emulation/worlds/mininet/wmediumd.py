@@ -12,6 +12,7 @@ import numpy as np
 
 from emulation.realtime.probe import places
 from mobility import Movement
+from node.schema.air import DSSS, OFDM
 
 MOVED = 0.01  # m from what was told last; a smaller step is not told
 # wmediumd's log-distance loss in dB at d meters: FIRST + 10 exponent log10(d), whole dB; its file has one decimal of
@@ -20,7 +21,7 @@ FIRST = 20.0 * math.log10(4.0 * math.pi * 2.412e9 / 299_792_458.0)
 EXPONENTS = [k / 10 for k in range(20, 51)]
 TX_POWER, GAIN = 14, 5  # dBm, dB at both ends: Mininet-WiFi's defaults
 LEAST = 1  # dB above the noise with which wmediumd delivers
-RATES = (1.0, 2.0, 5.5, 6.0, 9.0, 11.0, 12.0, 18.0, 24.0, 36.0, 48.0, 54.0)  # Mbit/s, of 802.11g
+RATES = sorted(rate / 1e6 for rate in (*DSSS, *OFDM))  # Mbit/s, of 802.11g
 
 
 class Moves:

@@ -24,7 +24,7 @@ from node.broker import Broker
 from node.config import NodeConfig
 from node.journal import JournaledBroker
 from topologies import Scenario, publications
-from topologies.churn import churn
+from topologies.churn import Churn, churn
 from topologies.faults import HostFault, LinkFault
 
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
@@ -73,9 +73,7 @@ class Simulated:
             make_broker=devices.maker(scenario.run.seed, roaming, make_broker),
             off=schedule.late,
         )
-        for change in schedule.presence:  # ahead of the workload: a host publishes as it arrives, but not as it leaves
-            action = self.simulation.start if change.action == "start" else self.simulation.leave
-            clock.call_at(change.at, partial(action, change.host))
+        self._follow(schedule, hosts)  # ahead of the workload: a host publishes as it starts, but not as it stops
         self.workload = Workload(
             clock,
             scenario.workload,
@@ -87,14 +85,19 @@ class Simulated:
             advertise=scenario.node.advertisements == "on",
         )
         self.simulation.started.append(self.workload.started)
-        for host in range(hosts):
-            if host not in schedule.late:
-                clock.call_at(0.0, partial(self.simulation.start, host))
         corrupter = Corrupter(clock, scenario, range(hosts), self.simulation.brokers.__getitem__)
         self.simulation.started.append(lambda host, _: corrupter.started(host, clock.time))
-        for fault in schedule.faults:
-            clock.call_at(fault.at, partial(self._strike, fault))
         self._tick()
+
+    def _follow(self, schedule: Churn, hosts: int) -> None:
+        for change in schedule.presence:
+            action = self.simulation.start if change.action == "start" else self.simulation.leave
+            self._clock.call_at(change.at, partial(action, change.host))
+        for host in range(hosts):
+            if host not in schedule.late:
+                self._clock.call_at(0.0, partial(self.simulation.start, host))
+        for fault in schedule.faults:
+            self._clock.call_at(fault.at, partial(self._strike, fault))
 
     def _strike(self, fault: HostFault | LinkFault) -> None:
         if isinstance(fault, HostFault):

@@ -1,0 +1,61 @@
+"""Events and subscriptions that coincide with a start, a stop, a freeze or each other: runs do what `check` says."""
+
+from __future__ import annotations
+
+import pytest
+
+import topologies
+from emulation.worlds.sim.observe import observe
+from tests.system import runs
+from tests.system.test_netns import LIMITS, _supported
+
+TEXT = """
+[run]
+duration = 3
+deadline = 1
+grace = 0
+{more}
+[mobility]
+positions = [[0, 0], [50, 0], [0, 50]]
+[[workload.subscribe]]
+filter = "due >= 0"
+"""
+PLAN = ((0, 0), (1, 1), (1, 2), (2, 1))  # host, when its event is due
+RESTART = ((1, 1, "crash"), (1, 2, "start"))
+
+
+def scenario(folder, faults, more=""):
+    rows = [f"[[workload.publish]]\nhosts = [{host}]\nat = {at}\nevent.due = {at}\n" for host, at in PLAN]
+    rows += [f'[[faults]]\nhost = {host}\nat = {at}\naction = "{action}"\n' for host, at, action in faults]
+    return runs.scenario_file(folder, TEXT.format(more=more) + "".join(rows))
+
+
+def skipped(notes):
+    return [note.partition(":")[0] for note in notes if "not published" in note]
+
+
+def test_in_the_simulator(tmp_path):
+    loaded, records = topologies.load(scenario(tmp_path, RESTART)), []
+    observe(loaded, lambda t, node, kind, fields: records.append((kind, node, t)), None)
+    assert sorted((node, t) for kind, node, t in records if kind == "published") == [(0, 0), (1, 2), (2, 1)]
+    assert skipped(topologies.notes(loaded)) == ["workload.publish[1]"]
+
+
+@pytest.mark.real_time
+@pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported")
+def test_in_real_time(tmp_path):
+    path = scenario(tmp_path, (*RESTART, (2, 0.5, "freeze"), (2, 1.5, "thaw")), f'world = "netns"\n{LIMITS}')
+    published = {record["node"]: record["t"] for record in runs.of_kind(runs.run(path, tmp_path / "run"), "published")}
+    assert published.keys() == {0, 1, 2} and published[1] >= 2 and published[2] >= 1.5
+    notes = topologies.notes(topologies.load(path))
+    assert skipped(notes) == ["workload.publish[1]"]
+    assert any('host 2 during a "freeze" are published together at the "thaw"' in note for note in notes)
+
+
+@pytest.mark.parametrize("spans", [("until = 1", "at = 1"), ("at = 1", "until = 1")])
+def test_a_subscription_that_begins_as_another_ends_stays_in_any_order(tmp_path, spans):
+    rows = "".join(f'[[workload.subscribe]]\nhosts = [1]\nfilter = "due = 2"\n{span}\n' for span in spans)
+    path, records = scenario(tmp_path, ()), []
+    path.write_text(path.read_text().replace('[[workload.subscribe]]\nfilter = "due >= 0"\n', rows))
+    observe(topologies.load(path), lambda t, node, kind, fields: records.append((kind, node, t)), None)
+    assert ("delivered", 1, 2) in records
