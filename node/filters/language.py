@@ -218,6 +218,11 @@ class Filter:
                 return False
         return True
 
+    @property
+    def plain(self) -> Filter:
+        """The filter as messages carry it. Simple forwarding keeps filters that also name their subscriber."""
+        return self
+
     def to_wire(self) -> Wire:
         """The form that messages carry (type `filter` of messages.toml)."""
         return tuple(constraint.to_wire() for constraint in self.constraints)

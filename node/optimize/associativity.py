@@ -190,7 +190,7 @@ class Associativity:
         """Whether this broker's filters have changed. Only a zone that grows triggers a search here."""
         self._stale = False
         table = self._around.table.by_hop()
-        subscribed = {one for hop, filters in table.items() if type(hop) is str for one in filters.values()}
+        subscribed = {one.plain for hop, filters in table.items() if type(hop) is str for one in filters.values()}
         before, self._zone = self._zone, bounded(subscribed)
         if self._zone != subscribed:
             self._env.record("zone_cut", filters=len(subscribed), kept=len(self._zone))
@@ -373,7 +373,7 @@ class Associativity:
     # ---- zones ------------------------------------------------------------------------------------------------
     def _behind(self, link: LinkId) -> Zone:
         """The zone that a link covers (3.3)."""
-        return frozenset(self._around.table.filters_of(link).values())
+        return frozenset(one.plain for one in self._around.table.filters_of(link).values())
 
     def _size(self, x: Zone, y: Zone, without: Zone = NOWHERE) -> Size:
         """Zones that cannot be measured are counted, and taken to share nothing."""

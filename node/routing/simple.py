@@ -29,7 +29,7 @@ class Subscription(Filter):
     def __init__(self, wanted: Filter, owner: bytes) -> None:
         super().__init__(wanted.constraints)
         object.__setattr__(self, "owner", owner)
-        object.__setattr__(self, "plain", _plain(wanted))
+        object.__setattr__(self, "plain", wanted.plain)
         object.__setattr__(self, "hash", _hash(self.hash + owner))
 
 
@@ -72,11 +72,7 @@ class Owners(Rewriting):
 def owned(message: wire.Sub | wire.Snapshot) -> wire.Owned:
     """The message with plain filters, and their owners beside them."""
     owners = tuple(one.owner if isinstance(one, Subscription) else b"" for one in message.filters)
-    return wire.Owned(owners, message._replace(filters=tuple(map(_plain, message.filters))))
-
-
-def _plain(one: Filter) -> Filter:
-    return one.plain if isinstance(one, Subscription) else one
+    return wire.Owned(owners, message._replace(filters=tuple(one.plain for one in message.filters)))
 
 
 def _hash(data: bytes) -> bytes:

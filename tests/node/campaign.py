@@ -107,8 +107,8 @@ class Field(RadioWorld):
     """Brokers in a ring with a chord, and devices that walk around it if the configuration allows roaming. Frames take
     a fixed time, so that only the nodes can make two rounds differ."""
 
-    def __init__(self, seed: int, keyed: bool) -> None:
-        self.chosen = configuration(random.Random(seed), keyed)
+    def __init__(self, seed: int, keyed: bool, chosen: dict[str, Any] | None = None) -> None:
+        self.chosen = chosen or configuration(random.Random(seed), keyed)
         self.air: deque[Overheard] = deque(maxlen=256)
         roaming = not self.chosen.keys() & {"tree", "advertisements"}  # as topologies/check.py has it
         self.hosts = NODES + (DEVICES if roaming else 0)

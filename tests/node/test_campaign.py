@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import random
+from itertools import combinations
 
 import pytest
 
 from node import wire
+from node.config import NodeConfig
 from node.schema import config
 from tests.node import campaign
 
@@ -27,3 +29,20 @@ def test_every_choice_of_every_key_comes_up():
     met = {pair for seed in range(400) for pair in campaign.configuration(random.Random(seed), True).items()}
     choices = {(name, value) for name, value in campaign.choices() if value != config.keys()[name].default}
     assert met == choices | {("secret", "emulated")}
+
+
+def _pairs():
+    """Any two choices that go together. The campaign found the one that is not marked as slow."""
+    others = [(name, value) for name, value in campaign.choices() if value != config.keys()[name].default]
+    for pair in map(dict, combinations(others, 2)):
+        if len(pair) == 2 and not any(NodeConfig(**campaign.TIMES | pair).mismatches()):
+            found = pair == {"forwarding": "simple", "optimize": "associativity"}
+            yield pytest.param(pair, id=str(pair), marks=() if found else pytest.mark.slow)
+
+
+@pytest.mark.parametrize("pair", list(_pairs()))
+def test_any_two_choices_deliver_without_an_attacker(pair):
+    field = campaign.Field(1, True, pair | {"secret": "emulated"})
+    field.work(8.0)
+    field.work(4.0, walking=False)
+    assert not field.missing()
