@@ -378,7 +378,7 @@ class SubscriptionForwarding(Replaying):
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        return self.table.match(event.attributes)
+        return self.table.match(event.attributes, arrival)
 
     # ---- the table, and what its changes make wanted -----------------------------------------------
     def enter(self, hop: Hop, wanted: Filter, since: float | None = None, spare: int = 0) -> bool:

@@ -68,7 +68,7 @@ class HierarchicalForwarding(SubscriptionForwarding):
             super().more_wanted(link, state, key, wanted, since)
 
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        links, clients = self.table.match(event.attributes)
+        links, clients = self.table.match(event.attributes, arrival)
         up = self._up()
         if up is not None and up not in links:
             links.append(up)

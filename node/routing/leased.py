@@ -243,7 +243,7 @@ class Leased(Replaying):
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        links, clients = self.table.match(event.attributes)
+        links, clients = self.table.match(event.attributes, arrival)
         if self._flooding:
             links = list(self.links)
         elif self._config.hierarchical:

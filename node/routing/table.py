@@ -182,13 +182,13 @@ class SubscriptionTable:
         """Hashes of all filters that an event matches, in their order; only of some if the meter runs out."""
         return sorted(cast("set[FilterHash]", self.by_filter().match(attributes, meter)))
 
-    def match(self, attributes: Attributes) -> tuple[list[LinkId], list[str]]:
+    def match(self, attributes: Attributes, arrival: LinkId | None = None) -> tuple[list[LinkId], list[str]]:
         """Links and local clients that want an event, each in order and once. Beyond the limit of `effort`, they
-        include links and devices that do not."""
-        clients = self._wanting(self.programs, attributes, None) if self.programs else []
+        include links and devices that do not. `arrival`: the link that brought the event, whose rate it uses."""
+        clients = self._wanting(self.programs, attributes, None, arrival) if self.programs else []
         if self.devices:  # before the links, which could use up the steps: devices have small buffers
-            clients += self._wanting(self.devices, attributes, self.effort)
-        links = self._wanting(self.links, attributes, self.effort) if self.links else []
+            clients += self._wanting(self.devices, attributes, self.effort, arrival)
+        links = self._wanting(self.links, attributes, self.effort, arrival) if self.links else []
         if self.lost:
             links = [link for link in links if link not in self.lost]
         # the index answers with a set, whose order hangs on the process's string hashes
@@ -196,16 +196,20 @@ class SubscriptionTable:
         clients.sort()
         return links, clients
 
-    def _wanting(self, index: Index, attributes: Attributes, effort: Effort | None) -> list[Any]:
+    def _wanting(
+        self, index: Index, attributes: Attributes, effort: Effort | None, arrival: LinkId | None
+    ) -> list[Any]:
         """The hops of one index that get the event."""
         if effort is not None:
-            effort.next_event()
+            effort.next_event(arrival)
         meter = effort or UNLIMITED
         hops = cast("set[Hop]", index.match(attributes, meter))
         if meter.is_exhausted:
-            return [hop for hop in self._of if self._index_of(hop) is index]
-        if self.leaving:
+            hops = {hop for hop in self._of if self._index_of(hop) is index}
+        elif self.leaving:
             hops -= {hop for hop in self.leaving if hop in hops and not self._still_wants(hop, attributes, meter)}
+        if effort is not None:
+            effort.matched(arrival)
         return list(hops)
 
     def _still_wants(self, hop: Hop, attributes: Attributes, meter: Meter) -> bool:

@@ -11,9 +11,10 @@ from node import wire
 from node.filters import Filter, parse
 from node.ids import LinkId
 from node.recovery.cache import Cache
-from node.routing.effort import EACH, STEPS, Effort
+from node.routing.effort import A_SECOND, BURST, EACH, STEPS, Effort
 from node.routing.table import SubscriptionTable, parts
 from tests.bench import bench_filters
+from tests.bench.members_inputs import Stopwatch, Victim
 from tests.node.near_misses import NUMBERS, SHAPES, TEXTS, long_searches, sets
 from tests.node.roaming_world import DEVICE, begun
 from tests.node.test_aimed import grown, say
@@ -104,6 +105,42 @@ def test_the_events_of_one_datagram_share_the_steps():
     for sequence in range(1, 10):
         broker.link_message(broker.tree.links[2], wire.Event(2, 1, sequence, 0.0, 0, NUMBERS, b""))
     assert len(got) == 9 and STEPS < len(tests) <= 2 * (STEPS + 9 * EACH) and refusals(world, "all links") == 1
+
+
+@pytest.mark.parametrize("strategy", ["subscription", "leased", "wrapped"])
+def test_a_neighbors_costly_events_have_a_rate_and_all_arrive(strategy, monkeypatch):
+    monkeypatch.setattr("node.routing.effort.BURST", BURST // 20)
+    victim, got = Victim(Stopwatch(), strategy=strategy), []
+    (member, honest, onward), broker = victim.links, victim.broker
+    broker.attach("c", got.append)
+    broker.subscribe("c", "z = 1")
+    victim.fill("", member, [*map(sets, range(300))])
+    victim.receive("", onward, [wire.Sub((parse("z = 1"),), None)], 0.0)
+    tests = counted(broker.routing.snapshot()[member].values())
+
+    def cost(link: LinkId, sequence: int) -> int:
+        tests.clear()
+        victim.world.time += 0.001
+        broker.link_message(link, wire.Event(link.high, 1, sequence, 0.0, 0, NUMBERS, b""))
+        return len(tests)
+
+    costs = [cost(member, sequence) for sequence in range(1, 101)]
+    assert sum(costs) <= 2 * (BURST // 20 + A_SECOND // 10 + STEPS + 100 * EACH) < 100 * costs[0]
+    assert cost(honest, 1) == costs[0], "another neighbor has its own rate"
+    assert len(got) == sum(str(onward) in one["to"] for one in victim.world.of_kind("forwarded")) == 101
+
+
+def test_a_rate_outlasts_its_link_and_recovers():
+    table, env = limited()
+    for number in range(1024):
+        table.add(HOSTILE, sets(number))
+    for _ in range(BURST // STEPS + 5):
+        env.time += 1e-6
+        table.match(NUMBERS, HOSTILE)
+    for pause, steps in ((1e-6, EACH), (STEPS / A_SECOND, STEPS)):
+        env.time += pause
+        table.effort.next_event(HOSTILE._replace(nonce=2))
+        assert table.effort.left == steps
 
 
 def test_a_device_sorts_out_what_it_gets_beyond_the_limit():

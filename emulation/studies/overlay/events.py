@@ -110,7 +110,7 @@ class PatternTable(SubscriptionTable):
                 self._meaning.clear()
         return removed
 
-    def match(self, attributes: Attributes) -> tuple[list[LinkId], list[str]]:
+    def match(self, attributes: Attributes, arrival: LinkId | None = None) -> tuple[list[LinkId], list[str]]:
         assert isinstance(attributes, Text)
         masks, found = self._masks, 0
         for key in attributes.patterns:
