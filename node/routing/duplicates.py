@@ -11,15 +11,17 @@ Whoever passes events on can forge them. Three rules keep a forger from silencin
   id and another mark is a *rival*, and is new once.
 - If nothing new has come from a source for STALE seconds, a timely event that is too old to tell starts a window. No
   honest copy travels that long without being marked as late.
+
+A window takes memory for the events that have come, not for the numbers between them.
 """
 
 from __future__ import annotations
 
 import math
+import struct
 from array import array
 from collections import Counter
 from collections.abc import Callable
-from operator import itemgetter
 
 from node.ids import Epoch, NodeId
 from node.memory import Once
@@ -34,21 +36,42 @@ STALE = 20.0  # s
 PRIME = 65521  # the largest of 16 bits
 
 
+def _life(source: NodeId, epoch: Epoch) -> int:
+    """Both as one number, which takes a quarter of the memory of a pair."""
+    return source << 32 | epoch
+
+
+def _version(life: int, sequence: int, published: float) -> bytes:
+    return struct.pack("QQd", life, sequence, published)
+
+
 class _Window:
     """The latest sequence numbers that have come, as in node/window.py, and their marks."""
 
-    __slots__ = ("bits", "first", "highest", "marks")
+    __slots__ = ("bits", "highest", "marks")
 
     def __init__(self, sequence: int) -> None:
-        self.first, self.highest, self.bits = sequence, sequence, 0
-        self.marks = array("H")  # a ring that starts at `first` and grows as it is used
+        self.highest, self.bits = sequence, 0
+        self.marks = array("H")  # one for each bit that is set, the lowest number first
 
     def holds(self, sequence: int) -> bool:
         return sequence <= self.highest and bool(self.bits >> self.highest - sequence & 1)
 
     def place(self, sequence: int) -> int:
-        # late events lie just below the first, so leave them room
-        return (sequence - self.first + 32) % WINDOW
+        """Where the mark of a number that has come stands."""
+        return len(self.marks) - 1 - (self.bits & (1 << self.highest - sequence) - 1).bit_count()
+
+    def add(self, sequence: int, mark: int) -> int | None:
+        """By how many the marks have grown; None if the number has come before."""
+        moved = slid(self.highest, self.bits, sequence, MASK)
+        if moved is None:
+            return None
+        left = (self.bits >> max(WINDOW - (moved[0] - self.highest), 0)).bit_count()
+        if left:
+            del self.marks[:left]
+        self.highest, self.bits = moved
+        self.marks.insert(self.place(sequence) + 1, mark)
+        return 1 - left
 
 
 class _Source:
@@ -77,13 +100,13 @@ class SeenEvents:
         is off; it would only let old ones be played again."""
         self._stale = math.inf if signed else STALE
         self._now = now
-        self._sources: dict[tuple[NodeId, Epoch], _Source] = {}  # oldest use first
-        self._rivals: Once[tuple[NodeId, Epoch, int, float]] = Once(MAX_RIVALS)
+        self._sources: dict[int, _Source] = {}  # oldest use first
+        self._rivals: Once[bytes] = Once(MAX_RIVALS)
         self._marks = 0
 
     def first_time(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
         """Remember the event; False if it was seen or is too old to tell. `late`: it comes from a cache or a replay."""
-        key = (source, epoch)
+        key = _life(source, epoch)
         known = self._sources.pop(key, None) or _Source(sequence)
         self._sources[key] = known
         window = known.window_of(sequence)
@@ -91,20 +114,20 @@ class SeenEvents:
             if self._too_old(known, sequence, late):
                 return False
             window = self._start_window(known, sequence)
-        mark, place = hash(published) % PRIME, window.place(sequence)
-        moved = slid(window.highest, window.bits, sequence, MASK)
-        if moved is None:
-            return window.marks[place] != mark and self._rivals.first_time((source, epoch, sequence, published))
-        window.highest, window.bits = moved
-        if place >= len(window.marks):
-            self._grow(window, place)
-        window.marks[place] = mark
+        mark = hash(published) % PRIME
+        more = window.add(sequence, mark)
+        if more is None:
+            place = window.place(sequence)
+            return window.marks[place] != mark and self._rivals.first_time(_version(key, sequence, published))
         known.heard = self._now()
+        self._marks += more
+        while len(self._sources) > MAX_SOURCES or self._marks > MAX_MARKS:
+            self._marks -= self._sources.pop(self._spare()).size()
         return True
 
     def has(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
         """Whether `first_time` would say False; changes nothing."""
-        known = self._sources.get((source, epoch))
+        known = self._sources.get(key := _life(source, epoch))
         if known is None:
             return False
         window = known.window_of(sequence)
@@ -112,12 +135,12 @@ class SeenEvents:
             return self._too_old(known, sequence, late)
         return window.holds(sequence) and (
             window.marks[window.place(sequence)] == hash(published) % PRIME
-            or (source, epoch, sequence, published) in self._rivals
+            or _version(key, sequence, published) in self._rivals
         )
 
     def contains(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
         """Whether an event with this id was seen, or the id is too old to tell; changes nothing."""
-        known = self._sources.get((source, epoch))
+        known = self._sources.get(_life(source, epoch))
         if known is None:
             return False
         window = known.window_of(sequence)
@@ -140,19 +163,11 @@ class SeenEvents:
         self._marks += known.size()
         return new
 
-    def _grow(self, window: _Window, place: int) -> None:
-        """Make room for a mark. Every new source comes through here, so this also enforces the limits."""
-        more = min(place + 32, WINDOW) - len(window.marks)
-        window.marks.frombytes(bytes(2 * more))
-        self._marks += more
-        while len(self._sources) > MAX_SOURCES or self._marks > MAX_MARKS:
-            self._marks -= self._sources.pop(self._spare()).size()
-
-    def _spare(self) -> tuple[NodeId, Epoch]:
+    def _spare(self) -> int:
         """The longest unused life of the source with the most lives, so that many epochs evict only each other."""
-        lives = Counter(map(itemgetter(0), self._sources))
+        lives = Counter([key >> 32 for key in self._sources])
         most = max(lives.values())
-        return next(key for key in self._sources if lives[key[0]] == most)
+        return next(key for key in self._sources if lives[key >> 32] == most)
 
 
 class RecoveredEvents(SeenEvents):

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node.routing.duplicates import MAX_MARKS, MAX_SOURCES, STALE, WINDOW, SeenEvents
+from node.routing.duplicates import MAX_SOURCES, STALE, WINDOW, SeenEvents
 from tests.node import memory
 
 
@@ -66,9 +66,29 @@ def test_two_events_of_one_id_do_not_chase_each_other():
     assert [seen.first_time(7, 1, 1, published) for published in (1.0, 2.0, 1.0, 2.0)] == [True, True, False, False]
 
 
-def test_the_marks_of_all_sources_are_bounded():
+def test_the_numbers_between_events_take_no_marks():
     seen, before = SeenEvents(), memory.in_use()
     for source in range(MAX_SOURCES):
         for sequence in (1, 4000, 10**6, 10**6 + 4000):
             seen.first_time(source, 1, sequence, 0.0)
-    assert memory.in_use() - before < 1.25 * 2 * MAX_MARKS
+    assert memory.in_use() - before < 2000 * MAX_SOURCES
+
+
+def test_the_marks_of_all_sources_are_bounded(monkeypatch):
+    monkeypatch.setattr("node.routing.duplicates.MAX_MARKS", 1000)
+    seen = SeenEvents()
+    for source in range(30):
+        for sequence in range(1, 101):
+            seen.first_time(source, 1, sequence, 0.0)
+    assert [source for source in range(30) if seen.contains(source, 1, 1)] == list(range(20, 30))
+
+
+@given(st.lists(st.integers(-WINDOW, WINDOW - 1) | st.integers(-3, 3), max_size=40))
+def test_each_event_keeps_its_own_mark_as_the_window_slides(steps):
+    seen, had = SeenEvents(), {10 * WINDOW}
+    seen.first_time(7, 1, 10 * WINDOW, 10.0 * WINDOW)
+    for step in steps:
+        had.add(sequence := max(had) + max(step, 1 - WINDOW))
+        seen.first_time(7, 1, sequence, float(sequence))
+        for one in (one for one in had if one > max(had) - WINDOW):
+            assert seen.has(7, 1, one, float(one)) and not seen.has(7, 1, one, one + 1.0)
