@@ -15,7 +15,8 @@ if TYPE_CHECKING:
 
 LONGEST_SHOWN = 60  # characters of what was typed
 MOST_DOUBTS = 100  # names in the lines of standard input that get a note
-_ALMOST_TYPED = re.compile(r"True|False|TRUE|FALSE|[-+]?[0-9]+,[0-9]+|[-+]?\.[0-9]+|\+[0-9]+\.[0-9]+")
+_ALMOST_TYPED = re.compile(r"True|False|TRUE|FALSE|[-+]?[0-9]+,[0-9]+|[-+]?\.[0-9]+|\+[0-9]+(\.[0-9]+)?|:-?[0-9.]+")
+_BYTES = re.compile(r"0[xX]([0-9a-fA-F]{2})+")
 _SEVERAL = re.compile(r"[,; ]\s*[A-Za-z_][\w.-]*:?=")
 _QUOTED = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\\W""")
 _BACKSLASH = re.compile(r"\\\w")
@@ -182,8 +183,13 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
     for name, value in attributes.items():
         if name != name.strip():
             yield f"the name {json.dumps(name)} has leading or trailing spaces; write {name.strip()}=... in one word"
+        if name[-1:] in ("<", ">", "!"):
+            yield f"the name is {json.dumps(name)}; an event has values, and only a filter has {name[-1]}="
+            continue
         if not isinstance(value, str) or len(value) > LONGEST_SHOWN:
             continue
+        if _BYTES.fullmatch(value):
+            yield f'{name}={value} is text, but {value} in a filter is bytes; subscribe to {name} = "{value}"'
         if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
             yield f"{name}={value} is text with its quotes; write {name}={value[1:-1]} for the text without them"
         if value.startswith("="):
@@ -191,7 +197,7 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
                 f"{name}={value} is the text {json.dumps(value)}; write {name}{value} for the text without the second ="
             )
         try:
-            typed = isinstance(json.loads(value), int | float)
+            typed = isinstance(json.loads(value, parse_constant=str), int | float)
         except (ValueError, RecursionError):
             typed = False
         if typed:

@@ -26,7 +26,13 @@ MOST_DRAWN = 200_000  # events whose times are drawn, to see which of them are d
 
 def of_log(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:
     """`drawn`: kinds of the generator to which some host may subscribe."""
-    rows = [row for row in publications.of(scenario) if row.time < scenario.run.duration]
+    whole = publications.of(scenario)
+    rows = [row for row in whole if row.time < scenario.run.duration]
+    if late := len(whole) - len(rows):
+        yield (
+            f"workload.log: {late:,} of its {len(whole):,} rows {_is(late)} at or after the end of the run, "
+            f"{scenario.run.duration:g} s, and not replayed"
+        )
     if not rows:
         return
     yield from (f"workload.log: {doubt}" for doubt in publications.doubts(scenario))
@@ -82,10 +88,11 @@ def _at_once(rows: Sequence[Publication]) -> Iterator[str]:
 
 
 def only_of_log(scenario: Scenario, row: Subscribe, found: Filter) -> str:
-    """Why nothing of a log counts for a subscription that only its rows match, as far as is looked; empty where some
-    does."""
+    """Why nothing of a log counts for a subscription that only its rows match; empty where some may."""
     run = scenario.run
-    rows = [one for one in publications.of(scenario)[:MOST_LOGGED] if found.matches(one.event)]
+    if len(publications.of(scenario)) > MOST_LOGGED:  # later rows may count
+        return ""
+    rows = [one for one in publications.of(scenario) if found.matches(one.event)]
     begin, end = row.at + run.grace, (run.duration if row.until is None else row.until) - run.deadline
     if run.is_short or begin > end or not rows:  # which is told by itself
         return ""
@@ -98,6 +105,26 @@ def only_of_log(scenario: Scenario, row: Subscribe, found: Filter) -> str:
     if len(subscribers | {one.host for one in rows}) == 1:
         return f"only its own host publishes events that match {found}: such deliveries are local and do not count"
     return ""
+
+
+def texts_of_filters(scenario: Scenario) -> set[str]:
+    """The texts that the filters of the tables compare with."""
+    filters = (parse(text) for row in scenario.workload.subscribe for text in row.all_filters)
+    return {value for found in filters for part in found for value in part.values if isinstance(value, str)}
+
+
+def of_generator(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:
+    """Tables that withdraw a filter of the generator. `drawn`: the kinds to which it may subscribe a host."""
+    workload = scenario.workload
+    taken = {f'kind = "{kind}"' for kind in drawn}
+    for k, row in enumerate(workload.subscribe if taken else ()):
+        shared = row.hosts is None or workload.hosts is None or set(row.hosts) & set(workload.hosts)
+        same = next((text for text in map(str, map(parse, row.all_filters)) if text in taken), None)
+        if shared and same and (row.until is not None or row.on is not None):
+            yield (
+                f"workload.subscribe[{k}].{'until' if row.on is None else 'on'}: hosts to which the generator gave "
+                f"the same filter, {same}, lose it then too, because a client has a filter once"
+            )
 
 
 def at_random(scenario: Scenario) -> Iterator[str]:

@@ -12,9 +12,10 @@ from heapq import heappop, heappush
 
 import numpy as np
 
-from emulation.propagation import LINK_EXISTS, TRUTH_INTERVAL, LogDistance, UnitDisk
+from emulation.propagation import TRUTH_INTERVAL, LogDistance, UnitDisk
 from emulation.scheduler import Scheduler
 from mobility import Movement
+from topologies.radio import link_exists
 
 
 class Neighborhood:
@@ -110,10 +111,9 @@ class Neighborhood:
 
     def _compare(self, sender: int, receiver: int) -> None:
         heard = self._heard[sender]
-        exists = receiver in self.of[sender] and (
+        exists = receiver in self.of[sender] and link_exists(
             self._propagation.probability(sender, receiver, self._scheduler.now(), True)
             * (1.0 - self._losses(sender, receiver))
-            >= LINK_EXISTS
         )
         if exists and receiver not in heard:
             heard.add(receiver)

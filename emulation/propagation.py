@@ -17,14 +17,13 @@ import numpy as np
 
 from emulation import chance
 from mobility import Trajectory
+from topologies.radio import TAIL
 
 if TYPE_CHECKING:
     from mobility.footprints.shadows import Shadows
 
 TRUTH_INTERVAL = 0.5  # s between two looks at links whose quality varies
-LINK_EXISTS = 0.1  # a radio link "exists" while a base-rate frame is received with this probability
 NOMINAL = -50.0  # dBm: what mac80211_hwsim itself shows of any frame
-_TAIL = 3.0  # standard deviations beyond which a frame is not looked at
 
 
 class Locator:
@@ -117,9 +116,9 @@ class UnitDisk:
 class LogDistance:
     """Received power = tx_power - loss(d0) - 10 n log10(d/d0) + X(pair, time) - obstacles, in dBm.
 
-    X is normal with `sigma` dB, the same in both directions, and drifts: values `coherence`
-    seconds apart are independent. A frame is received with probability Phi((power -
-    sensitivity) / fading): `fading` dB stands for what changes from frame to frame.
+    X is normal with `sigma` dB, the same in both directions, and drifts: it has an independent
+    value every `coherence` seconds, and blends them in between. A frame is received with probability
+    Phi((power - sensitivity) / fading): `fading` dB stands for what changes from frame to frame.
     """
 
     varies = True
@@ -150,7 +149,7 @@ class LogDistance:
         self.fading = fading
         self._sensitivity = {True: sensitivity, False: data_sensitivity}
         self._knots: dict[tuple[int, int], tuple[int, float, float]] = {}
-        margin = self._budget - min(sensitivity, data_sensitivity) + _TAIL * math.hypot(sigma, fading)
+        margin = self._budget - min(sensitivity, data_sensitivity) + TAIL * math.hypot(sigma, fading)
         self.reach = self._d0 * 10.0 ** (max(margin, 0.0) / self._slope)
         self.obstacles = None if shadows is None else ObstacleLoss(locator, shadows, self.reach, self._slope)
 

@@ -16,8 +16,8 @@ from typing import Any
 
 import mobility
 import topologies
-from emulation import killed, rundir, worlds
-from emulation.propagation import LINK_EXISTS, TRUTH_INTERVAL
+from emulation import futile, killed, rundir, worlds
+from emulation.propagation import TRUTH_INTERVAL
 from emulation.records import DiskFull, is_full
 from emulation.rundir import RunDirectory
 from emulation.workload import check_advertisements, check_log, check_workload
@@ -33,6 +33,7 @@ from topologies.churn import churn
 from topologies.mininet import TOPOLOGY
 from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
 from topologies.obstacles import FOOTPRINTS
+from topologies.radio import LINK_EXISTS
 
 LOG = "publications.csv"  # in a run directory: the log that is replayed
 
@@ -49,7 +50,8 @@ def check(scenario: Scenario) -> None:
 def notes(scenario: Scenario) -> list[str]:
     """What a person should know of a sound scenario (topologies.notes, and what needs the node). Raises
     mobility.TraceError."""
-    return [*topologies.notes(scenario), *workload_notes(scenario)]
+    told = [*topologies.notes(scenario), *workload_notes(scenario)]
+    return [*told, *futile.notes(scenario, told)]
 
 
 def run(

@@ -13,9 +13,10 @@ from typing import NamedTuple
 
 from emulation import chance, draws
 from topologies.draws import Amount
-from topologies.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe
+from topologies.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe, instant
 
 LOOKS = 60  # halvings of a span of time, until nothing is left of it
+ROUNDING = 1e-9  # s: an event that is due this close to the end of an on period belongs to the next one
 
 
 def spans(
@@ -35,8 +36,8 @@ def spans(
             time -= draw.random() * (up + down)
         first = False
         if time + up > begin:
-            yield max(time, begin), min(time + up, end)
-        time += up + down
+            yield max(time, begin), min(instant(time + up), end)
+        time = instant(time + (up + down))
 
 
 def publications(row: Publish, number: int, host: int, rank: int, hosts: int, seed: int, end: float) -> Iterator[float]:
@@ -51,7 +52,7 @@ def publications(row: Publish, number: int, host: int, rank: int, hosts: int, se
         while waiting and waiting[0] <= time:
             yield heapq.heappop(waiting)
         for k in range(1 if row.burst == 1 else max(round(burst(draw)), 0)):
-            if (then := time + k * row.gap) < stop:
+            if (then := instant(time + k * row.gap)) < stop:
                 heapq.heappush(waiting, then)
     while waiting:
         yield heapq.heappop(waiting)
@@ -62,7 +63,7 @@ def _occasions(row: Publish, key: str, rank: int, hosts: int, seed: int, stop: f
     on, faster by day."""
     draw = chance.stream(seed, f"workload.occasions/{key}")
     anywhere = row.spread is None and hosts > 1 and row.every is not None
-    begin = row.at + (row.spread or 0.0) * rank / hosts
+    begin = instant(row.at + (row.spread or 0.0) * rank / hosts)
     if row.every is None:
         if begin < stop:
             yield begin
@@ -80,24 +81,24 @@ def _occasions(row: Publish, key: str, rank: int, hosts: int, seed: int, stop: f
                 return
             yield time
         else:
-            while before + row.passed(span[1]) - row.passed(span[0]) <= time - begin:
+            while before + row.passed(span[1]) - row.passed(span[0]) <= time - begin + ROUNDING:
                 before += row.passed(span[1]) - row.passed(span[0])
                 if (following := next(passing, None)) is None:
                     return
                 span = following
-            yield _when(row, span, time - begin - before)
+            yield _when(row, span, max(time - begin - before, 0.0))
         count += 1
         if row.process == "poisson":
             time += draw.expovariate(1.0 / row.every)
         else:
             shift = row.jitter * (2.0 * draw.random() - 1.0) if row.jitter else 0.0
-            time = first + (count + shift) * row.every
+            time = instant(first + (count + shift) * row.every)
 
 
 def _when(row: Publish, span: tuple[float, float], passed: float) -> float:
     """The moment of a span at which so much of the day's rate has passed since its begin."""
     if row.day is None:
-        return span[0] + passed
+        return instant(span[0] + passed)
     low, high = span
     wanted = row.passed(low) + passed
     for _ in range(LOOKS):

@@ -40,6 +40,7 @@ CLIENT = "app"
 MOST_PAIRS = 1_000_000  # of filters and events that are held against each other before a run
 MOST_TRIED = 200  # events that are drawn to see which filters match them
 MOST_COUNTED = 200_000  # publications that are drawn before a run, to say how many they are
+_parsed = lru_cache(maxsize=4096)(parse)  # a client has a filter once, however it is spelled
 
 
 class WorkloadError(Exception):
@@ -124,7 +125,7 @@ def notes(scenario: Scenario) -> Iterator[str]:
     yield from few(_never(scenario))
     yield from few(_unmet(scenario))
     yield from few(_repeated(scenario))
-    yield from _late(scenario)
+    yield from few(doubts.of_generator(scenario, _drawn(scenario)))
     yield from few(doubts.at_random(scenario))
     yield from doubts.of_log(scenario, _drawn(scenario))
 
@@ -278,7 +279,12 @@ def _generator(scenario: Scenario) -> list[Mapping[str, Scalar]]:
     workload = scenario.workload
     more = _some(workload.event, chance.stream(scenario.run.seed, "workload.check")) if workload.event else [{}]
     kinds = range(workload.kinds) if workload.publish_interval else ()
-    return [{"kind": kind_name(kind), **more[kind % len(more)]} for kind in kinds]
+    named = {kind_name(0), *doubts.texts_of_filters(scenario)}  # these get every draw, the others one each
+    return [
+        {"kind": name, **one}
+        for kind, name in enumerate(map(kind_name, kinds))
+        for one in (more if name in named else [more[kind % len(more)]])
+    ]
 
 
 def _as_tried(scenario: Scenario) -> str:
@@ -337,17 +343,6 @@ def _repeated(scenario: Scenario) -> Iterator[str]:
                 f"workload.subscribe[{one}] and [{other}]: {scenario.naming.who(host)} subscribes to {found} twice "
                 f"at the same time; it counts once{until}"
             )
-
-
-def _late(scenario: Scenario) -> Iterator[str]:
-    """Rows of a log that come after the end of the run."""
-    rows, duration = logged.of(scenario), scenario.run.duration
-    if late := sum(row.time >= duration for row in rows):
-        yield (
-            f"workload.log: {late:,} of its {len(rows):,} rows "
-            f"{'is' if late == 1 else 'are'} at or after the end of "
-            f"the run, {duration:g} s, and not replayed"
-        )
 
 
 def kind_name(kind: int) -> str:
@@ -478,7 +473,7 @@ class Workload:
         self._clock = clock
         self._end, self._down = end, down or {}
         self._broker_of = broker_of
-        self._wanted: list[dict[str, float]] = [{} for _ in range(hosts)]  # filters subscribed now, and since when
+        self._wanted: list[dict[Filter, tuple[str, float]]] = [{} for _ in range(hosts)]  # as written, and since when
         self._advertising = advertise
         self._offered: list[Counter[Filter]] = [Counter() for _ in range(hosts)]  # advertised now, by how many sources
         driven = range(hosts) if only is None else only
@@ -508,7 +503,7 @@ class Workload:
     def started(self, host: int, broker: Any) -> None:
         """A node began a life: its client attaches, and renews its current subscriptions and advertisements."""
         broker.attach(CLIENT, self._deliver)
-        for wanted in self._wanted[host]:
+        for wanted, _ in self._wanted[host].values():
             broker.subscribe(CLIENT, wanted)
         for offered in +self._offered[host]:
             broker.advertise(CLIENT, offered)
@@ -549,7 +544,7 @@ class Workload:
 
     def _release(self, host: int, filters: Sequence[str], holdings: Iterator[timing.Holding]) -> None:
         for wanted in filters:
-            if self._wanted[host].get(wanted) != self._clock.now():  # another table takes over at this instant
+            if self._wanted[host].get(_parsed(wanted), ("", None))[1] != self._clock.now():  # else a table takes over
                 self._unsubscribe(host, wanted)
         self._hold(host, holdings)
 
@@ -559,13 +554,13 @@ class Workload:
             self._clock.call_at(time, lambda: action(*arguments))
 
     def _subscribe(self, host: int, wanted: str) -> None:
-        self._wanted[host][wanted] = self._clock.now()
+        self._wanted[host][_parsed(wanted)] = wanted, self._clock.now()
         broker = self._broker_of(host)
         if broker is not None:
             broker.subscribe(CLIENT, wanted)
 
     def _unsubscribe(self, host: int, wanted: str) -> None:
-        self._wanted[host].pop(wanted, None)
+        self._wanted[host].pop(_parsed(wanted), None)
         broker = self._broker_of(host)
         if broker is not None:
             broker.unsubscribe(CLIENT, wanted)

@@ -220,7 +220,7 @@ def _host(line: int, cell: str, naming: Naming) -> int:
 def _number(line: int, name: str, cell: str) -> int | float:
     if not _NUMBER.fullmatch(cell):
         raise LogError(f"{show(cell)} in line {line} of the column {show(name)}", "expected a number")
-    if cell.lstrip("+-").isdecimal():
+    if cell.lstrip("+-").isdecimal() and len(cell) < 400:  # longer ones are infinite, and int() refuses some
         return int(cell)
     if beyond_doubles(cell) or not math.isfinite(float(cell)):
         raise LogError(

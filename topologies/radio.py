@@ -9,6 +9,14 @@ from pydantic import Discriminator, Field, Tag
 from topologies.obstacles import Obstacles
 from topologies.section import AsTuple, Host, NotNegative, Section, Share
 
+LINK_EXISTS = 0.1  # a radio link "exists" while a base-rate frame is received with this probability
+TAIL = 3.0  # standard deviations of shadowing and fading beyond which the medium does not look at a frame
+
+
+def link_exists(chance: float) -> bool:
+    """Whether a link counts as up if a frame gets through with this probability; 1 - 0.9 is 0.1."""
+    return chance >= LINK_EXISTS - 1e-12
+
 
 class RadioLink(Section):
     """[[radio.links]]: one direction between two hosts that is worse than the others."""
@@ -53,7 +61,12 @@ class LogDistanceRadio(AnyRadio):
     )
     exponent: float = Field(2.5, ge=1, le=10, description="path loss exponent; 2 is free space")
     shadowing: float = Field(4.0, ge=0, le=30, description="dB: standard deviation over pairs and time; 0 is none")
-    coherence: float = Field(30.0, gt=0, le=1e6, description="s: shadowing is independent after this time")
+    coherence: float = Field(
+        30.0,
+        gt=0,
+        le=1e6,
+        description="s: shadowing keeps about a third of its correlation after this time, and none after twice that",
+    )
     fading: NotNegative = Field(2.0, le=30, description="dB: width of the reception curve, frame by frame")
     sensitivity: float = Field(
         -88.0, ge=-200, le=50, description="dBm: power at which half of the base-rate frames are received"

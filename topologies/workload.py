@@ -25,6 +25,12 @@ SHORTEST = 1e-3  # s: a span of being on or off, and between two events of a tab
 Filter = Annotated[str, Field(min_length=1, max_length=4096)]
 
 
+def instant(time: float) -> float:
+    """A computed time (s) as a person would write it. 3 * 0.7 must not come before a fault or an `until` at 2.1."""
+    written = round(time, 6)
+    return written if abs(written - time) <= 4 * math.ulp(time) else time
+
+
 class Cycle(Section):
     """What goes on for a while, rests for a while, and begins anew."""
 

@@ -9,7 +9,7 @@ import sys
 import time
 import traceback
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
@@ -79,7 +79,8 @@ class Host:
     leaving: int | None = None  # pid of a node that was told to stop
     command: int | None = None
     spoken: Channel | None = None  # from the command, until it has become it
-    again: bool = False  # to start when the node that is leaving has left
+    # what is to be done when the node that is leaving has left: a start, and the faults since then
+    waiting: list[Callable[[int], None]] = field(default_factory=list)
     since: float = 0.0  # s of the run, when this life began
     told: float = 0.0  # s of the run, when it was told to stop
     up: bool = False  # its radio is on and its programs are wanted
@@ -181,7 +182,7 @@ class Hosts:
         """A new life of a host, one epoch on; no-op while it lives."""
         host = self.all[number]
         if host.leaving is not None:
-            host.again = True
+            host.waiting = [self.start]
         elif not host.up:
             host.up, host.since = True, self._now()
             host.epoch += 1
@@ -198,7 +199,7 @@ class Hosts:
     def stop(self, number: int) -> None:
         """Ask a host's programs to end; its radio goes off when the node has had its last words."""
         host = self.all[number]
-        host.again = False
+        host.waiting = []
         if not host.up:
             return
         self._tell(number, "nothing" if host.node is not None else "leave", "host_down", how="stop")
@@ -212,7 +213,7 @@ class Hosts:
     def crash(self, number: int) -> None:
         """The host is gone from one instant to the next."""
         host = self.all[number]
-        host.again = False
+        host.waiting = []
         if not host.up:
             return
         for pid in host.pids():
@@ -223,14 +224,18 @@ class Hosts:
 
     def freeze(self, number: int) -> None:
         """Nothing of the host's runs until `thaw`; its radio and its kernel go on."""
+        if self.all[number].waiting:
+            self.all[number].waiting.append(self.freeze)
         if not self.all[number].up:
-            return  # its node has died, which is told
+            return  # it has yet to start, or its node has died, which is told
         self.all[number].frozen = True
         for pid in self.all[number].pids():
             _kill(pid, signal.SIGSTOP)
         self._tell(number, "nothing", "host_frozen")
 
     def thaw(self, number: int) -> None:
+        if self.all[number].waiting:
+            self.all[number].waiting.append(self.thaw)
         if not self.all[number].frozen:
             return
         self.all[number].frozen = False
@@ -256,9 +261,9 @@ class Hosts:
         if pid == host.leaving:
             host.leaving = None
             self._tell(host.number, "leave")
-            if host.again:
-                host.again = False
-                self.start(host.number)
+            waiting, host.waiting = host.waiting, []
+            for action in waiting:
+                action(host.number)
         elif pid == host.node:
             host.node, host.up = None, False
             how = (

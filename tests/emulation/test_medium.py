@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from emulation import airtime, chance
 from emulation.neighborhood import contact_changes
-from emulation.propagation import LINK_EXISTS
 from mobility import random_waypoint
 from node.schema import air as standard
 from tests.emulation.air import Air, line, standing
+from topologies.radio import LINK_EXISTS
 
 
 def test_a_broadcast_reaches_all_in_range_and_nobody_else():

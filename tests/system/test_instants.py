@@ -52,9 +52,21 @@ def test_in_real_time(tmp_path):
     assert any('host 2 during a "freeze" are published together at the "thaw"' in note for note in notes)
 
 
+@pytest.mark.real_time
+@pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported")
+def test_a_freeze_waits_for_a_restart(tmp_path):
+    faults = ((2, 0.5, "stop"), (2, 0.5, "start"), (2, 0.5, "freeze"), (2, 2, "thaw"))
+    run = runs.run(scenario(tmp_path, faults, f'world = "netns"\n{LIMITS}'), tmp_path / "run")
+    kinds = [record["kind"] for record in runs.of_kind(run, "host_frozen", "host_thawed")]
+    assert kinds == ["host_frozen", "host_thawed"]
+
+
 @pytest.mark.parametrize("spans", [("until = 1", "at = 1"), ("at = 1", "until = 1")])
-def test_a_subscription_that_begins_as_another_ends_stays_in_any_order(tmp_path, spans):
-    rows = "".join(f'[[workload.subscribe]]\nhosts = [1]\nfilter = "due = 2"\n{span}\n' for span in spans)
+@pytest.mark.parametrize("texts", [("due = 2", "due = 2"), ("due = 2", "due=2.0")])
+def test_a_subscription_that_begins_as_another_ends_stays_in_any_order(tmp_path, spans, texts):
+    rows = "".join(
+        f'[[workload.subscribe]]\nhosts = [1]\nfilter = "{text}"\n{span}\n' for text, span in zip(texts, spans)
+    )
     path, records = scenario(tmp_path, ()), []
     path.write_text(path.read_text().replace('[[workload.subscribe]]\nfilter = "due >= 0"\n', rows))
     observe(topologies.load(path), lambda t, node, kind, fields: records.append((kind, node, t)), None)

@@ -154,7 +154,8 @@ ODD = [  # what is odd about it, the key that the note begins with
     ({"tail": "[[radio.links]]\nfrom = 0\nto = 1\nloss = 0"}, "radio.links[0]: loss = 0, the same as radio.loss"),
     ({"tail": '[radio]\nmodel = "log_distance"\nshadowing = 0\ncoherence = 5'}, "radio.coherence: has no effect"),
     ({"run": 'world = "hwsim"', "tail": "[radio]\nbase_rate = 7e6"},
-     "radio.base_rate: 7e+06 bit/s is not a rate of 802.11a; frames are sent at 6e+06"),
+     "radio.base_rate: 7e+06 bit/s is not a rate of 802.11a; frames take the airtime of this rate, but "
+     "captures and `iw` show 6e+06"),
     ({"run": 'world = "mininet"', "tail": "[radio]\nbase_rate = 3e6"},
      "radio.base_rate: 3e+06 bit/s is not a rate of 802.11g; frames are sent at 2e+06"),
     ({"run": 'world = "mininet"', "tail": "[radio]\nqueue = 5"}, "radio.queue: has no effect"),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 import numpy as np
@@ -14,16 +14,19 @@ from mobility import Movement, TooDense, TraceError, Trajectory
 from mobility.contacts import effort
 from mobility.models import Model
 from topologies import placing
-from topologies.faults import LinkFault, hosts_of
+from topologies.faults import Corruption, LinkFault, hosts_of
 from topologies.motion import Outside, Static, Trace, kind_of
 from topologies.notes import trace
 from topologies.notes.radio import farthest, half_range
 from topologies.notes.words import named
+from topologies.notes.workload import down
 from topologies.radio import LogDistanceRadio
 from topologies.scenario import Scenario
 
 FEWEST = 0.1  # neighbors of a host on average: below, next to nothing happens
 MOST_LOOKS = 10_000_000  # at hosts, to find out who ever meets whom: some seconds' work
+
+Contacts = dict[frozenset[int], list[tuple[float, float]]]  # by pair of hosts: from, until (s)
 
 
 def _places(scenario: Scenario) -> Iterator[str]:
@@ -90,7 +93,7 @@ def _trace(scenario: Scenario) -> Iterator[str]:
             f"mobility.trace: {named(scenario, never)} {'is' if len(never) == 1 else 'are'} absent during the whole run"
         )
     for k, fault in enumerate(scenario.faults):
-        for host in hosts_of(fault):
+        for host in () if isinstance(fault, Corruption) else hosts_of(fault):  # which has its own note
             if host in absent and host not in never and not whole.trajectories[host].present(start + fault.at):
                 yield (
                     f"faults[{k}]: affects {scenario.naming.who(host)} at {fault.at:g} "
@@ -105,10 +108,11 @@ def _never_there(way: Trajectory, start: float, end: float) -> bool:
 
 def _meetings(scenario: Scenario) -> Iterator[str]:
     """Hosts of a trace that nobody ever hears, and what is said of links between hosts that never hear each other."""
-    if (isinstance(scenario.mobility, Model) and scenario.mobility.speeds()) or len(scenario.names) < 2:
+    motion = scenario.mobility
+    if len(scenario.names) < 2:
         return
     try:
-        if isinstance(scenario.mobility, Trace | Outside | Model):
+        if isinstance(motion, Trace | Outside) or isinstance(motion, Model) and not motion.speeds():
             yield from _alone(scenario, scenario.movement())
         yield from _apart(scenario)
     except TraceError:  # it was there when the scenario was checked; who starts the run will be told
@@ -120,16 +124,23 @@ def _reach(scenario: Scenario, movement: Movement) -> tuple[float, str]:
     return farthest(scenario.radio) if movement.links is None else (math.inf, "according to the contact trace")
 
 
-def _pairs(whole: Movement, hosts: list[int], reach: float) -> set[frozenset[int]] | None:
-    """Pairs that are ever in range, at least all of those among `hosts`; None if finding them would take too long."""
+def _pairs(whole: Movement, hosts: list[int], reach: float) -> Contacts | None:
+    """When pairs of these hosts are in range; None if finding that would take too long."""
     if whole.links is not None:
-        return set(map(frozenset, zip(whole.links.i.tolist(), whole.links.j.tolist())))
+        links = whole.links
+        return _by_pair(links[np.isin(links.i, hosts) & np.isin(links.j, hosts)], range(len(whole)))
     some = Movement([whole.names[host] for host in hosts], [whole.trajectories[host] for host in hosts], whole.duration)
     if effort(some.pieces, reach, 0.0, some.duration) <= MOST_LOOKS:
         with suppress(TooDense):
-            contacts = some.contacts(reach)
-            return {frozenset((hosts[i], hosts[j])) for i, j in zip(contacts.i.tolist(), contacts.j.tolist())}
+            return _by_pair(some.contacts(reach), hosts)
     return None
+
+
+def _by_pair(contacts: np.ndarray, hosts: Sequence[int]) -> Contacts:
+    found: Contacts = {}
+    for i, j, up, until in contacts.tolist():
+        found.setdefault(frozenset((hosts[i], hosts[j])), []).append((up, until))
+    return found
 
 
 def _alone(scenario: Scenario, movement: Movement) -> Iterator[str]:
@@ -174,6 +185,29 @@ def _apart(scenario: Scenario) -> Iterator[str]:
                 f"{key}: {named(scenario, (one, other))} are out of range of each other throughout the run "
                 f"({said}), so it has no effect"
             )
+    yield from _idle_cuts(scenario, pairs)
+
+
+def _idle_cuts(scenario: Scenario, pairs: Contacts) -> Iterator[str]:
+    """Cuts of links that exist in the run, but not while they are cut."""
+    faults = [(k, fault) for k, fault in enumerate(scenario.faults) if isinstance(fault, LinkFault)]
+    spans, following = down(scenario), dict[frozenset[int], float]()  # s: the link's next fault
+    for k, fault in sorted(faults, key=lambda item: item[1].at)[::-1]:
+        pair = frozenset(fault.link)
+        end, following[pair] = following.get(pair, scenario.run.duration), fault.at
+        if fault.action != "cut" or pair not in pairs or end == fault.at:
+            continue
+        off = [span for host in pair for span in spans.get(host, ())]
+        firsts = (fault.at, *(up for up, _ in pairs[pair]), *(until for _, until in off))  # when the link may begin
+        if not any(fault.at <= time < end and _within(pairs[pair], time) and not _within(off, time) for time in firsts):
+            yield (
+                f"faults[{k}]: while their link is cut, from {fault.at:g} to {end:g} s, {named(scenario, fault.link)} "
+                "are out of range of each other or one is down, so it has no effect"
+            )
+
+
+def _within(spans: list[tuple[float, float]], time: float) -> bool:
+    return any(begin <= time < end for begin, end in spans)
 
 
 KINDS = (_places, model_notes, _trace, _meetings)

@@ -9,13 +9,12 @@ from mobility import TraceError
 from mobility.models import Model
 from node.schema.air import DSSS, OFDM
 from topologies.notes import trace
-from topologies.radio import LogDistanceRadio, UnitDiskRadio
+from topologies.radio import LINK_EXISTS, TAIL, LogDistanceRadio, UnitDiskRadio, link_exists
 from topologies.scenario import Scenario
 
 MOST_APART = 0.1  # share of the base rate's range by which the data rate's may be shorter without a word
 SLOW_RATE = 1e5  # bit/s; less is more likely kbit/s, as no radio for such a network is so slow
 WIDE = 5.0  # times the diagonal of all places: then the range is no m, or the places are none
-DEVIATIONS = 4  # of shadowing and fading, beyond which nothing is received by luck
 FAR_REFERENCE = 10.0  # m
 MOST_MARGIN = 15.0  # dB above the sensitivity; if a link is weak even there, most are
 
@@ -30,7 +29,9 @@ def farthest(radio: UnitDiskRadio | LogDistanceRadio) -> tuple[float, str]:
     """Distance (m) beyond which almost no frame is received, and the words for it."""
     if not isinstance(radio, LogDistanceRadio):
         return radio.range, f"radio.range = {radio.range:g} m"
-    most = half_range(radio, radio.sensitivity - DEVIATIONS * math.hypot(radio.shadowing, radio.fading))
+    most = half_range(
+        radio, min(radio.sensitivity, radio.data_sensitivity) - TAIL * math.hypot(radio.shadowing, radio.fading)
+    )
     return most, f"almost nothing is received beyond {most:.0f} m"
 
 
@@ -86,6 +87,12 @@ def _radio(scenario: Scenario) -> Iterator[str]:
     radio = scenario.radio
     if radio.loss >= 1:
         yield "radio.loss: 1, so no frame is received except on radio.links with a lower loss; use a share below 1"
+    for key, loss in (("loss", radio.loss), *((f"links[{k}]", link.loss) for k, link in enumerate(radio.links))):
+        if loss < 1 and not link_exists(1 - loss):
+            yield (
+                f"radio.{key}: a loss of {loss:g} lets fewer than {LINK_EXISTS:.0%} of the frames through, so the "
+                "records and the physical bound count no link there"
+            )
     if radio.delay >= scenario.run.deadline:
         yield (
             f"radio.delay: {radio.delay:g} s with run.deadline = {scenario.run.deadline:g}, so no event is in "
@@ -108,7 +115,8 @@ def _radio(scenario: Scenario) -> Iterator[str]:
     for key in ("base_rate", "data_rate") if world == "hwsim" else ("base_rate",) if world == "mininet" else ():
         if (rate := getattr(radio, key)) not in rates:
             sent = max((known for known in rates if known <= rate), default=rates[0])
-            yield f"radio.{key}: {rate:g} bit/s is not a rate of {standard}; frames are sent at {sent:g} bit/s"
+            then = "take the airtime of this rate, but captures and `iw` show" if world == "hwsim" else "are sent at"
+            yield f"radio.{key}: {rate:g} bit/s is not a rate of {standard}; frames {then} {sent:g} bit/s"
     if radio.data_rate < radio.base_rate:
         yield (
             f"radio.data_rate: {radio.data_rate:g} bit/s, slower than base_rate = {radio.base_rate:g}; "

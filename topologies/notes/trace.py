@@ -40,7 +40,8 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     yield from _hosts(scenario, whole)
     start = scenario.mobility.start
     if not scenario.run.is_short:
-        yield from (f"mobility.trace: {note}" for note in _times(whole, start, start + scenario.run.duration))
+        used = whole.first(len(moved))  # what other hosts do is not replayed
+        yield from (f"mobility.trace: {note}" for note in _times(used, start, start + scenario.run.duration))
     yield from _two_clocks(scenario, start)
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
     yield from (f"mobility.trace: {note}" for note in _ways(moved))
@@ -113,6 +114,8 @@ def _times(whole: Movement, start: float, end: float) -> Iterator[str]:
         )
     elif last <= start:
         yield f"no host moves in this run: the last movement ends at {last:.15g} s of the trace, before mobility.start"
+    elif not any(_moving(way.window(start, end - start)) for way in whole.trajectories):
+        yield f"no host moves in this run: all pause from {start:.15g} to {end:.15g} s of the trace"
     elif last < (start + end) / 2:
         yield (
             f"no host moves after {last:.15g} s of it, so for {end - last:.15g} s of "
@@ -123,6 +126,8 @@ def _times(whole: Movement, start: float, end: float) -> Iterator[str]:
             f"it begins at {begin:.15g} s, and until then no host moves; use mobility.start = {begin:.15g} "
             "to begin there"
         )
+    elif first > (start + end) / 2:
+        yield f"no host moves until {first:.15g} s of it; use mobility.start = {first:.15g} to begin there"
 
 
 def _contact_times(links: np.recarray, start: float, end: float) -> Iterator[str]:
@@ -135,6 +140,8 @@ def _contact_times(links: np.recarray, start: float, end: float) -> Iterator[str
     elif ahead[0] > (start + end) / 2:
         first = f"{ahead[0]:.15g}"
         yield f"no hosts are in contact until {first} s of it; use mobility.start = {first} to begin there"
+    elif (last := links.down[links.up < end].max()) < (start + end) / 2:
+        yield f"no hosts are in contact after {last:.15g} s of it, so for {end - last:.15g} s of the run"
 
 
 def _two_clocks(scenario: Scenario, start: float) -> Iterator[str]:

@@ -5,9 +5,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from topologies.draws import Amount, Choice, Draw, Exponential, Normal, Uniform, Value, Zipf, bounds, mean
+from topologies.draws import Amount, Choice, Draw, Exponential, Normal, Uniform, Value, Walk, Zipf, bounds, mean
 from topologies.problems import show
 from topologies.workload import MOST_PAYLOAD, Publish, Subscribe, Workload
 
@@ -30,6 +31,7 @@ def _unlikely(scenario: Scenario) -> Iterator[str]:
         yield from _day(f"workload.publish[{k}]", publish, scenario.run.duration)
     for k, subscribe in enumerate(workload.subscribe):
         yield from _held(f"workload.subscribe[{k}]", subscribe, scenario)
+        yield from _cut_spans(f"workload.subscribe[{k}]", subscribe)
     if workload.kinds:
         yield from _generator(scenario)
 
@@ -70,20 +72,31 @@ def _values(key: str, event: dict[str, Value]) -> Iterator[str]:
 def _cut(key: str, row: Publish) -> Iterator[str]:
     """Amounts of which many draws cannot be, and are replaced."""
     amounts: list[tuple[str, Amount, str]] = [("payload", row.payload, "0 bytes"), ("burst", row.burst, "0 events")]
-    amounts += [(name, span, "1 ms") for name in ("on", "off") if (span := getattr(row, name)) is not None]
     for name, amount, instead in amounts:
-        if name in ("payload", "burst") and isinstance(amount, float) and amount % 1:
+        if isinstance(amount, float) and amount % 1:
             yield f"{key}.{name}: {amount:g} is rounded to {round(amount)}; expected whole {instead.split()[1]}"
-        if (share := below(amount, 0.0)) > MUCH:
-            yield (
-                f"{key}.{name}: {share:.0%} of its draws are below 0 and count as {instead}, so the mean is not "
-                f"{mean(amount):g}"
-            )
-    if (share := 1.0 - below(row.payload, MOST_PAYLOAD)) > MUCH:
+        yield from _negative(f"{key}.{name}", amount, instead)
+    yield from _cut_spans(key, row)
+    if not isinstance(row.payload, Walk) and (share := 1.0 - below(row.payload, MOST_PAYLOAD + 0.5)) > MUCH:
         yield (
             f"{key}.payload: {share:.0%} of its draws are above {MOST_PAYLOAD:,} bytes and are capped at that size, "
             f"so the mean is not {mean(row.payload):g}"
         )
+
+
+def _cut_spans(key: str, row: Publish | Subscribe) -> Iterator[str]:
+    for name, span in (("on", row.on), ("off", row.off)):
+        if span is not None:
+            yield from _negative(f"{key}.{name}", span, "1 ms")
+
+
+def _negative(key: str, amount: Amount, instead: str) -> Iterator[str]:
+    if (share := below(amount, 0.0)) > MUCH:
+        yield (
+            f"{key}: {share:.0%} of its draws are below 0 and count as {instead}, so the mean is not {mean(amount):g}"
+        )
+    elif isinstance(amount, Walk) and amount.walk[1] and amount.bounds()[0] < 0:
+        yield f"{key}: the walk may go below 0, where it counts as {instead}; give it bounds with `within`"
 
 
 def _rare(key: str, row: Publish, scenario: Scenario) -> Iterator[str]:
@@ -102,6 +115,9 @@ def _rare(key: str, row: Publish, scenario: Scenario) -> Iterator[str]:
 
 def _day(key: str, row: Publish, duration: float) -> Iterator[str]:
     if row.day is None:
+        return
+    if row.night == 1:
+        yield f"{key}.night: 1, so the rate is the same all day and `day` has no effect; use a share below 1"
         return
     if row.day <= HOURS:
         yield f"{key}.day: {row.day:g} s; expected s, not h"
@@ -143,8 +159,8 @@ def _generator(scenario: Scenario) -> Iterator[str]:
     workload, run = scenario.workload, scenario.run
     if "kind" in workload.event and workload.publish_interval:
         yield (
-            "workload.event.kind: replaces the kind of all the generator's events, so no subscription of the "
-            "generator matches them; use another name"
+            "workload.event.kind: replaces the kind of all the generator's events, but its subscriptions still ask "
+            'for "k00" and so on; use another name'
         )
     if workload.until is not None and workload.until > run.duration:
         yield f"workload.until: {workload.until:g} s, but the run ends at {run.duration:g} s"
@@ -169,6 +185,10 @@ def below(amount: float | int | Draw, limit: float) -> float:
         return 0.5 * math.erfc((amount.normal[0] - limit) / (amount.normal[1] * math.sqrt(2.0)))
     if isinstance(amount, Exponential):
         return 1.0 - math.exp(-max(limit, 0.0) / amount.exponential)
+    if isinstance(amount, Zipf | Choice):
+        sums = amount.cumulative()
+        weights = (most - least for least, most in pairwise((0.0, *sums)))
+        return sum(weight for value, weight in zip(amount.values, weights) if float(value) < limit) / sums[-1]
     low, high = bounds(amount)
     if isinstance(amount, Uniform) and low < high:
         return min(max((limit - low) / (high - low), 0.0), 1.0)

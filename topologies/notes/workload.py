@@ -6,15 +6,17 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from itertools import islice
+from itertools import count, islice, takewhile
 
 from mobility import TraceError
 from topologies.churn import Churn, Spans, churn, joining_late
 from topologies.draws import bounds, mean
-from topologies.faults import HostFault
+from topologies.faults import HostFault, damaging
+from topologies.leases import brokers
 from topologies.motion import Outside, Trace
 from topologies.notes.words import MOST_NAMED, named
 from topologies.scenario import Scenario
+from topologies.workload import instant
 
 FEWEST = 0.1  # subscribers of an event on average: below, next to nothing happens
 FRAME = 2e-4  # s: of a frame on the air, whatever it carries
@@ -49,7 +51,8 @@ def _generator(scenario: Scenario) -> Iterator[str]:
     workload, run = scenario.workload, scenario.run
     if not workload.kinds:
         return
-    interval, left = workload.publish_interval, run.duration - workload.start
+    end = min(run.duration, workload.until or math.inf)
+    interval, left = workload.publish_interval, end - workload.start
     short = run.is_short
     if interval > left and not short:
         yield (
@@ -85,20 +88,6 @@ def _generator(scenario: Scenario) -> Iterator[str]:
             f"workload.payload: {workload.payload} bytes are added to the generator's events only; those of "
             "workload.publish carry their attributes"
         )
-    taken = (
-        {f'kind = "k{kind:02d}"' for kind in range(min(workload.kinds, MOST_INSTANTS))}
-        if workload.subscriptions
-        else set()
-    )
-    for k, row in enumerate(workload.subscribe):
-        if (row.until is not None or row.on is not None) and (
-            same := next((text for text in row.all_filters if text in taken), None)
-        ):
-            yield (
-                f"workload.subscribe[{k}].{'until' if row.on is None else 'on'}: hosts to which the generator gave "
-                f"the same filter, {same}, lose it then "
-                "too, because a client has a filter once"
-            )
     if workload.start >= run.window[1]:
         yield (
             f"workload.start: {workload.start:g} s, after the end of run.window at "
@@ -135,16 +124,24 @@ def _subscriptions(scenario: Scenario) -> Iterator[str]:
 
 
 def _publications(scenario: Scenario) -> Iterator[str]:
-    run, count = scenario.run, len(scenario.names)
+    run, everybody = scenario.run, len(scenario.names)
     low, high = run.window[0], run.last_measured
     for k, row in enumerate(scenario.workload.publish):
-        key, hosts = f"workload.publish[{k}]", count if row.hosts is None else len(row.hosts)
+        key, hosts = f"workload.publish[{k}]", everybody if row.hosts is None else len(row.hosts)
         end = min(run.duration, math.inf if row.until is None else row.until)
-        if row.every is None and row.until is not None:
+        if row.every is None and row.until is not None and row.burst == 1 and row.until >= row.at + (row.spread or 0):
             yield f"{key}.until: has no effect on a single event; add `every`, or leave it out"
         if row.until is not None and row.until > run.duration:
             yield f"{key}.until: {row.until:g} s, but the run ends at {run.duration:g} s"
-        if row.every is not None and row.is_exact and row.at + row.every >= end:
+        if row.every is None and (lasts := (round(bounds(row.burst)[0], 0) - 1) * row.gap) > 0:
+            if instant(row.at + (row.spread or 0.0) * (hosts - 1) / hosts + lasts) >= end:
+                yield f"{key}.burst: it lasts {lasts:g} s or more, so its events from {end:g} s on are not published"
+        elif row.every is not None and (lasts := (mean(row.burst) - 1) * row.gap) >= row.every:
+            yield (
+                f"{key}.gap: a burst lasts {lasts:g} s, but the next begins after {row.every:g} s, so bursts overlap; "
+                "use a shorter gap"
+            )
+        if row.every is not None and row.is_exact and instant(row.at + row.every) >= end:
             yield (
                 f"{key}.every: {row.every:g} s after {row.at:g} s is not before "
                 f"{end:g} s, so there is one event per host"
@@ -162,9 +159,9 @@ def _publications(scenario: Scenario) -> Iterator[str]:
 
 def _busy(scenario: Scenario) -> Iterator[str]:
     """Explicit events that come faster than the air takes them, beside those of the generator."""
-    count = len(scenario.names)
+    hosts = len(scenario.names)
     rates = [
-        ((count if row.hosts is None else len(row.hosts)) * row.busiest(), max(mean(row.payload), 0.0))
+        ((hosts if row.hosts is None else len(row.hosts)) * row.busiest(), max(mean(row.payload), 0.0))
         for row in scenario.workload.publish
     ]
     rate = sum(of for of, _ in rates)
@@ -176,16 +173,17 @@ def _busy(scenario: Scenario) -> Iterator[str]:
 
 
 def _instants(scenario: Scenario) -> Iterator[tuple[float, int, int]]:
-    """(s, row, host) of each explicit event whose time is not drawn, as far as they can be counted in a moment."""
+    """(s, row, host) of each explicit event or burst whose time is not drawn."""
     duration = scenario.run.duration
     for k, row in enumerate(scenario.workload.publish):
         hosts = range(len(scenario.names)) if row.hosts is None else row.hosts
         end = min(duration, math.inf if row.until is None else row.until)
-        for number, host in enumerate(hosts if row.is_exact else ()):
-            first = row.at + (row.spread or 0.0) * number / len(hosts)
-            times = 1 if row.every is None else math.ceil(max(end - first, 0.0) / row.every)
-            for count in range(times if first < end else 0):
-                yield round(first + count * (row.every or 0.0), 6), k, host
+        fixed = row.every is None or row.process == "periodic" and (row.spread is not None or len(hosts) == 1)
+        steady = row.every is not None and not row.jitter and row.on is None and row.day is None
+        for number, host in enumerate(hosts if fixed else ()):
+            first = instant(row.at + (row.spread or 0.0) * number / len(hosts))
+            times = (instant(first + turn * (row.every or 0.0)) for turn in (count() if steady else (0,)))
+            yield from ((time, k, host) for time in takewhile(end.__gt__, times))
 
 
 def _bursts(scenario: Scenario) -> Iterator[str]:
@@ -231,11 +229,22 @@ def _down_by_faults(scenario: Scenario) -> Spans:
     return Churn(joining_late(faults), [], [one for one in faults if isinstance(one, HostFault)]).down()
 
 
+def _frozen_for_good(scenario: Scenario) -> set[int]:
+    faults = sorted((one for one in scenario.faults if isinstance(one, HostFault)), key=lambda one: one.at)
+    return {host for host, action in {one.host: one.action for one in faults}.items() if action == "freeze"}
+
+
 def _gone(scenario: Scenario) -> Iterator[str]:
     """Hosts that are down for good before anything counts for them."""
     run, workload, hosts = scenario.run, scenario.workload, range(len(scenario.names))
     spans = down(scenario)
-    ends = {host: of[-1][0] for host, of in spans.items() if of and of[-1][1] == math.inf}
+    frozen = _frozen_for_good(scenario)
+    if frozen:
+        yield (
+            f'faults: {named(scenario, sorted(frozen))} {"has" if len(frozen) == 1 else "have"} no "thaw" after the '
+            'last "freeze"; a frozen host publishes nothing, but events are still expected there and count as lost'
+        )
+    ends = {host: of[-1][0] for host, of in spans.items() if of and of[-1][1] == math.inf and host not in frozen}
     if len(ends) == len(hosts) and (last := max(ends.values())) < run.last_measured:
         key = "faults" if spans == _down_by_faults(scenario) else "mobility"
         yield f"{key}: all hosts are down from {last:g} s on, but events are measured until {run.last_measured:g} s"
@@ -257,7 +266,8 @@ def _absent(scenario: Scenario) -> Iterator[str]:
     spans = down(scenario)
     missed: dict[int, Counter[int]] = {}
     for time, k, host in islice(_instants(scenario), MOST_INSTANTS if spans else 0):
-        if any(begin <= time < end for begin, end in spans.get(host, ())):
+        exact = scenario.workload.publish[k].is_exact  # emulation/doubts.py draws the others
+        if exact and any(begin <= time < end for begin, end in spans.get(host, ())):
             missed.setdefault(k, Counter())[host] += 1
     for k, hosts in missed.items():
         yield (
@@ -266,4 +276,23 @@ def _absent(scenario: Scenario) -> Iterator[str]:
         )
 
 
-KINDS = (_workload, _generator, _subscriptions, _publications, _busy, _bursts, _absent, _gone)
+def _missed(scenario: Scenario) -> Iterator[str]:
+    """Corruptions, and tables to be saved for a restart, of hosts that do not run at that time."""
+    faults = damaging(scenario.faults)
+    spans = down(scenario) if faults else {}
+    for k, fault in faults.items():
+        if isinstance(fault, HostFault):
+            key, time, hosts = f"faults[{k}].state_from", fault.state_from or 0.0, [fault.host]
+            then = "it has no table to save and starts with an empty one"
+        else:
+            key, time, hosts = f"faults[{k}]", fault.at, list(fault.hosts or brokers(scenario))
+            then = "nothing is corrupted there"
+        off = [host for host in hosts if any(begin <= time < end for begin, end in spans.get(host, ()))]
+        if off and (isinstance(fault, HostFault) or fault.hosts or off == hosts):
+            yield (
+                f"{key}: at {time:g} s, {named(scenario, off)} {'is' if len(off) == 1 else 'are'} "
+                f"{why_down(scenario, spans, off)}, so {then}"
+            )
+
+
+KINDS = (_workload, _generator, _subscriptions, _publications, _busy, _bursts, _absent, _gone, _missed)

@@ -66,15 +66,23 @@ class Truth:
         self.receptions = 0
         self._scheduler = scheduler
         self._switch = switch
+        self._leaving: dict[int, float] = {}  # s at which the radios of hosts that stopped go off
 
     def host_up(self, host: int) -> None:
-        self._switch(host, True)
+        if self._leaving.pop(host, None) is None:  # else it restarts, and its radio is still on
+            self._switch(host, True)
         self.neighborhood.up(host)
 
     def host_leaves(self, host: int) -> None:
-        self._scheduler.call_at(self._scheduler.now() + LEAVING, partial(self.host_down, host))
+        self._leaving[host] = due = self._scheduler.now() + LEAVING
+        self._scheduler.call_at(due, partial(self._left, host, due))
+
+    def _left(self, host: int, due: float) -> None:
+        if self._leaving.get(host) == due:
+            self.host_down(host)
 
     def host_down(self, host: int) -> None:
+        self._leaving.pop(host, None)
         self._switch(host, False)
         self.neighborhood.down(host)
 

@@ -1,0 +1,135 @@
+"""Workloads, faults and radios that do something else than they seem to: the run is right, or a note says why."""
+
+from __future__ import annotations
+
+import math
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+import topologies
+from emulation import runner, timing
+from emulation.clock import Clock
+from emulation.medium import Medium, propagation_of
+from emulation.worlds.mininet.carrier import Truth
+from tests.topologies.test_notes import FAR, FLOW, LOG, ROW, WANT, fault, notes
+from topologies.scenario import Publish
+
+CORRUPT = '[[faults]]\nat = 20\naction = "corrupt"\n'
+PASSING = "0 0 0 60 0 0\n0 600 0 60 0 0\n0 0 50 60 0 50\n"  # host 1 comes into range at 45 s
+
+
+def link(at: float, action: str, pair: str = "[0, 1]") -> str:
+    return f'[[faults]]\nat = {at}\nlink = {pair}\naction = "{action}"\n'
+
+
+def trace(tmp_path, text: str, name: str = "ways.movements", more: str = "") -> str:
+    (tmp_path / name).write_text(text)
+    return f'[mobility]\ntrace = "{name}"\n{more}'
+
+
+def pair(**radio) -> topologies.Scenario:
+    return topologies.build({"run": {"duration": 60}, "mobility": {"positions": [[0, 0], [9, 0]]}, "radio": radio})
+
+
+@pytest.mark.parametrize(("odd", "told"), [
+    ({"run": "warm_up = 25", "tail": FLOW.replace("'a > 1'", "'a > 1'\nuntil = 30")},
+     "workload.subscribe[0]: with seed 1, no other host publishes a matching event in run.window"),
+    ({"run": "warm_up = 25", "tail": FLOW + ROW.format("hosts = [1]\nburst = 3")},
+     "workload.publish[1]: with seed 1, it publishes no event from 25 to 50 s"),
+    ({"tail": WANT + ROW.format("hosts = [1]\nat = 20\nburst = 50\ngap = 1")},
+     "workload.publish[0].burst: it lasts 49 s or more, so its events from 60 s on are not published"),
+    ({"tail": WANT + ROW.format("every = 1\nburst = 20")}, "workload.publish[0].gap: a burst lasts 1.9 s"),
+    ({"tail": WANT + ROW.format("at = 20\nburst = 2")}, "workload.publish[0]: 3 events are published at the same time"),
+    ({"tail": WANT + ROW.format("every = 5\nspread = 0\non = 9\noff = 9")}, "workload.publish[0]: 3 events are"),
+    ({"tail": WANT + ROW.format("every = 5\nday = 30\nnight = 1")}, "workload.publish[0].night: 1, so the rate"),
+    ({"tail": WANT + ROW.format("every = 5\npayload = { choice = [-50, 90] }")},
+     "workload.publish[0].payload: 50% of its draws are below 0"),
+    ({"tail": WANT + ROW.format("every = 5\npayload = { choice = [0, 60000] }")},
+     "workload.publish[0].payload: 50% of its draws are above 32,768"),
+    ({"tail": WANT + ROW.format("every = 5\npayload = { walk = [10, 50] }")},
+     "workload.publish[0].payload: the walk may go below 0"),
+    ({"tail": FLOW.replace("'a > 1'", "'a > 1'\non = 30\noff = { normal = [5, 20] }")},
+     "workload.subscribe[0].off: 40% of its draws are below 0"),
+    ({"tail": "[workload]\nuntil = 10\npublish_interval = 40"},
+     "workload.publish_interval: 40 s, but the generator runs for 10 s, so about 75%"),
+    ({"tail": "[workload]\nkinds = 2\n[[workload.subscribe]]\nuntil = 30\nfilter = \"kind='k01'\""},
+     "workload.subscribe[0].until: hosts to which the generator gave the same filter"),
+    ({"tail": fault(10, 1, "crash") + CORRUPT + "hosts = [1, 2]"},
+     "faults[1]: at 20 s, host 1 is down because of [[faults]], so nothing is corrupted there"),
+    ({"run": 'world = "netns"', "tail": fault(10, 1, "freeze") + fault(20, 1, "crash") + fault(30, 1, "start")
+      + "state_from = 15"}, "faults[2].state_from: at 15 s, host 1 is down"),
+    ({"run": 'world = "netns"', "tail": fault(10, 1, "freeze")}, 'faults: host 1 has no "thaw"'),
+    ({"mobility": FAR, "tail": fault(5, 1, "crash") + link(10, "cut") + link(20, "restore") + fault(20, 1, "start")},
+     "faults[1]: while their link is cut, from 10 to 20 s, hosts 0, 1 are out of range of each other or one is down"),
+    ({"mobility": "[mobility]\narea = [30000, 30000]", "tail": link(10, "cut")},
+     "faults[0]: hosts 0, 1 are out of range of each other throughout the run"),
+    ({"tail": "[radio]\nloss = 0.95"}, "radio.loss: a loss of 0.95 lets fewer than 10% of the frames through"),
+    ({"mobility": FAR.replace("200", "900"), "tail": LOG}, "mobility.positions: host 2 is out of range of everybody"),
+])  # fmt: skip
+def test_it_is_told(tmp_path, odd, told):
+    found = notes(tmp_path, **odd)
+    assert any(note.startswith(told) for note in found), found
+
+
+@pytest.mark.parametrize(("tail", "untrue"), [
+    (WANT + ROW.format("hosts = [1]\nat = 20\nburst = 9\ngap = 1\nuntil = 25"), "has no effect"),
+    ("[workload]\nkinds = 9\nevent.a.uniform = [0, 9]\n[[workload.subscribe]]\nfilter = 'kind = \"k01\" and a = 5'",
+     "no event of the workload matches"),
+    ("[workload]\nlog = 'long.csv'\n" + WANT, "expected"),
+])  # fmt: skip
+def test_nothing_untrue_is_told(tmp_path, tail, untrue):
+    (tmp_path / "long.csv").write_text("time,host,a\n" + "".join(f"{k / 300},0,2\n" for k in range(2000)))
+    assert not [note for note in notes(tmp_path, tail) if untrue in note]
+
+
+@pytest.mark.parametrize(("until", "told"), [(40, True), (50, False)])
+def test_a_cut_needs_a_link_while_it_lasts(tmp_path, until, told):
+    found = notes(tmp_path, link(10, "cut") + link(until, "restore"), mobility=trace(tmp_path, PASSING))
+    assert any(note.startswith("faults[0]: while their link is cut") for note in found) == told
+
+
+@pytest.mark.parametrize(("last", "more", "told"), [
+    ("0 0 90 60 0 90\n0 0 0 60 50 0\n", "", "no host moves in it"),  # only the host that is left out moves
+    ("0 0 90 10 9 90 80 9 90 90 0 90\n", "start = 15", "no host moves in this run: all pause from 15 to 75 s"),
+    ("0 0 90 50 0 90 60 9 90\n", "", "no host moves until 50 s of it"),
+])  # fmt: skip
+def test_a_trace_is_judged_by_what_is_replayed(tmp_path, last, more, told):
+    ways = trace(tmp_path, "0 20 0 60 20 0\n0 50 0 60 50 0\n" + last, more=more)
+    assert any(note.startswith(f"mobility.trace: {told}") for note in notes(tmp_path, mobility=ways))
+
+
+@pytest.mark.parametrize(("keys", "times"), [
+    ({"every": 0.7, "until": 2.1}, [0, 0.7, 1.4]),
+    ({"burst": 9, "gap": 0.3, "until": 0.9}, [0, 0.3, 0.6]),
+    ({"every": 0.3, "on": 0.9, "off": 1.2}, [0, 0.3, 0.6, 2.1, 2.4, 2.7]),
+])  # fmt: skip
+def test_rounding_puts_no_event_before_the_end_at_which_it_is_due(keys, times):
+    assert list(timing.publications(Publish(event={"a": 1}, **keys), 0, 0, 0, 1, 1, 4.0)) == times
+
+
+def test_a_link_that_passes_a_tenth_of_the_frames_exists():
+    scenario, kinds = pair(loss=0.9), []
+    Medium(Clock(), scenario.movement(), scenario.radio, 1, print, lambda kind, **fields: kinds.append(kind))
+    assert kinds == ["radio_up"] * 2 and not any("radio.loss" in note for note in runner.notes(scenario))
+
+
+def test_shadowing_is_correlated_as_the_docs_say():
+    scenario = pair(model="log_distance", coherence=1)
+    model = propagation_of(scenario.radio, scenario.movement(), 1)
+    values = np.array([model.shadowing(0, 1, k / 8) for k in range(40_000)])
+    after_one, after_two = (np.corrcoef(values[lag:], values[:-lag])[0, 1] for lag in (8, 16))
+    assert (after_one, after_two) == pytest.approx((1 / math.pi, 0), abs=0.05)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_mininet_keeps_the_radio_of_a_host_that_restarts_at_once(restarts):
+    scenario, clock, on = pair(), Clock(), {0: True}
+    plan = SimpleNamespace(scenario=scenario, movement=scenario.movement(), late=set)
+    air = Truth(clock, plan, lambda kind, **fields: None, on.__setitem__)
+    air.host_leaves(0)
+    if restarts:
+        air.host_up(0)
+    clock.run(1.0)
+    assert on[0] == bool(air.neighborhood.of[0]) == restarts
