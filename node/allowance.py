@@ -31,6 +31,7 @@ FILTERS_A_MESSAGE = 64  # a larger one counts as several
 CLOGGED, CLOGGED_FOR = 15.0, 5.0  # s of allowance in a queue, more than a new link's tables take; s that it may last
 PAUSE = 60.0  # s between two records about one neighbor
 STEPS = 4000  # of work on one neighbor's filters per instant; a step takes about a microsecond
+LONG = 2000  # steps of decoding; a message that takes more is handled in an input of its own
 WITHDRAWAL = 48  # steps; a hash does not tell how long its filter is
 BREATH = 0.01  # s that its channel then waits
 

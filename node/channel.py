@@ -160,6 +160,7 @@ class Channel:
         self.ack_now = False
         self.ack_timer: Timer | None = None
         self._pieces = bytearray()
+        self.decoded: wire.Message | None = None  # counted in `expected`, but delivered only after the pause
 
     # ---- sending ----------------------------------------------------------------------------
     @property
@@ -362,6 +363,9 @@ class Channel:
     def resumed(self) -> Iterator[Carrier]:
         """The pause is over: yields what is in order, as `arrived` does."""
         self.paused = False
+        if self.decoded is not None:
+            message, self.decoded = self.decoded, None
+            yield wire.Data((), message)
         for content in self._in_turn():
             self.unacknowledged += 1
             yield content
@@ -416,3 +420,4 @@ class Channel:
         self.delivered.clear()
         self.lost = []
         self._pieces.clear()
+        self.decoded = None

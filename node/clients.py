@@ -73,8 +73,10 @@ class Clients:
 
     def detach(self, client: str) -> None:
         """Remove the client with its subscriptions and advertisements."""
-        for key in list(self._own(client)):
-            self.unsubscribe(client, self._filters[client][key])
+        if keys := list(self._own(client)):
+            for key in keys:
+                self._forget(client, key)
+            self._routing.unsubscribe_all(client, keys)
         for offered in list(self.advertising.of(client)):
             self.unadvertise(client, offered)
         del self._filters[client], self._deliver[client], self._bytes[client]
@@ -103,12 +105,14 @@ class Clients:
         """Unsubscribe; without a subscription to the filter, this changes nothing."""
         if isinstance(wanted, str):
             wanted = parse(wanted)
-        if self._own(client).pop(wanted.hash, None) is None:
-            return
-        self._bytes[client] -= len(wanted.key)
-        del self._since[client, wanted.hash]
-        self._env.record("unsubscribed", client=client, hash=wanted.hash.hex())
-        self._routing.unsubscribe(client, wanted.hash)
+        if wanted.hash in self._own(client):
+            self._forget(client, wanted.hash)
+            self._routing.unsubscribe(client, wanted.hash)
+
+    def _forget(self, client: str, key: bytes) -> None:
+        self._bytes[client] -= len(self._filters[client].pop(key).key)
+        del self._since[client, key]
+        self._env.record("unsubscribed", client=client, hash=key.hex())
 
     def subscriptions(self) -> list[tuple[str, Filter]]:
         """Every (client, filter)."""

@@ -27,7 +27,7 @@ from typing import TypeVar
 
 from node import wire
 from node.airtime import broadcast_is_cheaper
-from node.allowance import CHARGED, CLOGGED, Allowance, seconds_of
+from node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
 from node.channel import MOST_TRIES, PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Parcel
 from node.event import id_of
 from node.ids import LinkId, NodeId, Peer
@@ -161,7 +161,7 @@ class Links:
     def received_position(self, link: LinkId) -> int:
         """How many sequence numbers were delivered, the message being delivered included."""
         channel = self._links.get(link)
-        return channel.expected if channel is not None else 0
+        return channel.expected - (channel.decoded is not None) if channel is not None else 0
 
     def acknowledged_position(self, link: LinkId) -> int:
         """How many sequence numbers, from the first on, have come to the far end; 0 if the link is not open."""
@@ -507,18 +507,23 @@ class Links:
         self._take_in(channel, channel.resumed())
 
     def _assemble(self, channel: Channel, content: wire.Data | wire.Fragment) -> wire.Message | None:
+        """The message that this piece completes, if it may be delivered now."""
         if isinstance(content, wire.Data):
             raise ValueError("a message between the pieces of another")
         whole = channel.assemble(content)
         if whole is None:
             return None
-        allowance = self._allowance(channel)
-        allowance.spend(wire.message_steps(whole), self._env.now())
+        allowance, steps = self._allowance(channel), wire.message_steps(whole)
+        allowance.spend(steps if steps <= LONG else STEPS + steps, self._env.now())
         self._pause(channel, allowance)
         try:
-            return wire.decode_message(whole)
+            message = wire.decode_message(whole)
         except wire.Malformed as error:
             raise ValueError(error.reason) from error
+        if steps <= LONG:
+            return message
+        channel.decoded = message
+        return None
 
     def _ack(self, sender: Peer, message: wire.Ack) -> None:
         if message.to != self._me:

@@ -181,6 +181,9 @@ class Router(Protocol):
 
     def subscribe(self, client: str, wanted: Filter) -> None: ...
     def unsubscribe(self, client: str, key: bytes) -> None: ...
+    def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
+        """Like `unsubscribe` for each, but in one pass."""
+
     def publish(self, event: wire.Event) -> None: ...
 
 
@@ -232,9 +235,6 @@ class Advertiser(Protocol):
 class FencedRouter(Router, Protocol):
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         """Like `subscribe` for each, but they share messages."""
-
-    def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
-        """Likewise."""
 
     def told_links(self) -> list[LinkId]:
         """The tree links that have been sent all needed filters, so that any later message acts as a fence for them."""

@@ -6,7 +6,7 @@ what is published waits until a broker serves the device, and until that broker 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Protocol
 
 from node import wire
@@ -99,6 +99,10 @@ class Uplink:
         self._denied.discard(key)
         if self._link is not None:
             self._channels.send([self._link], wire.Unwant((key,)))
+
+    def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
+        for key in keys:
+            self.unsubscribe(client, key)
 
     def publish(self, event: wire.Event) -> None:
         self.receive(Held(event))

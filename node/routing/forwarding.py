@@ -26,7 +26,7 @@ from node.filters import Filter, weight
 from node.filters.candidates import Candidates
 from node.ids import LinkId, NodeId
 from node.reconcile import EVERYTHING, Everything
-from node.routing.backlog import PAUSE, Backlog, Budget, Job, Unlimited
+from node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Unlimited
 from node.routing.comparing import Comparing, Question
 from node.routing.differences import differences
 from node.routing.holding import Holding
@@ -219,7 +219,8 @@ class SubscriptionForwarding(Replaying):
         if state is None:
             return
         for wanted in filters:
-            self.at_once.allows(weight(wanted))  # so the same REC's withdrawals may have to wait
+            if not self.at_once.allows(weight(wanted)) and self._slices_links:  # the same REC's withdrawals wait,
+                self.budget.allows(STEPS)  # and so do its comparisons
             state.assume(wanted)
 
     def prune(self, link: LinkId) -> None:
@@ -453,9 +454,10 @@ class SubscriptionForwarding(Replaying):
                 self.less_wanted(only, self.links[only], key)
         return True
 
-    def _take_out(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
+    def _take_out(self, hop: Hop, keys: Sequence[FilterHash]) -> None:
         """Like `leave`, as far as this input's budget goes. The rest are retired, and withdrawn from others later."""
-        own, in_time = self.table.filters_of(hop), True
+        own = self.table.filters_of(hop)
+        in_time = not self._slices_links or len(keys) <= MANY_TO_REMOVE  # retiring more takes a budget's time
         for key in keys:
             if key in own:
                 in_time = in_time and (not self._slices_links or self.at_once.allows(weight(own[key])))

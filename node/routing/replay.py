@@ -19,7 +19,7 @@ from node.event import id_of
 from node.filters import Filter
 from node.ids import LinkId
 from node.routing.backlog import PAUSE as SLICE_PAUSE
-from node.routing.backlog import Budget, Job
+from node.routing.backlog import STEPS, Budget, Job
 from node.routing.effort import Effort
 from node.routing.recent import Passed, Recent
 from node.routing.table import MAX_FILTERS_PER_LINK
@@ -27,6 +27,7 @@ from node.seams import AcknowledgedChannels
 
 EVENTS, BYTES = 64, 16384  # sent over a link and not acknowledged, at most
 PAUSE = 0.1  # s until it is looked whether they are; as long as an acknowledgement may wait for company
+MANY = 128  # filters; the input that has entered more leaves the search to the next slice
 
 
 class _Link:
@@ -65,6 +66,8 @@ class Replay:
         state.since = min(state.since, since)
         if len(state.asked) > MAX_FILTERS_PER_LINK:  # rather replay too much than remember without end
             state.asked = {Filter(): None}
+        if len(filters) > MANY:
+            self._budget.allows(STEPS)
         if link not in self._searches:
             self._advance(link, self._searching(link, state))
 

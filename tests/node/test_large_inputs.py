@@ -71,7 +71,30 @@ def test_large_messages_behind_a_gap_are_decoded_one_input_after_another(monkeyp
     victim, times, decode = Victim(Stopwatch()), [], wire.decode_message
     monkeypatch.setattr(wire, "decode_message", lambda whole: (times.append(victim.world.time), decode(whole))[1])
     victim.receive("", victim.links[0], [wire.Zone(fitting(shapes()["c"]))] * 8)
-    assert len(times) == 8 and max(map(times.count, times)) == 2
+    assert len(times) == 8 and max(map(times.count, times)) == 1
+
+
+def test_a_long_message_is_handled_after_the_input_that_decodes_it_and_keeps_its_place():
+    victim = Victim(Stopwatch())
+    link, channels, filters = victim.links[0], victim.broker.links, fitting(shapes()["c"])
+    victim.receive("", link, [wire.Sub(filters, None), wire.Unsub((filters[0].hash,))], 0.0)
+    assert not victim.broker.routing.table and channels.received_position(link) < victim._sequences[link] - 1
+    victim.do("", lambda: None)
+    assert tuple(victim.broker.routing.table.distinct()) == filters[1:]
+    assert channels.received_position(link) == victim._sequences[link]
+
+
+def test_the_input_that_enters_a_large_rec_compares_and_replays_nothing():
+    victim = Victim(Stopwatch(), forwarding="covering")
+    (previous, onward, other), routing, filters = victim.links, victim.broker.routing, fitting(MANY)
+    victim.receive("", other, [wire.Event(3, 1, 1, 0.0, 0, {"x": 1}, b"")], 0.01)
+    routing.was_assumed(previous, filters)
+    routing.assume(onward, filters, LinkId(1, 8, 8))
+    routing.flush()
+    assert routing.links[other].sheltered and not routing.links[other].filters
+    assert not victim.world.of_kind("replayed")
+    victim.do("", lambda: None)
+    assert tuple(routing.links[other].whole().values()) == filters and victim.world.of_kind("replayed")
 
 
 # ---- bounded work ------------------------------------------------------------------------------------------
@@ -119,6 +142,17 @@ def test_all_tables_share_one_budget_for_a_client_that_leaves(setting):
         return sum(256 - len(table) for table in tables)
 
     assert 0 < removed_at_once(members_inputs.SETTINGS[setting]) < 1.2 * removed_at_once({})
+
+
+def test_the_input_in_which_many_filters_leave_only_retires_them():
+    victim = Victim(Stopwatch())
+    victim.broker.attach("program", lambda event: None)
+    victim.client(lambda one: victim.broker.subscribe("program", one), MANY[:300])
+    table = victim.broker.routing.table
+    victim.broker.detach("program")
+    assert len(table.leaving["program"]) == 300 and not table.filters_of("program")
+    victim.do("", lambda: None)
+    assert not table and not any(told.filters for told in victim.broker.routing.links.values())
 
 
 # ---- the same outcome --------------------------------------------------------------------------------------
