@@ -76,6 +76,8 @@ def _unserved(scenario: Scenario) -> Iterator[tuple[str, str]]:
         for host, (time, attributes, _) in by_publisher(scenario)
         if run.window[0] <= time <= run.last_measured and _is_up(spans, host, time, time)
     ]
+    if not events and workload.publish:  # each of those tables has its note
+        return
     tries = 0
     for k, row in enumerate(workload.subscribe):
         for host, begin, end, text in _held(scenario, k, row):

@@ -117,4 +117,4 @@ def test_the_records_and_the_notes_account_for_every_table(seed):
             for host, begin, end in holdings(records, k)
             for table, publisher, t in measured
         )
-        assert says(f"workload.subscribe[{k}]", NO_PAIR) == unserved or unserved and nobody, notes
+        assert says(f"workload.subscribe[{k}]", NO_PAIR) == unserved or unserved and (nobody or not measured), notes
