@@ -11,9 +11,12 @@ A stranger can record what a node did not hear and play it there later, from the
 ends after QUIET beacon intervals of silence, and after LASTS seconds in any case. Renewing it so often must be cheap,
 so a node *calls*: one challenge to all rides on its beacon, and the replies ride on theirs.
 
+A member can send a high counter in another's name, and so make that life's own datagrams look old. Such a datagram is
+therefore challenged, too, and the reply moves the window back. For a while, the counter then leaps only with a reply.
+
 Recordings of many senders use up the rate of challenges. The node then calls in a broadcast of its own, which costs the
 same however many seem to be there, and which only those answer who are. Replies beyond their rate wait
-for the next beacon.
+for the next beacon. If there are too many, lots decide, so that no timing of recordings pushes out a true one.
 """
 
 from __future__ import annotations
@@ -69,6 +72,11 @@ class _Life:
     proved_at: float
     heard_at: float
     seen: int = _MASK  # bit i: `counter - i` has come, or is older than the proof
+    wary_until: float = -math.inf  # a member has forged its counter
+
+    def leaps(self, counter: int, source: bytes) -> bool:
+        """Whether the window cannot hold both this datagram and the newest."""
+        return abs(counter - self.counter) >= WINDOW or source != self.source
 
     def accepts(self, counter: int, source: bytes) -> bool:
         """Slide the window. A late datagram from an address that the life has left would lead answers there."""
@@ -113,11 +121,13 @@ class Challenges:
         self._nonces = blake2s(env.random.randbytes(16), key=key.secret, digest_size=NONCE_BYTES, person=b"nonce")
         self._lives: Memory[NodeId, _Life] = Memory(REMEMBERED)
         self._questions: Memory[tuple[NodeId, bytes], _Question] = Memory(REMEMBERED)
-        self._answered: Memory[Peer, tuple[int, float]] = Memory(REMEMBERED)  # the challenge's counter, and when
+        # by the challenger and whether it was proven: the challenge's counter, and when
+        self._answered: Memory[tuple[Peer, bool], tuple[int, float]] = Memory(REMEMBERED)
         self._recorded: Memory[NodeId | str, float] = Memory(REMEMBERED)
         self._rates = {(what, proven): Bucket(*RATES[proven], env.now()) for what in _RATED for proven in RATES}
         self._call = _Call(None, env.now())
         self._owed: Memory[Peer, wire.Reply] = Memory(_BODY // _RIDER_BYTES)  # replies that wait for our next beacon
+        self._crowded_out = 0  # replies since the latest beacon that found no free place
         self._beacon: wire.Message | None = None
 
     def riders(self, messages: Messages) -> Messages:
@@ -129,6 +139,7 @@ class Challenges:
         due = self._env.now() - self._call.made_at >= CALLED * self._pace
         riders = (*([self._new_call()] if due else []), *self._owed.values())
         self._owed.clear()
+        self._crowded_out = 0
         return riders and riders[: max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0) // _RIDER_BYTES]
 
     def admit(self, datagram: wire.Datagram, source: bytes) -> Messages | None:
@@ -142,7 +153,11 @@ class Challenges:
             life = None
         if life is None or now - life.proved_at > LASTS * self._pace:
             return self._handshake(datagram, source, None, unheard=life is None)
+        if now < life.wary_until and life.leaps(counter, source):
+            return self._disputed(datagram, source, life)
         if not life.accepts(counter, source):
+            if life.leaps(counter, source) or now - life.heard_at > STANDS * self._interval:  # no mere repeat
+                return self._disputed(datagram, source, life)
             self._station.dropped("stale")
             return None
         life.heard_at = now
@@ -151,14 +166,42 @@ class Challenges:
             return messages
         return self._handshake(datagram, source, life, unheard=False)
 
+    def _disputed(self, datagram: wire.Datagram, source: bytes, life: _Life) -> Messages | None:
+        """A datagram of a proven life that does not fit its window. It may be a replay or a member's forgery, or the
+        window may have followed one. Only a reply can tell."""
+        sender, counter, _ = datagram
+        now, back = self._env.now(), counter <= life.counter
+        drawn_at = self._proof(datagram, source)
+        # a reply that a stranger has held back must not reopen the window for what came meanwhile
+        if drawn_at is not None and not (back and life.heard_at >= drawn_at):
+            if back:
+                life.wary_until = now + LASTS * self._pace
+                self._conflict(sender, sender.epoch)
+            self._questions.pop((sender.node, source), None)  # its pause must not delay the next dispute
+            life.counter, life.seen, life.source, life.heard_at, life.proved_at = counter, _MASK, source, now, now
+            return self._handshake(datagram, source, life, unheard=True)
+        out = self._answer(datagram, False) if back else []  # it may be disputing our counter, too
+        if nonce := self._nonce(sender.node, source, False):
+            out.insert(0, wire.Challenge(nonce))
+        if out:
+            self._station.unicast(sender.node, *out)
+        self._station.dropped("stale")
+        return None
+
+    def _proof(self, datagram: wire.Datagram, source: bytes) -> float | None:
+        """When the nonce was drawn that this datagram returns; None if it returns none."""
+        node = datagram.sender.node
+        for one in datagram.messages:
+            if type(one) is wire.Reply and self._came_back(node, source, one.nonce):
+                return self._call.made_at if one.nonce == self._call.nonce else self._questions[node, source].drawn_at
+        return None
+
     def _handshake(self, datagram: wire.Datagram, source: bytes, life: _Life | None, unheard: bool) -> Messages | None:
         """Take a reply, answer a challenge and ask for a proof, as far as each is due. `life`: the sender's, if its
         proof holds. `unheard`: the beacon in a reply cannot have come before."""
         sender, counter, messages = datagram
         now = self._env.now()
-        nonces = (one.nonce for one in messages if type(one) is wire.Reply)
-        if back := next((nonce for nonce in nonces if self._came_back(sender.node, source, nonce)), None):
-            drawn_at = self._call.made_at if back == self._call.nonce else self._questions[sender.node, source].drawn_at
+        if (drawn_at := self._proof(datagram, source)) is not None:
             life = life or self._begin(sender, counter, source, drawn_at)
             if life is not None:
                 life.proved_at = now
@@ -183,16 +226,26 @@ class Challenges:
         if reply is None or riding and not proven:  # or every recorded beacon with a call would cost a reply
             return []
         if riding and self._beacon is not None and self._interval < NONCE_ASKED:
-            self._owed.remember(sender, reply)
+            self._owe(sender, reply)
             return []
-        if not self._is_unanswered(sender, counter):
+        if not self._is_unanswered(sender, counter, proven):
             return []
         if not self._within_rate("replies", proven):
-            self._owed.remember(sender, reply)
+            self._owe(sender, reply)
             return []
         if self._beacon is None or 2 * _RIDER_BYTES + wire.encoded_size(self._beacon) > _BODY:
             return [reply]
         return [reply, self._beacon]
+
+    def _owe(self, sender: Peer, reply: wire.Reply) -> None:
+        """Keep a reply for the next beacon. Each has the same chance, whenever it came (Vitter's algorithm R)."""
+        if len(self._owed) == self._owed.most and sender not in self._owed:
+            self._crowded_out += 1
+            lot = int.from_bytes(self._draw(), "big") % (self._owed.most + self._crowded_out)
+            if lot >= self._owed.most:
+                return
+            del self._owed[list(self._owed)[lot]]
+        self._owed.remember(sender, reply)
 
     def _came_back(self, node: NodeId, source: bytes, nonce: bytes) -> bool:
         """Whether this is the nonce that we sent there, or to all, a moment ago. It counts once."""
@@ -253,15 +306,15 @@ class Challenges:
         self._nonces.update(b"\0")
         return self._nonces.digest()
 
-    def _is_unanswered(self, sender: Peer, counter: int) -> bool:
+    def _is_unanswered(self, sender: Peer, counter: int, proven: bool) -> bool:
         """A challenge is answered once, so that replaying it cannot use up the replies of its sender. Its counter
-        is not believed for ever, because a member may have forged it."""
+        is not believed for ever, because a member may have forged it. The window has judged a proven one."""
         now = self._env.now()
-        latest, at = self._answered.get(sender, (-1, -math.inf))
-        answered = counter <= latest and now - at <= QUIET * self._interval
+        latest, at = self._answered.get((sender, proven), (-1, -math.inf))
+        answered = not proven and counter <= latest and now - at <= QUIET * self._interval
         if answered or now - at < REPLY_PAUSE:
             return False
-        self._answered.remember(sender, (counter, now))
+        self._answered.remember((sender, proven), (counter, now))
         return True
 
     def _within_rate(self, what: str, proven: bool) -> bool:

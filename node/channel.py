@@ -28,7 +28,6 @@ GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
 FEWEST_TRIES, MOST_TRIES = 3, 10
 PAST = 4  # consecutive numbers beyond SPAN that are no stray ones
-RECALLED = 8  # delivered messages that a watched channel compares with their repeats
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 
@@ -113,9 +112,7 @@ class Flight:
 class Channel:
     """The state of one link incarnation at one of its ends."""
 
-    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig, watched: bool = False) -> None:
-        """`watched`: nothing else would heal what a forged message does here, so the channel looks out for them."""
-        self.watched = watched
+    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig) -> None:
         self.link = link
         self.far = far
         self._phase = Phase.OPEN
@@ -151,7 +148,7 @@ class Channel:
         # receiving
         self.expected = 0
         self.held: dict[int, Carrier] = {}  # came before its turn; at most SPAN, a datagram each
-        self.delivered: deque[Carrier] = deque(maxlen=RECALLED if watched else 0)  # the latest, up to `expected`
+        self.delivered: deque[Carrier] = deque(maxlen=SPAN)  # the latest, up to `expected`
         self._past = 0, 0  # the latest run of numbers beyond SPAN: its first, and the next
         self.gap_timer: Timer | None = None
         self.paused = False  # what comes is held, in its turn or not
@@ -340,8 +337,8 @@ class Channel:
             self.ack_now = True
 
     def contradicts(self, sequence: int, content: Carrier) -> bool:
-        """Whether something else has come under this number. Few are remembered, because the sender notices the
-        rest: its numbers either reach the last forged one, or the ACK `names_unsent`."""
+        """Whether something else has come under this number. One window of them is remembered. If more were forged,
+        the sender cannot have used them all, and the ACK `names_unsent`."""
         ahead = sequence - self.expected
         before = self.delivered[ahead] if -len(self.delivered) <= ahead < 0 else self.held.get(sequence)
         return before is not None and _carried(before) != _carried(content)

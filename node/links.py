@@ -15,8 +15,8 @@ Without a key, an attacker can divert a link's unicasts and acknowledge them. Br
 doubts its neighbor's datagrams broadcasts what was acknowledged (CLAIM), and the neighbor objects (LACK). It also
 sends LACK for a gap that nobody fills: an ACK cannot say that, because a channel that has paused sends the same.
 
-A digest heals what a forged message does to a tree link. A device's channel has none, so it is *watched*: it ends when
-one number carries two messages, or when a number is acknowledged that was never sent.
+A forged message takes the number of a true one. So a channel ends when one number carries two messages, or when a
+number is acknowledged that was never sent.
 """
 
 from __future__ import annotations
@@ -93,13 +93,13 @@ class Links:
         }
 
     # ---- what others ask --------------------------------------------------------------
-    def open(self, link: LinkId, progress: Callable[[], object] | None = None, watched: bool = False) -> None:
+    def open(self, link: LinkId, progress: Callable[[], object] | None = None) -> None:
         """Begin a channel at sequence number 0; harmless when it is open. `progress()` is called at each
         acknowledgement that tells something new."""
         if link in self._links:
             return
         far = link.far_end(self._me)
-        channel = Channel(link, far, self._config, watched)
+        channel = Channel(link, far, self._config)
         channel.progress = progress
         self._links[link] = self._channels[far, link.nonce] = channel
         if far in self._allowances:
@@ -386,7 +386,9 @@ class Links:
     def _arrived(self, channel: Channel, sequence: int, message: wire.Data | wire.Fragment) -> None:
         if sequence >= channel.expected + SPAN and channel.left_behind(sequence):
             self._forged(channel)
-        elif channel.watched and channel.contradicts(sequence, message):
+        elif channel.contradicts(sequence, message):
+            # the far end may have taken the forgery's ACK for that of its own message
+            self._station.broadcast(wire.Lack(channel.far, channel.link.nonce, sequence))
             self._forged(channel)
         else:
             self._take_in(channel, channel.arrived(sequence, message))
@@ -533,7 +535,7 @@ class Links:
             return
         if channel.exposes_forgery(message.expected, message.beyond):
             self._forged(channel)
-        elif channel.watched and channel.names_unsent(message.expected, message.beyond):
+        elif channel.names_unsent(message.expected, message.beyond):
             self._forged(channel)
         elif channel.is_clogged(self._env.now()):
             self._env.record("refused", what=f"seconds of waiting changes on link {channel.link}", limit=int(CLOGGED))

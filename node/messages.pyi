@@ -180,7 +180,7 @@ class _Lack(NamedTuple):
     expected: int  # as in ACK
 
 class Lack(_Lack, Message):
-    """The broadcast answer to a CLAIM that is wrong: the sender never acknowledged that much. Also sent for a gap that the far end does not fill."""
+    """The broadcast answer to a CLAIM that is wrong: the sender never acknowledged that much. Also sent for a gap that the far end does not fill, and for a number that has carried two messages."""
 
 class _Beat(NamedTuple):
     sequence: int  # beacon sequence number, modulo 16

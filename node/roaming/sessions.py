@@ -185,7 +185,7 @@ class Sessions:
         session.told = set()
         session.link = LinkId.between(me, session.device, message.nonce)
         self.links[session.link] = session
-        self._channels.open(session.link, session.acknowledged, watched=True)
+        self._channels.open(session.link, session.acknowledged)
         self._env.record(
             "session_opened",
             device=session.device,

@@ -74,9 +74,9 @@ def event_of(size: int) -> wire.Event:
     return event._replace(payload=bytes(300 + size - len(wire.encode_message(event))))
 
 
-def listening(*edges) -> tuple[RadioWorld, list]:
+def listening(*edges, **config) -> tuple[RadioWorld, list]:
     """Host 2 subscribes to everything."""
-    world, got = grown(*edges), []
+    world, got = grown(*edges, **config), []
     world.brokers[2].attach("c", got.append)
     world.brokers[2].subscribe("c", "*")
     world.run(1)

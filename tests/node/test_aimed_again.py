@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+from itertools import count
+
 import pytest
 
 from node import wire
 from node.filters import parse
-from node.ids import Peer
+from node.ids import LinkId, Peer
 from node.recovery import gossip
 from node.routing.table import parts
 from tests.node.radio_world import RadioWorld
-from tests.node.roaming_world import DEVICE, World
+from tests.node.roaming_world import DEVICE, World, published
 from tests.node.test_aimed import drops, grown, listening, say
-from tests.node.test_group_key import OLD, Walk, forge
+from tests.node.test_group_key import OLD, Walk, forge, prove
 from tests.node.test_roaming_liars import Liar
 
 LAST = 2**32 - 1
@@ -22,6 +24,21 @@ CROWD = tuple(range(10**6, 10**6 + 200))  # made-up ids
 def hear(world: RadioWorld, sender: int, to: int, *messages: wire.Message) -> None:
     """One datagram of a host that runs a broker, too."""
     world.brokers[sender].station.unicast(to, *messages)
+
+
+def displace(world: RadioWorld, sender: int, to: int, forged: wire.Message) -> None:
+    """A forgery that the channel cannot notice, because its ACKs and the true message of its number are jammed."""
+    victim = world.brokers[to]
+    link, deliver = victim.tree.links[sender], victim.link_message
+    deliver(link, forged)
+
+    def jammed(over: LinkId, message: wire.Message) -> None:
+        if over == link:
+            victim.link_message = deliver
+        else:
+            deliver(over, message)
+
+    victim.link_message = jammed
 
 
 def fullest(make) -> wire.Message:
@@ -107,6 +124,37 @@ def test_a_members_forged_counter_shuts_a_node_out_only_for_a_while(victim):
     assert world.sim.brokers[victim].datagram_received(datagram, None, b"x")
     world.run(20.0)
     assert world.delivers()
+
+
+@pytest.mark.parametrize("counter", [LAST, 2000, "rising"])
+@pytest.mark.parametrize("own_address", [True, False])
+def test_forged_counters_in_both_directions_cost_no_event_however_often_they_come(own_address, counter):
+    world, rising = Walk(), count(2**31, 1000)
+
+    def attack() -> None:
+        for name, to in ((0, 1), (1, 0), (0, DEVICE), (DEVICE, 0)):
+            at = b"x" if own_address else world.sim.sources[name]
+            number = next(rising) if counter == "rising" else counter
+            datagram = wire.encode(world.sim.brokers[name].me, number, [wire.Challenge(bytes(8))], wire.Seal(OLD, at))
+            world.sim.brokers[to].datagram_received(datagram, None, at)
+
+    world.every(0.7, attack, until=100.0)
+    events = published(world, 80, 0.5)  # longer than a proof lasts
+    world.run(1.0)
+    assert world.got(0) == world.got(DEVICE) == events and not world.kinds("link_lost", "moved_out")
+    assert {host for _, host, *_ in world.kinds("identity_conflict")} == {0, 1, DEVICE}
+
+
+def test_a_reply_that_was_held_back_does_not_move_the_window_back():
+    world, member = Walk(), Peer(7, 1)
+    assert prove(world, member, 1, b"a") and forge(world, member, 100, wire.Reset(1), at=b"a")
+    world.run(1.0)
+    mark = len(world.tape)
+    assert not forge(world, member, 2, wire.Reset(1), at=b"a")  # a replay, which provokes a challenge
+    (asked,) = world.sent(0, wire.Challenge, mark, unicast=True)
+    assert forge(world, member, 200, wire.Reset(1), at=b"a")
+    assert not forge(world, member, 101, wire.Reply(asked.nonce), at=b"a")
+    assert not forge(world, member, 200, wire.Reset(1), at=b"a")
 
 
 def test_a_members_forged_challenge_silences_the_replies_only_for_a_while():
@@ -213,8 +261,7 @@ def test_a_datagram_of_gossip_takes_few_comparisons(monkeypatch):
 @pytest.mark.parametrize("forged", [wire.Snapshot(0, True, ()), wire.Unsub((parse("*").hash,))], ids=["all", "one"])
 def test_the_digest_heals_a_forged_change_although_its_alleged_sender_changes_nothing(forged):
     world, got = listening((0, 1), (1, 2))
-    link = world.brokers[1].tree.links[0]
-    hear(world, 1, 0, wire.Data(((0, link.nonce, world.brokers[0].links.received_position(link)),), forged))
+    displace(world, 1, 0, forged)
     world.run(1)
     assert not len(world.brokers[0].routing.table)
     world.run(11)  # the first SNAPSHOT is lost, because the forged message has taken its place in the channel

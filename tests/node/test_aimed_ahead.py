@@ -11,7 +11,7 @@ from node.trees.search import SEEN
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, begun, one, published
 from tests.node.test_aimed import grown, listening, say
-from tests.node.test_aimed_again import LAST, hear
+from tests.node.test_aimed_again import LAST, displace, hear
 
 
 def listen(world: RadioWorld, node: int) -> list[wire.Event]:
@@ -99,7 +99,7 @@ def test_repeating_a_forged_unsub_does_not_put_off_the_healing():
     victim, link = world.brokers[0], world.brokers[1].tree.links[0]
     state, unsub = victim.routing._resync._links[link], wire.Unsub((parse("*").hash,))
     for _ in range(6):
-        hear(world, 1, 0, wire.Data(((0, link.nonce, victim.links.received_position(link)),), unsub))
+        displace(world, 1, 0, unsub)
         stopped, before = world.time, state.ask_after
         while state.ask_after == before:
             world.run(0.5)

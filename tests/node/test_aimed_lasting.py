@@ -8,20 +8,21 @@ from functools import partial
 import pytest
 
 from node import wire
+from node.event import id_of
 from node.filters import parse
 from node.ids import LinkId, Peer
 from node.journal import JournaledBroker, replay
 from node.keyring import KEY_BYTES, Key
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, World, begun, published
-from tests.node.test_aimed import drops, grown, say
-from tests.node.test_aimed_again import event, hear
+from tests.node.test_aimed import drops, grown, listening, say
+from tests.node.test_aimed_again import displace, event, hear
 from tests.node.test_aimed_ahead import listen
 
 WANTED = parse('kind = "a"')
 
 
-# ---- a device's channel has no digest ---------------------------------------------------------------------
+# ---- forged messages in a channel -------------------------------------------------------------------------
 def forge(world: World, sender: int, to: int, message: wire.Message, ahead: int = 0) -> None:
     """One DATA in the channel between the device and broker 0, as a listener can make it."""
     station, victim, link = world.sim.brokers[sender].station, world.sim.brokers[to], world.sim.brokers[DEVICE]._at.link
@@ -63,6 +64,41 @@ def test_repeats_on_a_lossy_link_are_not_taken_for_forgeries():
     assert len(world.got(DEVICE)) > 150 and not world.kinds("acknowledgement_forged")
 
 
+@pytest.mark.parametrize("secret", ["", "emulated"], ids=["no key", "a member"])
+@pytest.mark.parametrize(("places", "ahead"), [(1, 0), (20, 0), (3, 5)])
+@pytest.mark.parametrize("true_ones", ["later", "at once", "as the ACK comes"])
+def test_forged_messages_on_a_tree_link_are_recorded_with_the_events_that_they_displace(
+    true_ones, places, ahead, secret
+):
+    world, got = listening((0, 1), (1, 2), secret=secret)
+    sender, victim = world.brokers[0], world.brokers[1]
+    sender.attach("c", print)
+    link = sender.tree.links[1]
+    first, acknowledge, events = victim.links.received_position(link) + ahead, victim.env.unicast, []
+
+    def publish() -> None:
+        events.extend(str(sender.publish("c", {})) for _ in range(20))
+
+    def crossing(to: int, datagram: bytes) -> None:
+        victim.env.unicast = acknowledge
+        acknowledge(to, datagram)
+        publish()
+
+    hear(world, 0, 1, *(wire.Data(((1, link.nonce, first + k),), wire.Unsub((bytes(8),))) for k in range(places)))
+    if true_ones == "at once":
+        world.at(world.time + 0.0031, publish)
+    elif true_ones == "as the ACK comes":
+        victim.env.unicast = crossing
+    world.run(5.0)
+    assert world.of_kind("acknowledgement_forged") and sender.tree.links[1] != link
+    dropped = {one["event"] for one in world.of_kind("event_dropped")}
+    assert set(events) <= dropped | {str(id_of(one)) for one in got}
+    got.clear()
+    publish()
+    world.run(1.0)
+    assert len(got) == 20
+
+
 # ---- tree links that waited for ever ---------------------------------------------------------------------
 def test_a_forged_selective_acknowledgement_does_not_stall_a_quiet_link():
     """The radio loses a SUB. The true ACKs that follow look like those of a neighbor that has paused."""
@@ -96,8 +132,7 @@ def test_a_rec_that_is_never_acknowledged_does_not_end_the_healing_of_its_link()
     world.run(0.1)
     say(world, 2, 1, wire.Rec(rid, (), ()))
     for pause in (10, 59):  # the snapshot at the path's end undoes the first UNSUB
-        unsub = wire.Data(((1, link.nonce, victim.links.received_position(link)),), wire.Unsub((parse("*").hash,)))
-        hear(world, 0, 1, unsub)
+        displace(world, 0, 1, wire.Unsub((parse("*").hash,)))
         world.run(pause)
     victim.attach("c", print)
     victim.publish("c", {})

@@ -6,7 +6,8 @@ import io
 import json
 import socket
 from collections import Counter
-from itertools import cycle
+from functools import partial
+from itertools import count, cycle, islice
 from types import SimpleNamespace
 
 import pytest
@@ -149,7 +150,7 @@ def test_what_a_node_did_not_hear_cannot_be_brought_to_it_for_long():
         last = next(one for one in reversed(world.tape) if one[0] == 3 and not one[1][3] & 2)
         world.run(1.0)
         accepted.append((world.clock.now(), world.play([last], to=[2], pause=0.0)))
-    assert 28 < max(t for t, count in accepted if count) <= 32  # the last proof is from the first 2 s
+    assert 28 < max(t for t, taken in accepted if taken) <= 32  # the last proof is from the first 2 s
 
 
 def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s():
@@ -455,6 +456,46 @@ def test_recordings_that_use_up_a_rate_keep_no_newcomer_out(to, message, rate):
     world.run(4.0)
     assert 3 in world.sim.brokers[2].neighbors.two_way and broker_of(world) == 2 and world.kinds("refused")
     assert world.delivers() and all(fields["link"].startswith("2-3") for *_, fields in world.kinds("link_lost"))
+
+
+def kept_apart(seed: int, lives: int, longest: float) -> float:
+    """For how long (s) hosts 2 and 3 stay strangers. An attacker with perfect timing uses up their rates just before
+    they hear each other, and plays a recorded challenge of each of so many lives after each true one."""
+    world = Walk(seed)
+    world.cut((2, 3))
+    world.restart(3)
+    world.run(11.0)  # until host 2 has forgotten it
+    counters, names = count(1), cycle(range(100, 100 + lives))
+
+    def attack(challenges: challenge.Challenges) -> None:
+        admit = challenges.admit
+
+        def play(datagrams: int) -> None:
+            for name in islice(names, datagrams):
+                admit(wire.Datagram(Peer(name, 1), next(counters), (wire.Challenge(bytes(8)),)), b"%d" % name)
+
+        def surrounded(datagram: wire.Datagram, came_from: bytes):
+            play(10)
+            admitted = admit(datagram, came_from)
+            if admitted is None and type(datagram.messages[0]) is wire.Challenge:
+                play(lives)
+            return admitted
+
+        challenges.admit = surrounded
+        world.every(0.05, partial(play, 2), until=2000.0)
+
+    for host in (2, 3):
+        attack(world.sim.brokers[host].station._challenges)
+    world.run(2.0)
+    world.restore((2, 3))
+    began = world.clock.now()
+    while 3 not in world.sim.brokers[2].neighbors.two_way and world.clock.now() < began + longest:
+        world.run(0.1)
+    return world.clock.now() - began
+
+
+def test_recorded_challenges_cannot_be_timed_to_keep_two_neighbors_apart():
+    assert kept_apart(1, 200, 10.0) < 9.0
 
 
 def test_a_call_counts_once_for_each_id_and_not_for_long():

@@ -222,15 +222,17 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
     draw = air.random
     for _ in range(3000):
         sequence = draw.choice([draw.randrange(1, 200), draw.randrange(2**32)])
-        b.unicast(
-            1,
-            wire.Data(((1, 7, sequence),), event(0, b"x" * 900)),
-            wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64)),
-        )
+        b.unicast(1, wire.Data(((1, 7, sequence),), event(0, b"x" * 900)))
         b.unicast(1, wire.Fragment(((1, 7, draw.randrange(2**32)),), False, b"z" * 1000))
     air.run(1.0)
     state = a.links._links[link]
     assert len(state.held) < SPAN and a.received == {} and not a.failed
+    for _ in range(100):
+        b.unicast(1, wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64)))
+    air.run(2.0)
+    assert [(failed, reason) for _, failed, reason in a.failed] == [(link, "forged")]
+    air = Air()
+    a, b, link = pair(air)
     for n in range(100):
         b.unicast(1, wire.Fragment(((1, 7, n),), False, b"z" * 1000))
     air.run(2.0)
