@@ -233,7 +233,8 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
     assert [(failed, reason) for _, failed, reason in a.failed] == [(link, "forged")]
     air = Air()
     a, b, link = pair(air)
-    for n in range(100):
+    b.unicast(1, wire.Data(((1, 7, 50),), event(0)))
+    for n in range(50):
         b.unicast(1, wire.Fragment(((1, 7, n),), False, b"z" * 1000))
     air.run(2.0)
     assert [(failed, reason) for _, failed, reason in a.failed] == [(link, "malformed")]
