@@ -18,6 +18,7 @@ MOST_DOUBTS = 100  # names in the lines of standard input that get a note
 _ALMOST_TYPED = re.compile(r"True|False|TRUE|FALSE|[-+]?[0-9]+,[0-9]+|[-+]?\.[0-9]+|\+[0-9]+(\.[0-9]+)?|:-?[0-9.]+")
 _BYTES = re.compile(r"0[xX]([0-9a-fA-F]{2})+")
 _SEVERAL = re.compile(r"[,; ]\s*[A-Za-z_][\w.-]*:?=")
+_STRAY = re.compile(r"""^[#{(\[,;"']""")  # of a comment, a list or JSON
 _QUOTED = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\\W""")
 _BACKSLASH = re.compile(r"\\\w")
 HELP = "publish events through a node"
@@ -183,6 +184,8 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
     for name, value in attributes.items():
         if name != name.strip():
             yield f"the name {json.dumps(name)} has leading or trailing spaces; write {name.strip()}=... in one word"
+        if stray := _STRAY.search(name):
+            yield f"{stray[0]} is part of the name {json.dumps(name)}; write each attribute as a word NAME=TEXT"
         if name[-1:] in ("<", ">", "!"):
             yield f"the name is {json.dumps(name)}; an event has values, and only a filter has {name[-1]}="
             continue
@@ -192,6 +195,10 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
             yield f'{name}={value} is text, but {value} in a filter is bytes; subscribe to {name} = "{value}"'
         if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
             yield f"{name}={value} is text with its quotes; write {name}={value[1:-1]} for the text without them"
+        if value[:1] + value[-1:] in ("“”", "‘’", "„“"):
+            yield f"{name}={value} is text with typographic quotes; leave them out, or use plain ones"
+        if value.endswith((",", ";")) and " " not in value:
+            yield f"{name}={value} is text with its {value[-1]}; separate attributes by spaces only"
         if value.startswith("="):
             yield (
                 f"{name}={value} is the text {json.dumps(value)}; write {name}{value} for the text without the second ="

@@ -142,6 +142,8 @@ def scenario(movement: Movement, keys: Mapping[str, object], radius: float | Non
         lines.append(f"# {option} = {first}" + (f"  # or {', '.join(others)}" if others else ""))
     todo = ", choose a value for each commented line" if movement.trouble else ""
     start, end = period(movement)
+    if start > 0 and all(trouble.option != "time_zero" for trouble in movement.trouble):
+        lines.append(f"start = {start!r}")
     run = ["[run]", f"duration = {int(end - start) or end - start}", ""]
     radio = ["[radio]", f"range = {radius:.12g}", ""] if radius else []
     return [f"To use the trace in a scenario{todo}:", "", *run, *radio, "[mobility]", *lines]

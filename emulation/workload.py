@@ -29,8 +29,8 @@ from topologies import Scenario
 from topologies import publications as logged
 from topologies.churn import Spans
 from topologies.draws import Choice, Draw, Scalar, Zipf, bounds
-from topologies.faults import HostFault
 from topologies.notes import few
+from topologies.notes.workload import down
 from topologies.problems import one_line
 from topologies.publications import Publication
 from topologies.workload import MOST_PAYLOAD, Publish, Subscribe, planned_events
@@ -412,6 +412,10 @@ def publications(scenario: Scenario) -> Iterator[Event]:
 
 def by_publisher(scenario: Scenario) -> Iterator[tuple[int, Event]]:
     """The events of `publications`, each with the host that publishes it."""
+    return (event for event in _of_all_hosts(scenario) if scenario.hosts.runs_node(event[0]))
+
+
+def _of_all_hosts(scenario: Scenario) -> Iterator[tuple[int, Event]]:
     workload, seed, end = scenario.workload, scenario.run.seed, scenario.run.duration
     everybody = range(len(scenario.names))
     for host in everybody if workload.hosts is None else workload.hosts:
@@ -427,10 +431,7 @@ def expected(scenario: Scenario) -> str:
     """How many publications the workload plans, in words: counted as the run will draw them, or where they are very
     many from the tables alone."""
     about = planned_events(scenario)
-    trace = scenario.trace()
-    absences = trace is not None and not all(way.always_present for way in trace.trajectories)
-    downtime = absences or any(isinstance(fault, HostFault) for fault in scenario.faults)
-    condition = " if no host were down" if downtime else ""
+    condition = " if no host were down" if down(scenario) else ""
     if about > MOST_COUNTED:
         return f"about {about:,.0f} publications{condition}"
     count = sum(1 for _ in publications(scenario))

@@ -86,6 +86,10 @@ def _absent(movement: Movement, choice: str | None, ask: bool) -> Movement:
     """Hosts whose records begin late or end early. Where a reader lets a host stay at its end, that is a pause."""
     ways, first = list(movement.trajectories), _first(movement)
     last = max(way.times[-1] for way in ways)
+    if choice == "down" and last < movement.duration and any(way.present(after(last)) for way in ways):
+        found = f"the records end at {last:.15g} s, but the trace lasts until {movement.duration:.15g} s"
+        note = f'{found}: hosts whose records reach that far stay up, in spite of absent = "down"'
+        movement = movement.replace(notes=(*movement.notes, note))
     events = []
     for host, way in enumerate(ways):
         if not len(way.lives):

@@ -50,6 +50,13 @@ class Churn(NamedTuple):
         starts = (one.at for one in self.of_hosts() if one.host == host and one.action == "start" and one.at <= now)
         return max(starts, default=0.0)
 
+    def silent(self, host: int, start: float) -> Spans:
+        """When the life that a host begins at `start` (s) publishes nothing. What is due from its end on belongs to
+        later lives, even if the signal that ends it comes late."""
+        ends = (one.at for one in self.of_hosts() if one.host == host and one.action in ("stop", "crash"))
+        end = min((at for at in ends if at > start), default=math.inf)
+        return {host: [*self.down().get(host, ()), (end, math.inf)]}
+
     def never_up(self) -> list[int]:
         """The hosts that are down for the whole run."""
         return sorted(self.late - {change.host for change in self.of_hosts()})

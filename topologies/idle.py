@@ -51,6 +51,7 @@ IDLE = (
         lambda s: s.run.world == "mininet",
         "our own medium: wmediumd has its own settings",
     ),
+    Idle("run.fidelity", ("medium",), lambda s: s.run.world == "mininet", "our own medium: wmediumd is not timed"),
     Idle("netns", ("neighbors", "self_check"), lambda s: s.run.world == "sim", "namespaces (run.world)"),
     Idle("run", ("capture_most",), lambda s: not s.run.capture, "captures (run.capture = false)"),
     Idle("run.fidelity", _LIMITS, lambda s: s.run.world == "sim", "real time: the simulator is never late"),

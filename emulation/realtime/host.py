@@ -39,6 +39,7 @@ def again(plan: Plan, host: int, space: int, epoch: int, began: float, channel: 
 
 def execute(plan: Plan, host: int, space: int, command: list[str], channel: Channel) -> None:
     """Become a command of the host's. What keeps it from starting goes over the channel."""
+    os.setpgid(0, 0)  # so that faults reach the programs that it starts
     kernel.setns(space, kernel.CLONE_NEWNET)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     log = os.open(plan.path / "programs" / f"{host}.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)

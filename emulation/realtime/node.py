@@ -180,7 +180,7 @@ class _Client:
         self._before = {k: self._tally.words[k] for k in (RECORDS_LOST, UNSENT, REFUSED, CALLED, HEARD)}
         self._clock = Clock()
         self._up = False
-        scenario = plan.scenario
+        scenario, start = plan.scenario, plan.churn.last_start(host, port.tick() + CLOCKS_AGREE)
         self._workload = Workload(
             self._clock,
             scenario.workload,
@@ -192,11 +192,11 @@ class _Client:
             counts=_Counts(self._tally),
             log=publications.of(scenario),
             advertise=scenario.node.advertisements == "on",
-            down=plan.churn.down(),
+            down=plan.churn.silent(host, start),
         )
         self._corrupter = Corrupter(self._clock, scenario, [host], self._of, Path("saved"))
         # what was to happen while the host was down; what fell due while its process started is still to be done
-        self._clock.run(plan.churn.last_start(host, port.tick() + CLOCKS_AGREE))
+        self._clock.run(start)
 
     def _of(self, host: int) -> Broker | Device | None:
         return self._broker if self._up else None

@@ -9,6 +9,7 @@ import sys
 import time
 import traceback
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
@@ -78,6 +79,7 @@ class Host:
     node: int | None = None  # pid, while its life is wanted
     leaving: int | None = None  # pid of a node that was told to stop
     command: int | None = None
+    group: int | None = None  # of the command and the programs that it starts, which may outlast it
     spoken: Channel | None = None  # from the command, until it has become it
     # what is to be done when the node that is leaving has left: a start, and the faults since then
     waiting: list[Callable[[int], None]] = field(default_factory=list)
@@ -102,6 +104,12 @@ class Host:
 
     def pids(self) -> list[int]:
         return [pid for pid in (self.node, self.leaving, self.command) if pid is not None]
+
+    def send(self, number: int) -> None:
+        """Send a signal to all its programs."""
+        for pid in (self.node, self.leaving, self.group and -self.group):
+            if pid is not None:
+                _kill(pid, number)
 
 
 class Hosts:
@@ -203,9 +211,8 @@ class Hosts:
         if not host.up:
             return
         self._tell(number, "nothing" if host.node is not None else "leave", "host_down", how="stop")
-        for pid in host.pids():
-            _kill(pid, signal.SIGTERM)
-            _kill(pid, signal.SIGCONT)
+        host.send(signal.SIGTERM)
+        host.send(signal.SIGCONT)
         host.node, host.leaving, host.command = None, host.node, None
         host.up = host.frozen = False
         host.told = self._now()
@@ -216,8 +223,7 @@ class Hosts:
         host.waiting = []
         if not host.up:
             return
-        for pid in host.pids():
-            _kill(pid, signal.SIGKILL)
+        host.send(signal.SIGKILL)
         host.node = host.leaving = host.command = None
         host.up = host.frozen = False
         self._tell(number, "down", "host_down", how="crash")
@@ -229,8 +235,7 @@ class Hosts:
         if not self.all[number].up:
             return  # it has yet to start, or its node has died, which is told
         self.all[number].frozen = True
-        for pid in self.all[number].pids():
-            _kill(pid, signal.SIGSTOP)
+        self.all[number].send(signal.SIGSTOP)
         self._tell(number, "nothing", "host_frozen")
 
     def thaw(self, number: int) -> None:
@@ -240,8 +245,7 @@ class Hosts:
             return
         self.all[number].frozen = False
         self._plan.nodes[number].words[THAWED] = int(self._now() * 1e9)
-        for pid in self.all[number].pids():
-            _kill(pid, signal.SIGCONT)
+        self.all[number].send(signal.SIGCONT)
         self._tell(number, "nothing", "host_thawed")
 
     # ---- ends ------------------------------------------------------------------------------------
@@ -315,9 +319,9 @@ class Hosts:
             for pid in (host.node, host.leaving):
                 if pid is not None:
                     _kill(pid, signal.SIGKILL if host.frozen else ENDS)
-            if host.command is not None:
-                _kill(host.command, signal.SIGTERM)
-                _kill(host.command, signal.SIGCONT)
+            if host.group is not None:
+                _kill(-host.group, signal.SIGTERM)
+                _kill(-host.group, signal.SIGCONT)
             host.node = host.leaving = None
         deadline = time.monotonic() + grace
         while left and time.monotonic() < deadline:
@@ -349,6 +353,9 @@ class Hosts:
             host.command, host.spoken = fork(
                 lambda channel: host_process.execute(plan, number, space, list(command), channel), keep=[space]
             )
+            host.group = host.command
+            with suppress(OSError):  # it has done this itself, but a fault may come first
+                os.setpgid(host.command, host.command)
 
 
 def reaped() -> list[tuple[int, int]]:
@@ -376,5 +383,5 @@ def wait_for(pids: Iterable[int]) -> None:
 def _kill(pid: int, number: int) -> None:
     try:
         os.kill(pid, number)
-    except ProcessLookupError:
-        pass  # it ended by itself just now
+    except (ProcessLookupError, PermissionError):
+        pass  # it has ended, or all that is left of a group runs as another user

@@ -54,11 +54,22 @@ def test_in_real_time(tmp_path):
 
 @pytest.mark.real_time
 @pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported")
-def test_a_freeze_waits_for_a_restart(tmp_path):
-    faults = ((2, 0.5, "stop"), (2, 0.5, "start"), (2, 0.5, "freeze"), (2, 2, "thaw"))
+def test_a_restart_in_an_instant_repeats_no_event_and_loses_no_freeze(tmp_path):
+    faults = ((2, 0.5, "stop"), (2, 0.5, "start"), (2, 0.5, "freeze"), (2, 2, "thaw"), (1, 1, "stop"), (1, 1, "start"))
     run = runs.run(scenario(tmp_path, faults, f'world = "netns"\n{LIMITS}'), tmp_path / "run")
     kinds = [record["kind"] for record in runs.of_kind(run, "host_frozen", "host_thawed")]
     assert kinds == ["host_frozen", "host_thawed"]
+    assert [one["event"] for one in runs.of_kind(run, "published") if one["node"] == 1] == ["1.2.1", "1.2.2"]
+
+
+@pytest.mark.real_time
+@pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported")
+def test_faults_reach_what_a_command_has_started(tmp_path):
+    hosts = '[hosts]\ncount = 4\ncommand = ["sh", "-c", "(sleep 1.5 && echo ran) &"]'
+    faults = ((0, 0.3, "crash"), (1, 0.3, "stop"), (2, 0.3, "freeze"))
+    path = scenario(tmp_path, faults, f'world = "netns"\n{LIMITS}\n{hosts}')
+    run = runs.run(path, tmp_path / "run", mobility__positions=[[0, y] for y in (0, 30, 60, 90)])
+    assert [(run / "programs" / f"{host}.log").read_text() for host in range(4)] == ["", "", "", "ran\n"]
 
 
 @pytest.mark.parametrize("spans", [("until = 1", "at = 1"), ("at = 1", "until = 1")])

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import math
+import tomllib
 from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
+import mobility
 import topologies
-from emulation import runner, timing
+from cli import tracetext
+from emulation import runner, timing, workload
 from emulation.clock import Clock
 from emulation.medium import Medium, propagation_of
 from emulation.worlds.mininet.carrier import Truth
+from emulation.worlds.sim.observe import observe
 from tests.topologies.test_notes import FAR, FLOW, LOG, ROW, WANT, fault, notes
 from topologies.scenario import Publish
 
@@ -52,6 +56,8 @@ def pair(**radio) -> topologies.Scenario:
      "workload.publish[0].payload: the walk may go below 0"),
     ({"tail": FLOW.replace("'a > 1'", "'a > 1'\non = 30\noff = { normal = [5, 20] }")},
      "workload.subscribe[0].off: 40% of its draws are below 0"),
+    ({"tail": FLOW.replace("'a > 1'", "'a > 1'\non = 20\noff = 900")}, "workload.subscribe[0].off: at least 900 s, "
+     "but the run ends at 60 s, so a subscription does not come back, and hosts that begin in a pause may never"),
     ({"tail": "[workload]\nuntil = 10\npublish_interval = 40"},
      "workload.publish_interval: 40 s, but the generator runs for 10 s, so about 75%"),
     ({"tail": "[workload]\nkinds = 2\n[[workload.subscribe]]\nuntil = 30\nfilter = \"kind='k01'\""},
@@ -133,3 +139,44 @@ def test_mininet_keeps_the_radio_of_a_host_that_restarts_at_once(restarts):
         air.host_up(0)
     clock.run(1.0)
     assert on[0] == bool(air.neighborhood.of[0]) == restarts
+
+
+def test_check_counts_no_events_of_hosts_without_a_node():
+    tables = {"run": {"duration": 60, "world": "netns"}, "mobility": {"positions": [[0, 0], [9, 0]]}}
+    tables |= {"hosts": {"1": {"node": False}}, "workload": {"publish": [{"event": {"a": 1}}]}}
+    assert workload.expected(topologies.build(tables)) == "1 publication"
+
+
+def test_mininet_has_no_medium_to_be_late(tmp_path):
+    found = notes(tmp_path, run='world = "mininet"\n[run.fidelity]\nmedium = 0.5')
+    assert any(note.startswith("run.fidelity.medium: has no effect") for note in found)
+
+
+def test_hosts_that_stay_up_after_their_last_record_are_told(tmp_path):
+    (tmp_path / "ways.params").write_text("duration=60\n")
+    ways = trace(tmp_path, "0 0 0 30 9 0\n0 0 50 35 9 50\n0 50 0 40 50 9\n", more='absent = "down"')
+    assert any(
+        "the records end at 40 s, but the trace lasts until 60 s" in one for one in notes(tmp_path, mobility=ways)
+    )
+
+
+def test_a_step_that_stretches_no_contact_is_told(tmp_path):
+    contacts = trace(tmp_path, "0 1 0 60\n1 2 5 60\n", "few.contacts", "step = 120")
+    assert any("step has no effect" in note for note in notes(tmp_path, mobility=contacts))
+
+
+def test_the_scenario_that_inspect_suggests_replays_what_it_describes(tmp_path):
+    (tmp_path / "late.contacts").write_text("0 1 90000 90100\n")
+    keys = {"trace": str(tmp_path / "late.contacts"), "time_zero": "file"}
+    lines = tracetext.scenario(mobility.read(keys["trace"], time_zero="file"), keys, None)
+    assert topologies.build(tomllib.loads("\n".join(lines[1:]))).movement().links.tolist() == [(0, 1, 0, 100)]
+
+
+@pytest.mark.parametrize("away", [1e-5, 1e-4, 1e-3, 1.0])
+def test_a_host_is_in_range_again_however_briefly_it_was_absent(tmp_path, away):
+    text = f"# roamcast host 0 present -inf 5 {5 + away} inf\n0 1 0 12\n"
+    (tmp_path / "brief.contacts").write_text(text)
+    tables = {"run": {"duration": 12}, "mobility": {"trace": str(tmp_path / "brief.contacts")}}
+    kinds = []
+    observe(topologies.build(tables), lambda t, node, kind, fields: kinds.append(kind), None)
+    assert (kinds.count("radio_up"), kinds.count("radio_down")) == (4, 2)

@@ -143,15 +143,17 @@ def _held(key: str, row: Subscribe, scenario: Scenario) -> Iterator[str]:
             "before an event until run.deadline = "
             f"{run.deadline:g} s after it, so next to nothing is expected; expected s"
         )
+    # several hosts begin at random points of their cycles
+    alone = len(row.hosts or scenario.names) == 1
     if bounds(row.on)[0] >= left:
         yield (
             f"{key}.on: a subscription lasts at least {bounds(row.on)[0]:g} s, but the run ends at "
-            f"{run.duration:g} s, so it is never withdrawn"
+            f"{run.duration:g} s, so {'it is never withdrawn' if alone else 'a host withdraws it once at most'}"
         )
     elif bounds(row.off)[0] >= left:
         yield (
             f"{key}.off: at least {bounds(row.off)[0]:g} s, but the run ends at {run.duration:g} s, so a "
-            "subscription does not come back"
+            f"subscription does not come back{'' if alone else ', and hosts that begin in a pause may never have it'}"
         )
 
 

@@ -101,7 +101,8 @@ def _subscriptions(scenario: Scenario) -> Iterator[str]:
     for k, row in enumerate(scenario.workload.subscribe):
         key = f"workload.subscribe[{k}]"
         if row.until is not None and row.until >= run.duration:
-            yield f"{key}.until: {row.until:g} s, but the run ends at {run.duration:g} s, so it is never withdrawn"
+            then = "it is never withdrawn" if row.on is None else "it has no effect"
+            yield f"{key}.until: {row.until:g} s, but the run ends at {run.duration:g} s, so {then}"
         if run.is_short:
             continue
         if row.on is not None and bounds(row.on)[1] < run.grace + run.deadline:

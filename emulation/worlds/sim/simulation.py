@@ -92,6 +92,7 @@ class Simulation:
         port = self._ports[host] = Port(self, host, self._epochs[host])
         self._record("host_up", host=host, epoch=self._epochs[host])
         self.medium.host_up(host)
+        self.medium.neighborhood.up(host)  # after a brief absence, its radio has not gone off yet
         broker = self.brokers[host] = self._make_broker(host, self._epochs[host], self.config, port, self._decode)
         broker.start()
         for tell in self.started:

@@ -15,7 +15,7 @@ _SPAN = re.compile(f"({_TIME})-({_TIME})")  # Java writes small times as 1.5E-4
 
 def _read(source: Source, haggle: bool) -> Movement:
     found = Sightings(source, "HOST HOST START END" + " COUNT GAP" * haggle)
-    seeing, width, step = set(), 0, source.options.step
+    seeing, width, step, stretched = set(), 0, source.options.step, False
     for words in found.rows(header=True):
         width = width or len(words)
         if words[0] == "a" and words[1:2] in (["contact"], ["range"]):
@@ -27,9 +27,11 @@ def _read(source: Source, haggle: bool) -> Movement:
         up, down = found.time(words[2]), found.time(words[3])
         if step and up == down:
             found.note(f"single sightings last {step:g} s")
-            down += step
+            down, stretched = down + step, True
         found.add(found.host(words[0]), found.host(words[1]), up, down)
         seeing.add(words[0])
+    if step and not stretched:
+        found.notes.append("step has no effect, because no contact begins and ends at the same time")
     movement = found.movement()
     if not haggle:
         return movement
