@@ -9,7 +9,7 @@ from node.ids import Epoch, EventId, NodeId
 
 ENTRY = 200  # bytes that what holds an event takes for it, counted in
 OLDEST = (1 << 32) - 1  # ms
-COUNTER = 13  # bytes of a filter's hash and number
+COUNTER = 21  # bytes of a filter's hash and number
 
 AnyEvent: TypeAlias = "wire.Event | wire.TaggedEvent"
 Version: TypeAlias = tuple[NodeId, Epoch, int, float]

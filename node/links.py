@@ -42,7 +42,7 @@ ACK = 27  # bytes at most of an ACK
 ADDRESSEES = 16  # of one DATA
 # What nobody may count on: it is dropped where the queue is full, and without retransmission sent once only.
 LOOSE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
-CONTROL_RESERVE = 65536  # bytes of queue that events may not use, over `channel_queue`
+CONTROL_RESERVE = 98304  # bytes of queue beyond `channel_queue` that events may not use; a full link's hashes fit
 RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
 PRESSING = 16  # messages behind one another that wait for the allowance of their neighbor: a record

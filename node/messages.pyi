@@ -880,7 +880,7 @@ class Separator(_Separator, Message):
 
 class _End(NamedTuple):
     nonce: int  # as in LOCK
-    held: tuple[bytes, ...]  # over the new link: hashes of the filters that the sender holds for it; otherwise empty
+    held: tuple[bytes, ...]  # over the new link: hashes of the filters that the sender holds for it; otherwise empty. A full list continues in another END
 
 class End(_End, Message):
     """Nothing more is relayed on this side. Travels from the old link to the new one, and over it."""

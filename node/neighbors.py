@@ -34,7 +34,7 @@ HASTY = 0.6  # intervals; a forged beacon is always closer than this to a true o
 UNKNOWN = 16  # beacons in a row that do not fit what is known until they no longer count as listing us
 
 BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)  # bytes that a beacon may take
-HELLO_BYTES, HEARD_BYTES, DIGEST_BYTES = 43, 11, 27  # at most: the fixed fields, one entry of each list
+HELLO_BYTES, HEARD_BYTES, DIGEST_BYTES = 43, 11, 35  # at most: the fixed fields, one entry of each list
 MISSED_BYTES, MISSED_ENTRY = 2, 5  # likewise
 
 

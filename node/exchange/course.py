@@ -43,6 +43,7 @@ FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what c
 FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
+MOST_HELD = 2048  # hashes in one END (schema/messages.toml); those of a full link would not fit one message
 MOST_EARLY = 64  # messages of the tree that wait for the commit
 MOST_BEHIND = 1 << 19  # steps of work that may come over the old link while its filters are being moved
 
@@ -88,6 +89,7 @@ class Course:
         self.unlocked: set[LinkId] = set()  # links over which UNLOCK has come
         self._relaying_ended = False  # END has passed here
         self._held: frozenset[FilterHash] | None = None  # by the far end of the new link, once its END has said so
+        self._listed: list[FilterHash] = []  # by its ENDs so far
         self._replay_withheld = False
         self._early: list[wire.Message] = []
         self._moving: deque[wire.Message] = deque()  # at the old end: what must go ahead of the first SEPARATOR
@@ -292,9 +294,11 @@ class Course:
     def end(self, link: LinkId, message: wire.End) -> bool:
         place = self.place
         if link == place.new and self._held is None and place.new in self._routing.links:
-            self._held = frozenset(message.held)
-            self._progress()
-            self._commit_when_ready()
+            self._listed += message.held[: MAX_FILTERS_PER_LINK - len(self._listed)]
+            if len(message.held) < MOST_HELD:
+                self._held = frozenset(self._listed)
+                self._progress()
+                self._commit_when_ready()
         elif link == place.inward and not place.is_old_end and self.phase is Phase.RELAYED and not self._relaying_ended:
             self._end_relaying()
         else:
@@ -304,7 +308,8 @@ class Course:
     def _end_relaying(self) -> None:
         self._relaying_ended = True
         held = tuple(self._table.filters_of(self.place.new))[:MAX_FILTERS_PER_LINK]  # none but at a new end
-        self._outward(wire.End(self._nonce, held))
+        for first in range(0, len(held) + 1, MOST_HELD):
+            self._outward(wire.End(self._nonce, held[first : first + MOST_HELD]))
 
     # ---- UNLOCK (algorithm 6) ---------------------------------------------------------------------------
     def unlock(self, link: LinkId, message: wire.Unlock) -> bool:

@@ -32,7 +32,7 @@ MAX_INTEGER = 2**53  # beyond it integers and floats part company
 MAX_CONSTRAINTS = 16  # of a filter
 MAX_CHOICES = 32  # values of an `in`
 MAX_FILTER = 4096  # bytes of a filter's wire form, so that one always fits a message
-HASH_BYTES = 8
+HASH_BYTES = 16  # brokers take equal hashes for equal filters, and finding such a pair takes 2^64 tries
 
 ORDERINGS = ("<", "<=", ">", ">=")
 PATTERNS = ("prefix", "suffix", "contains")
@@ -181,10 +181,16 @@ class Constraint:
         return f"Constraint({self.name!r}, {self.op!r}, {self.values!r})"
 
 
+def _hash(key: bytes) -> bytes:
+    """Two independent halves. The first decides the order of filters, on which the studies' recorded results depend."""
+    half = HASH_BYTES // 2
+    return blake2s(key, digest_size=half).digest() + blake2s(key, digest_size=half, person=b"second").digest()
+
+
 class Filter:
     """A conjunction of constraints, immutable, canonical and hashable; without any it matches all events.
 
-    `constraints`: tuple in canonical order. `hash`: 8 bytes that stand for the filter on the wire.
+    `constraints`: tuple in canonical order. `hash`: 16 bytes that stand for the filter, in tables and on the wire.
     """
 
     __slots__ = ("_number", "constraints", "hash", "key")
@@ -207,9 +213,9 @@ class Filter:
         put = object.__setattr__
         put(self, "constraints", ordered)
         put(self, "key", key)
-        put(self, "hash", blake2s(key, digest_size=HASH_BYTES).digest())
+        put(self, "hash", _hash(key))
         # Not hash(bytes), which changes from run to run: sets of filters must iterate alike in every run.
-        put(self, "_number", int.from_bytes(self.hash, "big") >> 3)
+        put(self, "_number", int.from_bytes(self.hash[:8], "big") >> 3)
 
     def matches(self, attributes: Attributes) -> bool:
         """Whether an event with these attributes satisfies every constraint."""

@@ -35,6 +35,7 @@ from node.optimize import Surroundings
 from node.rhythm import Periodic
 from node.routes import Route
 from node.routing.backlog import PAUSE, Backlog, Budget, Job
+from node.routing.table import digest_of
 from node.seams import LinkMessages
 
 MAX_ZONE = 64  # filters of a zone in a message (schema/messages.toml)
@@ -103,7 +104,7 @@ class Associativity:
         self._stale = True  # the clients may have changed their subscriptions
         self._links: dict[LinkId, Bucket] = {}  # those that know this broker's zone, and the requests each may bring
         self._zones: dict[LinkId, Zone] = {}  # of the neighbors that have told theirs
-        self._covered: dict[LinkId, tuple[int, float]] = {}  # digest and associativity of each link's zone
+        self._covered: dict[LinkId, tuple[bytes, float]] = {}  # digest and associativity of each link's zone
         self._searches: dict[LinkId, Search] = {}
         self._blocked: dict[LinkId, Request] = {}
         self._number = 0  # of this broker's last request
@@ -200,7 +201,7 @@ class Associativity:
 
     def _look_behind_links(self) -> Job:
         for link in self._zones:
-            digest, size = self._covered.get(link, (0, 0.0))
+            digest, size = self._covered.get(link, (digest_of(()), 0.0))
             if digest != (present := self._around.table.digest(link)):
                 self._covered[link] = present, (yield from self._size(self._zone, self._behind(link)))
                 if exceeds(self._covered[link][1], size):

@@ -14,7 +14,7 @@ from node.routing.table import FilterHash
 
 OVERTAKEN = 64  # reconfigurations
 ROOM = 1080  # bytes of a datagram for the route and the hashes of an ACTIVATE
-ID, HASH = 5, 9  # bytes of one of each at most
+ID, HASH = 5, 17  # bytes of one of each at most
 
 
 class OldEnd:

@@ -18,7 +18,7 @@ from node.seams import Channels, Host
 
 SOON = 0.25  # gossip intervals until what a link does not know is told
 FILTERS, SOURCES = 32, 64  # in one message (schema/messages.toml)
-ENTRIES = 100  # in one message, which so fits a datagram
+ENTRIES = 100  # in one message, which then takes at most three datagrams
 MESSAGES = 8  # to one link at once
 LOOKED_AT = 2 * MESSAGES * ENTRIES  # counters, to fill these; a member can make 16,384 due
 

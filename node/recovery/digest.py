@@ -13,7 +13,7 @@ from typing import Any
 
 GROUPS = 40  # of one digest
 BYTES = 760  # of one digest at most
-GROUP = 16  # bytes of a group's head at most
+GROUP, HASHED_GROUP = 16, 20  # bytes of a group's head at most: of a source and its epoch, and of a filter's hash
 NUMBER = 5  # bytes of a number at most
 MOST = BYTES // NUMBER  # identifiers in one digest
 
@@ -29,7 +29,7 @@ def grouped(items: Iterable[Item]) -> Digest:
         key = tuple(head)
         if key not in groups and len(groups) == GROUPS:
             continue
-        room -= NUMBER + (0 if key in groups else GROUP)
+        room -= NUMBER + (0 if key in groups else HASHED_GROUP if type(key[0]) is bytes else GROUP)
         if room < 0:
             break
         groups.setdefault(key, []).append(number)

@@ -10,7 +10,7 @@ from node.ids import LinkId
 from node.routing.table import FilterHash, parts
 from node.routing.told import Told
 
-MAX_UNSUB = 96  # hashes in one UNSUB, which then fits a datagram
+MAX_UNSUB = 56  # hashes in one UNSUB, which then fits a datagram
 
 Keys = tuple[FilterHash, ...]
 

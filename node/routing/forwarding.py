@@ -373,9 +373,7 @@ class SubscriptionForwarding(Replaying):
         if len(links) > MAX_DIGESTS:  # a beacon has no room for all: take turns
             self._turn = (self._turn + MAX_DIGESTS) % len(links)
             links = (links + links)[self._turn : self._turn + MAX_DIGESTS]
-        return [
-            (link.far_end(me), link.nonce, state.position, state.digest.to_bytes(8, "big")) for link, state in links
-        ]
+        return [(link.far_end(me), link.nonce, state.position, state.digest) for link, state in links]
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:

@@ -12,20 +12,19 @@ from collections.abc import Mapping
 from node.filters import Filter
 from node.filters.merging import Group, Known, merging
 from node.routing.backlog import Budget, Job
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, digest_of
+from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from node.routing.told import UMBRELLA, Told
 
 
 class MergedTold(Told):
     """`filters` are the constituents. Messages and the digest are about their mergers."""
 
-    __slots__ = ("_budget", "_digest", "_job", "_known", "_late", "_merged", "_mergers", "_stale")
+    __slots__ = ("_budget", "_job", "_known", "_late", "_merged", "_mergers", "_stale")
 
     def __init__(self, missed_since: float | None, budget: Budget) -> None:
         super().__init__(missed_since, covering=True)
         self._budget = budget
         self._mergers: dict[FilterHash, Filter] = {}  # what the far end holds
-        self._digest = 0  # of these
         self._job: Job | None = None
         self._merged: dict[Filter, Group] = {}  # its result
         self._known: Known = {}
@@ -69,10 +68,9 @@ class MergedTold(Told):
         if held + sum(key not in self._mergers and key != UMBRELLA.hash for key in due) >= MAX_FILTERS_PER_LINK:
             due, self._stale = {UMBRELLA.hash: UMBRELLA}, True
             self.to_unsub.pop(UMBRELLA.hash, None)
-        for key in [*(key for key in due if key not in self._mergers), *self.to_unsub]:
-            self._digest ^= digest_of(key)
+        if due or self.to_unsub:
+            self._digest = None
         self._mergers |= due
         for key in self.to_unsub:
             del self._mergers[key]
-        self.digest = self._digest
         return due

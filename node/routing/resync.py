@@ -95,9 +95,9 @@ class Resync:
                 continue
             link = LinkId.between(node, me, nonce)
             if link in self._routing.links:
-                self._compare(link, position, int.from_bytes(digest, "big"))
+                self._compare(link, position, digest)
 
-    def _compare(self, link: LinkId, position: int, digest: int) -> None:
+    def _compare(self, link: LinkId, position: int, digest: bytes) -> None:
         state = self._state(link)
         if self._routing.is_fenced(link):
             return  # this end is ahead of what the other knows

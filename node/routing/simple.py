@@ -17,6 +17,8 @@ from node.routing.rewriting import Rewriting
 from node.routing.table import FilterHash
 from node.seams import AcknowledgedChannels, Host, LinkMessages
 
+OWNER_BYTES = 8  # enough, because equal owners only join subscriptions to the same filter
+
 
 class Subscription(Filter):
     """One subscriber's filter. It equals the plain filter, but has its own `hash`."""
@@ -30,7 +32,7 @@ class Subscription(Filter):
         super().__init__(wanted.constraints)
         object.__setattr__(self, "owner", owner)
         object.__setattr__(self, "plain", wanted.plain)
-        object.__setattr__(self, "hash", _hash(self.hash + owner))
+        object.__setattr__(self, "hash", _key(self.hash, owner))
 
 
 class Owners(Rewriting):
@@ -48,10 +50,10 @@ class Owners(Rewriting):
 
     def key(self, client: str, filter_hash: FilterHash) -> FilterHash:
         """The hash of that subscription."""
-        return _hash(filter_hash + self._owner(client))
+        return _key(filter_hash, self._owner(client))
 
     def _owner(self, client: str) -> bytes:
-        return _hash(ascii((self._station.me.node, client)).encode())
+        return blake2s(ascii((self._station.me.node, client)).encode(), digest_size=OWNER_BYTES).digest()
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         self._channels.send(links, owned(message) if isinstance(message, (wire.Sub, wire.Snapshot)) else message)
@@ -75,5 +77,5 @@ def owned(message: wire.Sub | wire.Snapshot) -> wire.Owned:
     return wire.Owned(owners, message._replace(filters=tuple(one.plain for one in message.filters)))
 
 
-def _hash(data: bytes) -> bytes:
-    return blake2s(data, digest_size=HASH_BYTES).digest()
+def _key(filter_hash: FilterHash, owner: bytes) -> FilterHash:
+    return blake2s(filter_hash + owner, digest_size=HASH_BYTES, person=b"owned").digest()

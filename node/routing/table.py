@@ -2,7 +2,7 @@
 
 cugola-murphy-picco-mobile-environment, section 2 and section 6 (SubscriptionTable). A hop is a
 tree link's incarnation (`LinkId`) or the name of a local client (`str`); the table does not care
-which, except that `match` tells the two apart. Per hop it keeps a digest, the exclusive or of the
+which, except that `match` tells the two apart. Per hop it has a digest of the
 filters' hashes, so that two ends of a link can compare what one told with what the other holds.
 
 An entry that is *retired* no longer counts as its hop's, but stays in the indexes until a later slice removes it.
@@ -14,16 +14,18 @@ elsewhere, so they have a limit (effort.py): beyond it all devices, or all links
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from hashlib import blake2s
 from typing import Any, cast
 
 from node.filters import Attributes, Filter, Index
 from node.filters.candidates import Candidates
+from node.filters.language import HASH_BYTES
 from node.filters.meter import UNLIMITED, Meter, may_match
 from node.ids import PREFIX, LinkId
 from node.routing.effort import Effort
 
 Hop = LinkId | str
-FilterHash = bytes  # Filter.hash, 8 bytes
+FilterHash = bytes  # Filter.hash
 
 MAX_FILTERS_PER_LINK = 4096  # held for one link; more are refused and recorded
 MAX_TOLD_BYTES = 196608  # of the filters told over one link, so that they fit its channel's queue all at once
@@ -34,9 +36,10 @@ _NOTHING: Mapping[FilterHash, Filter] = {}
 _NOBODY: Mapping[Hop, None] = {}
 
 
-def digest_of(filter_hash: FilterHash) -> int:
-    """A filter's share of a digest; shares are combined by exclusive or."""
-    return int.from_bytes(filter_hash, "big")
+def digest_of(keys: Iterable[FilterHash]) -> bytes:
+    """The digest of a set of filters. A sum or an exclusive or would be cheaper to update, but a member could choose
+    filters that make up for a missing one."""
+    return blake2s(b"".join(sorted(keys)), digest_size=HASH_BYTES, person=b"digest").digest()
 
 
 def parts(filters: Iterable[Filter]) -> Iterator[tuple[Filter, ...]]:
@@ -60,7 +63,7 @@ class SubscriptionTable:
         self._filters: dict[FilterHash, Filter] = {}
         self._hops: dict[FilterHash, dict[Hop, None]] = {}  # a dict is a set that keeps its order
         self._of: dict[Hop, dict[FilterHash, Filter]] = {}
-        self._digests: dict[Hop, int] = {}
+        self._digests: dict[Hop, bytes] = {}  # computed when asked for, and kept until the hop's entries change
         self.programs, self.devices, self.links = Index(), Index(), Index()  # hops by what an event matches
         self.effort: Effort | None = None  # a strategy sets it; without one, all matching is exact
         # entries beyond the first with the same hop and filter; simple forwarding gives each its own hash
@@ -112,14 +115,12 @@ class SubscriptionTable:
 
     def _own(self, hop: Hop, known: Filter) -> None:
         self._of.setdefault(hop, {})[known.hash] = known
-        self._digests[hop] = self._digests.get(hop, 0) ^ digest_of(known.hash)
+        self._digests.pop(hop, None)
 
     def _disown(self, hop: Hop, key: FilterHash) -> Filter | None:
         known = _pop(self._of, hop, key)
         if known is not None:
-            self._digests[hop] ^= digest_of(key)
-            if hop not in self._of:
-                del self._digests[hop]
+            self._digests.pop(hop, None)
         return known
 
     def retire(self, hop: Hop, key: FilterHash) -> None:
@@ -167,8 +168,12 @@ class SubscriptionTable:
         """Whether a local client wants it."""
         return any(type(hop) is str for hop in self.hops_of(key))
 
-    def digest(self, hop: Hop) -> int:
-        return self._digests.get(hop, 0)
+    def digest(self, hop: Hop) -> bytes:
+        if hop not in self._of:
+            return digest_of(())
+        if hop not in self._digests:
+            self._digests[hop] = digest_of(self._of[hop])
+        return self._digests[hop]
 
     def by_filter(self) -> Index:
         """The index that `matching` needs. Making it for a large table takes a while."""

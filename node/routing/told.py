@@ -25,7 +25,7 @@ class Told:
 
     __slots__ = (
         "filters",
-        "digest",
+        "_digest",
         "position",
         "missed_since",
         "to_sub",
@@ -44,7 +44,7 @@ class Told:
 
     def __init__(self, missed_since: float | None = None, covering: bool = False) -> None:
         self.filters: dict[FilterHash, Filter] = {}  # as the far end will know them once all is sent
-        self.digest = 0  # of `as_sent`
+        self._digest: bytes | None = None  # None after a change
         self.position = 0  # of the channel, behind the last message about filters
         self.missed_since = missed_since  # s; what was published from then until the link opened may have been missed
         self.to_sub: dict[FilterHash, Filter] = {}
@@ -67,6 +67,13 @@ class Told:
     def as_sent(self) -> Mapping[FilterHash, Filter]:
         """The filters in the form in which the far end holds them."""
         return self.whole()
+
+    @property
+    def digest(self) -> bytes:
+        """The digest of `as_sent`."""
+        if self._digest is None:
+            self._digest = digest_of(self.as_sent())
+        return self._digest
 
     def has_room(self, wanted: Filter) -> bool:
         """One place is reserved for `*`. SUB goes before UNSUB, so unsent withdrawals still take theirs."""
@@ -122,7 +129,7 @@ class Told:
     def assume(self, wanted: Filter) -> None:
         """The far end holds this filter without a SUB."""
         if wanted.hash not in self.filters and self._add(wanted.hash, wanted):
-            self.digest ^= digest_of(wanted.hash)
+            self._digest = None
 
     def _add(self, key: FilterHash, wanted: Filter) -> bool:
         """Returns whether the filter is new to the far end."""
@@ -134,7 +141,7 @@ class Told:
         return not (self.sheltered and key == UMBRELLA.hash)
 
     def _announce(self, key: FilterHash, wanted: Filter, now: float, since: float | None) -> None:
-        self.digest ^= digest_of(key)
+        self._digest = None
         self.asked[key] = now if since is None else since
         self._ask(since)
         if key in self.to_unsub:
@@ -173,7 +180,7 @@ class Told:
             self._recall(key)
 
     def _recall(self, key: FilterHash) -> None:
-        self.digest ^= digest_of(key)
+        self._digest = None
         self.asked.pop(key, None)
         self.again.pop(key, None)
         if key in self.to_sub:

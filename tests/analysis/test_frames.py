@@ -191,7 +191,7 @@ def walked(folder: Path, link: int = 127) -> Path:
         frames.append(made.radiotap(0, made.datagram(0, 7, data), 1, retry=True))
     ack = made.message("ACK", to=0, nonce=9, expected=5, beyond=0)
     frames.append(made.FRAMES[link](1, made.datagram(1, 6, ack), 0))
-    frames.append(made.FRAMES[link](1, b"Rc\x04\0" + bytes(30)))
+    frames.append(made.FRAMES[link](1, b"Rc\x05\0" + bytes(30)))
     path = folder / "walk.pcap"
     path.write_bytes(made.pcap(frames, link))
     return path

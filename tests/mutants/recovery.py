@@ -285,7 +285,7 @@ MUTANTS = [
     _in(
         "digest",
         "room not counted",
-        "room -= NUMBER + (0 if key in groups else GROUP)",
+        "room -= NUMBER + (0 if key in groups else HASHED_GROUP if type(key[0]) is bytes else GROUP)",
         "room -= NUMBER",
         "a digest is larger than a datagram",
     ),

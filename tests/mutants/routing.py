@@ -135,8 +135,8 @@ MUTANTS = [
     _in(
         "table",
         "digest left",
-        "self._digests[hop] ^= digest_of(key)",
-        "pass",
+        "is not None:\n            self._digests.pop(hop, None)",
+        "is not None:\n            pass",
         "the digest keeps what was withdrawn",
     ),
     _in(

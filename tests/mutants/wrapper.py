@@ -64,7 +64,7 @@ _FORWARDINGS = {
     ],
     "routing/merged": [
         ("obsolete mergers stay", "for key in self._mergers if", "for key in () if"),
-        ("the digest includes the constituents", "self.digest = self._digest", "pass"),
+        ("the digest lags behind the mergers", "self._digest = None", "pass"),
         ("a merger asks for replay only when it is new", "since is not None and any", "False and any"),
     ],
     "routing/simple": [

@@ -252,7 +252,7 @@ def test_a_datagram_of_gossip_takes_few_comparisons(monkeypatch):
     world.run(1)
     monkeypatch.setattr(gossip, "covers", lambda f, g, covers=gossip.covers: compared.append(f) or covers(f, g))
     nonce = world.brokers[0].tree.links[1].nonce
-    hear(world, 0, 1, *(wire.Once(((1, nonce),), wire.PushGossip((0,), one.hash, ())) for one in patterns[:45]))
+    hear(world, 0, 1, *(wire.Once(((1, nonce),), wire.PushGossip((0,), one.hash, ())) for one in patterns[:34]))
     world.run(0.01)
     assert 0 < len(compared) < 4000 and world.of_kind("refused", 1)
 

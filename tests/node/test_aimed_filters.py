@@ -21,12 +21,12 @@ from tests.node.test_aimed import grown, say
 # ---- two filters with one hash -----------------------------------------------------------------------------
 @pytest.fixture
 def twins(monkeypatch):
-    """Filters that begin with `id` get one of four hashes. A real pair takes about 2^32 tries, too many for a test."""
+    """Filters that begin with `id` get one of four hashes. A real pair takes 2^64 tries."""
 
-    def weak(key: bytes, digest_size: int):
+    def weak(key: bytes, **options):
         if key[2:5] == b"\x62id":
             key = bytes([blake2s(key).digest()[0] % 4])
-        return blake2s(key, digest_size=digest_size)
+        return blake2s(key, **options)
 
     monkeypatch.setattr(language, "blake2s", weak)
 

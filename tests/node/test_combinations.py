@@ -84,10 +84,11 @@ def test_events_arrive_once_after_each_change_of_the_tree(chosen):
 
 def forged(chance, tags, depth=0):
     filters = tuple(chance.choices(FILTERS + ODD, k=chance.randrange(4)))
-    hashes, part = tuple(one.hash[: chance.choice((8, 8, 8, 0))] for one in filters), chance.randrange(2)
+    hashes, part = tuple(one.hash[: chance.choice((16, 16, 16, 0))] for one in filters), chance.randrange(2)
     if depth < 2 and chance.random() < 0.5:
         inner = forged(chance, tags, depth + 1)
-        return wire.ForTable(chance.choice(tags), inner) if chance.random() < 0.7 else wire.Owned(hashes, inner)
+        owners = tuple(key[:8] for key in hashes)
+        return wire.ForTable(chance.choice(tags), inner) if chance.random() < 0.7 else wire.Owned(owners, inner)
     return chance.choice(
         [
             *(wire.Sub(filters, since) for since in (None, 0, 65535)),

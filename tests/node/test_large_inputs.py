@@ -10,6 +10,7 @@ from hypothesis import given, settings
 
 from node import wire
 from node.broker import RECONCILERS
+from node.exchange.course import MOST_HELD
 from node.ids import LinkId
 from node.optimize.associativity import bounded, listed
 from node.roaming.session import Session
@@ -58,7 +59,10 @@ def test_both_ways_to_count_a_filter_agree(one):
 def test_the_largest_messages_of_honest_brokers_pass():
     route, hashes = tuple(range(64)), tuple(one.hash for one in MANY[:4096])
     event = wire.Event(1, 1, 1, 0.0, 0, {f"a{n}": n for n in range(32)}, b"\x80" * 64, bytes(64))
-    messages = [wire.End(1, hashes), wire.Handed(1, 1, "events", 0, True, (wire.Late(1, event),) * 64, b"", route)]
+    messages = [
+        wire.End(1, hashes[:MOST_HELD]),
+        wire.Handed(1, 1, "events", 0, True, (wire.Late(1, event),) * 64, b"", route),
+    ]
     for some in (MANY[:512], *shapes().values()):
         zone = listed(bounded(some))
         messages += [wire.Dreq(1, route, zone, zone, 1.0, False), wire.Sub(next(parts(some)), None)]

@@ -23,7 +23,7 @@ from node.routing.comparing import dominates
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.leases import Leases
 from node.routing.summary import Summary
-from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
+from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, digest_of, parts
 from node.routing.told import UMBRELLA
 from tests.bench import members_leased
 from tests.node import healing, roaming_world, test_leases
@@ -240,7 +240,7 @@ def history(seed, forwarding, ads, limit, snapshots=False):
                         del held[link][key]
                     assert needed <= attracted(link, held[link].values()), seed
             assert needed <= attracted(link, held[link].values()), seed
-            assert routing.links[link].digest == xor(held[link]), seed
+            assert routing.links[link].digest == digest_of(held[link]), seed
 
     def one_slice():
         core.env.time += backlog.PAUSE
@@ -257,7 +257,7 @@ def history(seed, forwarding, ads, limit, snapshots=False):
         if chance.random() < 0.8:  # else whatever comes next voids it
             core.receive(link, kind(len(some), True, ()))
             assert set(table.filters_of(link).values()) == set(some), seed
-            assert table.digest(link) == xor(one.hash for one in some), seed
+            assert table.digest(link) == digest_of(one.hash for one in some), seed
 
     for _ in range(40):
         link, some = chance.choice(links), tuple(chance.sample(pool[chance.random() < 0.7 :], chance.randint(1, 4)))
@@ -308,13 +308,6 @@ def test_a_leased_summary_covers_everything_between_slices_and_is_minimal_at_res
                 assert all(covers(summary.filters[key], one) for one, key in standing.items()), seed
         widest = {g for g in there if not any(dominates(f, g) for f in there)}
         assert not summary.is_behind() and set(summary.filters.values()) == set(mergers(widest) if merges else widest)
-
-
-def xor(keys):
-    digest = 0
-    for key in keys:
-        digest ^= int.from_bytes(key, "big")
-    return digest
 
 
 @pytest.mark.parametrize("limit", [4, 4096])

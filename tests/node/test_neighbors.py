@@ -370,7 +370,7 @@ def test_stop_ends_beacons_and_upcalls():
 def test_beacons_are_jittered_and_say_what_the_core_tells():
     air = Air()
     a, b = hosts(air, 1, 2, hello_interval=0.5)
-    a.told = [(2, 7, 100 + n, bytes(8)) for n in range(40)]
+    a.told = [(2, 7, 100 + n, bytes(16)) for n in range(40)]
     air.run(100.0)
     times = [t for t, to, messages in a.sent if to is None]
     gaps = [late - early for early, late in zip(times, times[1:])]
@@ -385,7 +385,7 @@ def test_the_longest_beacon_fits():
     air = Air()
     high = 2**32 - 1
     (a,) = hosts(air, high)
-    a.told = [(high - n, high, high, bytes(8)) for n in range(16)]
+    a.told = [(high - n, high, high, bytes(16)) for n in range(16)]
     for n in range(1, 120):
         sender = Peer(high - n, high)
         a.neighbors.heard(sender, 1)
@@ -393,7 +393,7 @@ def test_the_longest_beacon_fits():
     air.run(0.99)  # Air.carry asserts the bound
     a.neighbors._beacon()
     beacon = a.sent[-1][2][0]
-    assert beacon.hearing == 119 and 55 < len(beacon.heard) <= 64
+    assert beacon.hearing == 119 and 50 < len(beacon.heard) <= 64
 
 
 def test_patience_grows_with_loss_in_bounds():

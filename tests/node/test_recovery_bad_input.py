@@ -195,7 +195,7 @@ FLOODS = {
     "pulls": lambda k: wire.SubscriberPull((1,), A, ((k, 1, tuple(range(100))),)),
     "counters": lambda k: wire.Counters(((A, tuple((k * 50 + i, 1, k) for i in range(50))),)),
     "tagged events": lambda k: wire.TaggedEvent(
-        k, 1, k, 0.0, 1, {"kind": "a"}, b"x" * 200, tuple((i.to_bytes(8), k) for i in range(16)), (k, 1)
+        k, 1, k, 0.0, 1, {"kind": "a"}, b"x" * 200, tuple((i.to_bytes(16), k) for i in range(16)), (k, 1)
     ),
     "requests": lambda k: wire.GossipRequest(((0, 1, tuple(range(k, k + 100))),)),
     "answers": lambda k: wire.GossipAnswer(0, wire.Event(k, 1, k, 0.0, 1, {"kind": "a"}, b"x" * 200)),

@@ -22,7 +22,7 @@ from node.routing.duplicates import WINDOW, SeenEvents
 from node.routing.table import SubscriptionTable
 from tests.node.sealed import SEAL
 
-A, B = b"a" * 8, b"b" * 8
+A, B = b"a" * 16, b"b" * 16
 
 
 class Clock:
@@ -210,14 +210,14 @@ def test_a_forgotten_counter_begins_ahead_of_where_it_was():
     for sequence in range(1, 11):
         published.attach(sequence, {}, [A])
     for k in range(COUNTED):
-        published.current(k.to_bytes(8))
+        published.current(k.to_bytes(16))
     assert published.attach(11, {}, [A]) == ((A, 11),)
     assert len(published._numbers) <= COUNTED + 1
 
 
 def test_an_event_carries_a_bounded_number_of_counters_and_each_filter_has_its_turn():
     published = Published(60.0, Clock())
-    keys = [k.to_bytes(8) for k in range(50)]
+    keys = [k.to_bytes(16) for k in range(50)]
     seen = {}
     for sequence in range(1, 40):
         counters = published.attach(sequence, {}, keys)
@@ -271,7 +271,7 @@ def test_a_digest_says_what_was_put_in_and_fits(names):
 def test_the_largest_messages_of_recovery_fit_a_datagram():
     route = tuple(range(2**32 - 64, 2**32))
     widest = digest.grouped((2**32 - k, 2**32 - 1, 2**32 - k) for k in range(1, 500))
-    keyed = digest.grouped((k.to_bytes(8), 2**32 - k) for k in range(1, 500))
+    keyed = digest.grouped((k.to_bytes(16), 2**32 - k) for k in range(1, 500))
     event = tagged(1, [(A, 2**32 - 1)] * ATTACHED, payload=bytes(PIECE))
     parts = list(Parts(Clock()).cut(wire.GossipAnswer(0, event)))
     for message in (wire.GossipRequest(widest), wire.PublisherPull(route, 2**32 - 1, keyed), *parts):

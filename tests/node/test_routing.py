@@ -258,7 +258,7 @@ def test_table_digest_is_that_of_the_set():
         table.add("a", f)
     for f in reversed(filters):
         table.add("b", f)
-    assert table.digest("a") == table.digest("b") != 0
+    assert table.digest("a") == table.digest("b") != table.digest("nobody")
     table.remove("a", filters[2].hash)
     assert table.digest("a") != table.digest("b")
     table.add("a", filters[2])
@@ -266,7 +266,7 @@ def test_table_digest_is_that_of_the_set():
     assert table.digest("a") == table.digest("b")
     for f in filters:
         table.remove("a", f.hash)
-    assert table.digest("a") == 0 and not table.filters_of("a") and len(table) == 5
+    assert table.digest("a") == table.digest("nobody") and not table.filters_of("a") and len(table) == 5
 
 
 # ---- the HELLO digest --------------------------------------------------------------------------------

@@ -207,7 +207,7 @@ def test_authentication():
         ([[3, [], True, bytes(1101)]], "field"),
         ([[2, [], [20, {}]]], "field"),
         ([[2, [], [20, [[["x", "=", 1.0]]]]]], "field"),
-        ([[2, [], [21, [bytes(9)]]]], "field"),
+        ([[2, [], [21, [bytes(17)]]]], "field"),
     ],
 )
 def test_bodies_refused(items, expected):
@@ -364,7 +364,7 @@ def test_the_canonical_one_is_taken():
         ([wire.Data((), EVENT._replace(attributes={"\ud800": 1}))], "EVENT.attributes.*surrogate"),
         ([wire.Data((), EVENT._replace(attributes=3))], "EVENT.attributes"),
         ([wire.Data((), wire.Sub(("x = 1",), None))], "SUB.filters is no Filter"),
-        ([wire.Data((), wire.Unsub((bytes(9),)))], "UNSUB.filters"),
+        ([wire.Data((), wire.Unsub((bytes(17),)))], "UNSUB.filters"),
         ([wire.Data((), 7)], "7 is no message"),
         ([(5, 1)], "is no message"),
         ([wire.Data((), EVENT._replace(payload=bytes(1200)))], "bytes of DATA; a datagram has at most 1200"),
