@@ -60,7 +60,7 @@ def run(args: Arguments) -> int:
     try:
         file = None if args.config is None else read(args.config)
         if file is not None and file.scenario:
-            note(f"{args.config}: this is a scenario; only its table [node] counts here, not the times of [run]")
+            note(f"{args.config}: this is a scenario; only its table [node] and its radio's rates count, not [run]")
         config = None if file is None else file.config
         if file is not None and "keys" in file.keys:  # the report must say that the nodes had a group key
             config = replace(file.config, secret=STAND_IN)

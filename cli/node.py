@@ -164,7 +164,9 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     if (wrong := clash(keys)) is not None:
         raise UserError(f"{where}: {wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
     if file is not None and file.scenario:
-        say(f"{args.config}: this is a scenario; only its [node] table is used")
+        say(f"{args.config}: this is a scenario; only its [node] table is used, and the rates in its [radio]")
+    if file is not None and file.network is not None:
+        say(f"{args.config}: [radio] takes effect through `roamcast radio up`; the node uses the radio as it is")
     if args.config is not None and args.config.resolve().parent != Path.cwd():
         for key in (key for key in PATHS if key in keys and key not in flags and not keys[key].is_absolute()):
             say(f"{args.config}: {key}: relative to the current folder, not to this file, so {keys[key].absolute()}")

@@ -77,7 +77,7 @@ def run(args: Arguments) -> int:
         if args.what == "down":
             return _down(args, name)
         if network is None:
-            print(f"{args.config}: no table [radio]: the interface stays as it is")
+            print(f"{args.config}: names no network in [radio]: the interface stays as it is")
             return 0
         return _up(args, name, network)
     except WirelessError as error:
@@ -93,8 +93,6 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
 
     file = None if args.config is None else _read(args.config)
     name = args.interface or (str(file.keys.get("interface", "")) if file else "")
-    if not name:
-        raise UserError("which interface? `iw dev` lists the radios of this host; give its name, such as wlan0")
     mode = "ibss" if args.ibss is not None else "mesh" if args.mesh is not None else None
     flags = {
         "channel": args.channel,
@@ -103,6 +101,10 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
         "country": args.country,
     }
     given: dict[str, Any] = {key: value for key, value in flags.items() if value is not None}
+    if args.what == "up" and file is not None and file.network is None and not (mode or given):
+        return name, None  # as a unit calls it, also for a node that goes by its address
+    if not name:
+        raise UserError("which interface? `iw dev` lists the radios of this host; give its name, such as wlan0")
     if args.what == "down" and (mode or given):
         raise UserError("down: found options of a network, which only `radio up` takes; leave them out")
     if file is not None and file.network is not None:  # flags override the file, key by key
@@ -112,7 +114,7 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
         wireless.check(network)
         return name, network
     if mode is None:
-        if (file is None or given) and args.what == "up":
+        if args.what == "up":
             raise UserError(
                 "which network? give --ibss NAME or --mesh NAME, the same at every node, or --config node.toml"
             )

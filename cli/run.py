@@ -185,15 +185,14 @@ def _refuse_beside(
 
 def _measure(args: Arguments, path: Path) -> int:
     """Print the numbers that the run would have printed (analysis/tally.py)."""
-    from emulation import runner
-    from emulation.studies.measure import Measure, MeasureError, only_sim
+    from emulation.studies.measure import Measure, MeasureError, notes, only_sim
 
     scenario = load(path, _overrides(args))
     try:
         only_sim(scenario.run.world)
     except MeasureError as error:
         raise UserError(f"{path}: {error}") from None
-    for sentence in runner.notes(scenario):
+    for sentence in notes(scenario):
         note(sentence)
     print(json.dumps(Measure().measured(scenario)))
     return 0
@@ -234,15 +233,18 @@ def _refuse_namesakes(values: dict[str, object], scenario: Path) -> None:
 
 
 def _seeds(args: Arguments) -> tuple[int, ...]:
-    from topologies.seeds import seeds
+    from topologies.seeds import doubt, seeds
 
     if args.seed is not None:
         raise UserError("--seeds: found together with --seed; use one of the two")
     _refuse_beside("--seeds", args, only=("watch", "virtual_time"))
     try:
-        return seeds(args.seeds or "")
+        found = seeds(args.seeds or "")
     except ValueError as error:
         raise UserError(f"--seeds: {error}") from None
+    if said := doubt(found):
+        note(f"--seeds: {said}")
+    return found
 
 
 def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:

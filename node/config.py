@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass
 from importlib import import_module
 from typing import Any
 
-from node.schema import config, secret, stabilization
+from node.schema import config, doubts, stabilization
 from node.schema.config import Finding
 from node.schema.keys import Keys
 
@@ -37,21 +37,21 @@ class NodeConfig(Keys):
         values, defaults = asdict(self), config.defaults()
         for names, without in config.idle(values):
             yield from ((key, f"has no effect without {without}") for key in names if values[key] != defaults[key])
-        if self.order != "none" and self.tree != "colored" and "exchanges" not in config.supplied(values):
-            yield "order", "has no effect without node.make_before_break, node.optimize or the colored tree"
+        if (self.tree == "none" or not self.multicast) and self.optimize == "none":  # a scenario's radio uses them
+            rates = (key for key in ("base_rate", "data_rate") if values[key] != defaults[key])
+            yield from ((key, "has no effect without multicast in a tree, or node.optimize") for key in rates)
+        yield from doubts.doubts(values, roaming=True)
         yield from stabilization.doubts(values, max(self.diameter + 1, 2))
-        if weak := secret.doubt(self.secret):
-            yield "secret", weak
         first = self.hello_interval * self.hello_up
         if first > LONG:
             yield (
                 "hello_interval",
-                f"{self.hello_up} beacons at {self.hello_interval:g} s are needed to accept a neighbor, so there is "
-                f"none for {first:g} s",
+                f"{self.hello_up} beacons at {self.hello_interval:g} s are needed to accept a neighbor, so neighbors "
+                f"take about {first:g} s",
             )
         if not self.diameter and stabilization.bound(values, 2) is not None:
             yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
-        if self.tree == "none":
+        if self.tree != "maodv":
             return
         for key, then in (
             ("leader_interval", "a tree hears from its leader only this often"),

@@ -27,6 +27,7 @@ from node.window import slid
 
 REPLAY_WINDOW = 64  # counters behind the newest that are still told apart
 BEACONS = 16  # beacons remembered a neighbor
+LONGEST_STATED = 0xFFFF  # ms: the longest interval that a beacon can state
 
 PROBES_LEAST, PROBES = 2, len(WAITS)  # tries of the question whether a silent neighbor is there
 RUN_ODDS = 2e-5  # probability a beacon of a run of losses that ends a living neighbor
@@ -65,6 +66,12 @@ def patience(loss: float, least: int) -> int:
     if loss >= 1.0:
         return max(least, PATIENCE_MOST)
     return max(least, min(PATIENCE_MOST, math.ceil(math.log(RUN_ODDS) / math.log(loss))))
+
+
+def believed(stated: int, own: float) -> float:
+    """The interval (s) of a neighbor whose beacon states so many ms: near our own, whatever it claims."""
+    least = own if stated == LONGEST_STATED else own / 4  # that one stands for all longer intervals
+    return min(max(stated / 1000, least), own * 4)
 
 
 class Elder(NamedTuple):

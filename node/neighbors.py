@@ -20,7 +20,7 @@ from node.beacon import Listing, Said, rotates
 from node.binding import CONFLICT_PAUSE, STRANGE, Binding
 from node.environment import Timer
 from node.ids import Epoch, NodeId, Peer
-from node.neighbor import BEACONS, PATIENCE_MOST, Neighbor
+from node.neighbor import BEACONS, LONGEST_STATED, PATIENCE_MOST, Neighbor, believed
 from node.rhythm import Rhythm
 from node.seams import HopMessages, NeighborNotices, Radio
 
@@ -181,7 +181,7 @@ class Neighbors:
         beacon = self._said.form(
             wire.Hello(
                 sequence=self._sequence,
-                interval=min(round(config.hello_interval * 1000), 0xFFFF),
+                interval=min(round(config.hello_interval * 1000), LONGEST_STATED),
                 heard=tuple(heard),
                 hearing=hearing,
                 leader=status.leader,
@@ -224,8 +224,7 @@ class Neighbors:
         entry = self._table[sender.node]  # `heard` has seen to that
         if self._is_no_beacon(entry) or self._binding.is_late(entry, hello.sequence):
             return
-        own = self._config.hello_interval
-        interval = min(max(hello.interval / 1000, own / 4), own * 4)  # whatever it claims
+        interval = believed(hello.interval, self._config.hello_interval)
         entry.known.whole(hello)
         self._beacon_came(sender, entry, hello.sequence, interval, hello.heard)
 

@@ -138,6 +138,11 @@ def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) ->
             f"{path}: base: found {document['base']!r}; give a self-contained scenario, such as the scenario.toml in "
             "a run directory"
         )
+    if _table(path, document, "hosts").get("numbers") == "names" and "root" in _table(path, document, "node"):
+        raise SettingsError(
+            f'{path}: node.root: found {config.root} with hosts.numbers = "names", but a node takes it for an id; '
+            "give the scenario.toml of a run directory, which has the id"
+        )
     return File({}, None, _with_rates(path, document, config), scenario=True)
 
 

@@ -195,24 +195,35 @@ def _shared(key: str, above: Mapping[str, Any]) -> list[str]:
     return [name for names in open_pairs for name in names] + ["ignore"] * ("ignore" in fields)
 
 
-def override(tables: Tables, overrides: Mapping[str, Any], source: str = "override") -> Tables:
-    """The tables with other values, under dotted keys ("run.seed": 3) or as tables. Raises ScenarioError, which
-    names `source`."""
-    tables = copy.deepcopy(tables)
-    overrides = {dotted(names_of(key)): value for key, value in overrides.items()}
-    outer = {table for key in overrides for table in _around(key)}  # first, or they could replace what is set in them
-    for key, value in sorted(overrides.items(), key=lambda item: (0, item[0]) if item[0] in outer else (1, "")):
+def layer(values: Mapping[str, Any], below: Tables, source: str) -> Tables:
+    """Values under dotted keys ("run.seed": 3) or as tables, as a file on top of `below` would have them. Raises
+    ScenarioError, which names `source`."""
+    tables: Tables = {}
+    values = {dotted(names_of(key)): value for key, value in values.items()}
+    for key in values:
+        if not all(_is_open(below, names_of(table)) for table in _around(key)):
+            raise _no_table(source, key)
+    outer = {table for key in values for table in _around(key)}  # first, or they could replace what is set in them
+    for key, value in sorted(values.items(), key=lambda item: (0, item[0]) if item[0] in outer else (1, "")):
         *sections, last = names_of(key)
         table = tables
         for section in sections:
             table = table.setdefault(section, {})
             if not isinstance(table, dict):
-                raise ScenarioError([line(source, key, "a key inside a value that is not a table", "leave it out")])
-        if isinstance(value, Mapping) and isinstance(table.get(last), dict):
-            table[last] = on_top({last: table[last]}, {last: value}, inner=bool(sections))[last]
-        else:
-            table[last] = copy.deepcopy(value)
+                raise _no_table(source, key)
+        table |= on_top({last: table.get(last)}, {last: value}, inner=True)
     return tables
+
+
+def _is_open(tables: Any, names: Sequence[str]) -> bool:
+    """Whether there is a table or nothing under these names."""
+    for name in names:
+        tables = tables.get(name, {}) if isinstance(tables, dict) else None
+    return isinstance(tables, dict)
+
+
+def _no_table(source: str, key: str) -> ScenarioError:
+    return ScenarioError([line(source, key, "a key inside a value that is not a table", "leave it out")])
 
 
 def twice(values: Iterable[tuple[str, Any]]) -> str | None:
@@ -277,8 +288,9 @@ def flat(tables: Mapping[str, Any], under: str = "") -> Iterator[tuple[str, Any]
 
 
 def value_of(text: str) -> Any:
-    """A value as it stands in a file; a text of letters, digits, _ and - needs no quotes. Raises ValueError."""
-    if re.fullmatch(r"[A-Za-z_][\w./-]*", text, re.ASCII) and text not in ("true", "false", "inf", "nan"):
+    """A value as it stands in a file; a text of letters, digits, _ and - needs no quotes. Raises ValueError,
+    also for True and NaN, which are hardly meant as texts."""
+    if re.fullmatch(r"[A-Za-z_][\w./-]*", text, re.ASCII) and text.lower() not in ("true", "false", "inf", "nan"):
         return text
     tables = tomllib.loads(f"value = {text}", parse_float=inexact.number)  # its errors are ValueErrors
     if tables.keys() != {"value"}:

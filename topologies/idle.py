@@ -30,6 +30,16 @@ def _has_programs(scenario: Scenario) -> bool:
     return bool(scenario.mininet or hosts.command or any(own.command or own.interface for own in hosts.each.values()))
 
 
+def _only_broadcasts(scenario: Scenario) -> bool:
+    """With a group key, neighbors challenge each other by unicast."""
+    node = scenario.node
+    return node.tree == "none" and not node.secret and scenario.run.world != "mininet" and not _has_programs(scenario)
+
+
+def _has_no_node(scenario: Scenario) -> bool:
+    return not any(map(scenario.hosts.runs_node, range(len(scenario.names))))
+
+
 IDLE = (
     Idle("node", _ROAMING, lambda s: not s.workload.roam and not _has_programs(s), "hosts that roam (workload.roam)"),
     Idle(
@@ -47,11 +57,19 @@ IDLE = (
     Idle("radio", ("coherence",), lambda s: getattr(s.radio, "shadowing", 1) == 0, "shadowing (radio.shadowing = 0)"),
     Idle(
         "radio",
-        ("data_rate", "retries", "queue", "carrier_sense"),
+        ("retries", "queue", "carrier_sense"),
         lambda s: s.run.world == "mininet",
         "our own medium: wmediumd has its own settings",
     ),
     Idle("run.fidelity", ("medium",), lambda s: s.run.world == "mininet", "our own medium: wmediumd is not timed"),
+    Idle(
+        "radio",
+        ("data_rate",),
+        lambda s: s.run.world == "mininet",
+        "our own medium, except that nodes assume it when they choose between unicasts and a broadcast",
+    ),
+    Idle("radio", ("data_rate", "retries"), _only_broadcasts, "unicasts, which a flood does not send"),
+    Idle("run", ("journal",), _has_no_node, "hosts that run our node"),
     Idle("netns", ("neighbors", "self_check"), lambda s: s.run.world == "sim", "namespaces (run.world)"),
     Idle("run", ("capture_most",), lambda s: not s.run.capture, "captures (run.capture = false)"),
     Idle("run.fidelity", _LIMITS, lambda s: s.run.world == "sim", "real time: the simulator is never late"),
@@ -84,8 +102,10 @@ def _given(scenario: Scenario) -> Iterator[tuple[list[str], str]]:
 
 def _idle(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str]]:
     """(table, keys, what they would need)."""
-    for names, without in config.idle(scenario.node.model_dump()):
-        yield "node", names, without
+    if _has_no_node(scenario):  # the rates are filled in from the radio's
+        yield "node", tuple(key for key in config.keys() if not key.endswith("_rate")), "hosts that run our node"
+    else:
+        yield from (("node", names, without) for names, without in config.idle(scenario.node.model_dump()))
     for row in IDLE:
         if row.when(scenario):
             yield row.table, row.keys, row.without

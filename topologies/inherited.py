@@ -12,20 +12,28 @@ from typing import Any
 
 from mobility.models import MODELS
 from topologies import file, fill
-from topologies.motion import kind_of
+from topologies.motion import Trace, kind_of
 from topologies.node import spells_out
+from topologies.radio import AnyRadio, LogDistanceRadio
+from topologies.run import Run
 from topologies.spelling import PAIRS
 
 FILES = ("trace", "file")  # keys whose values are paths
 # key -> the keys beside it that describe its value
 DESCRIBED = {
     "choice": ("weights",),
-    "trace": ("start", "columns", "time_unit", "length_unit", "coordinates", "origin", "step", "dimensions"),
+    "trace": tuple(key for key in Trace.model_fields if key != "trace"),
     "file": ("origin",),
     "name": ("parameters",),
     "mode": ("modeDelta",),
+    "walk": ("within",),
+    "sensitivity": ("data_sensitivity",),
+    "reference_distance": ("reference_loss",),
 }
-DEFAULTS = {"mode": "t"}  # of the keys in DESCRIBED
+DEFAULTS = {  # of the keys in DESCRIBED
+    "mode": "t",
+    **{key: LogDistanceRadio.model_fields[key].default for key in ("sensitivity", "reference_distance")},
+}
 # keys of [mobility] by which different models say the same
 ALIKE = (("speed", *PAIRS["speed"], "meanSpeed"), ("pause", *PAIRS["pause"], "pauseProb", "maxPause"))
 
@@ -44,7 +52,7 @@ def inherited(layers: Sequence[tuple[Path, file.Tables]]) -> Inherited:
     for path, own in reversed(layers):
         merged = file.on_top(below, own)
         notes += _notes(below, own, merged, path.parent, ())
-        for kind in (_model, _generator, _ends, _numbers) if below else ():
+        for kind in (_model, _radio, _generator, _ends, _window, _names, _numbers) if below else ():
             notes += kind(below, own, merged)
         below = merged
     return Inherited(tuple(dict.fromkeys(notes)))
@@ -57,7 +65,9 @@ def _notes(
         if name not in below and name not in DEFAULTS:
             continue
         old, key = below.get(name, DEFAULTS.get(name)), file.dotted((*place, name))
-        if isinstance(old, dict) and isinstance(new, dict):
+        if place and old and isinstance(old, dict) and new == {}:  # a heading such as [node] may well stand alone
+            yield f"{key}: an empty table removes nothing, so it inherits {', '.join(list(old)[:3])}; leave it out"
+        elif isinstance(old, dict) and isinstance(new, dict):
             yield from _notes(old, new, merged[name], folder, (*place, name))
         elif _are_tables(old) and _are_tables(new):
             if lost := len(set(map(_text, old)) - set(map(_text, new))):
@@ -87,12 +97,33 @@ def _model(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
             )
 
 
+def _radio(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+    """How far the base's radio reaches, which another model says with other keys."""
+    old, new = (
+        [key for key in _table(tables, "radio") if key != "model" and key not in AnyRadio.model_fields]
+        for tables in (below, merged)
+    )
+    if "obstacles" in old and "obstacles" not in new:
+        yield "radio.model: the new model does not inherit the obstacles, which only log_distance has"
+    if not new and (lost := [key for key in old if key != "obstacles"]):
+        wanted = "tx_power or sensitivity" if "range" in lost else "range"
+        yield (
+            f"radio.model: the new model does not inherit {', '.join(lost[:3])}; give {wanted}, or it uses its default"
+        )
+
+
 def _generator(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
     old, new = _table(below, "workload"), _table(merged, "workload")
     if "kinds" not in new and fill.is_explicit(old) != fill.is_explicit(new):
         yield (
             f"workload: this switches {'off' if fill.is_explicit(new) else 'on'} the generator, because it inherits "
             "no workload.kinds; give kinds = 20 to have the generator's events, or 0 for none"
+        )
+    is_added = fill.is_explicit(new) and not fill.is_explicit(old) and "kinds" not in _table(own, "workload")
+    if is_added and new.get("kinds") and _is_written_out(below):
+        yield (
+            f"workload: the generator stays on, because it inherits kinds = {new['kinds']} from a scenario with all "
+            "defaults written out; give kinds = 0 and subscriptions = 0 for explicit events only, or repeat kinds"
         )
     is_started = old.get("kinds") == 0 != new.get("kinds")
     if is_started and new.get("subscriptions") == 0 and "subscriptions" not in _table(own, "workload"):
@@ -107,13 +138,24 @@ def _ends(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator
     old, new = (_table(tables, "run").get("duration") for tables in (below, merged))
     if isinstance(old, int | float) and isinstance(new, int | float) and new > old:
         given = set(_end_keys(own))
-        if spells_out(_table(merged, "node")):
+        if _is_written_out(merged):
             given.add("run.window")  # which has a note of its own then
         if kept := [key for key in _end_keys(merged) if key not in given]:
             yield (
                 f"run.duration: the longer run inherits {', '.join(kept[:3])}, chosen for {old:g} s; repeat or "
                 f"change {'it' if len(kept) == 1 else 'them'}"
             )
+
+
+def _window(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+    """A window that does not widen as the default one would. One that is too wide has a note of its own."""
+    old, new = _table(below, "run"), _table(own, "run")
+    if "window" not in old or "window" in new or _is_written_out(merged):
+        return
+    for key in ("warm_up", "deadline"):
+        was, now = old.get(key, Run.model_fields[key].default), new.get(key)
+        if isinstance(was, int | float) and isinstance(now, int | float) and now < was:
+            yield f"run.{key}: the inherited run.window stays as it is, so no more events are measured; give a window"
 
 
 def _end_keys(tables: file.Tables) -> list[str]:
@@ -125,6 +167,18 @@ def _end_keys(tables: file.Tables) -> list[str]:
     return [f"{place}.{key}" for place, (table, key) in places.items() if isinstance(table, dict) and key in table]
 
 
+def _names(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+    old, new = _table(below, "hosts"), _table(merged, "hosts")
+    if "names" in old and "names" not in new:
+        yield "hosts.count: the hosts do not inherit their names; give hosts.names instead to keep them"
+    is_assumed = new.get("numbers") == "ids" and "numbers" not in _table(own, "hosts") and _is_written_out(below)
+    if is_assumed and (bare := fill.numbered(own)):
+        yield (
+            f"{bare[0]}: a number is an id here, because a scenario with all defaults written out passes on "
+            'hosts.numbers = "ids"; put names in quotes, or repeat hosts.numbers'
+        )
+
+
 def _numbers(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
     old, new = (_table(tables, "hosts").get("numbers") == "names" for tables in (below, merged))
     if old != new and (kept := sorted(set(fill.numbered(merged)) - set(fill.numbered(own)))):
@@ -132,6 +186,10 @@ def _numbers(below: file.Tables, own: file.Tables, merged: file.Tables) -> Itera
             f"hosts.numbers: the inherited {', '.join(kept[:3])} now {'means' if len(kept) == 1 else 'mean'} "
             f"{'names, not ids' if new else 'ids, not names'}; give those hosts again, or put their names in quotes"
         )
+
+
+def _is_written_out(tables: file.Tables) -> bool:
+    return spells_out(_table(tables, "node"))
 
 
 def _table(tables: file.Tables, name: str) -> file.Tables:

@@ -188,19 +188,19 @@ def extend(
 ) -> Scenario:
     """The scenario of `file.layers` with other values on top, whose paths are relative to `path`. `source` names them
     in errors. Raises ScenarioError, as `load` does."""
-    layers = [(path, file.override({}, values, source)), *below]
+    layers = [(path, file.layer(values, file.whole(below), source)), *below]
     try:
-        scenario = build(file.override(file.whole(below), values, source), path)
+        scenario = build(file.whole(layers), path)
     except ScenarioError as error:
         raise file.blamed(error, layers) from None
     scenario._inherited = inherited(layers)
     return scenario
 
 
-def build(tables: dict[str, Any], path: Path = Path("scenario")) -> Scenario:
+def build(tables: dict[str, Any], path: Path = Path("scenario"), notes: Sequence[str] = ()) -> Scenario:
     """Complete and check a scenario given as tables; errors name `path`, and traces are relative to it.
 
-    Raises ScenarioError, as `load` does.
+    `notes`: `Scenario.inherited` of the scenario that the tables spell out. Raises ScenarioError, as `load` does.
     """
     problems, broken = fill.defaults(path, tables, _trace_of)
     spelling = Spelling(tables["mobility"])
@@ -217,6 +217,7 @@ def build(tables: dict[str, Any], path: Path = Path("scenario")) -> Scenario:
     problems += check.problems(path, scenario, lambda: _trace_of(tables["mobility"]), broken)
     if problems := problems or check.obstacles(path, scenario):
         raise ScenarioError(map(spelling.as_written, problems), more)
+    scenario._inherited = Inherited(tuple(notes))
     return scenario
 
 

@@ -31,5 +31,12 @@ def seeds(text: str) -> tuple[int, ...]:
     return found
 
 
+def doubt(found: tuple[int, ...]) -> str | None:
+    """A note on one number that may be meant as a count, as it is for `roamcast reproduce`."""
+    if len(found) > 1 or found[0] < 2:
+        return None
+    return f'this is the one seed {found[0]}; give "1-{found[0]}" for {found[0]} seeds'
+
+
 def _shown(text: str) -> str:
     return f'"{text if len(text) <= 60 else text[:57] + "..."}"' if text.isprintable() else repr(text[:57])

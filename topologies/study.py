@@ -64,7 +64,7 @@ class Written(Section):
 class Setting(NamedTuple):
     label: str
     values: Mapping[str, Any]  # dotted key -> value, as it is written
-    scenario: Scenario  # complete; its seed is to be replaced
+    scenario: Scenario  # complete; with the study's first seed
 
 
 class Study(NamedTuple):
@@ -113,7 +113,7 @@ def load(path: str | Path) -> Study:
     return Study(
         path,
         tuple(dict.fromkeys(key for _, values in settings for key in values)),
-        tuple(_checked(path, written.base, settings)),
+        tuple(_checked(path, written.base, settings, numbers[0])),
         numbers,
         written.stop,
     )
@@ -237,12 +237,12 @@ def word(value: object) -> str:
     return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
 
 
-def _checked(path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]]]) -> Iterator[Setting]:
-    """Each setting with its scenario; no two may be the same. Raises ScenarioError."""
+def _checked(path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]]], seed: int) -> Iterator[Setting]:
+    """Each setting with its scenario for this seed; no two may be the same. Raises ScenarioError."""
     below = file.layers_below(path, base)
     known: dict[str, str] = {}
     for label, values in settings:
-        scenario = extend(path, below, values, str(path))
+        scenario = extend(path, below, values | {"run.seed": seed}, str(path))
         alike = known.setdefault(scenario.model_dump_json(), label)
         if alike != label:
             raise ScenarioError(

@@ -28,6 +28,12 @@ def only_sim(world: str) -> None:
         raise MeasureError(f'run.world: found "{world}"; measure takes "sim"')
 
 
+def notes(scenario: Scenario) -> list[str]:
+    """Those of any run, and on files that the scenario asks for in vain."""
+    unused = [f"run.{key}" for key in ("journal", "capture_most") if getattr(scenario.run, key)]
+    return [*runner.notes(scenario), *(f"{key}: has no effect without a run directory" for key in unused)]
+
+
 class Measure:
     """Runs, one after the other; those with the same movement share the physical bound."""
 
@@ -39,8 +45,8 @@ class Measure:
         raise."""
         scenario = topologies.build(tables_of(values))
         only_sim(scenario.run.world)
-        notes = list(runner.notes(scenario))
-        return {"parameters": values} | self.measured(scenario) | ({"notes": notes} if notes else {})
+        said = notes(scenario)
+        return {"parameters": values} | self.measured(scenario) | ({"notes": said} if said else {})
 
     def measured(self, scenario: Scenario) -> dict[str, Any]:
         """`numbers` (nan as null), `records` by kind, `involved`: brokers of each link lost from the warm-up on, `cpu`

@@ -43,10 +43,10 @@ def run(
         report(len(made) + len(failed), len(seeds), len(failed))
 
     report(0, len(seeds), 0)
-    text = scenario.to_toml()
+    common = {"scenario": scenario.to_toml(), "notes": scenario.inherited}
     engine.work(
         _recorded,
-        [{"scenario": text, "seed": seed, "path": str(paths[seed].absolute())} for seed in seeds],
+        [common | {"seed": seed, "path": str(paths[seed].absolute())} for seed in seeds],
         ended,
         at_once,
         master,
@@ -59,7 +59,7 @@ def _recorded(given: dict[str, Any]) -> dict[str, Any]:
     tables = tomllib.loads(given["scenario"])
     tables["run"]["seed"] = given["seed"]
     try:
-        path = runner.run(topologies.build(tables), Path(given["path"]))
+        path = runner.run(topologies.build(tables, notes=given["notes"]), Path(given["path"]))
     except Exception as error:  # one run's fault is not the next one's
         return {"failed": f"{type(error).__name__}: {error}"}
     return {} if (why := outcome(path)) is None else {"failed": why}

@@ -31,6 +31,7 @@ from mobility.wholefile import check_place
 from topologies.file import names_of
 from topologies.problems import about, one_line, show
 from topologies.scenario import Scenario
+from topologies.seeds import doubt as seeds_doubt
 from topologies.spelling import PAIRS
 from topologies.study import Setting, Stop, Study
 
@@ -73,10 +74,19 @@ def notes(study: Study) -> list[str]:
             f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is not a metric; "
             + (f'did you mean "{near[0]}"?' if near else "docs/analysis.md lists them by their keys")
         )
-    return [
-        *_wide(study),
-        *dict.fromkeys(note for setting in study.settings for note in runner.notes(setting.scenario)),
-    ]
+    doubt = seeds_doubt(study.seeds)
+    return [*([f"seeds: {doubt}"] if doubt else []), *_wide(study), *_of_settings(study)]
+
+
+def _of_settings(study: Study) -> Iterator[str]:
+    """Each note once. One that holds for some settings only says so."""
+    labels: dict[str, list[str]] = {}
+    for setting in study.settings:
+        for note in dict.fromkeys(runner.notes(setting.scenario)):
+            labels.setdefault(note, []).append(setting.label)
+    for note, (first, *others) in labels.items():
+        more = f" and {len(others)} more of {len(study.settings)}" if others else ""
+        yield note if len(others) + 1 == len(study.settings) else f"{note} (in the setting {show(first)}{more})"
 
 
 def _wide(study: Study) -> Iterator[str]:

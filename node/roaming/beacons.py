@@ -13,7 +13,7 @@ import math
 from node import wire
 from node.binding import Binding
 from node.ids import NodeId, Peer
-from node.neighbor import Neighbor
+from node.neighbor import Neighbor, believed
 from node.seams import Radio
 
 BROKERS = 64  # heard and remembered
@@ -89,9 +89,8 @@ class Beacons:
 
     def hello(self, sender: Peer, hello: wire.Hello) -> None:
         """A beacon of a broker from which `heard` took the datagram."""
-        own = self._config.hello_interval
         if not self._binding.is_late(self._of[sender.node].entry, hello.sequence):
-            self._came(sender, hello.sequence, min(max(hello.interval / 1000, own / 4), own * 4))
+            self._came(sender, hello.sequence, believed(hello.interval, self._config.hello_interval))
 
     def short(self, sender: Peer, message: wire.News | wire.Beat) -> None:
         """Likewise; what a beacon says does not matter here."""

@@ -19,6 +19,7 @@ SERVICE_AND_TAIL = 16 + 6  # bits added to every frame
 OFDM = (6e6, 9e6, 12e6, 18e6, 24e6, 36e6, 48e6, 54e6)  # bit/s
 DSSS, DSSS_PREAMBLE = (1e6, 2e6, 5.5e6, 11e6), 192e-6  # bit/s, s
 HT_PREAMBLE = 36e-6  # s: mixed format, one stream
+FRAME = 2e-4  # s, about, of a frame on the air, whatever it carries
 
 MAC_BYTES = 24 + 4  # header and frame check sequence
 LLC_BYTES = 8  # LLC/SNAP

@@ -283,7 +283,7 @@ def test_a_file_that_is_not_there_and_a_flag_that_cannot_be(tmp_path):
 
 @pytest.mark.parametrize(("line", "told"), [
     ("hello_interval = 500", "node.hello_interval: 3 beacons at 500 s are needed to accept a neighbor, "
-         "so there is none for 1500 s"),
+         "so neighbors take about 1500 s"),
     ("leader_interval = 3600", "node.leader_interval: 3600 s: a tree hears from its leader only this often"),
     ("request_wait = 60", "node.request_wait: 60 s: a seeker waits this long before it joins"),
     ("merge_wait = 60", "node.merge_wait: 60 s: two trees that meet wait this long to merge"),

@@ -53,6 +53,8 @@ def said(scenario):
         ('mobility.trace = "b.csv"', "mobility.trace: the new value inherits start, length_unit from"),
         ('mobility = { trace = "b.csv", start = 0, length_unit = "m" }', None),
         ('mobility.trace = "a.csv"', None),
+        ("workload.event = {}", "workload.event: an empty table removes nothing, so it inherits size"),
+        ("[workload]", None),
     ],
 )
 def test_a_file_on_top(top, text, told):
@@ -74,6 +76,7 @@ NUMBERED = (
 )
 NO_GENERATOR = FLOW % "" + "workload.kinds = 0\nworkload.subscriptions = 0"  # as a run directory spells it out
 MANHATTAN = 'mobility.model = "manhattan_grid"\n'
+LOG, DISK = (f'radio.model = "{model}"\n' for model in ("log_distance", "unit_disk"))
 
 
 def on(tmp_path, base, text):
@@ -109,6 +112,18 @@ def on(tmp_path, base, text):
         (NUMBERED + CRASH.format('"1"'), 'hosts.numbers = "ids"', None),
         (NUMBERED + CRASH.format(1), 'hosts.numbers = "ids"\n' + CRASH.format(1), None),
         (NUMBERED + CRASH.format(1), "run.seed = 2", None),
+        (NUMBERED, "hosts.count = 2", "hosts.count: the hosts do not inherit their names"),
+        (PARK + "radio.range = 50", LOG, "radio.model: the new model does not inherit range; give tx_power"),
+        (PARK + "radio.range = 50", LOG + "radio.tx_power = 3", None),
+        (PARK + LOG + "radio.exponent = 4", DISK, "radio.model: the new model does not inherit exponent; give range"),
+        (PARK + LOG + 'radio.obstacles.file = "a.osm"', DISK + "radio.range = 90", "does not inherit the obstacles"),
+        (PARK + "radio.loss = 0.1", LOG, None),
+        (PARK + LOG + "radio.data_sensitivity = -88", "radio.sensitivity = -70", "inherits data_sensitivity"),
+        (PARK + LOG + "radio.reference_loss = 40", "radio.reference_distance = 5", "inherits reference_loss"),
+        (PARK + "workload.event.a = { walk = [1, 1], within = [0, 9] }", "workload.event.a.walk = [5, 9]", "within"),
+        (PARK + "run.window = [20, 90]", "run.deadline = 2", "run.deadline: the inherited run.window stays"),
+        (PARK + "run.window = [20, 90]\nrun.warm_up = 20", "run.warm_up = 5", "run.warm_up: the inherited run.window"),
+        (PARK + "run.warm_up = 20", "run.warm_up = 5", None),
     ],
 )
 def test_a_change_that_alters_what_the_base_means_gets_a_note(tmp_path, base, text, told):
@@ -122,3 +137,44 @@ def test_another_model_keeps_the_half_of_a_pair_and_the_time_that_is_discarded(t
     assert (motion.speed, motion.ignore) == ((5, 20), 70)
     with pytest.raises(topologies.ScenarioError, match="give either speed or minspeed and maxspeed"):
         on(tmp_path, base + "mobility.speed = [5, 10]", text)
+
+
+def test_a_new_trace_names_every_option_that_it_inherits(top):
+    options = 'format = "csv"\nunsorted = "sort"\nduplicates = "last"\nteleports = "line"\nmax_speed = 9\n'
+    top.with_name("base.toml").write_text(BASE.replace("start = 100\n", options))
+    [note] = topologies.load(top.with_name("base.toml"), {"mobility.trace": "b.csv"}).inherited
+    assert all(line.split()[0] in note for line in options.splitlines())
+
+
+@pytest.mark.parametrize(
+    ("base", "text", "told"),
+    [
+        (PARK, FLOW % "", "workload: the generator stays on"),
+        (PARK, FLOW % "" + "workload.kinds = 20", None),
+        (NUMBERED, CRASH.format(1), "faults[0].host: a number is an id here"),
+        (NUMBERED, CRASH.format('"1"'), None),
+    ],
+)
+def test_defaults_that_a_run_directory_has_written_out_do_not_decide_in_silence(tmp_path, base, text, told):
+    found = on(tmp_path, on(tmp_path, base, "").to_toml(), text).inherited
+    assert [note.startswith(told or "-") for note in found] == [True] * bool(told)
+
+
+@pytest.mark.parametrize(
+    ("base", "values"),
+    [
+        (PARK + MANHATTAN + "mobility.speedStdDev = 9", {"mobility.model": "gauss_markov"}),
+        (PARK + 'mobility.start = "classic"', {"mobility.model": "rpgm", "mobility.maxdist": 5}),
+        (PARK + "radio.range = 50", {"radio.model": "log_distance"}),
+        (PARK, {"hosts.names": ["a", "b"]}),
+    ],
+)
+def test_a_file_an_option_and_a_study_read_the_same_keys_alike(tmp_path, base, values):
+    text = "".join(f"{key} = {value!r}\n" for key, value in values.items())
+    wanted = on(tmp_path, base + "\nrun.name = 'a'", text)
+    (tmp_path / "study.toml").write_text(f'base = "base.toml"\nseeds = "1"\n[[settings]]\n{text}')
+    for found in (
+        topologies.load(tmp_path / "base.toml", values),
+        study.load(tmp_path / "study.toml").settings[0].scenario,
+    ):
+        assert (found, found.inherited) == (wanted, wanted.inherited)

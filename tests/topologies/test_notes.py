@@ -258,7 +258,7 @@ ODD = [  # what is odd about it, the key that the note begins with
      "mobility.positions: all hosts stay within 4.8 m, far from 0, 0"),
     ({"tail": "[node]\nhello_interval = 15"},
      "node.hello_interval: 3 beacons at 15 s are needed to accept a neighbor, but the run "
-     "lasts 60 s: there are no neighbors before 45 s"),
+     "lasts 60 s: neighbors take about 45 s"),
     ({"tail": "[node]\nhello_interval = 0.001"}, "node.hello_interval: 0.001 s, so the beacons of 10 hosts"),
     ({"tail": "[node]\nack_delay = 1"},
      "node.ack_delay: 1 s, but anything not acknowledged within rto_max = 0.5 s is retransmitted"),

@@ -5,21 +5,19 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from node.schema import secret
+from node.schema import doubts, secret
 from topologies import corruption, idle, leases
 from topologies.churn import joining_late
 from topologies.faults import HostFault, LinkFault
 from topologies.notes.words import named
-from topologies.notes.workload import FRAME
 from topologies.scenario import Scenario
 
 MOST_COARSE = 0.1  # share of the measured time that one record of traffic may span
-MANY_NEIGHBORS = 10
 _NEVER = {  # what does not come to pass where a timer of [node] is as long as the run
-    "leader_interval": "leaders are not announced, and trees that meet hardly merge",
+    "leader_interval": "leaders are hardly announced, and trees that meet hardly merge",
     "request_wait": "a host that seeks a tree waits for replies until the end and joins none",
     "join_wait": "an unanswered join is never retried",
-    "merge_wait": "trees that meet never merge",
+    "merge_wait": "trees that meet hardly merge",
     "rto_min": "nothing lost on a link is retransmitted",
     "rto_max": "messages lost several times on a link are rarely retransmitted",
     "rto_initial": "nothing lost on a new link is retransmitted",
@@ -30,7 +28,8 @@ _NEVER = {  # what does not come to pass where a timer of [node] is as long as t
     "path_wait": "an interrupted reconfiguration is never given up",
     "handoff_wait": "a new broker waits for old ones until the end",
     "roam_dwell": "no client moves to a broker that it hears better",
-    "optimize_interval": "the tree never improves",
+    "optimize_interval": "the tree hardly improves",
+    "gossip_interval": "there is at most one round",
     "lease": "a wrong routing entry never expires",
     "traffic_interval": "traffic is counted once, at the end",
 }
@@ -40,35 +39,11 @@ def _node(scenario: Scenario) -> Iterator[str]:
     """Timers with which a part never comes to do its work."""
     node, duration = scenario.node, scenario.run.duration
     first = node.hello_interval * node.hello_up
-    if duration / 2 <= first < duration and not scenario.run.is_short:
+    if first >= duration or first >= duration / 2 and not scenario.run.is_short:
+        then = "there are hardly any neighbors" if first >= duration else f"neighbors take about {first:g} s"
         yield (
             f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s are needed to accept a "
-            f"neighbor, but the run lasts {duration:g} s: there are no neighbors before {first:g} s"
-        )
-    if node.hello_interval < MANY_NEIGHBORS * FRAME:
-        yield (
-            f"node.hello_interval: {node.hello_interval:g} s, so the beacons of {MANY_NEIGHBORS} hosts in range of "
-            "each other fill the air"
-        )
-    if node.tree != "none" and node.ack_delay >= node.rto_max:
-        yield (
-            f"node.ack_delay: {node.ack_delay:g} s, but anything not acknowledged within rto_max = {node.rto_max:g} "
-            "s is retransmitted: everything is sent twice, or the link is given up"
-        )
-    if scenario.workload.roam and node.client_age < node.handoff_wait:
-        yield (
-            f"node.client_age: {node.client_age:g} s, but a new broker waits handoff_wait = {node.handoff_wait:g} s "
-            "for old ones, so events are dropped meanwhile"
-        )
-    if first >= duration:
-        yield (
-            f"node.hello_interval: {node.hello_up} beacons at {node.hello_interval:g} s are needed to accept a "
-            f"neighbor, but the run lasts {duration:g} s: there are no neighbors"
-        )
-    if node.tree != "none" and node.channel_give_up <= node.rto_initial:
-        yield (
-            f"node.channel_give_up: {node.channel_give_up:g} s, but the first retransmission comes after "
-            f"rto_initial = {node.rto_initial:g} s, so a link ends at the first loss"
+            f"neighbor, but the run lasts {duration:g} s: {then}"
         )
     idle_keys = set(idle.keys(scenario))
     for key, then in _NEVER.items():
@@ -84,54 +59,20 @@ def _node(scenario: Scenario) -> Iterator[str]:
         )
 
 
-def _recovery(scenario: Scenario) -> Iterator[str]:
-    """Timers of the recovery of lost events, likewise."""
-    node, duration = scenario.node, scenario.run.duration
-    if node.recovery == "none":
-        return
-    if node.cache_lifetime < node.gossip_interval:
-        yield (
-            f"node.cache_lifetime: {node.cache_lifetime:g} s is less than a round (gossip_interval = "
-            f"{node.gossip_interval:g} s), so most events "
-            "are gone before anybody asks for them"
-        )
-    if node.gossip_interval >= duration:
-        yield f"node.gossip_interval: {node.gossip_interval:g} s in a run of {duration:g} s, so no round takes place"
-    elif node.lost_patience < node.gossip_interval:
-        yield (
-            f"node.lost_patience: {node.lost_patience:g} s is less than a round (gossip_interval = "
-            f"{node.gossip_interval:g} s), so most "
-            "lost events are given up before anybody asks for them"
-        )
-    if node.gossip_forward == 0 and node.recovery != "publisher_pull":
-        yield "node.gossip_forward: 0, so gossip ends at the first broker"
+def _doubts(scenario: Scenario) -> Iterator[str]:
+    """What a field node with these settings would say, too."""
+    more = {"secret": f', or "{secret.STAND_IN}" for an experiment', "order": "; the analysis still checks the order"}
+    for key, told in doubts.doubts(scenario.node.model_dump(), bool(scenario.workload.roam)):
+        yield f"node.{key}: {told}{more.get(key, '')}"
 
 
 def _order(scenario: Scenario) -> Iterator[str]:
-    if scenario.node.order != "none" and scenario.node.tree != "colored":  # which replays nothing
+    node = scenario.node
+    if node.order != "none" and node.tree != "colored" and doubts.keeps_order(node.model_dump()):  # colors: no replay
         yield (
-            f'node.order: "{scenario.node.order}" is kept while links are exchanged on purpose; when a link breaks, '
+            f'node.order: "{node.order}" is kept while links are exchanged on purpose; when a link breaks, '
             "replayed or recovered events may come out of order, and the analysis names each one"
         )
-
-
-def _exchanges(scenario: Scenario) -> Iterator[str]:
-    node = scenario.node
-    if node.exchange_wait < node.rto_initial and "node.exchange_wait" not in idle.keys(scenario):
-        yield (
-            f"node.exchange_wait: {node.exchange_wait:g} s is less than rto_initial = {node.rto_initial:g} s, so an "
-            "exchange falls back after one lost frame, or before its LOCK has gone round"
-        )
-    if node.optimize != "none" and node.optimize_interval < node.hello_interval:
-        yield (
-            f"node.optimize_interval: {node.optimize_interval:g} s is less than hello_interval = "
-            f"{node.hello_interval:g} s, so the optimizer's messages may fill the air"
-        )
-
-
-def _secret(scenario: Scenario) -> Iterator[str]:
-    if weak := secret.doubt(scenario.node.secret):
-        yield f'node.secret: {weak}, or "{secret.STAND_IN}" for an experiment'
 
 
 def _faults(scenario: Scenario) -> Iterator[str]:
@@ -169,4 +110,4 @@ def _faults(scenario: Scenario) -> Iterator[str]:
             )
 
 
-KINDS = (_node, _recovery, _order, _exchanges, _secret, _faults, corruption.notes, leases.notes)
+KINDS = (_node, _doubts, _order, _faults, corruption.notes, leases.notes)

@@ -132,9 +132,15 @@ def _warning(scenario: Scenario) -> Iterator[str]:
     radio, node, world = scenario.radio, scenario.node, scenario.run.world
     if node.make_before_break == "off":
         return
-    if not isinstance(radio, LogDistanceRadio):
+    if world == "mininet":
         yield (
-            "node.make_before_break: on a unit disk a link is flawless until it is gone, so nothing warns of a break; "
+            "node.weak_signal: wmediumd's signal at the edge of the range depends on its settings, so it may warn too "
+            'late or always; use run.world = "hwsim" with radio.model = "log_distance" to control it'
+        )
+    elif not isinstance(radio, LogDistanceRadio):
+        state = "as good at any distance" if radio.loss or radio.links else "flawless"
+        yield (
+            f"node.make_before_break: on a unit disk a link is {state} until it is gone, so nothing warns of a break; "
             'use radio.model = "log_distance"'
         )
     elif world == "netns":

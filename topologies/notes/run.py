@@ -132,6 +132,9 @@ def _own_network(scenario: Scenario) -> Iterator[str]:
         yield "mininet.attached: the script's stations replace the scenario's hosts, [mobility] and [radio]"
     if scenario.topology:
         yield "mininet.topology: the script sets up the radios, so [radio] and the self-check do not apply"
+    given = scenario.radio.model_fields_set & {"base_rate", "data_rate"}
+    if scenario.mininet.script and given and not scenario.spelled_out:
+        yield "radio: nodes still assume its rates when they choose between unicasts and a broadcast"
     if scenario.faults:
         yield "faults: with [mininet] or --cli, a fault stops a host's programs but leaves its radio on"
 

@@ -9,6 +9,7 @@ from contextlib import suppress
 from itertools import count, islice, takewhile
 
 from mobility import TraceError
+from node.schema.air import FRAME
 from topologies.churn import Churn, Spans, churn, joining_late
 from topologies.draws import bounds, mean
 from topologies.faults import HostFault, damaging
@@ -19,7 +20,6 @@ from topologies.scenario import Scenario
 from topologies.workload import instant
 
 FEWEST = 0.1  # subscribers of an event on average: below, next to nothing happens
-FRAME = 2e-4  # s: of a frame on the air, whatever it carries
 MOST_INSTANTS = 200_000  # of explicit events that are looked at
 MANY_AT_ONCE = 3  # hosts that publish at one time, from which on it is said: two wait for each other, and that is all
 

@@ -39,6 +39,7 @@ FLUSHES = (*config.keys()["flush"].choices, "none")
 RECOVERY = ("recovery", *config.used("recovery"))  # keys that a node's configuration has too
 
 
+BIN = 0.1  # s, of what is told over time
 MOST_CHANGES = 1e7  # reconfigurations times dispatchers: each looks for a path through them
 MOST_SUBSCRIPTIONS = 1e6  # they are all drawn before the run
 WANTED = {int: "a whole number", float: "a number", bool: "true or false", str: "a text"}
@@ -147,6 +148,8 @@ class Parameters:
                 raise OverlayError(
                     f"{key}: found {_shown(getattr(self, key))}; from {_shown(bounds[0])} to {_shown(bounds[1])}"
                 )
+        if abs(self.first / BIN - round(self.first / BIN)) > 1e-6:
+            raise OverlayError(f"first: found {_shown(self.first)}; a multiple of {BIN}, as counting begins at one")
         self._bounded()
         for key, what, cure in config.mismatches(
             config.defaults() | {"strategy": self.strategy, "recovery": self.recovery}
@@ -221,19 +224,40 @@ class Parameters:
         return cls(**chosen)
 
     def notes(self) -> Iterator[str]:
-        """A sentence for each parameter that differs from its default and has no effect."""
+        """A sentence for each parameter that differs from its default and has no effect, or spoils a count."""
         chosen = {"strategy": self.strategy, "reconcile": self.protocol, "recovery": self.recovery}
         idle = [
             (keys, without.replace("node.reconcile", "protocol").replace("node.", ""))
             for keys, without in config.idle(config.defaults() | chosen)
         ]
-        if not self.publish:
-            idle.append((("letters", "loss"), "events; give publish"))
-        if self.core == 1:
-            idle.append((("churn",), "dispatchers outside the core; give a core below 1"))
+        idle += [(keys, without) for keys, without, is_missing in self._needs() if is_missing]
         changed = {field.name for field in dataclasses.fields(self) if getattr(self, field.name) != field.default}
-        for keys, without in idle:
-            yield from (f"{key}: has no effect without {without}" for key in keys if key in changed)
+        reasons = {key: without for keys, without in reversed(idle) for key in keys}
+        yield from (f"{key}: has no effect without {why}" for key, why in reasons.items() if key in changed)
+        if self.rate and not self.changes:
+            yield f"rate: {self.rate:g} a second for {self.last - self.first:g} s rounds to no reconfiguration"
+        if self.changes and (late := self.first + (self.changes - 1) / self.rate + self.repair) >= self.duration:
+            yield (
+                f"last: the last link is replaced at {late:g} s, but the run ends at {self.duration:g} s, so the cost "
+                "per reconfiguration is too low; use a longer duration"
+            )
+
+    def _needs(self) -> Iterator[tuple[tuple[str, ...], str, bool]]:
+        """Keys, what they need, and whether that is missing."""
+        timers = ("unsubscription_timer", "subscription_timer")
+        kept = ("lost_patience", "cache_bytes", "cache_lifetime", "cache_eviction")
+        yield ("letters", "loss", "event_bits", *kept), "events; give publish", not self.publish
+        yield ("protocol", "flush", *timers, "repair", "replacement"), "reconfigurations; give rate", not self.changes
+        yield ("number_bits",), "recovery", self.recovery == "none"
+        yield ("pattern_bits", "control_bits"), 'strategy = "subscription"', self.strategy != "subscription"
+        yield ("patterns", "churn"), "subscribers", not self.subscribers
+        yield ("churn",), "dispatchers outside the core; give a core below 1", self.core == 1
+        yield ("churn",), "patterns to change to; give fewer than are available", self.patterns == self.available
+
+    @property
+    def changes(self) -> int:
+        """The number of reconfigurations."""
+        return round((self.last - self.first) * self.rate)
 
     def as_dict(self) -> dict[str, object]:
         return dataclasses.asdict(self)

@@ -18,7 +18,7 @@ from emulation.studies.overlay.dispatcher import Dispatcher, reading
 from emulation.studies.overlay.events import CLIENT, Text, draw, pattern, useful
 from emulation.studies.overlay.graph import Graph
 from emulation.studies.overlay.network import Network
-from emulation.studies.overlay.parameters import RECOVERY, Parameters
+from emulation.studies.overlay.parameters import BIN, RECOVERY, Parameters
 from emulation.studies.overlay.script import Reconfiguration, Script, Subscription, stream, write
 from node import wire
 from node.config import NodeConfig
@@ -26,7 +26,6 @@ from node.ids import LinkId
 
 _NONE: frozenset[bytes] = frozenset()
 Counts = Mapping[str, Sequence[float]]  # message type -> how many messages, and of what they hold
-BIN = 0.1  # s, of what is told over time
 WAIT = 0.5  # s that a dispatcher waits for the word of another, which may be lost when reconfigurations overlap
 
 

@@ -66,8 +66,7 @@ def _reconfigurations(parameters: Parameters, edges: list[Edge]) -> list[Reconfi
     graph = Graph(parameters.dispatchers, parameters.degree, edges)
     found: list[Reconfiguration] = []
     missing: list[tuple[float, Edge]] = []
-    count = round((parameters.last - parameters.first) * parameters.rate)
-    times = [parameters.first + k / parameters.rate for k in range(count)]
+    times = [parameters.first + k / parameters.rate for k in range(parameters.changes)]
     for at in [*times, parameters.duration + parameters.repair]:
         while missing and missing[0][0] + parameters.repair <= at:
             broken, lost = missing.pop(0)

@@ -1,0 +1,81 @@
+"""Valid settings of a node that are hardly meant, whatever the run. A scenario and a field node get the same notes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from node.schema import config, secret
+from node.schema.air import FRAME
+
+Doubt = tuple[str, str]  # the key, and what follows from its value
+MANY_NEIGHBORS = 10
+
+
+def doubts(values: Mapping[str, Any], roaming: bool) -> Iterator[Doubt]:
+    """`values`: a complete configuration by key. `roaming`: whether there may be roaming clients."""
+    idle = {key for keys, _ in config.idle(values) for key in keys}
+    for kind in (_links, _recovery, _exchanges):
+        yield from ((key, told) for key, told in kind(values) if key not in idle)
+    if roaming and (age := values["client_age"]) < (wait := values["handoff_wait"]):
+        told = f"but a new broker waits handoff_wait = {wait:g} s for old ones, so events are dropped meanwhile"
+        yield "client_age", f"{age:g} s, {told}"
+    if values["flush"] == "piggyback" and values["reconcile"] == "path":
+        yield "flush", 'with reconcile = "path", no subscriptions go with the FLUSH that answers REC: it is broadcast'
+    if weak := secret.doubt(values["secret"]):
+        yield "secret", weak
+
+
+def keeps_order(values: Mapping[str, Any]) -> bool:
+    """Whether nodes with this configuration look at `order`."""
+    return values["tree"] == "colored" or "exchanges" in config.supplied(values)
+
+
+def _links(values: Mapping[str, Any]) -> Iterator[Doubt]:
+    if (hello := values["hello_interval"]) < MANY_NEIGHBORS * FRAME:
+        told = f"so the beacons of {MANY_NEIGHBORS} hosts in range of each other fill the air"
+        yield "hello_interval", f"{hello:g} s, {told}"
+    if values["ack_delay"] >= values["rto_max"]:
+        yield (
+            "ack_delay",
+            f"{values['ack_delay']:g} s, but anything not acknowledged within rto_max = {values['rto_max']:g} s is "
+            "retransmitted: everything is sent twice, or the link is given up",
+        )
+    if values["channel_give_up"] <= values["rto_initial"]:
+        yield (
+            "channel_give_up",
+            f"{values['channel_give_up']:g} s, but the first retransmission comes after rto_initial = "
+            f"{values['rto_initial']:g} s, so a link ends at the first loss",
+        )
+
+
+def _recovery(values: Mapping[str, Any]) -> Iterator[Doubt]:
+    interval = values["gossip_interval"]
+    for key, then in (("cache_lifetime", "events are gone"), ("lost_patience", "lost events are given up")):
+        if values[key] < interval:
+            yield (
+                key,
+                f"{values[key]:g} s is less than a round (gossip_interval = {interval:g} s), so most {then} before "
+                "anybody asks for them",
+            )
+    if values["gossip_forward"] == 0:
+        is_pushed = values["recovery"] == "push"
+        told = "gossip ends at the first broker" if is_pushed else "a pull from subscribers ends at the first of them"
+        yield "gossip_forward", f"0, so {told}"
+
+
+def _exchanges(values: Mapping[str, Any]) -> Iterator[Doubt]:
+    if values["order"] != "none" and not keeps_order(values):
+        yield "order", "has no effect without node.make_before_break, node.optimize or the colored tree"
+    if values["exchange_wait"] < values["rto_initial"]:
+        yield (
+            "exchange_wait",
+            f"{values['exchange_wait']:g} s is less than rto_initial = {values['rto_initial']:g} s, so an exchange "
+            "falls back after one lost frame, or before its LOCK has gone round",
+        )
+    if values["optimize_interval"] < values["hello_interval"]:
+        yield (
+            "optimize_interval",
+            f"{values['optimize_interval']:g} s is less than hello_interval = {values['hello_interval']:g} s, so the "
+            "optimizer's messages may fill the air",
+        )

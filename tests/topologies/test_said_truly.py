@@ -1,0 +1,244 @@
+"""A note on settings is true, and comes wherever the settings are given: scenario, study, option or node.toml."""
+
+from __future__ import annotations
+
+import argparse
+import json
+from dataclasses import asdict
+
+import pytest
+
+import topologies
+from cli import node as node_command
+from cli import radio as radio_command
+from cli import run as run_command
+from cli.arguments import assignments
+from cli.errors import UserError
+from emulation import runner
+from emulation.studies import measure, seeds
+from emulation.studies import study as sweep
+from emulation.studies.overlay import OverlayError, Parameters
+from emulation.studies.overlay.run import Run
+from emulation.studies.overlay.script import write
+from emulation.worlds.sim.observe import observe
+from node import settings
+from node.config import NodeConfig
+from node.schema import config
+from node.trees.search import HOPS
+from tests.node.radio_world import RadioWorld
+from topologies import study
+
+PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"
+FLOOD = {"tree": "none", "strategy": "flood"}
+LEASES = {"lease": 2.0, "refresh": 1.0, "hop_delay_max": 0.05, "diameter": 3}
+BESIDE = ({}, FLOOD, {"tree": "colored", "strategy": "colored"}, {"strategy": "leased"})  # what some choices need
+
+
+@pytest.fixture
+def park(tmp_path):
+    (tmp_path / "park.toml").write_text(PARK)
+    return tmp_path / "park.toml"
+
+
+def under(table, values):
+    return {f"{table}.{key}": value for key, value in values.items()}
+
+
+def parsed(command, *words):
+    command.add_arguments(parser := argparse.ArgumentParser())
+    return parser.parse_args(map(str, words))
+
+
+def choices():
+    """Each choice of each key that decides on other keys, in a configuration that accepts it."""
+    found = {}
+    for name in ("tree", "reconcile", "strategy", "forwarding", "recovery", "optimize", "make_before_break"):
+        for choice in config.keys()[name].choices:
+            tried = (beside | {name: choice} for beside in BESIDE)
+            chosen = next(one for one in tried if not any(NodeConfig(**LEASES | one).mismatches()))
+            found[NodeConfig(**chosen)] = chosen
+    return list(found.values())
+
+
+def another(key, value):
+    if key.choices:
+        return next(choice for choice in key.choices if choice != value)
+    return not value if key.kind == "bool" else value + 1 if key.kind == "int" else value / 2 + 0.001
+
+
+def records(values):
+    """Of three brokers that publish while one link replaces another."""
+    world = RadioWorld(3, **values)
+    world.link(0, 1, 2)
+    for node, broker in world.brokers.items():
+        broker.attach("c", lambda event: None)
+        broker.subscribe("c", f"x != {node}")
+    for second in range(7):
+        world.brokers[second % 3].publish("c", {"x": 7})
+        world.run(1)
+        if second == 3:
+            world.link(0, 2)
+            world.unlink(0, 1)
+    # neighbors compare `hierarchical` as a word, whose length counts as traffic
+    return [record for record in world.records if record["kind"] != "traffic" or values["forwarding"] != "flooding"]
+
+
+@pytest.mark.parametrize("chosen", choices(), ids=lambda chosen: ",".join(chosen.values()))
+def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
+    values = asdict(NodeConfig(**LEASES | chosen))
+    idle = {key: another(config.keys()[key], values[key]) for keys, _ in config.idle(values) for key in keys}
+    if "order" in dict(NodeConfig(**values | {"order": "fifo"}).doubts()):
+        idle["order"] = "fifo"
+    assert records(values | idle) == records(values)
+
+
+@pytest.mark.parametrize(
+    ("values", "told"),
+    [
+        ({"ack_delay": 1.0}, "ack_delay: 1 s, but"),
+        ({"channel_give_up": 0.1}, "channel_give_up: 0.1 s, but"),
+        ({"hello_interval": 0.001}, "hello_interval: 0.001 s, so"),
+        ({"recovery": "push", "cache_lifetime": 0.1}, "cache_lifetime: 0.1 s is less than a round"),
+        ({"recovery": "push", "lost_patience": 0.1}, "lost_patience: 0.1 s is less than a round"),
+        ({"recovery": "push", "gossip_forward": 0.0}, "gossip_forward: 0, so gossip ends at the first broker"),
+        ({"recovery": "combined", "gossip_forward": 0.0}, "gossip_forward: 0, so a pull from subscribers ends"),
+        ({"optimize": "mst", "exchange_wait": 0.1}, "exchange_wait: 0.1 s is less"),
+        ({"optimize": "mst", "optimize_interval": 0.1}, "optimize_interval: 0.1 s is less"),
+        ({"order": "fifo"}, "order: has no effect without"),
+        ({"reconcile": "path", "flush": "piggyback"}, 'flush: with reconcile = "path"'),
+    ],
+)
+def test_a_scenario_and_a_field_node_have_the_same_doubts(park, values, told):
+    [of_scenario] = topologies.notes(topologies.load(park, under("node", values)))
+    [of_node] = map(": ".join, NodeConfig(**values).doubts())
+    assert of_node.startswith(told) and of_scenario.startswith(f"node.{of_node}")
+
+
+def test_a_field_node_says_when_it_uses_no_rate():
+    assert "data_rate" in dict(NodeConfig(data_rate=1e7, multicast=False).doubts())
+    assert not list(NodeConfig(data_rate=1e7).doubts())
+
+
+def test_the_longest_request_that_is_allowed_is_accepted_by_its_receivers():
+    assert config.keys()["request_hops"].range[1] + 1 == HOPS - 1
+
+
+def test_a_beacon_interval_beyond_what_a_beacon_can_state_keeps_its_neighbors():
+    world = RadioWorld(2, **FLOOD, hello_interval=600.0, hello_losses=1, traffic_interval=3600.0)
+    world.link(0, 1)
+    world.run(60_000)
+    assert len(world.of_kind("neighbor_up")) == 2 and not world.of_kind("neighbor_down")
+
+
+@pytest.mark.parametrize(
+    ("values", "told"),
+    [
+        (under("node", FLOOD) | {"radio.retries": 0}, "radio.retries: has no effect without unicasts"),
+        ({"run.world": "mininet", "radio.data_rate": 54e6}, "except that nodes assume it"),
+        ({"run.world": "mininet", "node.make_before_break": "on"}, "node.weak_signal: wmediumd's signal"),
+        ({"radio.loss": 0.2, "node.make_before_break": "on"}, "a link is as good at any distance"),
+        ({"run.world": "mininet", "mininet.attached": "a.py", "radio.base_rate": 1e6}, "nodes still assume its rates"),
+        ({"run.world": "netns", "hosts.node": False, "node.recovery": "push"}, "node.recovery: has no effect"),
+        ({"run.world": "netns", "hosts.node": False, "run.journal": True}, "run.journal: has no effect"),
+    ],
+)
+def test_what_a_world_or_a_choice_does_not_use_is_noted(park, values, told):
+    assert any(told in note for note in topologies.notes(topologies.load(park, values)))
+
+
+def test_a_flood_does_not_use_the_keys_of_unicasts(park):
+    def seen(values):
+        found = []
+        scenario = topologies.load(park, under("node", FLOOD) | {"run.duration": 12, "radio.loss": 0.3} | values)
+        observe(scenario, lambda *record: found.append(record))
+        return found
+
+    assert seen({"radio.retries": 0, "radio.data_rate": 9e6}) == seen({})
+
+
+def test_numbers_alone_keep_no_journal(park):
+    assert measure.notes(topologies.load(park, {"run.journal": True})) == [
+        "run.journal: has no effect without a run directory"
+    ]
+
+
+def of_study(park, text):
+    park.with_name("study.toml").write_text(f'base = "park.toml"\n{text}')
+    return study.load(park.with_name("study.toml"))
+
+
+def test_a_note_of_a_study_says_for_which_settings_it_holds(park):
+    grid = 'seeds = "1-2"\n[grid]\nnode.gossip_interval = [2, 3]\nnode.recovery = ["none"%s]'
+    [some], [every] = (sweep.notes(of_study(park, grid % more)) for more in (', "push"', ""))
+    assert some == f'{every} (in the setting "gossip_interval=2, recovery=none" and 1 more of 4)'
+
+
+def test_the_notes_of_a_study_are_of_a_seed_that_it_runs(park):
+    assert of_study(park, 'seeds = "7-9"\n[grid]\nradio.loss = [0]').settings[0].scenario.run.seed == 7
+
+
+@pytest.mark.parametrize(("given", "is_noted"), [("10", True), ("1", False), ("9-10", False)])
+def test_one_seed_that_may_be_meant_as_a_count_is_noted(park, capsys, given, is_noted):
+    run_command._seeds(parsed(run_command, park, "--seeds", given))
+    notes = sweep.notes(of_study(park, f'seeds = "{given}"\n[grid]\nradio.loss = [0]'))
+    assert ['give "1-10"' in text for text in (capsys.readouterr().err, "".join(notes))] == [is_noted] * 2
+
+
+def test_each_of_several_seeds_keeps_the_notes_on_what_it_inherits(park, monkeypatch):
+    park.write_text(PARK + "radio.range = 90")
+    scenario = topologies.load(park, {"radio.model": "log_distance", "run.duration": 2, "run.deadline": 1})
+    monkeypatch.setattr(seeds.engine, "work", lambda run, todo, ended, *_: [ended(one, run(one)) for one in todo])
+    [made], _ = seeds.run(scenario, [1], park.with_name("out"), lambda *_: None)
+    assert scenario.inherited and json.loads((made / "manifest.json").read_text())["notes"] == runner.notes(scenario)
+
+
+@pytest.mark.parametrize("word", ["True", "FALSE", "NaN", "Inf"])
+def test_a_truth_value_in_another_spelling_is_no_text(word):
+    with pytest.raises(UserError, match=f'found "{word}"'):
+        assignments([f"workload.event.open={word}"], "")
+
+
+def test_a_node_does_not_take_the_name_of_a_scenarios_root_for_its_id(park):
+    park.write_text('[hosts]\nnames = ["1", "2"]\nnumbers = "names"\n[node]\nroot = 1')
+    with pytest.raises(settings.SettingsError, match="node.root: found 1 with hosts.numbers"):
+        settings.read(park)
+
+
+def test_a_node_says_that_it_does_not_set_up_the_radio(park, capsys):
+    park.write_text('id = 1\ninterface = "lo"\n[radio]\nibss = "walk"\nchannel = 6')
+    node_command._settings(parsed(node_command, "--config", park), settings.read(park))
+    assert "[radio] takes effect through `roamcast radio up`" in capsys.readouterr().err
+
+
+def test_the_unit_of_a_node_that_goes_by_its_address_gets_past_the_radio(park):
+    park.write_text('id = 1\naddress = "10.77.0.1"')
+    assert radio_command.run(parsed(radio_command, "up", "--config", park)) == 0
+
+
+SMALL = {"dispatchers": 8, "available": 4, "patterns": 2, "subscribers": 0.5, "rate": 4.0}
+SMALL |= {"settled": 0.2, "first": 0.3, "last": 0.8, "duration": 1.0}
+
+
+@pytest.mark.parametrize(
+    ("chosen", "idle"),
+    [
+        ({}, {"event_bits": 1e6, "number_bits": 1e6}),
+        ({"recovery": "push"}, {"lost_patience": 0.01, "cache_bytes": 0, "cache_eviction": "random"}),
+        ({"rate": 0}, {"protocol": "informed", "flush": "path", "subscription_timer": 1, "repair": 1}),
+        ({"strategy": "event", "publish": 5}, {"pattern_bits": 1e6, "control_bits": 1e6}),
+        ({"core": 0.5, "patterns": 4}, {"churn": 50}),
+        ({"core": 0.5, "subscribers": 0}, {"churn": 50, "patterns": 1}),
+    ],
+)
+def test_parameters_of_the_overlay_that_have_no_effect_are_noted(chosen, idle):
+    usual, changed = (Parameters.of(SMALL | chosen | more) for more in ({}, idle))
+    assert idle.keys() <= {note.partition(": has no effect")[0] for note in changed.notes()}
+    one, other = (Run(given, write(given)).result(0.0) | {"cpu": 0, "parameters": 0} for given in (usual, changed))
+    assert one == other
+
+
+def test_the_overlay_counts_all_of_each_reconfiguration_or_says_so():
+    with pytest.raises(OverlayError, match="first: found 3.06; a multiple of 0.1"):
+        Parameters(first=3.06)
+    assert "rounds to no reconfiguration" in "".join(Parameters(rate=0.1).notes())
+    assert "replaced at 8.66667 s, but the run ends at 8 s" in "".join(Parameters(repair=2.0).notes())
