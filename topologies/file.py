@@ -6,6 +6,7 @@ from __future__ import annotations
 import copy
 import difflib
 import json
+import os
 import re
 import tomllib
 from collections import Counter
@@ -29,6 +30,7 @@ MOST_BASES = 16  # files one on top of another
 BASE = "base"  # the key that names the file below
 SHUT_OUT = {"hosts": ("count", "names")}  # keys of a table of which a file on top replaces all by giving one
 PATHS = ("mobility.trace", "workload.log", "radio.obstacles.file", "mininet.topology")  # keys that name files
+_WITH_PATHS = {key.partition(".")[0] for key in PATHS}
 # tables of several kinds, and the kind of one that does not say
 KINDS = {"mobility": "random_waypoint", "radio": "unit_disk"}
 _PART = r"""(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+\.[ \t]*+"""
@@ -56,7 +58,7 @@ def read(path: Path) -> Tables:
                     "scenario, whose keys have fewer"
                 ]
             )
-        return tomllib.loads(text, parse_float=inexact.number)
+        tables = tomllib.loads(text, parse_float=inexact.number)
     except FileNotFoundError:
         raise ScenarioError([f"{path}: no such file; {instead(path)}"]) from None
     except OSError as error:
@@ -69,6 +71,19 @@ def read(path: Path) -> Tables:
         raise ScenarioError([f"{path}: lists or tables nested too deeply; give a scenario"]) from None
     except ValueError as error:  # a number of thousands of digits, a name with a zero byte
         raise ScenarioError([f"{path}: cannot be read: {error}; give a scenario in TOML"]) from None
+    if path.is_symlink():
+        _refuse_namesakes(path, tables)
+    return tables
+
+
+def _refuse_namesakes(link: Path, tables: Tables) -> None:
+    """Paths are relative to a symbolic link, but their author saw the folder of its target. Raises ScenarioError."""
+    for key, value in flat({name: tables[name] for name in tables if name in (BASE, *_WITH_PATHS)}):
+        if key in (BASE, *PATHS) and isinstance(value, str):
+            here, there = link.parent / value, link.resolve().parent / value
+            if os.path.exists(here) and os.path.exists(there) and not here.samefile(there):
+                found = f"{show(value)} both next to this symbolic link and next to its target"
+                raise ScenarioError([line(link, key, found, f"give {link.resolve()} itself, or a copy of it")])
 
 
 def instead(path: Path) -> str:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from mobility import TraceError
 from node.schema import config
 
 if TYPE_CHECKING:
@@ -40,6 +42,16 @@ def _has_no_node(scenario: Scenario) -> bool:
     return not any(map(scenario.hosts.runs_node, range(len(scenario.names))))
 
 
+def _has_contacts(scenario: Scenario) -> bool:
+    with suppress(TraceError):  # it was there when the scenario was checked; who starts the run will be told
+        return (trace := scenario.trace()) is not None and trace.links is not None
+    return False
+
+
+def _overrides_command(scenario: Scenario) -> bool:
+    return sum(bool(own.command or own.interface) for own in scenario.hosts.each.values()) == len(scenario.names)
+
+
 IDLE = (
     Idle("node", _ROAMING, lambda s: not s.workload.roam and not _has_programs(s), "hosts that roam (workload.roam)"),
     Idle(
@@ -69,6 +81,9 @@ IDLE = (
         "our own medium, except that nodes assume it when they choose between unicasts and a broadcast",
     ),
     Idle("radio", ("data_rate", "retries"), _only_broadcasts, "unicasts, which a flood does not send"),
+    Idle("radio", ("range",), _has_contacts, "positions, which a contact trace lacks"),
+    Idle("hosts", ("command",), _overrides_command, "a host that has no command or interface of its own"),
+    Idle("netns", ("self_check",), lambda s: bool(s.mininet and s.mininet.script), "a network that [radio] describes"),
     Idle("run", ("journal",), _has_no_node, "hosts that run our node"),
     Idle("netns", ("neighbors", "self_check"), lambda s: s.run.world == "sim", "namespaces (run.world)"),
     Idle("run", ("capture_most",), lambda s: not s.run.capture, "captures (run.capture = false)"),

@@ -49,13 +49,24 @@ def inherited(layers: Sequence[tuple[Path, file.Tables]]) -> Inherited:
     """`layers`: as from `file.layers`, the topmost first."""
     notes: list[str] = []
     below: file.Tables = {}
-    for path, own in reversed(layers):
-        merged = file.on_top(below, own)
-        notes += _notes(below, own, merged, path.parent, ())
-        for kind in (_model, _radio, _generator, _ends, _window, _names, _numbers) if below else ():
-            notes += kind(below, own, merged)
-        below = merged
+    folder = layers[0][0].parent  # the paths of bases are absolute
+    for at, (_, own) in reversed(list(enumerate(layers))):
+        if keys := {_key(note) for note in _of_layer(below, own, folder)}:  # a layer above may have settled them
+            notes += (note for note in _of_layer(below, file.whole(layers[: at + 1]), folder) if _key(note) in keys)
+        below = file.on_top(below, own)
     return Inherited(tuple(dict.fromkeys(notes)))
+
+
+def _key(note: str) -> str:
+    return note.partition(": ")[0]
+
+
+def _of_layer(below: file.Tables, own: file.Tables, folder: Path) -> Iterator[str]:
+    if below and own:
+        merged = file.on_top(below, own)
+        yield from _notes(below, own, merged, folder, ())
+        for kind in (_model, _radio, _generator, _ends, _window, _programs, _names, _numbers):
+            yield from kind(below, own, merged)
 
 
 def _notes(
@@ -165,6 +176,18 @@ def _end_keys(tables: file.Tables) -> list[str]:
         if _are_tables(rows := workload.get(name, [])):
             places |= {f"workload.{name}[{k}]": (row, "until") for k, row in enumerate(rows)}
     return [f"{place}.{key}" for place, (table, key) in places.items() if isinstance(table, dict) and key in table]
+
+
+def _programs(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+    """Exceptions for single hosts, which also hold against a new value for all."""
+    old, new = _table(below, "hosts"), _table(own, "hosts")
+    for key in ("command", "node"):
+        kept = [host for host in old if key in _table(old, host) and key not in _table(new, host)]
+        if kept and key in new and new[key] != old.get(key):
+            yield (
+                f"hosts.{key}: the inherited {', '.join(file.dotted(('hosts', host, key)) for host in kept[:3])} still "
+                f"{'overrides' if len(kept) == 1 else 'override'} the new value; repeat or change the exceptions"
+            )
 
 
 def _names(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:

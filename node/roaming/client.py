@@ -77,6 +77,8 @@ class RoamingClient:
         device. `records` is a file for the device's records (JSON Lines). With `config.signatures`, give `id`,
         and the files `signing_key` and `roster` from `roamcast key sign`.
         """
+        if interface is not None and address is not None:
+            raise ClientError("address: found together with interface; give only one of the two")
         if state is not None and id is None:
             raise ClientError("state belongs to one device: give its id, too")
         if config is not None and config.advertisements == "on":

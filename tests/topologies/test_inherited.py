@@ -76,6 +76,7 @@ NUMBERED = (
 )
 NO_GENERATOR = FLOW % "" + "workload.kinds = 0\nworkload.subscriptions = 0"  # as a run directory spells it out
 MANHATTAN = 'mobility.model = "manhattan_grid"\n'
+OWN = PARK + 'run.world = "netns"\nhosts.1.command = ["a"]'
 LOG, DISK = (f'radio.model = "{model}"\n' for model in ("log_distance", "unit_disk"))
 
 
@@ -124,6 +125,8 @@ def on(tmp_path, base, text):
         (PARK + "run.window = [20, 90]", "run.deadline = 2", "run.deadline: the inherited run.window stays"),
         (PARK + "run.window = [20, 90]\nrun.warm_up = 20", "run.warm_up = 5", "run.warm_up: the inherited run.window"),
         (PARK + "run.warm_up = 20", "run.warm_up = 5", None),
+        (OWN, 'hosts.command = ["b"]', "hosts.command: the inherited hosts.1.command still overrides"),
+        (OWN, 'hosts.command = ["b"]\nhosts.1.command = ["a"]', None),
     ],
 )
 def test_a_change_that_alters_what_the_base_means_gets_a_note(tmp_path, base, text, told):
@@ -178,3 +181,27 @@ def test_a_file_an_option_and_a_study_read_the_same_keys_alike(tmp_path, base, v
         study.load(tmp_path / "study.toml").settings[0].scenario,
     ):
         assert (found, found.inherited) == (wanted, wanted.inherited)
+
+
+@pytest.mark.parametrize(
+    ("base", "text", "cure"),
+    [
+        (PARK + "mobility.speed = [10, 20]", MANHATTAN, {"mobility.meanSpeed": 15}),
+        (PARK + "workload.until = 90", "run.duration = 900", {"workload.until": 800}),
+        (PARK, FLOW % "", {"workload.kinds": 20}),
+        (PARK + CRASH.format(1), CRASH.format(2), {"faults": []}),
+    ],
+)
+def test_a_note_ends_when_a_layer_above_settles_it(tmp_path, base, text, cure):
+    notes = on(tmp_path, base, text).inherited
+    assert notes and topologies.load(tmp_path / "top.toml", {"run.seed": 2}).inherited == notes
+    assert not topologies.load(tmp_path / "top.toml", cure).inherited
+
+
+def test_a_path_behind_a_symbolic_link_may_not_name_two_files(tmp_path):
+    (far := tmp_path / "far").mkdir()
+    on(far, PARK, "")
+    (link := tmp_path / "link.toml").symlink_to(far / "top.toml")
+    (tmp_path / "base.toml").write_text(PARK + "radio.loss = 0.5")
+    with pytest.raises(topologies.ScenarioError, match='base: found "base.toml" both next to this symbolic link'):
+        topologies.load(link)

@@ -22,7 +22,9 @@ from emulation.studies.overlay.run import Run
 from emulation.studies.overlay.script import write
 from emulation.worlds.sim.observe import observe
 from node import settings
+from node.client import ClientError
 from node.config import NodeConfig
+from node.roaming.client import RoamingClient
 from node.schema import config
 from node.trees.search import HOPS
 from tests.node.radio_world import RadioWorld
@@ -31,6 +33,7 @@ from topologies import study
 PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"
 FLOOD = {"tree": "none", "strategy": "flood"}
 LEASES = {"lease": 2.0, "refresh": 1.0, "hop_delay_max": 0.05, "diameter": 3}
+OWN = {f"hosts.{host}.command": ["a"] for host in range(3)}
 BESIDE = ({}, FLOOD, {"tree": "colored", "strategy": "colored"}, {"strategy": "leased"})  # what some choices need
 
 
@@ -140,9 +143,13 @@ def test_a_beacon_interval_beyond_what_a_beacon_can_state_keeps_its_neighbors():
         ({"run.world": "mininet", "mininet.attached": "a.py", "radio.base_rate": 1e6}, "nodes still assume its rates"),
         ({"run.world": "netns", "hosts.node": False, "node.recovery": "push"}, "node.recovery: has no effect"),
         ({"run.world": "netns", "hosts.node": False, "run.journal": True}, "run.journal: has no effect"),
+        ({"run.world": "mininet", "mininet.attached": "a.py", "netns.self_check": True}, "self_check: has no effect"),
+        (OWN | {"run.world": "netns", "hosts.command": ["b"]}, "hosts.command: has no effect"),
+        ({"mobility.trace": "a.conn", "radio.range": 150}, "radio.range: has no effect without positions"),
     ],
 )
 def test_what_a_world_or_a_choice_does_not_use_is_noted(park, values, told):
+    park.with_name("a.conn").write_text("0 CONN 0 1 up\n0 CONN 1 2 up\n60 CONN 0 1 down\n60 CONN 1 2 down\n")
     assert any(told in note for note in topologies.notes(topologies.load(park, values)))
 
 
@@ -213,6 +220,11 @@ def test_a_node_says_that_it_does_not_set_up_the_radio(park, capsys):
 def test_the_unit_of_a_node_that_goes_by_its_address_gets_past_the_radio(park):
     park.write_text('id = 1\naddress = "10.77.0.1"')
     assert radio_command.run(parsed(radio_command, "up", "--config", park)) == 0
+
+
+def test_a_roaming_client_does_not_pass_over_its_address():
+    with pytest.raises(ClientError, match="address: found together with interface"):
+        RoamingClient("wlan9", address="10.77.0.1")
 
 
 SMALL = {"dispatchers": 8, "available": 4, "patterns": 2, "subscribers": 0.5, "rate": 4.0}
