@@ -69,8 +69,9 @@ class _Progress(logging.Handler):
 def say(sentence: str) -> None:
     """A sentence about the work on stderr. What is only under way ends with `...`, and -q leaves it out; all else is a
     note."""
-    if not (_quiet and sentence.endswith("...")):
-        print(sentence if sentence.endswith("...") else f"roamcast: {sentence}", file=sys.stderr, flush=True)
+    is_work = sentence.endswith("...") and not sentence.startswith("note: ")  # which may end in a shortened text
+    if not (_quiet and is_work):
+        print(sentence if is_work else f"roamcast: {sentence}", file=sys.stderr, flush=True)
 
 
 def hint(sentence: str) -> None:

@@ -40,6 +40,8 @@ class NodeConfig(Keys):
         if (self.tree == "none" or not self.multicast) and self.optimize == "none":  # a scenario's radio uses them
             rates = (key for key in ("base_rate", "data_rate") if values[key] != defaults[key])
             yield from ((key, "has no effect without multicast in a tree, or node.optimize") for key in rates)
+        for key in (key for key in ("roam_margin", "roam_dwell") if values[key] != defaults[key]):
+            yield key, "has no effect on a broker; give it to each RoamingClient, which decides when it moves"
         yield from doubts.doubts(values, roaming=True)
         yield from stabilization.doubts(values, max(self.diameter + 1, 2))
         first = self.hello_interval * self.hello_up

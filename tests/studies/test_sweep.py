@@ -289,7 +289,8 @@ def test_a_standalone_master_gives_the_same_table(tmp_path):
 
 
 def test_several_seeds_have_a_run_directory_each_as_if_run_alone(tmp_path):
-    (tmp_path / "base.toml").write_text(BASE)
+    (tmp_path / "below.toml").write_text(BASE + "until = 15")
+    (tmp_path / "base.toml").write_text('base = "below.toml"\nrun.duration = 21')
     done = here(
         "run",
         "base.toml",
@@ -312,6 +313,7 @@ def test_several_seeds_have_a_run_directory_each_as_if_run_alone(tmp_path):
     )
     for name in ("world.jsonl", *(f"nodes/{host}.jsonl" for host in range(5)), "scenario.toml"):
         assert (alone / name).read_bytes() == (tmp_path / "runs" / "s5" / name).read_bytes()
+    assert "the longer run inherits workload.until" in (tmp_path / "runs" / "s5" / "manifest.json").read_text()
 
 
 @pytest.mark.parametrize(

@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import argparse
-import json
 from dataclasses import asdict
 
 import pytest
 
 import topologies
 from cli import node as node_command
+from cli import progress
 from cli import radio as radio_command
 from cli import run as run_command
 from cli.arguments import assignments
 from cli.errors import UserError
-from emulation import runner
-from emulation.studies import measure, seeds
+from emulation.studies import measure
 from emulation.studies import study as sweep
 from emulation.studies.overlay import OverlayError, Parameters
 from emulation.studies.overlay.run import Run
@@ -105,8 +104,8 @@ def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
         ({"recovery": "push", "lost_patience": 0.1}, "lost_patience: 0.1 s is less than a round"),
         ({"recovery": "push", "gossip_forward": 0.0}, "gossip_forward: 0, so gossip ends at the first broker"),
         ({"recovery": "combined", "gossip_forward": 0.0}, "gossip_forward: 0, so a pull from subscribers ends"),
-        ({"optimize": "mst", "exchange_wait": 0.1}, "exchange_wait: 0.1 s is less"),
-        ({"optimize": "mst", "optimize_interval": 0.1}, "optimize_interval: 0.1 s is less"),
+        ({"optimize": "ci", "exchange_wait": 0.1}, "exchange_wait: 0.1 s is less"),
+        ({"optimize": "ci", "optimize_interval": 0.1}, "optimize_interval: 0.1 s is less"),
         ({"order": "fifo"}, "order: has no effect without"),
         ({"reconcile": "path", "flush": "piggyback"}, 'flush: with reconcile = "path"'),
     ],
@@ -120,6 +119,16 @@ def test_a_scenario_and_a_field_node_have_the_same_doubts(park, values, told):
 def test_a_field_node_says_when_it_uses_no_rate():
     assert "data_rate" in dict(NodeConfig(data_rate=1e7, multicast=False).doubts())
     assert not list(NodeConfig(data_rate=1e7).doubts())
+
+
+def test_a_field_node_says_that_clients_decide_when_they_move():
+    assert dict(NodeConfig(roam_margin=0.5, roam_dwell=9.0).doubts()).keys() == {"roam_margin", "roam_dwell"}
+
+
+def test_q_keeps_a_note_that_ends_in_a_shortened_text(capsys):
+    with progress.talking(argparse.Namespace(quiet=True)):
+        run_command.note('found "abc...')
+    assert capsys.readouterr().err == 'roamcast: note: found "abc...\n'
 
 
 def test_the_longest_request_that_is_allowed_is_accepted_by_its_receivers():
@@ -139,6 +148,7 @@ def test_a_beacon_interval_beyond_what_a_beacon_can_state_keeps_its_neighbors():
         (under("node", FLOOD) | {"radio.retries": 0}, "radio.retries: has no effect without unicasts"),
         ({"run.world": "mininet", "radio.data_rate": 54e6}, "except that nodes assume it"),
         ({"run.world": "mininet", "node.make_before_break": "on"}, "node.weak_signal: wmediumd's signal"),
+        ({"node.optimize": "mst"}, 'node.optimize: "mst" looks for cheaper links, but all'),
         ({"radio.loss": 0.2, "node.make_before_break": "on"}, "a link is as good at any distance"),
         ({"run.world": "mininet", "mininet.attached": "a.py", "radio.base_rate": 1e6}, "nodes still assume its rates"),
         ({"run.world": "netns", "hosts.node": False, "node.recovery": "push"}, "node.recovery: has no effect"),
@@ -189,14 +199,6 @@ def test_one_seed_that_may_be_meant_as_a_count_is_noted(park, capsys, given, is_
     run_command._seeds(parsed(run_command, park, "--seeds", given))
     notes = sweep.notes(of_study(park, f'seeds = "{given}"\n[grid]\nradio.loss = [0]'))
     assert ['give "1-10"' in text for text in (capsys.readouterr().err, "".join(notes))] == [is_noted] * 2
-
-
-def test_each_of_several_seeds_keeps_the_notes_on_what_it_inherits(park, monkeypatch):
-    park.write_text(PARK + "radio.range = 90")
-    scenario = topologies.load(park, {"radio.model": "log_distance", "run.duration": 2, "run.deadline": 1})
-    monkeypatch.setattr(seeds.engine, "work", lambda run, todo, ended, *_: [ended(one, run(one)) for one in todo])
-    [made], _ = seeds.run(scenario, [1], park.with_name("out"), lambda *_: None)
-    assert scenario.inherited and json.loads((made / "manifest.json").read_text())["notes"] == runner.notes(scenario)
 
 
 @pytest.mark.parametrize("word", ["True", "FALSE", "NaN", "Inf"])

@@ -156,4 +156,14 @@ def _warning(scenario: Scenario) -> Iterator[str]:
         )
 
 
-KINDS = (_reach, _wide, _radio, _warning)
+def _costs(scenario: Scenario) -> Iterator[str]:
+    radio = scenario.radio
+    is_flawless = isinstance(radio, UnitDiskRadio) and not radio.loss and not radio.links
+    if scenario.node.optimize == "mst" and is_flawless and scenario.run.world != "mininet":
+        yield (
+            'node.optimize: "mst" looks for cheaper links, but all links of a unit disk without loss cost the same, so '
+            'it follows only the noise in the measured loss; use radio.model = "log_distance" or radio.links'
+        )
+
+
+KINDS = (_reach, _wide, _radio, _warning, _costs)
