@@ -28,6 +28,7 @@ GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
 FEWEST_TRIES, MOST_TRIES = 3, 10
 PAST = 4  # consecutive numbers beyond SPAN that are no stray ones
+JOINED, JOINED_BYTES = 64, 900  # of filters in a message that was joined from several
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 
@@ -36,6 +37,21 @@ Carrier: TypeAlias = "wire.Data | wire.Fragment"  # of a message, or of a piece 
 
 def _carried(content: Carrier) -> bytes:
     return wire.encoded(content._replace(addressees=()))
+
+
+def _joined(first: wire.Message | None, second: wire.Message | None) -> wire.Message | None:
+    """One message that changes filters as these two do, if there is one."""
+    if isinstance(first, wire.ForTable) and isinstance(second, wire.ForTable) and first.tag == second.tag:
+        inner = _joined(first.message, second.message)
+        return None if inner is None else wire.ForTable(first.tag, inner)
+    if isinstance(first, wire.Owned) and isinstance(second, wire.Owned):
+        inner = _joined(first.message, second.message)
+        return None if inner is None else wire.Owned((*first.owners, *second.owners), inner)
+    if isinstance(first, (wire.Sub, wire.Unsub, wire.Want, wire.Unwant)) and type(second) is type(first):
+        filters = first.filters + second.filters
+        if first[1:] == second[1:] and len(filters) <= JOINED:
+            return first._replace(filters=filters)
+    return None
 
 
 class Phase(State):
@@ -91,6 +107,15 @@ class Parcel:
         if self.message is not None:
             return wire.Data(tuple(addressees), self.message)
         return wire.Fragment(tuple(addressees), self.last, self.piece)
+
+    def joined(self, following: Parcel) -> Parcel | None:
+        """One parcel in place of the two, if they can share a message. Its size is an upper bound."""
+        size = self.size + following.size
+        if size > JOINED_BYTES or (message := _joined(self.message, following.message)) is None:
+            return None
+        both = Parcel(message, b"", True, size, None)
+        both.seconds = self.seconds
+        return both
 
 
 class Flight:
@@ -172,6 +197,20 @@ class Channel:
         self.queue.extend(parcels)
         self.queued_bytes += size
         self.queued_seconds += parcels[-1].seconds
+
+    def join(self, parcel: Parcel, joined: dict[Parcel, Parcel | None]) -> bool:
+        """Add the parcel to the last message, if that waits beyond the window and can take it; returns whether it did.
+        Channels that are given the same `joined` go on sharing their parcels, and so their broadcasts."""
+        if not self.queue or self.position - self.acknowledged_position() <= self._window:
+            return False
+        last = self.queue[-1]
+        if last not in joined:
+            joined[last] = last.joined(parcel)
+        if (both := joined[last]) is None:
+            return False
+        self.queue[-1] = both
+        self.queued_bytes += parcel.size
+        return True
 
     def is_clogged(self, now: float) -> bool:
         """Whether the queue has for too long held more than the far end lets through soon. A far end that still has

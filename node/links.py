@@ -6,7 +6,8 @@ its successor; a message of a nonce that nobody knows is answered by RESET and c
 
 Everything queued in one instant leaves together at its end: what goes to the same neighbor shares
 datagrams, with the acknowledgements due to it; a message for several neighbors is broadcast where `airtime`
-finds that cheaper. Retransmissions are unicast. The state of one channel is in `channel`.
+finds that cheaper. Retransmissions are unicast. Changes of filters that wait for a full window share messages. The
+state of one channel is in `channel`.
 
 A neighbor that has had this node tell others more than it may (`allowance`) waits: what follows in its channel is
 neither delivered nor acknowledged for a while, so its own window and queue hold it back.
@@ -135,6 +136,7 @@ class Links:
         event, loose = parcels[0].event, type(message) in LOOSE
         limit = self._config.channel_queue + (0 if loose else CONTROL_RESERVE)
         once = loose and not self._config.retransmission and parcels[0].message is not None
+        joined: dict[Parcel, Parcel | None] = {}
         for link in links:
             channel = self._links.get(link)
             if channel is None or channel.closed:
@@ -150,7 +152,8 @@ class Links:
                 self._once_bytes += size
                 self._wake(channel)
                 continue
-            channel.add(parcels, size, self._env.now())
+            if loose or not channel.join(parcels[0], joined):
+                channel.add(parcels, size, self._env.now())
             self._wake(channel)
 
     def sent_position(self, link: LinkId) -> int:

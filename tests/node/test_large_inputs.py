@@ -199,7 +199,7 @@ def test_the_colored_tree_keeps_the_order_when_it_releases_one_event_at_a_time(o
     assert sum(test_colored_histories.exchange(seed, order)["exchanges"] for seed in range(5))
 
 
-# ---- a device's filters share messages -----------------------------------------------------------------------
+# ---- filters share messages --------------------------------------------------------------------------------
 class SlowWorld(RadioWorld):
     def transmit(self, sender, receiver, datagram):
         self.at(self.time + 0.06, lambda: self.arrive(sender, receiver, datagram))
@@ -223,3 +223,37 @@ def test_devices_with_many_filters_cost_no_slow_link(config):
     world.run(15.0)
     assert not world.of_kind("link_lost") and sent <= 2048 // 32
     assert len(child.routing.snapshot()[link]) == 2048
+
+
+@pytest.mark.parametrize(
+    "config", [{}, {"forwarding": "simple"}, {"strategy": "leased"}, {"strategy": "wrapped"}], ids=str
+)
+def test_single_changes_share_messages_behind_a_full_window(config):
+    world = SlowWorld(2, **config)
+    world.link(0, 1)
+    world.run(10.0)
+    near, far = world.brokers.values()
+    (link,), window = near.routing.links, near.config.channel_window
+    near.attach("program", lambda event: None)
+    before = near.links.sent_position(link)
+    for one in MANY[:512]:
+        near.subscribe("program", one)
+    assert window < near.links.sent_position(link) - before <= window + 512 // 16
+    for one in MANY[:100]:
+        near.unsubscribe("program", one)
+    near.subscribe("program", MANY[0])
+    world.run(2.0)
+    assert set(far.routing.snapshot()[link].values()) == {MANY[0], *MANY[100:512]}
+    assert not world.of_kind("link_lost") and not world.of_kind("table_healed")
+
+
+def test_only_messages_that_differ_in_nothing_but_filters_are_joined():
+    victim = Victim(Stopwatch(), channel_window=1)
+    channels, (a, b, c) = victim.broker.links, MANY[:3]
+    apart = [wire.Sub((a,), None), wire.Sub((b,), None), wire.Sub((c,), 5), wire.Unsub((a.hash,)), wire.Want((a,))]
+    apart += [wire.ForTable(tag, wire.Sub((a,), None)) for tag in (1, 2)] + [wire.Unwant((a.hash,))]
+    for message in (*apart, wire.Unwant((b.hash,))):
+        channels.send(victim.links, message)
+    first, second, _ = (list(channels._links[link].queue)[-len(apart) :] for link in victim.links)
+    assert [one.message for one in first[1:]] == [*apart[1:-1], wire.Unwant((a.hash, b.hash))]
+    assert first == second, "the links can still share broadcasts"
