@@ -6,6 +6,7 @@ surrounds it, the radio, the files and the boot epoch, is in `node.shell`.
 
 from __future__ import annotations
 
+import gc
 import heapq
 import os
 import random
@@ -14,7 +15,7 @@ import time
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import trio
 
@@ -29,19 +30,23 @@ from node.shell import DaemonError, keyfile, roster, say
 from node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
 from node.shell.locks import Held, Lock
 from node.shell.logs import FieldRecords, Journal, Records
-from node.shell.radio import Radio
+from node.shell.radio import TURN, Radio
 from node.station import DATAGRAMS
 
 FLUSH = 0.5  # s between two writes of the records
 CLOCK = 60.0  # s between two records of the wall clock
 STEP = 0.05  # s by which it may go astray before that
+ROUNDS = 4  # of trio's scheduler, which take a program's request from its socket to the answer
 REJECTED = 64  # publishers whose dropped events the log names; the records have the rest
+
+T = TypeVar("T")
 
 
 def run(settings: Settings) -> None:
     """Run a node until SIGTERM or SIGINT, then end its life in order. Raises DaemonError, and OutsideError for parts
     from outside the checkout that do not fit."""
     trial.check(settings.config)
+    gc.freeze()  # a full collection stops the node, and need not look at all that was imported
     try:
         trio.run(_main, settings)
     except ControlError as error:
@@ -205,6 +210,7 @@ class Port:
         self._rejected: set[tuple[str, str]] = set()  # (publisher, reason) that the log has named
         self._set = 0  # timers ever set: equal times fire in this order
         self._waiting: trio.CancelScope | None = None  # ends when the next timer is due
+        self._turn = trio.StrictFIFOLock()  # held by the radio or the timers, also while programs have their turn
         self.late: Callable[[float], object] = lambda seconds: None  # told how late each timer is, for a world
 
     def tick(self) -> float:
@@ -257,7 +263,7 @@ class Port:
         """Hand the broker, or the device, what the radio hears."""
         while True:
             await self.radio.wait()
-            if not self.radio.read(self, broker):
+            if not await self._in_turn(lambda: self.radio.read(self, broker)):
                 await trio.sleep(0.01)
 
     async def run_timers(self) -> None:
@@ -270,10 +276,27 @@ class Port:
                 self._waiting = None
             else:
                 await trio.lowlevel.checkpoint()
-            self._run_due()
+            await self._in_turn(self._run_due)
+
+    async def _in_turn(self, work: Callable[[], T]) -> T:
+        """The radio and the timers take turns, and programs are served after each full one. Otherwise both would work
+        in every round that a request needs."""
+        try:
+            self._turn.acquire_nowait()  # `acquire` would cost every input a round
+        except trio.WouldBlock:
+            await self._turn.acquire()
+        try:
+            end = trio.current_time() + TURN
+            result = work()
+            if trio.current_time() > end:
+                for _ in range(ROUNDS):
+                    await trio.lowlevel.checkpoint()
+            return result
+        finally:
+            self._turn.release()
 
     def _run_due(self) -> None:
-        """What was due when it begins: timers that keep setting others let datagrams have their turn."""
+        """What was due when it begins, for one turn: timers that keep setting others let datagrams have theirs."""
         limit = trio.current_time() + self._offset
         while self._heap and self._heap[0][0] <= limit:
             asked, _, timer = heapq.heappop(self._heap)
@@ -281,6 +304,8 @@ class Port:
             if action is not None:
                 self.late(self.tick() - asked)
                 action()
+                if trio.current_time() + self._offset > limit + TURN:
+                    break
 
     async def keep_records(self) -> None:
         await self.records.keep_often(FLUSH)

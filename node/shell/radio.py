@@ -33,7 +33,7 @@ from node.shell.signals import Signals, stations
 MAX_ADDRESSES = 1024  # nodes whose address is remembered
 RECEIVE = 2048  # bytes; longer than any datagram of ours, so that an oversized one is seen to be one
 WAITING = 256  # datagrams that were read and wait for their turn; more stay with the kernel
-TURN = 0.005  # s of handling datagrams before timers and programs have their turn
+TURN = 0.003  # s of handling datagrams, or timers, before the others and programs have their turn
 ECHOES = 64  # broadcasts of ours of which the kernel may still bring us the echo
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
 IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12

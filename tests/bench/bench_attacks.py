@@ -53,7 +53,8 @@ def refusals(n: Numbers) -> str:
 
 
 def blocked(n: Numbers) -> str:
-    return f"a program waits for at most {1000 * n['blocked']:.0f} ms of work; {arrived(n)}"
+    longest = f"{1000 * n['working']:.0f} ms of work, or {1000 * n['blocked']:.0f} ms with the garbage collector"
+    return f"a program waits for at most {longest}; {arrived(n)}"
 
 
 def back(n: Numbers) -> str:

@@ -317,19 +317,28 @@ async def _fill_and_withdraw(chain: Chain, done: Any) -> None:
 
 def large_unsub(chain: Chain, seconds: float) -> Numbers:
     """Meanwhile a program asks the middle something trivial, with pauses of 10 ms. `blocked` is the longest
-    that the middle works before it answers."""
+    that the middle works before it answers, and `working` the same without full collections of garbage."""
+    collections, began = FORK.Array("d", 2, lock=False), 0.0  # the middle's process id, and its seconds in them
+
+    def collecting(phase: str, info: dict[str, int]) -> None:
+        nonlocal began
+        if info["generation"] == 2 and os.getpid() == collections[0]:
+            collections[1] += time.process_time() - began if phase == "stop" else 0.0
+            began = time.process_time()
+
+    gc.callbacks.append(collecting)  # the nodes inherit it
     chain.begin('[node]\nforwarding = "covering"')
-    done, waits = FORK.Event(), []
+    done, waits, collections[0] = FORK.Event(), [], chain.pid(MIDDLE)
 
     def ask() -> None:
-        asked = chain.worked(MIDDLE)
+        collected, asked = collections[1], chain.worked(MIDDLE)
         chain.clients[MIDDLE].unsubscribe("nothing exists")
-        waits.append(chain.worked(MIDDLE) - asked)
+        waits.append((chain.worked(MIDDLE) - asked, collections[1] - collected))
 
     chain.spawn(10, lambda: trio.run(_fill_and_withdraw, chain, done))
     chain.repeat(0.01, ask, lambda: True)
     chain.stream(seconds, after=done.is_set)
-    return {"blocked": max(waits)}
+    return {"blocked": max(waits)[0], "working": max([wait - collected for wait, collected in waits])}
 
 
 ATTACKS: dict[str, Callable[[Chain, float], Numbers | None]] = {

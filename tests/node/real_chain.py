@@ -194,9 +194,12 @@ class Chain:
         process.kill()
         process.join()
 
+    def pid(self, host: int) -> int:
+        return self._processes[host].pid
+
     def worked(self, host: int) -> float:
         """The processor time that the host's program has taken, s. Unlike a wait, it does not grow with the load."""
-        return int(Path(f"/proc/{self._processes[host].pid}/schedstat").read_text().split()[0]) / 1e9
+        return int(Path(f"/proc/{self.pid(host)}/schedstat").read_text().split()[0]) / 1e9
 
     def stop(self) -> None:
         """End the nodes in order, so that their records are complete."""

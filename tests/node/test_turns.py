@@ -1,0 +1,71 @@
+"""The shell's radio, timers and programs take turns, however costly the inputs are."""
+
+from __future__ import annotations
+
+import itertools
+import socket
+
+import trio
+import trio.testing
+
+from node import lines
+from node.control import Control
+from node.daemon import Port
+from node.settings import Settings
+from node.shell.radio import TURN, Radio
+from tests.node.radio_world import RadioWorld
+
+REQUEST = lines.encode({"do": "unsubscribe", "filter": "x exists"})
+EACH = 20  # datagrams, and timers
+
+
+class Costly:
+    """Inputs that take two turns each. During every one, a program sends a request."""
+
+    def __init__(self, program: socket.socket) -> None:
+        self.clock, self.program = trio.testing.MockClock(), program
+        self.kinds: list[str] = []
+        self.answers: list[int] = []  # that had come since the input before
+
+    def handle(self, kind: str) -> None:
+        try:
+            self.answers.append(self.program.recv(65536, socket.MSG_DONTWAIT).count(b"\n"))
+        except BlockingIOError:
+            self.answers.append(0)
+        self.kinds.append(kind)
+        self.program.send(REQUEST)
+        self.clock.jump(2 * TURN)
+
+    def datagram_received(self, *_: object) -> bool:
+        self.handle("datagram")
+        return False
+
+
+async def busy(costly: Costly, radio: Radio, path) -> None:
+    port, broker = Port(Settings(1), radio, 1), RadioWorld(1).brokers[0]
+    control = Control(path, broker, port.tick)
+    costly.program.connect(str(path))
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(control.serve)
+        await trio.testing.wait_all_tasks_blocked()
+        port.tick()
+        for _ in range(EACH):
+            port.call_later(0.0, lambda: costly.handle("timer"))
+            radio._socket.sendto(b"x", ("127.0.0.1", radio._socket.getsockname()[1]))
+        nursery.start_soon(port.run_timers)
+        nursery.start_soon(port.hear, costly)
+        await trio.testing.wait_all_tasks_blocked()
+        nursery.cancel_scope.cancel()
+    control.close()
+
+
+def test_a_program_is_answered_after_each_costly_input_and_timers_alternate_with_datagrams(tmp_path):
+    radio = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=0))
+    try:
+        with socket.socket(socket.AF_UNIX) as program:
+            costly = Costly(program)
+            trio.run(busy, costly, radio, tmp_path / "control", clock=costly.clock)
+    finally:
+        radio.close()
+    assert costly.answers == [1] * 2 * EACH  # the first is the greeting
+    assert max(len(list(run)) for _, run in itertools.groupby(costly.kinds)) == 1
