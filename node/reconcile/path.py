@@ -54,10 +54,16 @@ class Substitute(NamedTuple):
     path: Path
 
 
-def _is_large(filters: Sequence[Filter]) -> bool:
-    """Whether they are too much for a REC, which has room for 309 filters of one constraint."""
+def rec_steps(forwarding: str) -> int:
+    """A REC's room for filters: 309 of one constraint. They all enter the table in one input, so with covering, where
+    each takes twice as long, it is half that."""
+    return wire.MAX_FILTER_STEPS // 2 if forwarding in ("covering", "merging") else wire.MAX_FILTER_STEPS
+
+
+def _is_large(filters: Sequence[Filter], forwarding: str) -> bool:
+    """Whether they are too much for a REC."""
     size = sum(len(wanted.key) for wanted in filters)
-    return size > MAX_BYTES or sum(map(wire.filter_steps, filters)) > wire.MAX_FILTER_STEPS
+    return size > MAX_BYTES or sum(map(wire.filter_steps, filters)) > rec_steps(forwarding)
 
 
 class ReconfigurationPath:
@@ -133,7 +139,7 @@ class ReconfigurationPath:
         turn = crossing(path, new)
         if turn is None or path[0] != self._me:
             self._refused(rid, new, path, "unknown")
-        elif _is_large(filters):
+        elif _is_large(filters, self._config.forwarding):
             self._refused(rid, new, path, "large")
         elif self.reservation.course is not None:
             self._refused(rid, new, path, "busy")
@@ -189,7 +195,7 @@ class ReconfigurationPath:
 
     def _rec_received(self, link: LinkId, message: wire.Rec) -> None:
         course = self.reservation.course
-        if _is_large(message.add):  # no broker sends it, and it could outgrow a message when it is passed on
+        if _is_large(message.add, self._config.forwarding):  # no broker sends it, and it could outgrow a message
             self._station.dropped("oversize")
         elif course is None or course.rid != message.rid or course.prev != link or course.begun:
             self._rec_astray(link, message)

@@ -219,8 +219,8 @@ class SubscriptionForwarding(Replaying):
         if state is None:
             return
         for wanted in filters:
-            if not self.at_once.allows(weight(wanted)) and self._slices_links:  # the same REC's withdrawals wait,
-                self.budget.allows(STEPS)  # and so do its comparisons
+            if not self.at_once.allows((1 + self._covering) * weight(wanted)) and self._slices_links:
+                self.budget.allows(STEPS)  # the same REC's withdrawals wait, and so do its comparisons
             state.assume(wanted)
 
     def prune(self, link: LinkId) -> None:

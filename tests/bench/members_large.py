@@ -13,6 +13,7 @@ from node import wire
 from node.event import size_of
 from node.filters import Filter, parse
 from node.ids import LinkId
+from node.reconcile.path import rec_steps
 from tests.bench import members_inputs
 from tests.bench.members_inputs import CURRENT, Stopwatch, Victim
 from tests.node.exchange_world import ExchangeWorld
@@ -35,9 +36,8 @@ def shapes() -> dict[str, list[Filter]]:
     }
 
 
-def fitting(filters: Iterable[Filter]) -> tuple[Filter, ...]:
+def fitting(filters: Iterable[Filter], room: int = wire.MAX_FILTER_STEPS) -> tuple[Filter, ...]:
     """The first ones, as many as a message may carry."""
-    room = wire.MAX_FILTER_STEPS
     return tuple(one for one in filters if (room := room - wire.filter_steps(one)) >= 0)
 
 
@@ -56,7 +56,9 @@ def rec(victim: Victim, filters: Sequence[Filter]) -> None:
     victim.receive("", member, [wire.Reserve(rid, new, (1, 0, 2, 8))], 0.01)
     victim.receive("", onward, [wire.Reserved(rid, "")], 0.01)
     for name, gone in ("y", filters[:1024]), ("z", filters[1024:2048]):
-        add = fitting(parse(f"{name} = {number}") for number in range(512))
+        add = fitting(
+            (parse(f"{name} = {number}") for number in range(512)), rec_steps(victim.broker.config.forwarding)
+        )
         victim.receive("REC", member, [wire.Rec(rid, add, tuple(one.hash for one in gone))])
         assert victim.broker.routing.is_fenced(onward), "the first REC was passed on"
     victim.do("", lambda: None, 1.0)

@@ -393,7 +393,13 @@ MUTANTS = [
         "pass",
         "the far new end does not unsubscribe what nobody there wants of Padd",
     ),
-    _in("path", "too large for a REC", "elif _is_large(filters):", "elif False:", "more filters than a REC carries"),
+    _in(
+        "path",
+        "too large for a REC",
+        "elif _is_large(filters, self._config.forwarding):",
+        "elif False:",
+        "more filters than a REC carries",
+    ),
     _in(
         "path",
         "the wait goes on",

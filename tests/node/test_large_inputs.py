@@ -13,6 +13,7 @@ from node.broker import RECONCILERS
 from node.exchange.course import MOST_HELD
 from node.ids import LinkId
 from node.optimize.associativity import bounded, listed
+from node.reconcile.path import rec_steps
 from node.roaming.session import Session
 from node.routing import backlog, waiting
 from node.routing.strategy import Strategy
@@ -88,9 +89,23 @@ def test_a_long_message_is_handled_after_the_input_that_decodes_it_and_keeps_its
     assert channels.received_position(link) == victim._sequences[link]
 
 
+@pytest.mark.parametrize(
+    ("forwarding", "count", "taken"), [("identity", 309, 1), ("covering", 154, 1), ("covering", 155, 0)]
+)
+def test_covering_halves_the_room_of_a_rec(forwarding, count, taken):
+    victim, reasons = Victim(Stopwatch(), forwarding=forwarding, reconcile="path"), []
+    victim.broker.station.dropped = reasons.append
+    victim.receive("", victim.links[0], [wire.Rec(LinkId(1, 8, 8), tuple(MANY[:count]), ())], 0.02)
+    assert reasons == ([] if taken else ["oversize"])
+
+
 def test_the_input_that_enters_a_large_rec_compares_and_replays_nothing():
     victim = Victim(Stopwatch(), forwarding="covering")
-    (previous, onward, other), routing, filters = victim.links, victim.broker.routing, fitting(MANY)
+    (previous, onward, other), routing, filters = (
+        victim.links,
+        victim.broker.routing,
+        fitting(MANY, rec_steps("covering")),
+    )
     victim.receive("", other, [wire.Event(3, 1, 1, 0.0, 0, {"x": 1}, b"")], 0.01)
     routing.was_assumed(previous, filters)
     routing.assume(onward, filters, LinkId(1, 8, 8))
