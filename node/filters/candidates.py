@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Hashable, Iterable
-from functools import lru_cache
 from itertools import count
 from typing import NamedTuple, cast
 
+from node.filters.caching import cached
 from node.filters.covering import is_unusual
 from node.filters.language import Filter, type_of
 
@@ -96,7 +96,7 @@ def _emptiest(sketch: _Sketch, shelves: Shelves) -> tuple[Hashable, ...]:
     return min(sketch.choices, key=lambda choice: sum(len(shelves.get(shelf, ())) for shelf in choice), default=())
 
 
-@lru_cache(maxsize=256)  # every link asks about the same filter
+@cached(2 << 20)  # every link asks about the same filter
 def _sketch(one: Filter) -> _Sketch:
     if any(map(is_unusual, one.constraints)):
         return _Sketch((), {})

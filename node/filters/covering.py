@@ -20,6 +20,7 @@ from functools import lru_cache
 from itertools import combinations, groupby, permutations
 from typing import Any, AnyStr, NamedTuple
 
+from node.filters.caching import cached
 from node.filters.language import MAX_CHOICES, Constraint, Filter, FilterError, Value, type_of
 
 _TYPES = ("text", "number", "bool", "bytes")
@@ -104,7 +105,7 @@ def overlaps(f: Filter, g: Filter) -> bool:
     return all(_compatible(together + second[name]) for name, together in first.items() if name in second)
 
 
-@lru_cache(maxsize=4096)  # routing compares every subscription with every advertisement
+@cached(24 << 20)  # routing compares every subscription with every advertisement
 def _by_name(f: Filter) -> dict[str, tuple[Constraint, ...]] | None:
     """The constraints of f by attribute; None if f can never match."""
     if contradiction(f):

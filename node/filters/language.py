@@ -193,12 +193,13 @@ class Filter:
     `constraints`: tuple in canonical order. `hash`: 16 bytes that stand for the filter, in tables and on the wire.
     """
 
-    __slots__ = ("_number", "constraints", "hash", "key")
+    __slots__ = ("_number", "constraints", "footprint", "hash", "key")
 
     constraints: tuple[Constraint, ...]
     hash: bytes
     _number: int  # the hash of Python
     key: bytes  # the CBOR of the wire form; two filters are equal when their keys are
+    footprint: int  # bytes of memory that it takes, about, with its places in the indexes of one table
 
     def __init__(self, constraints: Iterable[Constraint] = ()) -> None:
         ordered = tuple(sorted(set(constraints), key=lambda constraint: constraint.rank))
@@ -212,6 +213,7 @@ class Filter:
             )
         put = object.__setattr__
         put(self, "constraints", ordered)
+        put(self, "footprint", _footprint(ordered, len(key)))
         put(self, "key", key)
         put(self, "hash", _hash(key))
         # Not hash(bytes), which changes from run to run: sets of filters must iterate alike in every run.
@@ -320,6 +322,13 @@ def value_text(value: Value) -> str:
     if isinstance(value, str):
         return quoted(value)
     return f"0x{value.hex()}" if isinstance(value, bytes) else repr(value)
+
+
+def _footprint(constraints: tuple[Constraint, ...], size: int) -> int:
+    """Counted and not measured, so that runs stay deterministic; tests/node/test_room.py holds it against the truth.
+    An index finds a filter by the values of one constraint, which therefore cost more."""
+    values = [len(one.values) for one in constraints]
+    return 1200 + 900 * len(values) + 700 * sum(values) + 650 * max(values, default=0) + 6 * size
 
 
 def _utf8_size(text: str) -> int:

@@ -16,9 +16,9 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Generator, Iterable, Iterator, Sequence
-from functools import lru_cache
 from itertools import pairwise
 
+from node.filters.caching import Cached
 from node.filters.covering import cost, overlaps
 from node.filters.language import Constraint, Filter, Value
 
@@ -32,7 +32,7 @@ HORIZON = 2.0**40  # numbers beyond it count only as single values
 AXIS = 6 * HORIZON  # the length of all values of an attribute
 MAX_STEPS = 200_000  # of one measurement; the size of a union of boxes is hard to compute in general
 
-_overlaps = lru_cache(maxsize=16384)(overlaps)
+_overlaps = Cached(overlaps, 32 << 20)
 
 
 class ZoneError(ValueError):

@@ -22,6 +22,7 @@ from node.memory import Memory
 ATTACHED = 16  # numbers of one event (schema/messages.toml)
 COUNTED = 8192  # filters that a source counts
 WITHDRAWN = 1024  # of them withdrawn
+FOOTPRINT = 16 << 20  # of those
 HEARD = 16384  # counters of all sources that are remembered
 GAP = 256  # numbers missed at once; more are not looked for
 
@@ -35,7 +36,8 @@ class Published:
         """`lifetime`: s that a withdrawn filter is counted."""
         self._lifetime, self._now = lifetime, now
         self._numbers: Memory[bytes, int] = Memory(COUNTED)
-        self._withdrawn: Memory[bytes, tuple[Filter, float]] = Memory(WITHDRAWN)  # the earliest first
+        self._withdrawn: OrderedDict[bytes, tuple[Filter, float]] = OrderedDict()  # the earliest first
+        self._footprint = 0
         self._count = 0
 
     def current(self, key: bytes) -> int:
@@ -48,7 +50,15 @@ class Published:
 
     def withdrawn(self, wanted: Filter) -> None:
         """The filter has left the table, or a part of it."""
-        self._withdrawn.remember(wanted.hash, (wanted, self._now() + self._lifetime))
+        self._forget(wanted.hash)
+        while len(self._withdrawn) == WITHDRAWN or self._footprint + wanted.footprint > FOOTPRINT:
+            self._forget(next(iter(self._withdrawn)))
+        self._withdrawn[wanted.hash] = wanted, self._now() + self._lifetime
+        self._footprint += wanted.footprint
+
+    def _forget(self, key: bytes) -> None:
+        if key in self._withdrawn:
+            self._footprint -= self._withdrawn.pop(key)[0].footprint
 
     def attach(
         self, sequence: int, attributes: Attributes, live: list[bytes], meter: Meter = UNLIMITED
@@ -57,7 +67,7 @@ class Published:
         some are counted, others with the next event. Withdrawn filters count as far as the meter goes."""
         now = self._now()
         while self._withdrawn and (key := next(iter(self._withdrawn))) and self._withdrawn[key][1] < now:
-            del self._withdrawn[key]
+            self._forget(key)
         keys, known = list(live), set(live)
         for key, (wanted, _) in self._withdrawn.items():
             if meter.is_exhausted:

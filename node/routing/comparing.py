@@ -64,6 +64,10 @@ class Comparing:
             state.withdraw(told.hash)
         return True
 
+    def offer_all(self) -> Job:
+        for wanted in self._routing.table.distinct():
+            yield from self.offer(wanted, self._state.missed_since)
+
     def review(self, key: FilterHash) -> Job:
         """Withdraw the filter unless it is needed. It stays until all that it stood for has been told."""
         routing, link, state = self._routing, self._link, self._state

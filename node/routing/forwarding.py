@@ -37,7 +37,7 @@ from node.routing.resync import Resync
 from node.routing.simple import Owners, owned
 from node.routing.strategy import Surroundings
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
-from node.routing.told import Told
+from node.routing.told import UMBRELLA, Told
 from node.seams import Digest
 
 OWN_MESSAGE = 64  # steps to send a client's withdrawal by itself
@@ -101,17 +101,15 @@ class SubscriptionForwarding(Replaying):
 
     def _tell_all(self, link: LinkId, state: Told) -> None:
         if self._compares or self._slices_links and len(self.table) > MANY_TO_TELL:
-            self._begin(link, state, "all", self._offering(link, state), urgent=True, since=state.missed_since)
+            self._offer_all(link, state)
         else:
             for key, wanted in self.table:
                 if self.is_wanted(link, key):
                     self.more_wanted(link, state, key, wanted, state.missed_since)
         self.flush()
 
-    def _offering(self, link: LinkId, state: Told) -> Job:
-        jobs = Comparing(self, link, state)
-        for wanted in self.table.distinct():
-            yield from jobs.offer(wanted, state.missed_since)
+    def _offer_all(self, link: LinkId, state: Told) -> None:
+        self._begin(link, state, "all", Comparing(self, link, state).offer_all(), urgent=True, since=state.missed_since)
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         """A link closed: its filters leave the table. With `keep`, what was told to others because
@@ -119,6 +117,7 @@ class SubscriptionForwarding(Replaying):
         if self.links.pop(link, None) is None:
             return
         self.holding.forget(link)
+        self.room.crowded.discard(link)
         self.unsent.pop(link, None)
         self._behind.pop(link, None)
         self._resync.forget(link)
@@ -160,7 +159,7 @@ class SubscriptionForwarding(Replaying):
     def _tell_wanted(self, link: LinkId, state: Told, keys: Sequence[FilterHash]) -> None:
         """Tell the link those of these filters that it needs. If they are many, treat it like a new link."""
         if self._slices_links and len(keys) > MANY_TO_TELL:
-            self._begin(link, state, "all", self._offering(link, state), urgent=True, since=state.missed_since)
+            self._offer_all(link, state)
             return
         for key in keys:
             if self.is_wanted(link, key):
@@ -236,20 +235,14 @@ class SubscriptionForwarding(Replaying):
 
     def erase(self, link: LinkId, keys: Iterable[FilterHash]) -> None:
         """As an UNSUB of these would, without telling anyone yet."""
-        assumed = self.holding.assumed_of(link)
+        assumed = self.holding.assumed_of(link) | ({UMBRELLA.hash} if link in self.room.crowded else set())
         self._take_out(link, [key for key in keys if key not in assumed])
         if link in self.links:
             self._resync.changed(link)
 
     def take_withdrawn(self, link: LinkId, most: int) -> tuple[FilterHash, ...]:
         """What would now be withdrawn over the link by an UNSUB, to travel by another message instead."""
-        state = self.links.get(link)
-        if state is None:
-            return ()
-        keys = tuple(state.to_unsub)[:most]
-        for key in keys:
-            del state.to_unsub[key]
-        return keys
+        return self.links[link].take_withdrawals(most) if link in self.links else ()
 
     def mark(self, link: LinkId) -> None:
         """A message that changes what the link's far end holds was sent."""
@@ -289,6 +282,7 @@ class SubscriptionForwarding(Replaying):
 
     def clear(self, link: LinkId) -> None:
         """Withdraw all entries of the link. Until that is done, it is in `table.leaving`."""
+        self.room.crowded.discard(link)
         self._take_out(link, list(self.table.filters_of(link)))
         self._resync.changed(link)
         self.flush()
@@ -395,6 +389,10 @@ class SubscriptionForwarding(Replaying):
             return self.table.add(hop, wanted)
         if self.table.leaving:  # one out for one in, so that retired entries cannot pile up
             next(self._clearing())
+        if type(hop) is LinkId and not self.room.admits(hop, wanted, self.holding.footprint):
+            self.enter(hop, UMBRELLA, since, spare)
+            self.replay(hop, [UMBRELLA], since)
+            return False
         hops = self.table.hops_of(key)
         before = len(hops)
         only = next(iter(hops)) if before == 1 else None
@@ -484,8 +482,10 @@ class SubscriptionForwarding(Replaying):
         assumed = self.holding.assumed_of(link)  # older than what was assumed, like an UNSUB
         stay = assumed.union(admitted, (wanted.hash for wanted in filters))
         gone = [key for key in self.table.filters_of(link) if key not in stay]
+        if UMBRELLA.hash not in stay:
+            self.room.crowded.discard(link)
         self._take_out(link, gone)
-        return self.admit(link, filters), len(gone)
+        return self.admit(link, filters), sum(key not in self.table.filters_of(link) for key in gone)
 
     def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
         """Does any hop but this link want it?"""
@@ -544,7 +544,7 @@ class SubscriptionForwarding(Replaying):
         self, link: LinkId, state: Told, subject: Hashable, job: Job, urgent: bool = False, since: float | None = None
     ) -> None:
         """Run the job, now if possible. An `urgent` one adds filters: if it has to wait, the umbrella stands in."""
-        if not state.backlog.add(subject, job, self.budget) and urgent:
+        if (state.shut or not state.backlog.add(subject, job, self.budget)) and urgent:
             state.shelter(self._env.now(), state.missed_since if since is None and self.holds_back(link) else since)
         if state.backlog or state.to_sub or state.to_unsub or state.again or state.sheltered:
             self.unsent[link] = state
@@ -575,6 +575,13 @@ class SubscriptionForwarding(Replaying):
     # ---- sending the difference -----------------------------------------------------------------------
     def flush(self) -> None:
         """Send every link its difference: SUB before UNSUB, and equal ones as one message to several."""
+        for link in self.room.turning(self.links, self.links, lambda: any(one.backlog for one in self.links.values())):
+            state = self.unsent[link] = self.links[link]
+            if state.shut:
+                state.shut = False
+                self._offer_all(link, state)
+            else:
+                state.shut_down(self._env.now(), state.missed_since if self.holds_back(link) else None)
         if self.unsent:
             self._send_unsent()
         if self._slicing is None and (self._behind or self._removals or self.table.leaving):

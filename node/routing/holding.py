@@ -21,6 +21,7 @@ class Holding:
     def __init__(self) -> None:
         self.back: dict[LinkId, set[FilterHash] | Everything] = {}  # not told to this link for now
         self.kept: dict[LinkId, Mapping[FilterHash, Filter]] = {}  # of this lost link: not withdrawn yet
+        self.footprint = 0  # of all that is kept
         # link -> reconfiguration -> filters assumed of it
         self.assumed: dict[LinkId, dict[LinkId, frozenset[FilterHash]]] = {}
 
@@ -52,14 +53,18 @@ class Holding:
     # ---- kept of a lost link ----------------------------------------------------------------------
     def keep(self, lost: LinkId, filters: Mapping[FilterHash, Filter]) -> None:
         if filters:
+            self.let_go(lost)
             self.kept[lost] = filters
+            self.footprint += sum([one.footprint for one in filters.values()])
 
     def keeps(self, key: FilterHash) -> bool:
         return any(key in filters for filters in self.kept.values())
 
     def let_go(self, lost: LinkId) -> Iterable[FilterHash]:
         """What was kept of the link; from now on nothing is."""
-        return self.kept.pop(lost, {})
+        filters = self.kept.pop(lost, {})
+        self.footprint -= sum([one.footprint for one in filters.values()])
+        return filters
 
     # ---- assumed of a link --------------------------------------------------------------------------
     def assume(self, link: LinkId, keys: Iterable[FilterHash], rid: LinkId) -> None:

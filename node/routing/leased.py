@@ -29,7 +29,7 @@ from node.routing.replaying import Replaying
 from node.routing.simple import Owners
 from node.routing.strategy import Surroundings
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
-from node.routing.told import Told
+from node.routing.told import UMBRELLA, Told
 
 
 class Leased(Replaying):
@@ -73,6 +73,7 @@ class Leased(Replaying):
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         self.links.pop(link, None)
         self.renewals.pop(link, None)
+        self.room.crowded.discard(link)
         if self._replay is not None:
             self._replay.forget(link)
         self.table.lost.add(link)
@@ -130,7 +131,7 @@ class Leased(Replaying):
         if link not in self.links:
             self._station.dropped("dead_link")
             return
-        filters, since = self._admitted(link, message.filters), self._since(message.since)
+        filters, since = self._fitting(link, self._admitted(link, message.filters)), self._since(message.since)
         self._renew([(link, wanted) for wanted in filters], since)
         self.replay(link, filters, since)
 
@@ -145,9 +146,16 @@ class Leased(Replaying):
         self._refuse(link)
         return [wanted for wanted in filters if wanted.hash not in excess]
 
+    def _fitting(self, link: LinkId, filters: Collection[Filter]) -> Collection[Filter]:
+        """A filter that finds no memory renews the umbrella instead, which expires once all have found some."""
+        held = self.table.filters_of(link)
+        fitting = [wanted for wanted in filters if wanted.hash in held or self.room.admits(link, wanted)]
+        return filters if len(fitting) == len(filters) else [*fitting, UMBRELLA]
+
     def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
         if link in self.links:
-            self._remove(link, message.filters)
+            stays = UMBRELLA.hash if link in self.room.crowded else None
+            self._remove(link, [key for key in message.filters if key != stays])
         else:
             self._station.dropped("dead_link")
 
@@ -226,8 +234,21 @@ class Leased(Replaying):
             advance()
         self._flush()
 
+    def _is_busy(self) -> bool:
+        return any(one.is_behind() for one in self.renewals.values())
+
+    def _shut_or_open(self, link: LinkId, told: Told) -> None:
+        if told.shut:
+            told.shut = False
+            self._open(link, told)
+        else:
+            self.renewals[link] = Renewals(link, told, self.leases, self._env, self._upkeep)
+            self.renewals[link].shut_down()
+
     def _flush(self) -> None:
         """Send what is due on each link, subscriptions before withdrawals."""
+        for link in self.room.turning(self.renewals, self.links, self._is_busy):
+            self._shut_or_open(link, self.links[link])
         for link, told in self.links.items():
             if told.again or told.to_sub:
                 filters, since = told.take_subscriptions()
@@ -237,7 +258,7 @@ class Leased(Replaying):
                 gone, told.to_unsub = tuple(told.to_unsub), {}
                 for message in withdrawals(gone):
                     self._channels.send([link], message)
-        if not self._slicing and (self._removals or any(one.is_behind() for one in self.renewals.values())):
+        if not self._slicing and (self._removals or self._is_busy()):
             self._slicing = True
             self._env.call_later(PAUSE, self._slice)
 

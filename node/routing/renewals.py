@@ -65,11 +65,16 @@ class Renewals:
     def close(self) -> None:
         """Withdraw everything."""
         told = self._told
-        told.backlog = Backlog()
+        told.backlog, told.shut = Backlog(), False
         told.excess.clear()
         told.unshelter()
         for key in list(told.filters):
             told.withdraw(key)
+
+    def shut_down(self) -> None:
+        """From now on, renew only the umbrella (room.py)."""
+        self._told.shut_down(self._env.now(), None)
+        self._shelter(None)
 
     def changed(self, keys: Collection[FilterHash]) -> None:
         """Take note that entries with these ids came or went. Queues nothing."""
@@ -119,6 +124,7 @@ class Renewals:
     def _round(self) -> Job:
         told = self._told
         told.bytes = sum([len(one.key) for one in told.filters.values()])  # a wrong count would take room for ever
+        told.footprint = sum([one.footprint for one in told.filters.values()])
         yield len(told.filters) // 16
         for key in [*told.filters, *told.excess]:
             if key in told.filters:  # only a fault puts it in both, which would keep the umbrella up

@@ -26,6 +26,7 @@ from node.routing.table import MAX_FILTERS_PER_LINK
 from node.seams import AcknowledgedChannels
 
 EVENTS, BYTES = 64, 16384  # sent over a link and not acknowledged, at most
+FOOTPRINT = 16 << 20  # of the filters of all searches
 PAUSE = 0.1  # s until it is looked whether they are; as long as an acknowledgement may wait for company
 MANY = 128  # filters; the input that has entered more leaves the search to the next slice
 
@@ -33,11 +34,12 @@ MANY = 128  # filters; the input that has entered more leaves the search to the 
 class _Link:
     """What is under way to the far end of one link."""
 
-    __slots__ = ("asked", "bytes", "events", "position", "since", "timer", "waiting")
+    __slots__ = ("asked", "bytes", "events", "footprint", "position", "since", "timer", "waiting")
 
     def __init__(self) -> None:
         self.asked: dict[Filter, None] = {}  # for the next search
         self.since = math.inf  # s, likewise
+        self.footprint = 0  # of all that was asked since its searches began
         self.waiting: deque[Passed] = deque()  # in the order in which they came here
         self.events, self.bytes, self.position = 0, 0, 0  # sent and not known to have come; of the channel, behind them
         self.timer: Timer | None = None
@@ -64,7 +66,9 @@ class Replay:
         state = self._links.setdefault(link, _Link())
         state.asked |= dict.fromkeys(filters)
         state.since = min(state.since, since)
-        if len(state.asked) > MAX_FILTERS_PER_LINK:  # rather replay too much than remember without end
+        state.footprint += sum(wanted.footprint for wanted in filters)
+        heavy = state.footprint + sum(self._links[one].footprint for one in self._searches if one != link) > FOOTPRINT
+        if heavy or len(state.asked) > MAX_FILTERS_PER_LINK:  # rather replay too much than remember without end
             state.asked = {Filter(): None}
         if len(filters) > MANY:
             self._budget.allows(STEPS)
@@ -79,6 +83,7 @@ class Replay:
             state.waiting.extend(missed)
             if missed and state.timer is None:
                 self._portion(link, state)
+        state.footprint = 0
 
     def _advance(self, link: LinkId, search: Job) -> None:
         if not self._budget.run(search):

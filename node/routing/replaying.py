@@ -10,6 +10,7 @@ from node.ids import LinkId
 from node.memory import Once
 from node.routing.recent import Recent
 from node.routing.replay import Replay
+from node.routing.room import Room
 from node.routing.strategy import Strategy, Surroundings
 
 MAX_REPAIRS = 64  # links known to replace others
@@ -25,6 +26,7 @@ class Replaying(Strategy):
         """`window`: how far back to replay (s); 0 for no replay."""
         super().__init__(around)
         self._window = window
+        self.room = Room(self._env, around.station.config, self.table, around.slices_links)
         self._begun = -math.inf  # s; nothing was missed before
         self._repairs: Once[LinkId] = Once(MAX_REPAIRS)  # links that take the place of a lost one
         self._replay: Replay | None = None

@@ -19,7 +19,7 @@ from node import wire
 from node.filters import Filter, weight
 from node.ids import LinkId, NodeId
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, SubscriptionTable, parts
-from node.routing.told import Told
+from node.routing.told import UMBRELLA, Told
 from node.seams import Channels, Digest, Host
 
 FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...
@@ -27,6 +27,7 @@ LAST_PAUSE = 20.0  # s ... up to this; a forger can stretch the pause, and heali
 ANSWER_PAUSE = 2.0  # s between two snapshots sent over a link
 OVERTAKEN = 5.0  # s for which beacons may lag behind a change; after that, their sender has not made it
 GATHERED = 2000  # steps; once the filters that wait for the last part weigh more, they enter the table
+ALL_GATHERED = 4 << 20  # likewise, the footprint of those of all links
 
 
 class _Snapshot:
@@ -35,7 +36,8 @@ class _Snapshot:
     def __init__(self) -> None:
         self.parts = 0  # that have come
         self.filters: list[Filter] = []  # not in the table yet
-        self.admitted: set[FilterHash] = set()  # the others
+        self.admitted: set[FilterHash] = set()  # the others; the umbrella stands for those without room
+        self.footprint = 0  # of `filters`
         self.added = 0  # of these, the new ones
 
 
@@ -164,15 +166,20 @@ class Resync:
             self._finish(link, snapshot)
             return
         state.snapshot = snapshot
-        if len(message.filters) <= room and sum(map(weight, snapshot.filters)) > GATHERED:
+        snapshot.footprint = sum(one.footprint for one in snapshot.filters)
+        heavy = sum(one.snapshot.footprint for one in self._links.values() if one.snapshot) > ALL_GATHERED
+        if heavy or len(message.filters) <= room and sum(map(weight, snapshot.filters)) > GATHERED:
             self._admit(link, snapshot)
 
     def _admit(self, link: LinkId, snapshot: _Snapshot) -> None:
         """The entries that the snapshot will remove still take up room, so the link may hold twice its limit."""
-        filters, snapshot.filters = snapshot.filters, []
+        filters, snapshot.filters, snapshot.footprint = snapshot.filters, [], 0
         self._state(link).position = self._channels.received_position(link)
-        snapshot.admitted.update(wanted.hash for wanted in filters)
         snapshot.added += self._routing.admit(link, filters, MAX_FILTERS_PER_LINK)
+        held = self._table.filters_of(link)
+        if UMBRELLA.hash in held:
+            filters = [wanted if wanted.hash in held else UMBRELLA for wanted in filters]
+        snapshot.admitted.update(wanted.hash for wanted in filters)
 
     def _finish(self, link: LinkId, snapshot: _Snapshot) -> None:
         self._state(link).position = self._channels.received_position(link)

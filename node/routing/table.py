@@ -29,6 +29,7 @@ FilterHash = bytes  # Filter.hash
 
 MAX_FILTERS_PER_LINK = 4096  # held for one link; more are refused and recorded
 MAX_TOLD_BYTES = 196608  # of the filters told over one link, so that they fit its channel's queue all at once
+MAX_TOLD_FOOTPRINT = 24 << 20  # of the same filters, so that the far end has room for them (room.py)
 MAX_PART = 64  # filters in one message (schema/messages.toml)
 PART_BYTES = 900  # of filters in one message, which then fits a datagram; a longer filter goes alone
 
@@ -72,6 +73,9 @@ class SubscriptionTable:
         self.lost: set[LinkId] = set()  # closed links whose entries are still being removed; they match nothing
         self.leaving: dict[Hop, dict[FilterHash, Filter]] = {}  # retired; `hops_of` still lists them
         self.cover: Candidates | None = None  # the distinct filters; covering sets it while the table is empty
+        self.footprint = 0  # of the distinct filters
+        self.footprint_of_links = 0  # of the entries of all links, the retired ones included
+        self._footprints: dict[LinkId, int] = {}  # likewise of each
 
     def __len__(self) -> int:
         """Distinct filters."""
@@ -91,6 +95,7 @@ class SubscriptionTable:
         if hops is None:
             known = self._filters[key] = wanted
             self._hops[key] = {hop: None}
+            self.footprint += wanted.footprint
             if self._by_filter is not None:
                 self._by_filter.add(wanted, key)
             if self.cover is not None:
@@ -104,9 +109,19 @@ class SubscriptionTable:
             known = self._filters[key]  # one object a filter, however many hops want it
             hops[hop] = None
         self._own(hop, known)
+        self._weigh(hop, known.footprint)
         if not self._index_of(hop).add(known, hop):
             self._repeats[hop, known] = self._repeats.get((hop, known), 0) + 1
         return True
+
+    def _weigh(self, hop: Hop, more: int) -> None:
+        if type(hop) is LinkId:
+            self.footprint_of_links += more
+            if footprint := self._footprints.pop(hop, 0) + more:
+                self._footprints[hop] = footprint
+
+    def footprint_of(self, link: LinkId) -> int:
+        return self._footprints.get(link, 0)
 
     def _index_of(self, hop: Hop) -> Index:
         if isinstance(hop, str):
@@ -135,8 +150,10 @@ class SubscriptionTable:
             return None
         hops = self._hops[key]
         del hops[hop]
+        self._weigh(hop, -known.footprint)
         if not hops:
             del self._hops[key], self._filters[key]
+            self.footprint -= known.footprint
             if self._by_filter is not None:
                 self._by_filter.remove(known, key)
             if self.cover is not None:

@@ -15,7 +15,7 @@ from node.filters import Filter
 from node.filters.candidates import Candidates
 from node.ids import LinkId
 from node.routing.backlog import Backlog
-from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_BYTES, FilterHash, digest_of
+from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_BYTES, MAX_TOLD_FOOTPRINT, FilterHash, digest_of
 
 UMBRELLA = Filter()
 
@@ -40,6 +40,8 @@ class Told:
         "overflowed",
         "backlog",
         "sheltered",
+        "footprint",
+        "shut",
     )
 
     def __init__(self, missed_since: float | None = None, covering: bool = False) -> None:
@@ -59,6 +61,8 @@ class Told:
         self.overflowed = False  # there has been excess
         self.backlog = Backlog()
         self.sheltered = False  # the umbrella is up; it is in `filters` only if somebody wants `*`
+        self.footprint = 0  # of `filters`
+        self.shut = False  # the broker has no memory for this link, which is told only the umbrella (room.py)
 
     def whole(self) -> Mapping[FilterHash, Filter]:
         """`filters` and the umbrella."""
@@ -77,9 +81,12 @@ class Told:
 
     def has_room(self, wanted: Filter) -> bool:
         """One place is reserved for `*`. SUB goes before UNSUB, so unsent withdrawals still take theirs."""
+        if self.shut:
+            return False
         return wanted.hash == UMBRELLA.hash or (
             len(self.filters) - (UMBRELLA.hash in self.filters) + len(self.to_unsub) < MAX_FILTERS_PER_LINK - 1
             and self.bytes + len(wanted.key) <= MAX_TOLD_BYTES
+            and self.footprint + wanted.footprint <= MAX_TOLD_FOOTPRINT
         )
 
     def defer(self, wanted: Filter) -> None:
@@ -90,8 +97,10 @@ class Told:
 
     def overflow(self, link: LinkId, wanted: Filter, env: Runtime, since: float | None) -> None:
         """Let the umbrella stand in for a filter that has no room, and record that once."""
-        self.defer(wanted)
         self.shelter(env.now(), since)
+        if self.shut:
+            return
+        self.defer(wanted)
         if not self.overflowed:
             self.overflowed = True
             what = f"filters told over link {link}, which is asked for all events instead"
@@ -104,7 +113,8 @@ class Told:
 
     def is_behind(self) -> bool:
         """Whether a slice would find work."""
-        return bool(self.backlog) or self.next_excess() is not None or self.sheltered and not self.excess
+        needless = self.sheltered and not self.excess and not self.shut
+        return bool(self.backlog) or self.next_excess() is not None or needless
 
     def shelter(self, now: float, since: float | None) -> None:
         """Put up the umbrella, and ask for the events from `since` (s) on with it."""
@@ -114,7 +124,22 @@ class Told:
             self.ask(UMBRELLA.hash, since)
         self.sheltered = True
 
+    def shut_down(self, now: float, since: float | None) -> None:
+        """Let the umbrella stand in for everything, also for what was asked for and is not sent yet."""
+        self._ask(since)
+        self.shelter(now, self.since)
+        for key in self.filters:
+            if key != UMBRELLA.hash:
+                self._recall(key)
+        self.filters, self.excess, self.backlog = {}, OrderedDict(), Backlog()
+        self.asked = dict(self.asked.items())  # a dict does not shrink by itself
+        self.cover = None if self.cover is None else Candidates()
+        self.bytes = self.footprint = 0
+        self.shut = True
+
     def unshelter(self) -> None:
+        if self.shut:
+            return
         if self.sheltered and UMBRELLA.hash not in self.filters:
             self._recall(UMBRELLA.hash)
         self.sheltered = False
@@ -127,14 +152,19 @@ class Told:
             self.ask(key, since)
 
     def assume(self, wanted: Filter) -> None:
-        """The far end holds this filter without a SUB."""
-        if wanted.hash not in self.filters and self._add(wanted.hash, wanted):
+        """The far end holds this filter without a SUB. No broker assumes more than a table, so beyond that it is
+        withdrawn at once."""
+        if self.shut or self.footprint > 2 * MAX_TOLD_FOOTPRINT:
+            if wanted.hash != UMBRELLA.hash and wanted.hash not in self.filters:
+                self.to_unsub[wanted.hash] = None
+        elif wanted.hash not in self.filters and self._add(wanted.hash, wanted):
             self._digest = None
 
     def _add(self, key: FilterHash, wanted: Filter) -> bool:
         """Returns whether the filter is new to the far end."""
         self.filters[key] = wanted
         self.bytes += len(wanted.key)
+        self.footprint += wanted.footprint
         self.excess.pop(key, None)
         if self.cover is not None:
             self.cover.add(wanted)
@@ -176,6 +206,7 @@ class Told:
         if not told:
             return
         self.bytes -= len(gone.key)
+        self.footprint -= gone.footprint
         if not (self.sheltered and key == UMBRELLA.hash):
             self._recall(key)
 
@@ -196,6 +227,13 @@ class Told:
         if since is not None:
             self.asked = dict.fromkeys(filters, since)
             self._ask(since)
+
+    def take_withdrawals(self, most: int) -> tuple[FilterHash, ...]:
+        """The first of those that are still to be sent; from here on they are sent."""
+        keys = tuple(self.to_unsub)[:most]
+        for key in keys:
+            del self.to_unsub[key]
+        return keys
 
     def take_subscriptions(self) -> tuple[dict[FilterHash, Filter], float | None]:
         """What is to be told, and since when events are asked for with it; from here on it is told."""

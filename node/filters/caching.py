@@ -1,0 +1,37 @@
+"""A cache for functions of filters. It is bounded in bytes, because it keeps filters alive that have left all tables."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+from node.filters.language import Filter
+
+R = TypeVar("R")
+
+
+class Cached(Generic[R]):
+    """Remembers results until their arguments have a footprint of `most` bytes, and then starts again."""
+
+    def __init__(self, function: Callable[..., R], most: int) -> None:
+        self._function, self._most = function, most
+        self._results: dict[tuple[Filter, ...], R] = {}
+        self._footprint = 0
+
+    def __call__(self, *filters: Filter) -> R:
+        try:
+            return self._results[filters]
+        except KeyError:
+            footprint = sum(one.footprint for one in filters)
+        if self._footprint + footprint > self._most:
+            self.clear()
+        self._footprint += footprint
+        result = self._results[filters] = self._function(*filters)
+        return result
+
+    def clear(self) -> None:
+        self._results, self._footprint = {}, 0
+
+
+def cached(most: int) -> Callable[[Callable[..., R]], Cached[R]]:
+    return lambda function: Cached(function, most)
