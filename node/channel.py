@@ -12,12 +12,14 @@ import math
 from collections import deque
 from collections.abc import Callable, Iterator
 from enum import auto
+from hashlib import blake2s
 from typing import TypeAlias
 
 from node import wire
 from node.allowance import CLOGGED, CLOGGED_FOR
 from node.config import NodeConfig
 from node.environment import Timer
+from node.footprint import footprint_of
 from node.ids import LinkId, NodeId
 from node.state import Changes, State, changed
 
@@ -29,14 +31,22 @@ BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a messag
 FEWEST_TRIES, MOST_TRIES = 3, 10
 PAST = 4  # consecutive numbers beyond SPAN that are no stray ones
 JOINED, JOINED_BYTES = 64, 900  # of filters in a message that was joined from several
+HELD, ALL_HELD = 32 << 10, 16 << 20  # bytes of memory for what waits: of any channel, and beyond that of all
+LIGHT = 1200  # bytes of memory up to which a delivered message is remembered as it is
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 
 Carrier: TypeAlias = "wire.Data | wire.Fragment"  # of a message, or of a piece of one
 
 
-def _carried(content: Carrier) -> bytes:
-    return wire.encoded(content._replace(addressees=()))
+def _carried(content: Carrier | bytes) -> bytes:
+    """A hash of what it carries."""
+    return content if isinstance(content, bytes) else blake2s(wire.encoded(content._replace(addressees=()))).digest()
+
+
+def _recalled(content: Carrier) -> Carrier | bytes:
+    """Hashing takes time, so only what takes much memory is hashed before it is compared."""
+    return content if footprint_of(content) <= LIGHT else _carried(content)
 
 
 def _joined(first: wire.Message | None, second: wire.Message | None) -> wire.Message | None:
@@ -93,7 +103,7 @@ class RoundTrip:
 class Parcel:
     """What one DATA or FRAGMENT carries; one object however many links it is queued in."""
 
-    __slots__ = ("event", "last", "message", "piece", "seconds", "size")
+    __slots__ = ("event", "footprint", "last", "message", "piece", "queues", "seconds", "size")
 
     def __init__(self, message: wire.Message | None, piece: bytes, last: bool, size: int, event: str | None) -> None:
         self.message = message  # None for a piece of a larger one
@@ -102,6 +112,8 @@ class Parcel:
         self.size = size  # bytes, encoded
         self.event = event  # the event it belongs to, for the records
         self.seconds = 0.0  # of the far end's allowance, if a message ends here
+        self.footprint = 200 + footprint_of(message or piece)
+        self.queues = 0  # that it is in
 
     def addressed(self, addressees: tuple[tuple[NodeId, int, int], ...]) -> wire.Message:
         if self.message is not None:
@@ -116,6 +128,23 @@ class Parcel:
         both = Parcel(message, b"", True, size, None)
         both.seconds = self.seconds
         return both
+
+
+class Footprints:
+    """The memory of all channels of a node. A parcel counts once, and a little for each queue that it is in."""
+
+    __slots__ = ("held", "queued")
+
+    def __init__(self) -> None:
+        self.held = self.queued = 0  # bytes
+
+    def add(self, parcel: Parcel) -> None:
+        self.queued += 8 if parcel.queues else 8 + parcel.footprint
+        parcel.queues += 1
+
+    def remove(self, parcel: Parcel) -> None:
+        parcel.queues -= 1
+        self.queued -= 8 if parcel.queues else 8 + parcel.footprint
 
 
 class Flight:
@@ -137,9 +166,10 @@ class Flight:
 class Channel:
     """The state of one link incarnation at one of its ends."""
 
-    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig) -> None:
+    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig, of_all: Footprints) -> None:
         self.link = link
         self.far = far
+        self._of_all = of_all
         self._phase = Phase.OPEN
         self.closed = False  # it is open no more: nothing is sent or delivered
         self.progress: Callable[[], object] | None = None  # told of each acknowledgement
@@ -173,7 +203,8 @@ class Channel:
         # receiving
         self.expected = 0
         self.held: dict[int, Carrier] = {}  # came before its turn; at most SPAN, a datagram each
-        self.delivered: deque[Carrier] = deque(maxlen=SPAN)  # the latest, up to `expected`
+        self._held_footprint = 0
+        self.delivered: deque[Carrier | bytes] = deque(maxlen=SPAN)  # the latest, up to `expected`
         self._past = 0, 0  # the latest run of numbers beyond SPAN: its first, and the next
         self.gap_timer: Timer | None = None
         self.paused = False  # what comes is held, in its turn or not
@@ -195,6 +226,8 @@ class Channel:
         if self.queued_seconds <= CLOGGED:
             self._clear_at, self._drained = now, 0.0
         self.queue.extend(parcels)
+        for parcel in parcels:
+            self._of_all.add(parcel)
         self.queued_bytes += size
         self.queued_seconds += parcels[-1].seconds
 
@@ -209,8 +242,14 @@ class Channel:
         if (both := joined[last]) is None:
             return False
         self.queue[-1] = both
+        self._of_all.remove(last)
+        self._of_all.add(both)
         self.queued_bytes += parcel.size
         return True
+
+    def parcels(self) -> list[Parcel]:
+        """All that are in flight or wait."""
+        return [*(flight.parcel for flight in self.flights.values()), *self.queue]
 
     def is_clogged(self, now: float) -> bool:
         """Whether the queue has for too long held more than the far end lets through soon. A far end that still has
@@ -273,6 +312,7 @@ class Channel:
         for sequence in told:
             flight = flights.pop(sequence)
             self.queued_bytes -= flight.parcel.size
+            self._of_all.remove(flight.parcel)
             self.queued_seconds -= flight.parcel.seconds
             self._drained += flight.parcel.seconds
             self._acknowledged.append((sequence, flight.floor, flight.parcel.event))
@@ -361,19 +401,30 @@ class Channel:
         self.unacknowledged += 1
         if self.paused:
             if 0 <= ahead < SPAN:
-                self.held[sequence] = content
+                self._hold(sequence, content)
             return  # an ACK at once would have the far end send it again, for what is behind it has come
         if ahead:
             self.ack_now = True  # a repetition: our ACK was lost; or a gap: the far end may fill it at once
             if 0 < ahead < SPAN:
-                self.held[sequence] = content
+                self._hold(sequence, content)
             return
         self.expected += 1
-        self.delivered.append(content)
+        self.delivered.append(_recalled(content))
         yield content
         yield from self._in_turn()
         if self.held or self.unacknowledged >= ACK_AT:
             self.ack_now = True
+
+    def _hold(self, sequence: int, content: Carrier) -> None:
+        """What finds no memory is not acknowledged, so it comes again. The next in turn always does."""
+        more = footprint_of(content) - (footprint_of(self.held[sequence]) if sequence in self.held else 0)
+        if sequence == self.expected or self._held_footprint + more <= HELD or self._of_all.held + more <= ALL_HELD:
+            self.held[sequence] = content
+            self._count_held(more)
+
+    def _count_held(self, more: int) -> None:
+        self._held_footprint += more
+        self._of_all.held += more
 
     def contradicts(self, sequence: int, content: Carrier) -> bool:
         """Whether something else has come under this number. One window of them is remembered. If more were forged,
@@ -408,8 +459,9 @@ class Channel:
 
     def _in_turn(self) -> Iterator[Carrier]:
         while not self.closed and not self.paused and (held := self.held.pop(self.expected, None)) is not None:
+            self._count_held(-footprint_of(held))
             self.expected += 1
-            self.delivered.append(held)
+            self.delivered.append(_recalled(held))
             yield held
 
     def assemble(self, fragment: wire.Fragment) -> bytes | None:
@@ -448,6 +500,9 @@ class Channel:
             if timer is not None:
                 timer.cancel()
         self.timer = self.ack_timer = self.pause_timer = self.claim_timer = self.gap_timer = None
+        for parcel in self.parcels():
+            self._of_all.remove(parcel)
+        self._count_held(-self._held_footprint)
         self.queue.clear()
         self.flights.clear()
         self._waiting.clear()

@@ -29,7 +29,7 @@ from typing import TypeVar
 from node import wire
 from node.airtime import broadcast_is_cheaper
 from node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
-from node.channel import MOST_TRIES, PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Parcel
+from node.channel import MOST_TRIES, PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel
 from node.event import id_of
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory
@@ -44,6 +44,7 @@ ADDRESSEES = 16  # of one DATA
 # What nobody may count on: it is dropped where the queue is full, and without retransmission sent once only.
 LOOSE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
 CONTROL_RESERVE = 98304  # bytes of queue beyond `channel_queue` that events may not use; a full link's hashes fit
+ALL_QUEUED = 48 << 20  # bytes of memory for the queues of all channels, or 192 times a larger `channel_queue`
 RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
 PRESSING = 16  # messages behind one another that wait for the allowance of their neighbor: a record
@@ -77,6 +78,7 @@ class Links:
         self._links: dict[LinkId, Channel] = {}
         self._ready: dict[Channel, None] = {}  # with something to send at the end of this instant
         self._failing: dict[Channel, str] = {}
+        self._footprints = Footprints()
         self._flush_set = False
         self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
@@ -100,7 +102,7 @@ class Links:
         if link in self._links:
             return
         far = link.far_end(self._me)
-        channel = Channel(link, far, self._config)
+        channel = Channel(link, far, self._config, self._footprints)
         channel.progress = progress
         self._links[link] = self._channels[far, link.nonce] = channel
         if far in self._allowances:
@@ -202,6 +204,16 @@ class Links:
             self._failing[channel] = "overflow"
             self._wake(channel)
 
+    def _make_room(self) -> None:
+        """If all queues together take too much memory, the link with the longest fails; one at a time."""
+        most = max(ALL_QUEUED, 192 * self._config.channel_queue)
+        if self._footprints.queued <= most:
+            return
+        longest = max(self._links.values(), key=lambda one: one.queued_bytes)
+        if not longest.closed:
+            self._env.record("refused", what=f"bytes of memory for all queues, so link {longest.link} ends", limit=most)
+            self._failing[longest] = "overflow"
+
     def _wake(self, channel: Channel) -> None:
         self._ready[channel] = None
         if not self._flush_set:
@@ -211,6 +223,7 @@ class Links:
     # ---- sending ----------------------------------------------------------------------------
     def _flush(self) -> None:
         self._flush_set = False
+        self._make_room()
         failing, self._failing = self._failing, {}
         for channel, reason in failing.items():
             self._fail(channel, reason)

@@ -1,4 +1,4 @@
-"""A cache for functions of filters. It is bounded in bytes, because it keeps filters alive that have left all tables."""
+"""A cache for functions of filters. It is bounded in bytes, because it keeps filters alive that no table has."""
 
 from __future__ import annotations
 

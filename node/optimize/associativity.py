@@ -29,6 +29,7 @@ from node.bucket import Bucket
 from node.environment import Timer
 from node.filters import Filter
 from node.filters.zones import NOWHERE, Size, Zone, ZoneError, measuring, overlapping
+from node.footprint import footprint_of
 from node.ids import EventId, LinkId, NodeId
 from node.memory import Memory
 from node.optimize import Surroundings
@@ -46,6 +47,7 @@ TRIES = 6  # requests over one link after a trigger; the pauses between them dou
 PATIENCE = 10.0  # s that a request blocks a link if no reply comes
 BURST, A_SECOND = 16, 4.0  # requests that one link may bring; each costs measurements
 MOST_WAITING = 32  # messages of one link that wait for a slice
+FOOTPRINT = 16 << 20  # of the messages that wait and the zones, of all links together
 SIZES = 32  # that are remembered
 ROUNDING = 1e-9  # sizes that differ by less than this share are equal
 
@@ -108,9 +110,10 @@ class Associativity:
         self._searches: dict[LinkId, Search] = {}
         self._blocked: dict[LinkId, Request] = {}
         self._number = 0  # of this broker's last request
-        self._sizes: Memory[tuple[Zone, Zone, Zone], float] = Memory(SIZES)
+        self._sizes: Memory[tuple[frozenset[bytes], ...], float] = Memory(SIZES)  # hashes keep no filters alive
         self._jobs, self._budget = Backlog(), Budget(self._env)
         self._waiting: Counter[LinkId] = Counter()  # messages among the jobs
+        self._footprint = 0  # of these
         self._slicing: Timer | None = None
         self.link_messages: LinkMessages = {
             wire.Zone: partial(self._receive, self._on_zone),
@@ -129,14 +132,17 @@ class Associativity:
         self._stale = True
 
     def _receive(self, handler: Handler, link: LinkId, message: wire.Message) -> None:
-        if self._waiting[link] >= MOST_WAITING:
+        zones = sum([one.footprint for zone in self._zones.values() for one in zone]) // 4
+        if self._waiting[link] >= MOST_WAITING or self._footprint + zones > FOOTPRINT:
             self._host.dropped("many_discoveries")
             return
         self._waiting[link] += 1
+        self._footprint += footprint_of(message)
         self._begin(object(), self._handling(handler, link, message))  # no later message replaces it
 
     def _handling(self, handler: Handler, link: LinkId, message: wire.Message) -> Job:
         self._waiting -= Counter([link])
+        self._footprint -= footprint_of(message)
         yield 64
         yield from self._catch_up()
         if link in self._links and (link in self._zones or type(message) is wire.Zone):
@@ -379,12 +385,13 @@ class Associativity:
     def _size(self, x: Zone, y: Zone, without: Zone = NOWHERE) -> Size:
         """Zones that cannot be measured are counted, and taken to share nothing."""
         yield len(y) // 4
-        size = self._sizes.get((x, y, without))
+        key = tuple(frozenset([one.hash for one in zone]) for zone in (x, y, without))
+        size = self._sizes.get(key)
         if size is None:
             try:
                 size = yield from measuring(x, y, without)
             except ZoneError:
                 self._host.dropped("intricate_zone")
                 return 0.0
-        self._sizes.remember((x, y, without), size)
+        self._sizes.remember(key, size)
         return size

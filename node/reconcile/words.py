@@ -8,7 +8,7 @@ from __future__ import annotations
 from node import wire
 from node.ids import LinkId
 from node.memory import Memory
-from node.routing.table import FilterHash
+from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 
 WORDS = 64  # reconfigurations whose ACTIVATE is here; of more the one heard of longest ago is forgotten
 COMPLETE = -1  # beside the numbers of parts
@@ -24,7 +24,9 @@ class Words:
     def add(self, rid: LinkId, message: wire.InformedActivate) -> bool:
         """A part that came; whether all are here."""
         word = self._word_of(rid)
-        word[message.part] = message.filters
+        word.pop(message.part, None)
+        # no link had more, and holding back fewer loses nothing
+        word[message.part] = message.filters[: max(MAX_FILTERS_PER_LINK - sum(map(len, word.values())), 0)]
         if len(word) < message.parts:
             return False
         word[COMPLETE] = ()

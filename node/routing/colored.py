@@ -16,6 +16,7 @@ from node import wire
 from node.config import NodeConfig
 from node.event import AnyEvent, id_of, size_of
 from node.filters import Filter
+from node.footprint import footprint_of
 from node.ids import LinkId
 from node.routing.backlog import Budget
 from node.routing.damage import Damage, Entries
@@ -28,6 +29,7 @@ from node.seams import COLORS, Colored
 
 CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
 EARLY = 1024  # control messages that may wait for the next RECOLOR
+EARLY_FOOTPRINT = 16 << 20  # of all of them
 
 
 class Table(Rewriting):
@@ -79,6 +81,7 @@ class ColoredRouting(Strategy):
         self._turn = 0
         self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
         self._early: list[tuple[LinkId, wire.ForTable]] = []
+        self._early_footprint = 0
         # s after RECOLOR until no event of the previous color is left: RECOLOR crosses the tree, then the last event
         self.drain = 2 * config.diameter * config.hop_delay_max
         self._waiting: dict[LinkId | None, Waiting] = {}  # None: at the publisher
@@ -107,7 +110,7 @@ class ColoredRouting(Strategy):
                 table.inner.refresh((client, wanted) for (client, _), wanted in self._renewed.items())
         if turns:
             self._begin_waiting(coloring.exchanged)
-            early, self._early = self._early, []
+            early, self._early, self._early_footprint = self._early, [], 0
             for link, message in early:
                 self._apply(link, message)
 
@@ -153,8 +156,10 @@ class ColoredRouting(Strategy):
     def _control_received(self, link: LinkId, message: wire.ForTable) -> None:
         """RECOLOR does not travel over a link that it announces, so the far end may have moved on first."""
         in_a_tree = any(link in table.inner.links for table in self.tables)
-        if not in_a_tree and link in self.links and len(self._early) < EARLY:
+        has_room = self._early_footprint < EARLY_FOOTPRINT
+        if not in_a_tree and link in self.links and len(self._early) < EARLY and has_room:
             self._early.append((link, message))
+            self._early_footprint += footprint_of(message)
         else:
             self._apply(link, message)
 

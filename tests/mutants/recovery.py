@@ -126,8 +126,8 @@ MUTANTS = [
     _in(
         "counters",
         "withdrawn, not counted",
-        "self._withdrawn.remember(wanted.hash, (wanted, self._now() + self._lifetime))",
-        "pass",
+        "self._withdrawn[wanted.hash] = wanted, self._now() + self._lifetime",
+        "return",
         "what is published while a filter is away cannot be missed",
     ),
     _in(

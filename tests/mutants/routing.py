@@ -91,10 +91,10 @@ MUTANTS = [
         "a snapshot that crosses REC does",
     ),
     _in(
-        "forwarding",
+        "told",
         "withdrawn twice",
-        "for key in keys:\n            del state.to_unsub[key]",
-        "for key in ():\n            del state.to_unsub[key]",
+        "for key in keys:\n            del self.to_unsub[key]",
+        "for key in ():\n            del self.to_unsub[key]",
         "what REC withdraws goes by UNSUB as well",
     ),
     _in(

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from node import wire
-from node.channel import ACK_AT, FEWEST_TRIES, MOST_TRIES, PIECE, SPAN, Channel, Parcel, RoundTrip
+from node.channel import ACK_AT, FEWEST_TRIES, MOST_TRIES, PIECE, SPAN, Channel, Footprints, Parcel, RoundTrip
 from node.config import NodeConfig
 from node.ids import LinkId
 from tests.node.lossy_air import event
@@ -16,7 +16,7 @@ CONFIG = NodeConfig()
 
 
 def channel(queued: int = 0, **config) -> Channel:
-    made = Channel(LinkId(1, 2, 7), 2, NodeConfig(**config))
+    made = Channel(LinkId(1, 2, 7), 2, NodeConfig(**config), Footprints())
     for n in range(queued):
         made.queue.append(Parcel(event(n), b"", True, 50, f"1.1.{n}"))
         made.queued_bytes += 50

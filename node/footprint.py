@@ -1,0 +1,17 @@
+"""The memory that a decoded message takes. It can be a hundred times its bytes on the air, so whoever keeps messages
+for many neighbors counts this (docs/security.md)."""
+
+from __future__ import annotations
+
+from node.filters import Filter
+
+
+def footprint_of(item: object) -> int:
+    """Of a message or one of its fields, in bytes, about."""
+    if isinstance(item, tuple):
+        return 56 + sum([32 if type(one) is int else 8 + footprint_of(one) for one in item])
+    if isinstance(item, (bytes, str)):
+        return 48 + len(item) * (1 if isinstance(item, bytes) or item.isascii() else 4)
+    if isinstance(item, dict):
+        return 184 + sum([88 + len(name) + footprint_of(value) for name, value in item.items()])
+    return item.footprint // 4 + 5 * len(item.key) if isinstance(item, Filter) else 24
