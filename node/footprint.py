@@ -3,6 +3,8 @@ for many neighbors counts this (docs/security.md)."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from node.filters import Filter
 
 
@@ -12,6 +14,8 @@ def footprint_of(item: object) -> int:
         return 56 + sum([32 if type(one) is int else 8 + footprint_of(one) for one in item])
     if isinstance(item, (bytes, str)):
         return 48 + len(item) * (1 if isinstance(item, bytes) or item.isascii() else 4)
-    if isinstance(item, dict):
-        return 184 + sum([88 + len(name) + footprint_of(value) for name, value in item.items()])
-    return item.footprint // 4 + 5 * len(item.key) if isinstance(item, Filter) else 24
+    if isinstance(item, Filter):
+        return item.footprint // 4 + 5 * len(item.key)
+    if isinstance(item, Mapping):
+        return 224 + sum([88 + len(name) + footprint_of(value) for name, value in item.items()])
+    return 24
