@@ -78,6 +78,7 @@ NOUNS = {
     "node.beacon",
     "node.binding",
     "node.bucket",
+    "node.footprint",
     "node.channel",
     "node.config",
     "node.environment",

@@ -135,7 +135,7 @@ MUTANTS = [
     _in(
         "channel",
         "nothing held",
-        "if 0 < ahead < SPAN:\n                self.held[sequence] = content",
+        "if 0 < ahead < SPAN:\n                self._hold(sequence, content)",
         "if 0 < ahead < SPAN:\n                pass",
         "what comes out of order is thrown away",
     ),

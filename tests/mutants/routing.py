@@ -128,8 +128,8 @@ MUTANTS = [
     _in(
         "holding",
         "kept for ever",
-        "return self.kept.pop(lost, {})",
-        "return self.kept.get(lost, {})",
+        "filters = self.kept.pop(lost, {})",
+        "filters = self.kept.get(lost, {})",
         "what was let go counts as kept",
     ),
     _in(
