@@ -35,7 +35,7 @@ DEFAULTS = {  # of the keys in DESCRIBED
     **{key: LogDistanceRadio.model_fields[key].default for key in ("sensitivity", "reference_distance")},
 }
 # keys of [mobility] by which different models say the same
-ALIKE = (("speed", *PAIRS["speed"], "meanSpeed"), ("pause", *PAIRS["pause"], "pauseProb", "maxPause"))
+ALIKE = (("speed", *PAIRS["speed"], "meanSpeed"), ("pause", *PAIRS["pause"], "pauseProb", "maxPause"), ("speedStdDev",))
 
 
 @dataclass(frozen=True)
@@ -97,6 +97,8 @@ def _notes(
 def _model(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
     """Speeds and pauses that a new model has other keys for, and so takes its defaults."""
     old, new = _table(below, "mobility"), _table(merged, "mobility")
+    if kind_of(new) == "outside" and "parameters" not in new and kind_of(old) in MODELS and old:
+        yield "mobility.model: a model from outside inherits no area, speed or pause; give it parameters"
     if (model := MODELS.get(kind_of(new) or "")) is None:
         return
     for keys in ALIKE:

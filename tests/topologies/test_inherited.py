@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import itertools
+from pathlib import Path
+
 import pytest
 
 import topologies
-from topologies import study
+from mobility.models import MODELS
+from topologies import file, study
+from topologies.inherited import inherited
 
 BASE = """
 [run]
@@ -205,3 +210,15 @@ def test_a_path_behind_a_symbolic_link_may_not_name_two_files(tmp_path):
     (tmp_path / "base.toml").write_text(PARK + "radio.loss = 0.5")
     with pytest.raises(topologies.ScenarioError, match='base: found "base.toml" both next to this symbolic link'):
         topologies.load(link)
+
+
+def test_a_key_that_two_models_have_is_inherited_or_named():
+    for old, new in itertools.permutations(MODELS, 2):
+        for key in MODELS[old].model_fields.keys() & MODELS[new].model_fields.keys() - {"model"}:
+            layers = [(Path("a"), {"mobility": table}) for table in ({"model": new}, {"model": old, key: 1})]
+            assert key in file.whole(layers)["mobility"] or key in "".join(inherited(layers).notes), (old, new)
+
+
+def test_a_model_from_outside_says_that_it_inherits_nothing():
+    layers = [(Path("a"), {"mobility": table}) for table in ({"model": "outside", "name": "a"}, {"area": [9, 9]})]
+    assert "a model from outside inherits no area" in inherited(layers).notes[0]

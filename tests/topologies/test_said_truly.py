@@ -236,7 +236,7 @@ SMALL |= {"settled": 0.2, "first": 0.3, "last": 0.8, "duration": 1.0}
 @pytest.mark.parametrize(
     ("chosen", "idle"),
     [
-        ({}, {"event_bits": 1e6, "number_bits": 1e6}),
+        ({}, {"event_bits": 1e6, "number_bits": 1e6, "memory": "none"}),
         ({"recovery": "push"}, {"lost_patience": 0.01, "cache_bytes": 0, "cache_eviction": "random"}),
         ({"rate": 0}, {"protocol": "informed", "flush": "path", "subscription_timer": 1, "repair": 1}),
         ({"strategy": "event", "publish": 5}, {"pattern_bits": 1e6, "control_bits": 1e6}),

@@ -248,6 +248,7 @@ class Parameters:
         kept = ("lost_patience", "cache_bytes", "cache_lifetime", "cache_eviction")
         yield ("letters", "loss", "event_bits", *kept), "events; give publish", not self.publish
         yield ("protocol", "flush", *timers, "repair", "replacement"), "reconfigurations; give rate", not self.changes
+        yield ("memory",), "a protocol that defers unsubscriptions", self.protocol == "strawman"
         yield ("number_bits",), "recovery", self.recovery == "none"
         yield ("pattern_bits", "control_bits"), 'strategy = "subscription"', self.strategy != "subscription"
         yield ("patterns", "churn"), "subscribers", not self.subscribers
