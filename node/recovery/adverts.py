@@ -9,6 +9,8 @@ because the event may have been lost. Counters spread hop by hop, and only along
 
 from __future__ import annotations
 
+import math
+
 from node import wire
 from node.environment import Timer
 from node.ids import Epoch, LinkId, NodeId
@@ -21,6 +23,8 @@ FILTERS, SOURCES = 32, 64  # in one message (schema/messages.toml)
 ENTRIES = 100  # in one message, which then takes at most three datagrams
 MESSAGES = 8  # to one link at once
 LOOKED_AT = 2 * MESSAGES * ENTRIES  # counters, to fill these; a member can make 16,384 due
+MOST_DUE = 1 << 18  # counters, for all links together; an event that follows still shows the loss
+PAUSE = 60.0  # s between two records of that
 
 
 class Adverts:
@@ -33,9 +37,20 @@ class Adverts:
         self._due: dict[LinkId, dict[Counter, None]] = {}
         self._timer: Timer | None = None
         self._timer_at = 0.0
+        self._recorded = -math.inf
+
+    def _is_full(self) -> bool:
+        if sum(map(len, self._due.values())) < MOST_DUE:
+            return False
+        if self._env.now() - self._recorded >= PAUSE:
+            self._recorded = self._env.now()
+            self._env.record("refused", what="counters that wait to be told", limit=MOST_DUE)
+        return True
 
     def told(self, link: LinkId, key: bytes) -> None:
         """The link wants a filter that it did not want before."""
+        if self._is_full():
+            return
         for counter in self._numbers.of(key):
             self._due.setdefault(link, {})[counter] = None
         if link in self._due:
@@ -43,6 +58,8 @@ class Adverts:
 
     def grown(self, counter: Counter, arrival: LinkId | None, soon: bool) -> None:
         """A number is higher than it was: tell all who want it but the link that it came from."""
+        if self._is_full():
+            return
         for hop in self._table.hops_of(counter[0]):
             if type(hop) is LinkId and hop != arrival:
                 self._due.setdefault(hop, {})[counter] = None

@@ -7,29 +7,39 @@ that is not on the air, and what has waited longer than `age` is dropped. Whoeve
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, Iterable
 
 from node import wire
 from node.event import Held, id_of, version_of
+from node.footprint import footprint_of
 from node.ids import EventId
 
 ON_THE_AIR = 16384  # bytes handed to a channel and not acknowledged, before more are
 ROOM = 1024  # bytes that whatever carries an event may add to it
 LARGEST = wire.MAX_MESSAGE - ROOM  # bytes of an event that can be carried
+OWN_FOOTPRINT = 64 << 10  # bytes of memory that a buffer may take, whatever the others do
+FOOTPRINT = 32 << 20  # likewise for the events of all devices, in each of: sessions, handoffs to here, and from here
 
 Dropped = Callable[[EventId, str], object]  # told of each event that is dropped, and why: bytes, age
+
+
+def most_footprint(client_buffer: int) -> int:
+    """Whoever chooses large buffers has the memory for them."""
+    return max(FOOTPRINT, 256 * client_buffer)
 
 
 class Entry:
     """An event that waits; `late`: later ones of its publisher may go before. `serial` and `end` are of its
     transmission: its number, the channel's position behind it."""
 
-    __slots__ = ("end", "held", "late", "serial", "since", "size")
+    __slots__ = ("end", "footprint", "held", "late", "serial", "since", "size")
 
     def __init__(self, held: Held, since: float, late: bool) -> None:
         self.held = held
         self.size = len(wire.encode_message(held.event))  # bytes
+        self.footprint = 200 + footprint_of(held.event)
         self.since = since  # s
         self.late = late
         self.serial = 0  # 0: not sent so far
@@ -39,8 +49,10 @@ class Entry:
 class Buffer:
     """A queue whose first entries are on the air, and the rest not."""
 
-    def __init__(self, most: int, age: float, dropped: Dropped) -> None:
-        """`most` in bytes, `age` in s."""
+    def __init__(self, most: int, age: float, dropped: Dropped, crowded: Callable[[], bool] = bool) -> None:
+        """`most` in bytes, `age` in s. While the broker's buffers are `crowded`, this one does not grow."""
+        self._crowded = crowded
+        self.footprint = 0
         self._most = most
         self._age = age
         self._dropped = dropped
@@ -57,13 +69,21 @@ class Buffer:
 
     def add(self, held: Held, now: float, late: bool = False) -> None:
         entry = Entry(held, now, late)
-        while self._entries and self.bytes + entry.size > self._most and self._sent < len(self._entries):
+        room = math.inf
+        if self.footprint + entry.footprint > OWN_FOOTPRINT and self._crowded():
+            room = max(self.footprint, OWN_FOOTPRINT)
+
+        def is_full() -> bool:
+            return self.bytes + entry.size > self._most or self.footprint + entry.footprint > room
+
+        while is_full() and self._sent < len(self._entries):
             self._drop(self._sent, "bytes")
-        if self.bytes + entry.size > self._most or entry.size > LARGEST:
+        if is_full() or entry.size > LARGEST:
             self._dropped(id_of(held.event), "bytes")
             return
         self._entries.append(entry)
         self.bytes += entry.size
+        self.footprint += entry.footprint
 
     def expire(self, now: float) -> None:
         """Drop what has waited for too long."""
@@ -88,7 +108,7 @@ class Buffer:
         while self._sent and self._entries[0].end <= position:
             self._sent -= 1
             entry = self._entries.popleft()
-            self.bytes -= entry.size
+            self._count_out(entry)
             self.bytes_on_the_air -= entry.size
 
     def rewind(self) -> None:
@@ -101,7 +121,7 @@ class Buffer:
         kept: deque[Entry] = deque()
         for entry in self._entries:
             if 0 < entry.serial <= serial:
-                self.bytes -= entry.size
+                self._count_out(entry)
             else:
                 entry.serial = 0
                 kept.append(entry)
@@ -114,7 +134,7 @@ class Buffer:
         both = [*earlier, *self.events()]
         events = {version_of(one.event): one for one in both}
         self._entries.clear()
-        self.bytes = 0
+        self.bytes = self.footprint = 0
         for one in in_order(list(events.values())):
             self.add(one, *waits.get(version_of(one.event), (now, False)))
         return len(both) - len(events)
@@ -123,14 +143,18 @@ class Buffer:
         """Take everything out."""
         events = self.events()
         self._entries.clear()
-        self.bytes = self.bytes_on_the_air = self._sent = 0
+        self.bytes = self.footprint = self.bytes_on_the_air = self._sent = 0
         return events
 
     def _drop(self, place: int, why: str) -> None:
         entry = self._entries[place]
         del self._entries[place]
-        self.bytes -= entry.size
+        self._count_out(entry)
         self._dropped(id_of(entry.held.event), why)
+
+    def _count_out(self, entry: Entry) -> None:
+        self.bytes -= entry.size
+        self.footprint -= entry.footprint
 
 
 def in_order(events: list[Held]) -> list[Held]:

@@ -20,9 +20,11 @@ from typing import Protocol
 from node import wire
 from node.bucket import Bucket
 from node.event import Held, held, id_of
+from node.footprint import footprint_of
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory, Once
 from node.roaming import proofs
+from node.roaming.buffer import OWN_FOOTPRINT, most_footprint
 from node.roaming.session import Session
 from node.routes import Route, between, has_come, place
 from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
@@ -39,14 +41,14 @@ AGAIN_LAST = 16.0  # s between two STOPs of one handoff, at most
 class Holder:
     """One former broker, as the new one sees it."""
 
-    __slots__ = ("broker", "bytes", "events", "outcome", "serial", "session")
+    __slots__ = ("broker", "bytes", "events", "footprint", "outcome", "serial", "session")
 
     def __init__(self, broker: NodeId, session: int) -> None:
         self.broker = broker
         self.session = session
         self.events: list[Held] = []
         self.serial = 0  # of the next event; rejected ones count too
-        self.bytes = 0
+        self.bytes = self.footprint = 0
         self.outcome = ""  # fetched, unknown, abandoned; empty: not known yet
 
 
@@ -81,6 +83,7 @@ class Stopped:
         self.epoch, self.turn = epoch, turn  # of the STOP
         self.events = events
         self.until = until  # s
+        self.footprint = 0  # of the events
 
 
 class Owner(Protocol):
@@ -264,8 +267,9 @@ class Handoffs:
             holder.events += [one for event in valid if (one := held(event, now)) is not None]
             holder.serial += len(message.events)
             holder.bytes += sum(len(wire.encode_message(event)) for event in message.events)
+            holder.footprint += footprint_of(message.events)
             whole = message.last
-            if holder.bytes > 2 * self._config.client_buffer:  # more than it can have
+            if holder.bytes > 2 * self._config.client_buffer or self._is_crowded(handoff):  # more than it can have
                 self._station.dropped("too_much")
                 self._settle(handoff, holder, "unknown")
                 return
@@ -274,6 +278,15 @@ class Handoffs:
         self._pass_on(wire.Fetch(session.device, message.request, serial, proof, tuple(reversed(message.route))), 0)
         if whole:
             self._settle(handoff, holder, "fetched")
+
+    def _is_crowded(self, handoff: Handoff) -> bool:
+        """Whether all fetched events take too much memory, and those of this handoff more than their share."""
+
+        def taken(one: Handoff) -> int:
+            return sum(holder.footprint for holder in one.holders.values() if holder.events)
+
+        most = most_footprint(self._config.client_buffer)
+        return taken(handoff) > OWN_FOOTPRINT and sum(map(taken, self._open.values())) > most
 
     def _settle(self, handoff: Handoff, holder: Holder, outcome: str) -> None:
         """Nothing more will come of this holder."""
@@ -395,8 +408,12 @@ class Handoffs:
             return
         session.buffer.trim(next((had for held, had in named if held == session.id), 0))
         session.buffer.expire(self._env.now())
+        footprint = session.buffer.footprint
         events = self._sessions.release(session, "stopped")
         stopped = Stopped(session, message.epoch, message.turn, events, self._env.now() + self._config.client_age)
+        stopped.footprint = footprint
+        while sum(one.footprint for one in self._stopped.values()) > most_footprint(self._config.client_buffer):
+            self._drop(*self._stopped.popitem(last=False), "room")
         forgotten = self._stopped.remember(session.device, stopped)
         if forgotten is not None:
             self._drop(*forgotten, "room")

@@ -6,6 +6,7 @@ knows a session as a hop by its name, as it knows a local client; so subscriptio
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import auto
 
 from node import wire
@@ -44,7 +45,16 @@ CHANGES: Changes[Phase] = {
 class Session:
     """One device at one broker. It is attached while `link` is set."""
 
-    def __init__(self, station: Host, channels: DeviceChannels, device: NodeId, epoch: Epoch, key: bytes) -> None:
+    def __init__(
+        self,
+        station: Host,
+        channels: DeviceChannels,
+        device: NodeId,
+        epoch: Epoch,
+        key: bytes,
+        crowded: Callable[[], bool] = bool,
+    ) -> None:
+        """`crowded`: whether the buffers of all sessions take too much memory."""
         self._env, config = station.env, station.config
         self._channels = channels
         self.device = device
@@ -62,7 +72,7 @@ class Session:
         self.filters: dict[bytes, Filter] = {}
         self.phase = Phase.TELLING
         self.told: set[bytes] = set()  # filters told since ATTACH
-        self.buffer = Buffer(config.client_buffer, config.client_age, self._dropped)
+        self.buffer = Buffer(config.client_buffer, config.client_age, self._dropped, crowded)
         self._serial = 0  # of the event sent last
         self._recent: Memory[Version, None] = Memory(RECENT)
         self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self.heard_at)  # of filters

@@ -15,6 +15,7 @@ from node.filters import Filter
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory
 from node.roaming import proofs
+from node.roaming.buffer import most_footprint
 from node.roaming.door import Door
 from node.roaming.handoff import Handoffs
 from node.roaming.question import ALIVE_BEACONS
@@ -128,7 +129,7 @@ class Sessions:
             session = None
         if session is None:
             held = self.handoffs.take_back(sender, message)
-            session = Session(self._station, self._channels, device, sender.epoch, key)
+            session = Session(self._station, self._channels, device, sender.epoch, key, self._is_crowded)
             self.of[device] = self.hops[session.hop] = session
             session.merge(held)
         else:
@@ -355,6 +356,10 @@ class Sessions:
         """Forget a device; what waited for it is dropped."""
         for held in self.release(session, reason):
             self._env.record("buffer_dropped", device=session.device, event=str(id_of(held.event)), reason=reason)
+
+    def _is_crowded(self) -> bool:
+        taken = sum([session.buffer.footprint for session in self.of.values()])
+        return taken > most_footprint(self._station.config.client_buffer)
 
     def release(self, session: Session, reason: str) -> list[Held]:
         """End a session and give out what waited for the device."""

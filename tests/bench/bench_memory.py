@@ -16,7 +16,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from node import wire
-from node.filters import Filter
+from node.filters import Filter, candidates, covering
 from node.ids import PREFIX
 from node.roaming.sessions import MAX_SESSIONS
 from node.roaming.shares import Shares
@@ -33,13 +33,14 @@ CASES = {
     "identity": {},
     "covering": {"forwarding": "covering"},
     "advertisements, covering": {"forwarding": "covering", "advertisements": "on"},
-    "wrapped, covering": {"forwarding": "covering", "strategy": "wrapped"},
 }
 SHOWN = ("one set", "16 sets", "long patterns")
 
 
 def gained(make: Callable[[int], Filter], **config: str) -> int:
     """The two oldest links only listen, so that they are told all that there is room for."""
+    for cache in (candidates._sketch, covering._by_name):
+        cache.clear()
     member, before, numbers = Member(IDS, **config), memory.in_use(), count()
     fresh, shares = map(make, numbers), Shares()
     for device in range(MAX_SESSIONS):
@@ -56,7 +57,7 @@ def gained(make: Callable[[int], Filter], **config: str) -> int:
                 member.run(0.02)
         if link.high % 8 == 0:
             most = max(most, memory.in_use())
-    assert all(table.room.crowded for table in member.tables)
+    assert any("gets all events" in one["what"] for one in member.world.of_kind("refused"))
     return most - before
 
 

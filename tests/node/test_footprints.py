@@ -7,10 +7,14 @@ import tracemalloc
 import pytest
 
 from node import channel, wire
+from node.event import Held
 from node.footprint import footprint_of
 from node.ids import LinkId
 from node.optimize import associativity
 from node.reconcile.words import Words
+from node.recovery import adverts
+from node.recovery.counters import Numbers
+from node.roaming.buffer import OWN_FOOTPRINT, Buffer
 from node.routing.table import MAX_FILTERS_PER_LINK
 from tests.node.heavy import SHAPES, Member
 
@@ -81,3 +85,26 @@ def test_an_activate_holds_no_more_hashes_than_a_link():
     for part in range(255):
         words.add(rid, wire.InformedActivate(rid, part, 255, (bytes(16),) * 256))
     assert len(words.take(rid)) == MAX_FILTERS_PER_LINK
+
+
+def test_a_buffer_among_crowded_ones_keeps_its_share_and_the_newest_events():
+    dropped = []
+    buffer = Buffer(1 << 20, 60.0, lambda event, why: dropped.append(event.sequence), lambda: True)
+    for sequence in range(100):
+        buffer.add(Held(MESSAGES["event"]._replace(sequence=sequence)), 0.0)
+    assert 0.9 * OWN_FOOTPRINT < buffer.footprint <= OWN_FOOTPRINT
+    assert dropped + [one.event.sequence for one in buffer.events()] == list(range(100))
+    buffer.expire(60.0)
+    assert buffer.footprint == 0
+
+
+def test_the_counters_that_are_due_are_bounded_for_all_links(monkeypatch):
+    monkeypatch.setattr(adverts, "MOST_DUE", 100)
+    member, numbers = Member(10), Numbers()
+    broker = member.broker
+    due = adverts.Adverts(broker.station, broker.links, broker.routing.table, numbers)
+    for source in range(50):
+        numbers.heard((b"key", source, 1), 1)
+    for link in member.links:
+        due.told(link, b"key")
+    assert sum(map(len, due._due.values())) == 100 and len(member.world.of_kind("refused")) == 1
