@@ -14,7 +14,7 @@ from node.station import Decode
 
 
 def key(seed: int, host: int) -> bytes:
-    """What the device tells its brokers to be known by, the same in all lives of the host."""
+    """What the device derives its keys for brokers from, the same in all lives of the host."""
     return chance.stream(seed, "device", host).randbytes(16)
 
 

@@ -701,9 +701,11 @@ class _Attach(NamedTuple):
     nonce: int  # nonce of the channel to open between the two
     turn: int  # increases by one per attachment of (device, epoch)
     holders: tuple[tuple[NodeId, int, int], ...]  # brokers that may hold events for the device, earliest first: id, session, serial of the last event received from that broker
-    paths: tuple[tuple[NodeId, ...], ...]  # the last path that each holder reported; empty: none
+    paths: tuple[tuple[NodeId, ...], ...]  # the last path that each holder reported; empty: none, or no room for it
+    signer: bytes  # the device's public Ed25519 key
+    signature: bytes  # of its move: its life, the turn, the holders and this broker
     public: bytes  # the device's Diffie-Hellman value, as in INVITE
-    sealed: bytes  # the device's key, XOR a hash of the shared secret, both lives, the INVITE and the fields above; a sender with another key is a different device
+    sealed: bytes  # the device's key for this broker and a ticket for each holder, 16 bytes each, XOR a hash of the shared secret, both lives, the INVITE and the fields above; a sender with another key is a different device
     proof: bytes  # BLAKE2s of that hash under the key
 
 class Attach(_Attach, Message):
@@ -714,7 +716,7 @@ class _Attached(NamedTuple):
     session: int  # identifies the device's session at this broker; 0 if refused
     refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, too_often, advertisements
     path: tuple[NodeId, ...]  # the broker, its parent in the tree and so on: how the next broker finds it
-    proof: bytes  # BLAKE2s of both lives, the turn and the fields above under the device's key
+    proof: bytes  # BLAKE2s of both lives, the turn and the fields above under the device's key for this broker
 
 class Attached(_Attached, Message):
     """The answer to ATTACH."""
@@ -802,7 +804,8 @@ class _Stop(NamedTuple):
     turn: int  # turn of its ATTACH
     request: int  # identifies this request; each retry has a new number
     holders: tuple[tuple[NodeId, int, int], ...]  # holders of the ATTACH
-    proof: bytes  # BLAKE2s of the preceding fields and the new broker, keyed with the device's key
+    signature: bytes  # signature of the ATTACH, for brokers that are no holders
+    proofs: tuple[bytes, ...]  # for each holder, BLAKE2s of the request under its ticket
     route: tuple[NodeId, ...]  # brokers so far, the new one first
     way: tuple[NodeId, ...]  # the tree path from the new broker to a former one; empty: the whole tree
 
@@ -816,7 +819,7 @@ class _Handed(NamedTuple):
     serial: int  # buffer position of the first of these events
     last: bool  # no more events follow
     events: tuple[Message, ...]  # each an EVENT or a LATE
-    proof: bytes  # BLAKE2s of the preceding fields and both brokers, keyed with the device's key; empty if the key is unknown
+    proof: bytes  # BLAKE2s of the preceding fields and both brokers, under the former broker's ticket; empty without events to hand over
     route: tuple[NodeId, ...]  # the former broker first, the new one last
 
 class Handed(_Handed, Message):
@@ -826,7 +829,7 @@ class _Fetch(NamedTuple):
     device: NodeId  # the device
     request: int  # request number of the STOP
     serial: int  # buffer position of the next event
-    proof: bytes  # BLAKE2s of the preceding fields and both brokers, keyed with the device's key
+    proof: bytes  # BLAKE2s of the preceding fields and both brokers, under the former broker's ticket
     route: tuple[NodeId, ...]  # the new broker first, the former one last
 
 class Fetch(_Fetch, Message):

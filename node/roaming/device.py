@@ -22,10 +22,10 @@ from node.filters import Attributes, Filter
 from node.ids import Epoch, EventId, LinkId, NodeId, Peer
 from node.keyring import Keyring
 from node.links import Links
-from node.roaming import proofs
+from node.roaming import identity, proofs
 from node.roaming.beacons import Beacons
 from node.roaming.question import Question
-from node.roaming.sealing import Sealer, is_public
+from node.roaming.sealing import Sealer, Secrets, fitted, is_public
 from node.roaming.shares import OWN
 from node.roaming.uplink import Uplink
 from node.routes import Route
@@ -62,11 +62,12 @@ CHANGES: Changes[Phase] = {
 class Holding:
     """A broker that may hold events for this device."""
 
-    __slots__ = ("broker", "had", "path", "session")
+    __slots__ = ("broker", "had", "key", "path", "session")
 
     def __init__(self, broker: NodeId, session: int) -> None:
         self.broker = broker
         self.session = session
+        self.key = b""  # that it has of this device
         self.had = 0  # serial of the last event had
         self.path: Route = ()  # towards the root of the brokers' tree, as it told last
 
@@ -74,7 +75,7 @@ class Holding:
 class Attachment:
     """One turn at one broker."""
 
-    __slots__ = ("broker", "holding", "link", "nonce", "phase", "request", "since", "tries", "turn")
+    __slots__ = ("broker", "holding", "key", "link", "nonce", "phase", "request", "since", "tries", "turn")
 
     def __init__(self, broker: Peer, turn: int, nonce: int, link: LinkId, now: float) -> None:
         self.broker = broker
@@ -84,6 +85,7 @@ class Attachment:
         self.phase = Phase.ASKING
         self.request: wire.Knock | wire.Attach = wire.Knock(nonce)
         self.tries = 0  # of the request
+        self.key = b""  # for this broker, once it has invited
         self.holding = Holding(broker.node, 0)  # as the broker names it, once attached
         self.since = now
 
@@ -321,15 +323,19 @@ class Device:
             return
         holders = tuple((one.broker, one.session, one.had) for one in self._holders)
         paths = tuple(one.path for one in self._holders)
-        plain = wire.Attach(at.nonce, at.turn, holders, paths, b"", b"", b"")
-        at.request, at.tries = self._sealer.seal(self._key, sender, message, plain), 0
+        move = proofs.move(self.me, at.turn, holders, sender.node)
+        signed = identity.public(self._key), identity.sign(self._key, move)
+        plain = fitted(wire.Attach(at.nonce, at.turn, holders, paths, *signed, b"", b"", b""))
+        at.key = proofs.key_for(self._key, sender, message.public)
+        secrets = Secrets(at.key, tuple(proofs.ticket(one.key, move) for one in self._holders))
+        at.request, at.tries = self._sealer.seal(secrets, sender, message, plain), 0
         self._ask_again(at, at.request)
 
     def _attached(self, sender: Peer, message: wire.Attached) -> None:
         at = self._at
         if at is None or at.phase is not Phase.ASKING or (sender, message.nonce) != (at.broker, at.nonce):
             return  # the answer to a repetition, or to what is over
-        if not proofs.holds(message.proof, proofs.of_attached(self._key, self.me, at.turn, sender, message)):
+        if not at.key or not proofs.holds(message.proof, proofs.of_attached(at.key, self.me, at.turn, sender, message)):
             self.station.dropped("bad_proof")
             return
         if message.refused:
@@ -340,7 +346,7 @@ class Device:
         self._beacons.serves(sender.node)
         name_of = sender.node, message.session
         at.holding = next((one for one in self._holders if (one.broker, one.session) == name_of), Holding(*name_of))
-        at.holding.path = message.path
+        at.holding.path, at.holding.key = message.path, at.key
         others = [one for one in self._holders if one is not at.holding]
         self._holders = [*others, at.holding][-HOLDERS:]
         at.enter(Phase.ATTACHED)

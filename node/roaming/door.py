@@ -1,6 +1,6 @@
 """A broker's challenges to devices: KNOCK gets an INVITE, and each invite admits one ATTACH.
 
-After RFC 8967, section 4.3, as `node.challenge`, but for a device's own key. Anyone may knock, so the long answers and
+After RFC 8967, section 4.3, as `node.challenge`, but for a device's key. Anyone may knock, so the long answers and
 the exponentiations have a rate.
 """
 
@@ -15,7 +15,7 @@ from node.ids import Peer
 from node.memory import Memory
 from node.quota import Quota
 from node.roaming.proofs import Holds
-from node.roaming.sealing import Sealer, is_public
+from node.roaming.sealing import Sealer, Secrets, is_public
 from node.seams import Radio
 
 CHALLENGE_BYTES = 16
@@ -49,19 +49,19 @@ class Door:
             self._invites.remember((sender, message.nonce), (invite, self._env.now()))
         self._station.unicast(sender.node, invite)
 
-    def admit(self, sender: Peer, message: wire.Attach) -> bytes | None:
+    def admit(self, sender: Peer, message: wire.Attach) -> Secrets | None:
         """The key that the sender has proved; None if the ATTACH is dropped, which is counted. An altered copy does
         not use up the invite."""
-        invite, key = self._standing(sender, message.nonce), None
+        invite, secrets = self._standing(sender, message.nonce), None
         if invite is not None and is_public(message.public):
             if not self._allows(self._opening):
                 return None
-            key = self._sealer.open(sender, invite, message, self._holds)
-        if key is None:
+            secrets = self._sealer.open(sender, invite, message, self._holds)
+        if secrets is None:
             self._station.dropped("attach_unproven")
         else:
             del self._invites[sender, message.nonce]
-        return key
+        return secrets
 
     def _standing(self, sender: Peer, nonce: int) -> wire.Invite | None:
         invite, made = self._invites.get((sender, nonce), (None, 0.0))

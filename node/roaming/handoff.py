@@ -23,7 +23,8 @@ from node.event import Held, held, id_of
 from node.footprint import footprint_of
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory, Once
-from node.roaming import proofs
+from node.quota import Quota
+from node.roaming import identity, proofs
 from node.roaming.buffer import OWN_FOOTPRINT, most_footprint
 from node.roaming.session import Session
 from node.routes import Route, between, has_come, place
@@ -33,6 +34,7 @@ PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event g
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml
 REMEMBERED = 1024  # STOPs that came before
 STOPS, STOPS_A_SECOND = 64, 16.0  # that a broker takes from one neighbor: at once, and on and on
+SIGNATURES, SIGNATURES_A_SECOND = 4, 4  # that it checks for one neighbor, likewise; each takes milliseconds
 NEIGHBORS = 256
 STOPPED = 256  # devices for which events are held that the new broker has not taken
 AGAIN_LAST = 16.0  # s between two STOPs of one handoff, at most
@@ -41,10 +43,11 @@ AGAIN_LAST = 16.0  # s between two STOPs of one handoff, at most
 class Holder:
     """One former broker, as the new one sees it."""
 
-    __slots__ = ("broker", "bytes", "events", "footprint", "outcome", "serial", "session")
+    __slots__ = ("broker", "bytes", "events", "footprint", "outcome", "serial", "session", "ticket")
 
-    def __init__(self, broker: NodeId, session: int) -> None:
+    def __init__(self, broker: NodeId, session: int, ticket: bytes) -> None:
         self.broker = broker
+        self.ticket = ticket
         self.session = session
         self.events: list[Held] = []
         self.serial = 0  # of the next event; rejected ones count too
@@ -58,7 +61,11 @@ class Handoff:
     def __init__(self, session: Session, now: float, pause: float) -> None:
         self.session = session
         self.began = now
-        self.holders = {node: Holder(node, held) for node, held, _ in session.holders}
+        # the move as the device vouched for it; the session may go on to a later one meanwhile
+        self.stop = wire.Stop(
+            session.device, session.epoch, session.turn, 0, session.holders, session.signature, (), (), ()
+        )
+        self.holders = {node: Holder(node, held, session.tickets[node]) for node, held, _ in session.holders}
         self.requests: dict[int, list[Route]] = {}  # the STOPs so far, by number: their ways; none for the whole tree
         self.disputed = False  # a broker that the device did not name knows another one by its id
         self.asked_all = False  # a STOP went through the whole tree
@@ -78,7 +85,8 @@ class Stopped:
     """What a former broker holds for a device, until the new one has taken it."""
 
     def __init__(self, session: Session, epoch: int, turn: int, events: list[Held], until: float) -> None:
-        self.key = session.key
+        self.key, self.signer = session.key, session.signer
+        self.ticket = b""  # of the latest STOP
         self.id = session.id
         self.epoch, self.turn = epoch, turn  # of the STOP
         self.events = events
@@ -125,6 +133,7 @@ class Handoffs:
         # of the latest STOP; drawn at the first, or all that is drawn would be another
         self._request: int | None = None
         self._passes: Memory[NodeId, Bucket] = Memory(NEIGHBORS)  # of STOPs, by the tree neighbor that brings them
+        self._checking = Quota(self._env, "signatures of devices from neighbor {}", SIGNATURES, SIGNATURES_A_SECOND)
         self.link_messages: LinkMessages = {wire.Stop: self._stop, wire.Handed: self._handed, wire.Fetch: self._fetch}
 
     # ---- the new broker ---------------------------------------------------------------------------
@@ -160,12 +169,8 @@ class Handoffs:
             self._request = self._env.random.getrandbits(32)
         self._request = self._request + 1 & 0xFFFFFFFF
         ways = handoff.requests[self._request] = [] if handoff.requests else self._ways(session)
-        proof = proofs.of_stop(
-            session.key, session.device, session.epoch, session.turn, self._request, session.holders, self._me
-        )
-        message = wire.Stop(
-            session.device, session.epoch, session.turn, self._request, session.holders, proof, (self._me,), ()
-        )
+        proved = tuple(proofs.of_stop(handoff.holders[one[0]].ticket, self._request) for one in handoff.stop.holders)
+        message = handoff.stop._replace(request=self._request, proofs=proved, route=(self._me,))
         if not ways:
             handoff.asked_all = True
             self._channels.send(self._routing.told_links(), message)
@@ -215,7 +220,7 @@ class Handoffs:
         if handoff is None or not handoff.expects(message):
             self._station.dropped("unasked")
             return
-        session, holder = handoff.session, handoff.holders.get(message.route[0])
+        holder = handoff.holders.get(message.route[0])
         if message.status == "astray":
             if not handoff.asked_all and handoff.open:
                 self._stop_others(handoff)
@@ -228,7 +233,7 @@ class Handoffs:
         elif not self._holds(
             message.proof,
             proofs.of_handed(
-                session.key,
+                holder.ticket,
                 message.device,
                 message.request,
                 message.serial,
@@ -274,7 +279,7 @@ class Handoffs:
                 self._settle(handoff, holder, "unknown")
                 return
         serial, session = holder.serial, handoff.session
-        proof = proofs.of_fetch(session.key, session.device, message.request, serial, self._me, holder.broker)
+        proof = proofs.of_fetch(holder.ticket, session.device, message.request, serial, self._me, holder.broker)
         self._pass_on(wire.Fetch(session.device, message.request, serial, proof, tuple(reversed(message.route))), 0)
         if whole:
             self._settle(handoff, holder, "fetched")
@@ -378,18 +383,32 @@ class Handoffs:
             if named:
                 self._answer(message, "unknown")
             return
-        right = proofs.of_stop(
-            known.key, message.device, message.epoch, message.turn, message.request, message.holders, message.route[0]
-        )
-        if not self._holds(message.proof, right):
-            self._station.dropped("bad_proof")
-            self._answer(message, "refused")
-        elif self._is_late(message, known, bool(named)):
+        move = proofs.move(Peer(message.device, message.epoch), message.turn, message.holders, message.route[0])
+        ticket = proofs.ticket(known.key, move)
+        proof = next((proof for one, proof in zip(message.holders, message.proofs) if one[0] == self._me), b"")
+        if not named or not self._holds(proof, proofs.of_stop(ticket, message.request)):
+            if not self._is_signed(message, known.signer, move):
+                return
+            if named:  # the same device, but its ticket is for an earlier life of this broker
+                self._answer(message, "unknown")
+                return
+        if self._is_late(message, known, bool(named)):
             self._station.dropped("late")  # the device has moved on to this broker meanwhile
         else:
             if session is not None:
                 self._freeze(session, message, named)
-            self._hand(message, named)
+            self._hand(message, named, ticket)
+
+    def _is_signed(self, message: wire.Stop, signer: bytes, move: bytes) -> bool:
+        """Whether the device that is known here has made this move. If not, the STOP is dropped."""
+        if not self._checking.allows(message.route[-1]):
+            self._station.dropped("too_often")
+            return False
+        if identity.verifies(signer, move, message.signature):
+            return True
+        self._station.dropped("bad_proof")
+        self._answer(message, "refused")
+        return False
 
     def _is_late(self, message: wire.Stop, known: Session | Stopped, named: bool) -> bool:
         if self._station.keyed and message.epoch != known.epoch:
@@ -419,10 +438,10 @@ class Handoffs:
             self._drop(*forgotten, "room")
         self._env.call_later(self._config.client_age, self._expire)
 
-    def _hand(self, message: wire.Stop, named: list[tuple[int, int]]) -> None:
+    def _hand(self, message: wire.Stop, named: list[tuple[int, int]], ticket: bytes) -> None:
         stopped = self._stopped.get(message.device)
         if stopped is not None and named:
-            stopped.epoch, stopped.turn = message.epoch, message.turn
+            stopped.epoch, stopped.turn, stopped.ticket = message.epoch, message.turn, ticket
             self._part(stopped, message.device, message.request, 0, (*message.route, self._me))
         elif named:
             self._answer(message, "unknown")
@@ -440,7 +459,7 @@ class Handoffs:
                 break
             events.append(event)
         last = serial + len(events) >= len(stopped.events)
-        proof = proofs.of_handed(stopped.key, device, request, serial, last, tuple(events), self._me, route[0])
+        proof = proofs.of_handed(stopped.ticket, device, request, serial, last, tuple(events), self._me, route[0])
         self._pass_on(
             wire.Handed(device, request, "events", serial, last, tuple(events), proof, tuple(reversed(route))), 0
         )
@@ -460,7 +479,8 @@ class Handoffs:
         if stopped is None:
             self._station.dropped("unasked")
         elif not self._holds(
-            message.proof, proofs.of_fetch(stopped.key, message.device, message.request, message.serial, new, self._me)
+            message.proof,
+            proofs.of_fetch(stopped.ticket, message.device, message.request, message.serial, new, self._me),
         ):
             self._station.dropped("bad_proof")
         elif message.serial < len(stopped.events):

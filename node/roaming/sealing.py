@@ -1,4 +1,4 @@
-"""How a device's key reaches a broker unread: Diffie-Hellman, bound to a challenge and to the whole ATTACH.
+"""How a key and tickets reach a broker unread: Diffie-Hellman, bound to a challenge and to the whole ATTACH.
 
 RFC 7919: the group ffdhe2048 (appendix A.1), the check of public values (section 5.1) and short exponents (section
 5.2). Each side has one exponent per life; the broker's challenge makes every seal a new one. Nothing here draws from
@@ -8,7 +8,8 @@ the node's random stream, whose state a listener can work out from the numbers o
 from __future__ import annotations
 
 from functools import lru_cache
-from hashlib import blake2s
+from hashlib import blake2s, shake_256
+from typing import NamedTuple
 
 import cbor2
 
@@ -31,6 +32,13 @@ GENERATOR = 2
 PUBLIC_BYTES = 256
 
 
+class Secrets(NamedTuple):
+    """What a seal holds."""
+
+    key: bytes
+    tickets: tuple[bytes, ...]  # one for each holder of the ATTACH
+
+
 def is_public(value: bytes) -> bool:
     """Whether this may be a public value. The prime is safe, so only 0, 1 and -1 give a secret that anyone knows."""
     return len(value) == PUBLIC_BYTES and 1 < int.from_bytes(value, "big") < PRIME - 1
@@ -48,24 +56,41 @@ class Sealer:
     def public(self) -> bytes:
         return _power(GENERATOR, self._exponent)
 
-    def seal(self, key: bytes, broker: Peer, invite: wire.Invite, plain: wire.Attach) -> wire.Attach:
+    def seal(self, secrets: Secrets, broker: Peer, invite: wire.Invite, plain: wire.Attach) -> wire.Attach:
         """The device's side: `plain` with its fields `public`, `sealed` and `proof` filled in."""
         message = plain._replace(public=self.public)
         pad = self._pad(invite.public, self._me, broker, invite, message)
-        return message._replace(sealed=_xor(key, pad), proof=proofs.of_attach(key, pad))
+        sealed = _xor(secrets.key + b"".join(secrets.tickets), pad)
+        return message._replace(sealed=sealed, proof=proofs.of_attach(secrets.key, pad + sealed))
 
-    def open(self, device: Peer, invite: wire.Invite, message: wire.Attach, holds: proofs.Holds) -> bytes | None:
-        """The broker's side: the key; None if the ATTACH was altered, or made for another invite, broker or sender."""
-        if len(message.sealed) != proofs.KEY_BYTES:
+    def open(self, device: Peer, invite: wire.Invite, message: wire.Attach, holds: proofs.Holds) -> Secrets | None:
+        """The broker's side; None if the ATTACH was altered, or made for another invite, broker or sender."""
+        if len(message.sealed) != _sealed_bytes(message):
             return None
         pad = self._pad(message.public, device, self._me, invite, message)
-        key = _xor(message.sealed, pad)
-        return key if holds(message.proof, proofs.of_attach(key, pad)) else None
+        opened = _xor(message.sealed, pad)
+        key, *tickets = (opened[at : at + proofs.KEY_BYTES] for at in range(0, len(opened), proofs.KEY_BYTES))
+        right = proofs.of_attach(key, pad + message.sealed)
+        return Secrets(key, tuple(tickets)) if holds(message.proof, right) else None
 
     def _pad(self, theirs: bytes, device: Peer, broker: Peer, invite: wire.Invite, message: wire.Attach) -> bytes:
         shared = _power(int.from_bytes(theirs, "big"), self._exponent)
         said = [tuple(invite), tuple(message._replace(sealed=b"", proof=b""))]
-        return blake2s(cbor2.dumps(["pad", shared, *device, *broker, *said]), digest_size=proofs.KEY_BYTES).digest()
+        return shake_256(cbor2.dumps(["pad", shared, *device, *broker, *said])).digest(_sealed_bytes(message))
+
+
+def fitted(plain: wire.Attach) -> wire.Attach:
+    """Without the earliest paths, if it would not fit a datagram once it is sealed. STOP then takes the whole tree."""
+    public, sealed, proof = bytes(PUBLIC_BYTES), bytes(_sealed_bytes(plain)), bytes(proofs.KEY_BYTES)
+    for left_out in range(len(plain.paths)):
+        if wire.fits(plain._replace(public=public, sealed=sealed, proof=proof)):
+            break
+        plain = plain._replace(paths=((),) * (left_out + 1) + plain.paths[left_out + 1 :])
+    return plain
+
+
+def _sealed_bytes(message: wire.Attach) -> int:
+    return proofs.KEY_BYTES * (1 + len(message.holders))
 
 
 @lru_cache(maxsize=1024)

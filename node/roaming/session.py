@@ -59,7 +59,9 @@ class Session:
         self._channels = channels
         self.device = device
         self.epoch = epoch
-        self.key = key
+        self.key = key  # the device's, for this broker alone
+        self.signer = self.signature = b""  # of the latest ATTACH
+        self.tickets: dict[NodeId, bytes] = {}  # likewise, by holder
         self.id: int = self._env.random.getrandbits(32) or 1
         self.hop = f"{PREFIX}{device}"
         self.turn = 0

@@ -116,9 +116,10 @@ class Sessions:
             # our answer was lost
             self._answer(sender, message, session.key, session.id)
             return
-        key = self._door.admit(sender, message)
-        if key is None:
+        secrets = self._door.admit(sender, message)
+        if secrets is None:
             return
+        key, tickets = secrets
         refused = self._refusal(sender, message, key, session)
         if refused:
             self._station.dropped(f"attach_{refused}")
@@ -134,7 +135,7 @@ class Sessions:
             session.merge(held)
         else:
             self._begin_again(session, message)
-        self._open(session, message)
+        self._open(session, message, tickets)
 
     def _answer(self, device: Peer, message: wire.Attach, key: bytes, session: int, refused: str = "") -> None:
         answer = wire.Attached(message.nonce, session, refused, () if refused else self._path(), b"")
@@ -176,10 +177,12 @@ class Sessions:
         session.buffer.trim(had)
         session.resumed = True
 
-    def _open(self, session: Session, message: wire.Attach) -> None:
+    def _open(self, session: Session, message: wire.Attach, tickets: tuple[bytes, ...]) -> None:
         me = self._me
         session.turn, session.nonce = message.turn, message.nonce
         session.holders = tuple(one for one in message.holders if one[0] != me)
+        session.signer, session.signature = message.signer, message.signature
+        session.tickets = {one[0]: ticket for one, ticket in zip(message.holders, tickets)}
         session.paths = {one[0]: path for one, path in zip(message.holders, message.paths)}
         session.heard_at = session.attached_at = self._env.now()
         session.enter(Phase.TELLING)

@@ -149,10 +149,14 @@ MUTANTS = [
     _in(
         "handoff",
         "STOP without proof",
-        "if not self._holds(message.proof, right):",
+        "if not named or not self._holds(proof, proofs.of_stop(ticket, message.request)):",
         "if False:",
         "a stranger stops a session",
     ),
+    _in(
+        "handoff", "any signature", "if identity.verifies(signer, move, message.signature):", "if True:", "anyone moves"
+    ),
+    _in("proofs", "one key for a name", "*broker, public])", "*broker])", "a false broker gets the true one's key"),
     _in("proofs", "any proof", "return compare_digest(proof, right)", "return True", "no proof is looked at"),
     _in(
         "handoff",

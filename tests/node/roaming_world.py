@@ -223,8 +223,9 @@ def broker_of(world: World, device: int = DEVICE) -> int | None:
 
 def attached(device: Device, at: Attachment, session: int) -> wire.Attached:
     """The broker's true answer in this turn."""
+    at.key = at.key or b"as if invited".ljust(proofs.KEY_BYTES)
     answer = wire.Attached(at.nonce, session, "", (), b"")
-    return answer._replace(proof=proofs.of_attached(device._key, device.me, at.turn, at.broker, answer))
+    return answer._replace(proof=proofs.of_attached(at.key, device.me, at.turn, at.broker, answer))
 
 
 def published(world: World, count: int, seconds: float = 0.1, host: int = 3) -> list:

@@ -89,7 +89,7 @@ def test_gossip_with_the_longest_route_gets_no_answer():
 def test_a_stop_with_a_long_route_harms_no_broker_on_its_way(made_up):
     world = grown((0, 1), (1, 2), (2, 3))
     holders = tuple((node, 1, 0) for node in (1, 2, 3))
-    say(world, 0, 1, wire.Stop(9, 1, 1, 1, holders, bytes(16), (*CROWD[:made_up], 0), ()))
+    say(world, 0, 1, wire.Stop(9, 1, 1, 1, holders, bytes(64), (), (*CROWD[:made_up], 0), ()))
     world.run(3)
     assert not world.of_kind("link_lost") and drops(world, "bad_route") == (made_up == 63)
 

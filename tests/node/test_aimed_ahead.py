@@ -68,7 +68,7 @@ def test_stops_claimed_in_advance_do_not_prevent_a_handoff():
     request = new.sessions.handoffs._request = 7  # an earlier STOP has shown it
     for ahead in range(1, 9):
         for way in ((), (2, 1, 0)):
-            stop = wire.Stop(*device.me, device._turn + 1, request + ahead, (), bytes(16), (2, 1), way)
+            stop = wire.Stop(*device.me, device._turn + 1, request + ahead, (), bytes(64), (), (2, 1), way)
             member.links.send([member.tree.links[0]], stop)
     world.hear(DEVICE, [2])
     world.run(6.0)

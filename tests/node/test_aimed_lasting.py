@@ -84,7 +84,7 @@ def test_forged_messages_on_a_tree_link_are_recorded_with_the_events_that_they_d
         acknowledge(to, datagram)
         publish()
 
-    hear(world, 0, 1, *(wire.Data(((1, link.nonce, first + k),), wire.Unsub((bytes(8),))) for k in range(places)))
+    hear(world, 0, 1, *(wire.Data(((1, link.nonce, first + k),), wire.Unsub((WANTED.hash,))) for k in range(places)))
     if true_ones == "at once":
         world.at(world.time + 0.0031, publish)
     elif true_ones == "as the ACK comes":

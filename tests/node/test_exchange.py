@@ -19,7 +19,7 @@ CYCLE, OLD = (0, 1, 2, 3, 4, 5), 2
 BEFORE = sorted([*pairwise(CYCLE), (1, 6), (4, 7)])
 AFTER = sorted({*BEFORE, (0, 5)} - {(2, 3)})
 EVENT = wire.Event(9, 1, 1, 0.0, 1, {"x": 1}, b"")
-STOP = wire.Stop(9, 1, 1, 1, (), b"", (6,), ())
+STOP = wire.Stop(9, 1, 1, 1, (), b"", (), (6,), ())
 
 
 class Line(ExchangeWorld):

@@ -11,8 +11,8 @@ from node import schema, wire
 from node.config import NodeConfig
 from node.filters import parse
 from node.ids import LinkId, Peer
-from node.roaming import handoff, proofs, sessions
-from node.roaming.sealing import Sealer
+from node.roaming import handoff, identity, proofs, sessions
+from node.roaming.sealing import Sealer, Secrets
 from tests.node.roaming_world import APP, DEVICE, World, begun, broker_of, one, published
 
 
@@ -41,6 +41,7 @@ class Liar:
         world.sim.brokers[host] = self
         world.hear(host, [near])
         self.nonce = 77
+        self.keys: dict[int, bytes] = {}  # by broker, where it does not derive them from its own
         self.pause = 0.1  # s after each datagram
         self.overheard = overheard(world.sim.brokers[near])
 
@@ -65,12 +66,19 @@ class Liar:
     def request(self, nonce: int, turn: int, holders=()) -> wire.Attach:
         """Knock, and make the ATTACH that answers the invite; one without a seal if none comes."""
         self.say(wire.Knock(nonce))
-        plain = wire.Attach(nonce, turn, tuple(holders), (), b"", b"", b"")
+        me, broker = Peer(self.host, self.epoch), self.world.sim.brokers[self.near].me
+        move = proofs.move(me, turn, holders, self.near)
+        signed = identity.public(self.key), identity.sign(self.key, move)
+        plain = wire.Attach(nonce, turn, tuple(holders), (), *signed, b"", b"", b"")
         invites = [m for m in self.overheard if type(m) is wire.Invite and m.nonce == nonce]
         if not invites:
             return plain
-        sealer = Sealer(Peer(self.host, self.epoch), b"of the liar")
-        return sealer.seal(self.key, self.world.sim.brokers[self.near].me, invites[-1], plain)
+        secrets = Secrets(self.key_for(self.near), tuple(proofs.ticket(self.key_for(one[0]), move) for one in holders))
+        return Sealer(me, b"of the liar").seal(secrets, broker, invites[-1], plain)
+
+    def key_for(self, host: int) -> bytes:
+        broker = self.world.sim.brokers[host]
+        return self.keys.get(host) or proofs.key_for(self.key, broker.me, broker.sessions._door._sealer.public)
 
     def attach(self, turn: int = 1, holders=(), filters=(), nonce: int = 77) -> str | None:
         """Why it is refused; None if it hears no answer, as when it says that it is another."""
@@ -123,7 +131,7 @@ def test_an_impostor_at_a_far_broker_is_found_by_its_stop():
 
 
 def test_who_has_the_key_takes_the_place_of_the_device():
-    """What the page's limits say: a false broker learns the key, which is all that tells the device from another. The
+    """As with a copy of its state file: the key is all that tells the device from another. The
     device is turned out, comes back, and goes on beside the other, of whose later turn it is not told."""
     world = begun()
     device = world.sim.brokers[DEVICE]
@@ -302,9 +310,11 @@ def test_more_devices_than_a_broker_serves(monkeypatch):
 
 
 def handed(
-    world: World, request: int, holder: int, key: bytes = b"k" * 16, events=(), serial: int = 0, status: str = "events"
+    world: World, request: int, holder: int, key: bytes = b"", events=(), serial: int = 0, status: str = "events"
 ) -> wire.Handed:
     """An answer from broker 1 to broker 0, as `holder`'s."""
+    session = world.sim.brokers[0].sessions.of.get(5)
+    key = key or (session.tickets.get(holder, b"") if session else b"")
     proof = proofs.of_handed(key, 5, request, serial, True, tuple(events), holder, 0)
     route = (1, 0) if holder == 1 else (holder, 1, 0)
     return wire.Handed(5, request, status, serial, True, tuple(events), proof, route)
@@ -405,7 +415,9 @@ def test_an_answer_with_a_wrong_proof_or_a_wrong_way_is_refused(monkeypatch):
     for serial in range(0, 400, 50):
         events = tuple(wire.Event(3, 1, serial + k + 1, 0.0, 0, {"kind": "a"}, bytes(1000)) for k in range(50))
         part = handed(world, asked, 1, events=events, serial=serial)._replace(last=False)
-        part = part._replace(proof=proofs.of_handed(b"k" * 16, 5, asked, serial, False, events, 1, 0))
+        part = part._replace(
+            proof=proofs.of_handed(broker.sessions.of[5].tickets[1], 5, asked, serial, False, events, 1, 0)
+        )
         broker.link_message(link, part)
     assert world.drops()["too_much"] == 1 and one(world, "handoff_waited")["holders"] == 1
     assert broker.sessions.of[5].buffer.bytes <= broker.config.client_buffer
@@ -417,7 +429,7 @@ def test_stops_with_a_loop_or_by_the_hundred_go_nowhere():
     link = LinkId(*next(one for one in broker.routing.links if one.far_end(1) == 0))
 
     def stop(request: int, route) -> wire.Stop:
-        return wire.Stop(5, 1, 1, request, (), b"p" * 16, route, ())
+        return wire.Stop(5, 1, 1, request, (), b"p" * 64, (), route, ())
 
     for route in ((), (1,), (2,), (2, 1, 0), (2, 2, 0), (0, 2)):
         broker.link_message(link, stop(1, route))
@@ -447,7 +459,7 @@ def test_what_belongs_to_brokers_is_not_taken_from_a_device():
         wire.Sub((parse("n = 1"),), None),
         wire.Leader(5, 1, 1, 0, False, (5,)),
         forged(),
-        wire.Stop(5, 1, 9, 1, (), b"p" * 16, (5,), ()),
+        wire.Stop(5, 1, 9, 1, (), b"p" * 64, (), (5,), ()),
         handed(world, 1, 1),
     ):
         liar.tell(message)

@@ -66,7 +66,7 @@ def test_a_device_that_is_back_names_what_it_had_and_does_not_get_it_again():
     for serial in (1, 2):
         session.buffer.add(held(serial), 9.0)
         session.buffer.sent(serial, serial)
-    sessions._begin_again(session, wire.Attach(7, 9, ((0, session.id, 1),), (), b"", b"", b""))
+    sessions._begin_again(session, wire.Attach(7, 9, ((0, session.id, 1),), (), b"", b"", b"", b"", b""))
     assert numbers(session.buffer) == [2]
 
 
@@ -150,6 +150,7 @@ def test_a_part_that_comes_twice_counts_once():
     handoffs = begun().sim.brokers[0].sessions.handoffs
     session = handoffs._sessions.of[DEVICE]
     session.holders = ((3, 9, 0),)
+    session.tickets = {3: bytes(16)}
     handoff = Handoff(session, 0.0, 1.0)
     holder = handoff.holders[3]
     for _ in range(2):
@@ -165,7 +166,7 @@ def test_a_holder_keeps_all_until_the_last_part_is_fetched():
     handoffs._stopped.remember(DEVICE, Stopped(session, 1, 2, events, 99.0))
     for serial in (PART_EVENTS, PART_EVENTS + 1):
         assert DEVICE in handoffs._stopped
-        proof = proofs.of_fetch(session.key, DEVICE, 1, serial, 1, 0)
+        proof = proofs.of_fetch(handoffs._stopped[DEVICE].ticket, DEVICE, 1, serial, 1, 0)
         handoffs.link_messages[wire.Fetch](link, wire.Fetch(DEVICE, 1, serial, proof, (1, 0)))
     assert DEVICE not in handoffs._stopped
 
@@ -173,7 +174,7 @@ def test_a_holder_keeps_all_until_the_last_part_is_fetched():
 def test_who_is_back_before_its_new_broker_fetched_finds_what_was_held():
     world = begun()
     handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].me
-    session, message = handoffs._sessions.of[DEVICE], wire.Attach(7, 9, (), (), b"", b"", b"")
+    session, message = handoffs._sessions.of[DEVICE], wire.Attach(7, 9, (), (), b"", b"", b"", b"", b"")
     for epoch, found in ((device.epoch, [held(1)]), (device.epoch + 1, [])):
         handoffs._stopped.remember(DEVICE, Stopped(session, device.epoch, 2, [held(1)], 99.0))
         assert handoffs.take_back(device._replace(epoch=epoch), message) == found and DEVICE not in handoffs._stopped

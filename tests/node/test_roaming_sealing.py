@@ -1,4 +1,4 @@
-"""A listener learns no device's key, and can neither replay nor alter an attachment."""
+"""A listener learns no key and can neither replay nor alter an attachment. A false broker learns nothing of use."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from random import Random
 from types import SimpleNamespace
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from emulation.devices import maker
 from node import daemon, wire
@@ -17,9 +18,9 @@ from node.broker import Broker
 from node.config import NodeConfig
 from node.ids import Peer
 from node.journal import JournaledBroker, open_journal, replay
-from node.roaming import door, sealing
+from node.roaming import door, handoff, identity, proofs, sealing
 from node.roaming.proofs import holds
-from node.roaming.sealing import PRIME, Sealer
+from node.roaming.sealing import PRIME, Sealer, Secrets
 from node.settings import Settings
 from tests.node.roaming_world import DEVICE, World, attached, begun, broker_of, one, published
 from tests.node.test_roaming_liars import Liar, liar_world, overheard
@@ -44,16 +45,92 @@ def test_the_key_is_in_no_datagram(secret, monkeypatch):
     world = begun(secret=secret)
     world.hear(DEVICE, [3])
     world.run(6.0)
-    key = world.sim.brokers[DEVICE]._key
-    assert one(world, "handed_over", to=3) and world.sim.brokers[3].sessions.of[DEVICE].key == key
-    assert air and not any(key in datagram for datagram in air)
+    device, session = world.sim.brokers[DEVICE], world.sim.brokers[3].sessions.of[DEVICE]
+    assert one(world, "handed_over", to=3) and session.key == device._at.key != device._key
+    assert air and not any(
+        key in datagram for datagram in air for key in (device._key, session.key, session.tickets[0])
+    )
+
+
+def stolen(world: World, name: int) -> tuple[Secrets, wire.Attach]:
+    """What the device gives a false broker that answers its KNOCK in this broker's name."""
+    device, broker = world.sim.brokers[DEVICE], world.sim.brokers[name].me
+    world.hear(DEVICE, [])
+    world.run(3.0)
+    said, false = overheard(device), Sealer(broker, b"false")
+    device._ask(broker)
+    invite = wire.Invite(device._at.nonce, bytes(16), false.public)
+    device._invited(broker, invite)
+    return false.open(device.me, invite, said[-1], holds), said[-1]
+
+
+@pytest.mark.parametrize("name", [0, 3], ids=["as its broker", "as another"])
+@pytest.mark.parametrize(("near", "names_holder"), [(0, False), (2, False), (2, True), (3, True)])
+def test_what_a_false_broker_learns_does_not_make_it_the_device(name, near, names_holder):
+    world = begun()
+    session = world.sim.brokers[0].sessions.of[DEVICE]
+    secrets, _ = stolen(world, name)
+    events = published(world, 3)
+    liar = Liar(world, 5, near)
+    liar.host, liar.counter = DEVICE, 100_000
+    world.sim.sources[liar.radio] = world.sim.sources[DEVICE]
+    for turn, liar.key in enumerate((secrets.key, *secrets.tickets), 9):
+        for liar.keys in ({}, dict.fromkeys(world.brokers, liar.key)):
+            liar.epoch += 1
+            liar.attach(turn, [(0, session.id, 0)] * names_holder, nonce=liar.epoch)
+            world.run(0.3)
+    assert world.sim.brokers[0].sessions.of.get(DEVICE) is session and not world.kinds("handed_over")
+    assert world.drops()["bad_proof" if near else "attach_identity"] and len(session.buffer) == len(events)
+
+
+def test_a_ticket_and_a_signature_are_good_for_one_move():
+    world = begun()
+    broker = world.sim.brokers[0]
+    (link,), device = broker.routing.links, world.sim.brokers[DEVICE].me
+    secrets, said = stolen(world, 1)
+    true = wire.Stop(
+        *device, said.turn, 7, said.holders, said.signature, (proofs.of_stop(secrets.tickets[0], 7),), (1,), ()
+    )
+    for change in ({"turn": 99}, {"epoch": 2}, {"route": (9, 1)}, {"holders": ()}):
+        broker.link_message(link, true._replace(**change))
+    assert world.drops()["bad_proof"] == 4 == handoff.SIGNATURES
+    broker.link_message(link, true._replace(turn=100))
+    assert world.drops()["too_often"] == 1 and DEVICE in broker.sessions.of
+    broker.link_message(link, true)
+    assert DEVICE not in broker.sessions.of
+
+
+def test_a_ticket_for_an_earlier_life_of_a_broker_does_not_make_the_device_an_impostor():
+    """The device has attached to the new life, too, but the answer was lost."""
+    world, liar = liar_world()
+    liar.attach(filters=['kind = "a"'])
+    other = Liar(world, 5, 3)
+    other.counter, other.keys = 1000, {0: b"of the life before"}
+    other.attach(turn=2, holders=[(0, 99, 0)])
+    world.run(0.5)
+    assert one(world, "handoff")["outcome"] == "unknown" and 5 in world.sim.brokers[3].sessions.of
+
+
+def test_signatures_are_those_of_a_library_and_nothing_else_verifies():
+    for seed in range(8):
+        secret, message = Random(seed).randbytes(32), bytes(seed)
+        theirs = Ed25519PrivateKey.from_private_bytes(secret)
+        signer, signature = theirs.public_key().public_bytes_raw(), theirs.sign(message)
+        assert (identity.public(secret), identity.sign(secret, message)) == (signer, signature)
+        assert identity.verifies(signer, message, signature)
+        assert not identity.verifies(signer, message + b"x", signature)
+        assert not identity.verifies(secret, message, signature)
+    beyond = (int.from_bytes(signature[32:], "little") + identity._ORDER).to_bytes(32, "little")
+    assert not any(identity.verifies(signer, message, one) for one in (b"", bytes(64), signature[:32] + beyond))
+    assert not any(identity.verifies(one, message, signature) for one in (b"", bytes(32), b"\xff" * 32))
 
 
 def test_only_the_broker_opens_a_seal_and_only_for_its_sender():
-    device, broker, key = Peer(4, 1), Peer(0, 1), b"k" * 16
+    device, broker, key = Peer(4, 1), Peer(0, 1), Secrets(b"k" * 16, (b"t" * 16,))
     opener = Sealer(broker, b"right")
     invite = wire.Invite(7, b"c" * 16, opener.public)
-    message = Sealer(device, key).seal(key, broker, invite, wire.Attach(7, 1, (), (), b"", b"", b""))
+    message = Sealer(device, b"own").seal(key, broker, invite, wire.Attach(7, 1, ((1, 2, 3),), (), *[b""] * 5))
+    assert opener.open(device, invite, message._replace(sealed=message.sealed[:16] + bytes(16)), holds) is None
     assert opener.open(device, invite, message, holds) == key
     assert Sealer(broker, b"a listener's guess").open(device, invite, message, holds) is None
     assert (
@@ -65,7 +142,9 @@ def test_only_the_broker_opens_a_seal_and_only_for_its_sender():
 def test_the_largest_attach_fits_a_datagram():
     most = 2**32 - 1
     holders, paths = ((most, most, 2**64 - 1),) * 8, ((most,) * 16,) * 8
-    message = wire.Attach(most, most, holders, paths, bytes(256), bytes(16), bytes(16))
+    message = sealing.fitted(wire.Attach(most, most, holders, paths, bytes(32), bytes(64), b"", b"", b""))
+    message = message._replace(public=bytes(256), sealed=bytes(144), proof=bytes(16))
+    assert len(message.paths) == 8 and message.paths[3:] == paths[3:]
     assert wire.encoded_size(message) + wire.overhead(tagged=True) <= wire.MAX_DATAGRAM
 
 
@@ -99,6 +178,8 @@ def test_an_altered_attach_opens_nothing_and_leaves_the_invite_to_the_true_one()
         "turn": 2,
         "holders": ((1, 2, 3),),
         "paths": ((1,),),
+        "signer": bytes(32),
+        "signature": bytes(64),
         "public": (PRIME - int.from_bytes(true.public, "big")).to_bytes(256, "big"),
         "sealed": bytes([true.sealed[0] ^ 1]) + true.sealed[1:],
         "proof": bytes(16),
@@ -108,7 +189,7 @@ def test_an_altered_attach_opens_nothing_and_leaves_the_invite_to_the_true_one()
         liar.say(true._replace(**{name: value}))
     assert not world.kinds("session_opened") and world.drops()["attach_unproven"] == len(changes) + 1
     liar.say(true)
-    assert world.sim.brokers[0].sessions.of[5].key == liar.key
+    assert world.sim.brokers[0].sessions.of[5].key == liar.key_for(0)
 
 
 def test_a_device_takes_no_weak_value_and_no_altered_answer():
@@ -198,7 +279,12 @@ def test_journals_replay_handoffs_and_lies_but_no_output_holds_a_secret(tmp_path
 
     device = world.sim.brokers[DEVICE]
     sealers = [device._sealer, *(world.sim.brokers[host].sessions._door._sealer for host in range(4))]
-    secrets = [device._key, *entropies, *(sealer._exponent.to_bytes(32, "big") for sealer in sealers)]
+    secrets = [
+        device._key,
+        *(held.key for held in device._holders),
+        *entropies,
+        *(sealer._exponent.to_bytes(32, "big") for sealer in sealers),
+    ]
     secrets += [sealing._power(int.from_bytes(sealer.public, "big"), device._sealer._exponent) for sealer in sealers]
     outputs = b"".join(path.read_bytes() for path in paths) + repr(world.records).encode()
     assert not [form for secret in secrets for form in forms(secret) if form in outputs]
