@@ -213,8 +213,8 @@ def stop_before_the_subscriptions(monkeypatch):
     """The STOP does not travel behind the subscriptions that it fences."""
     opened = sessions.Sessions._open
 
-    def early(self, session, message):
-        opened(self, session, message)
+    def early(self, session, *rest):
+        opened(self, session, *rest)
         self.handoffs.begin(session)
 
     def move_in(self, link, message):
