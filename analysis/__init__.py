@@ -120,7 +120,7 @@ def title(run: Run) -> str:
 
 
 def _save(path: Path, run: Run, summary: Summary) -> None:
-    from analysis.sides import inputs
+    from analysis.sides import captures, inputs
     from mobility.wholefile import write_whole
 
     numbers = {k: None if math.isnan(v) else v for k, v in summary.numbers[0].items()}
@@ -136,6 +136,7 @@ def _save(path: Path, run: Run, summary: Summary) -> None:
             "ended": run.ended,
             "scenario_sha256": run.digest,
             "inputs_sha256": inputs(run),
+            "captures": captures(run),
             "correct": summary.correct,
             "numbers": numbers,
             "invalid_because": summary.invalid,

@@ -25,8 +25,9 @@ from analysis.means import check_name
 from analysis.metrics import FORMS, METRICS, Metric
 from analysis.sides import REAL_TIME, TRACE, Side, differing, sides
 from analysis.statistics import CONFIDENCE, Difference, Estimate, difference, estimate, holm
-from analysis.summary import SAFETY
+from analysis.summary import SAFETY, UNSAFE, notes_cell
 from mobility.wholefile import write_whole
+from topologies.motion import CONTACTS
 from topologies.problems import one_line
 
 ALPHA = 1 - CONFIDENCE
@@ -73,12 +74,15 @@ class Comparison:
 
 
 def compare(
-    left: Sequence[Path | str], right: Sequence[Path | str] = (), say: Callable[[str], None] = lambda sentence: None
+    left: Sequence[Path | str],
+    right: Sequence[Path | str] = (),
+    say: Callable[[str], None] = lambda sentence: None,
+    version: str | None = None,
 ) -> list[Comparison]:
     """Lay runs side by side (how they are parted: analysis.sides.sides), each further side beside the first. Holm's
     correction is for all of these comparisons together. Raises AnalysisError, one line."""
     needed = [metric.key for metric in METRICS if metric.compared and metric.computed.facts is not Families]
-    one, *others = sides(left, right, needed, say)
+    one, *others = sides(left, right, needed, say, version)
     drawn = [_differences(one, other) for other in others]
     adjusted = holm([d.p for _, rows in drawn for *_, d in rows])
     together = sum(not math.isnan(p) for p in adjusted)
@@ -158,10 +162,9 @@ def _notes(left: Side, right: Side) -> list[str]:
                 )
             if not member.correct:
                 notes.append(
-                    f"{name}: safety (nothing twice, unpublished, unsubscribed) is VIOLATED, see "
-                    f"{'the columns ' + ', '.join(SAFETY) if member.swept else 'its report'}"
+                    f"{name}: {UNSAFE}, see {'the columns ' + ', '.join(SAFETY) if member.swept else 'its report'}"
                 )
-            if not member.swept and not (member.path / TRACE).is_file():
+            if not member.swept and not any((member.path / name).is_file() for name in (TRACE, CONTACTS)):
                 notes.append(
                     f"{name} has no {TRACE}: there is no way to check that its hosts moved as in the other runs"
                 )
@@ -386,9 +389,11 @@ def _told(found: Comparison) -> dict[str, object]:
 def _as_csv(found: Sequence[Comparison]) -> str:
     text = io.StringIO()
     records = [
-        ({"of": one.left.label, "and": one.right.label} if len(found) > 1 else {}) | _record(row)
+        ({"of": one.left.label, "and": one.right.label} if len(found) > 1 else {})
+        | _record(row)
+        | {"notes": "" if at else notes_cell(one.notes)}
         for one in found
-        for row in one.rows
+        for at, row in enumerate(one.rows)
     ]
     writer = csv.DictWriter(text, list(records[0]) if records else [], lineterminator="\n")
     writer.writeheader()

@@ -26,8 +26,8 @@ from analysis import (
     order,
     outages,
     overhead,
-    portion,
     recovery,
+    remarks,
     roaming,
     signals,
     stored,
@@ -199,8 +199,9 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
 
 def _came(came: Mapping[int, tuple[float, int]]) -> pd.DataFrame:
     """What came to clients that roam, a row an attachment: events.added."""
+    firsts = [first if first < math.inf else math.nan for first, _ in came.values()]  # only duplicates came
     return pd.DataFrame(
-        {"first": [first for first, _ in came.values()], "duplicates": [again for _, again in came.values()]},
+        {"first": firsts, "duplicates": [again for _, again in came.values()]},
         index=list(came),
     )
 
@@ -305,18 +306,13 @@ def _odd(tables: dict[str, pd.DataFrame], sums: Counter[str]) -> dict[str, Any]:
 
 
 def _notes(whole: Findings) -> list[str]:
-    notes, found = _about_logs(whole.run, whole.ingest), whole.ingest
-    if found.unknown:
-        notes.append(
-            "records of unknown kinds were left out: "
-            + ", ".join(f"{kind} ({n})" for kind, n in sorted(found.unknown.items()))
-        )
+    notes, found = remarks.about_logs(whole.run, whole.ingest), whole.ingest
     if not sum(found.counts.values()):
         notes.append("the run left no records")
     notes += _contradictions(whole)
     counted = _class(whole.parts, "counted")
     if not counted["expected"]:
-        notes.append("nothing was expected: no event in the measurement window matched a lasting subscription")
+        notes.append(remarks.NOTHING_EXPECTED)
     early = int(counted["early"] + _class(whole.parts, "local")["early"])
     if early:
         notes.append(
@@ -326,10 +322,7 @@ def _notes(whole: Findings) -> list[str]:
     if counted["withheld"]:
         notes.append(_withheld(whole.run, int(counted["withheld"]), int(counted["delivered"])))
     if whole.run.radio_known and counted["impossible"]:
-        notes.append(
-            f"{int(counted['impossible'])} deliveries are beyond the physical bound: a frame passed where the "
-            'world recorded no radio link (docs/analysis.md, "The physical bound")'
-        )
+        notes.append(remarks.beyond_bound(int(counted["impossible"])))
     return notes
 
 
@@ -351,42 +344,6 @@ def _withheld(run: Run, withheld: int, delivered: int) -> str:
     )
 
 
-def _about_logs(run: Run, found: Ingest) -> list[str]:
-    """What in the log files is not as a run writes it."""
-    notes = []
-    if found.malformed:
-        lines = sum(found.malformed.values())
-        torn = f", {min(found.torn, lines)} of them a torn last line" if found.torn else ""
-        notes.append(f"{lines} lines of the logs are not records{torn} (in {some(sorted(found.malformed))})")
-    if found.odd:
-        told = [f"{what} ({n})" for what, n in sorted(found.odd.items())]
-        notes.append(
-            "records with unknown or missing fields, as from another version, are read using their known fields: "
-            f"{some(told)}"
-        )
-    if found.astray:
-        told = [
-            f"{file} of {'the world' if nodes == [-1] else f'nodes {some(nodes)}'}"
-            for file, nodes in sorted(found.astray.items())
-        ]
-        notes.append(f"{found.strayed} lines are in another node's file and were left out: {some(told)}")
-    if found.back:
-        told = [f"{file} ({times} times)" for file, times in sorted(found.back.items())]
-        notes.append(
-            f"times step back by more than {portion.STEP:g} s within {some(told)}: these may be two logs in one "
-            "file, and anything recorded in both counts twice"
-        )
-    if run.in_order and found.last > run.ended + 1:
-        notes.append(f"records continue until {found.last:g} s, past the run's end at {run.ended:g} s")
-    quiet = found.untold.get("traffic", [])
-    if quiet and found.counts:
-        notes.append(
-            f"{len(quiet)} hosts that left records did not report their traffic ({some(quiet)}): the overhead leaves "
-            "out their traffic"
-        )
-    return notes
-
-
 def _contradictions(whole: Findings) -> list[str]:
     notes, odd = [], whole.odd
     lifeless = sorted(set(whole.ingest.nodes) - set(map(int, whole.lives["node"])))
@@ -401,10 +358,7 @@ def _contradictions(whole: Findings) -> list[str]:
         )
     notes += _apart(whole)
     if odd["twice"]:
-        notes.append(
-            f"{odd['twice']:,} events were published more than once under one name, as by two hosts with one "
-            "id or in duplicate records; the first counts"
-        )
+        notes.append(remarks.published_twice(odd["twice"]))
     if odd["foreign"]:
         notes.append(
             f"{odd['foreign']:,} events were published at a host other than the one in their id; the publishing "
@@ -428,6 +382,12 @@ def _contradictions(whole: Findings) -> list[str]:
         notes.append(f"{odd['filters']:,} filters were recorded in different ways under one hash; one of these counts")
     if len(odd["versions"]) > 1:
         notes.append(f"the nodes ran different versions: {some(odd['versions'])}")
+    elif whole.run.world == "field" and (named := whole.run.manifest.get("roamcast")):
+        notes += [
+            f"the nodes ran version {theirs[:40]}; the run's version, {str(named)[:40]}, is only that of `collect`"
+            for theirs in odd["versions"]
+            if theirs != named
+        ]
     return notes
 
 

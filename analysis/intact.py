@@ -20,9 +20,13 @@ def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> di
         return {}
     found = {name: fingerprint(path / name) for name in written if _inside(name)}
     gone = [name for name, now in found.items() if now is None and fingerprint(path / f"{name}.gz") is None]
+    # a field's captures are copied in later, and so may a sniffer's be, whose name is no number
+    captures = [] if manifest.get("world") == "field" else sorted(path.glob("captures/*"))
+    files = (*logs, *(file for file in captures if file.name.partition(".")[0].isdecimal()))
+    read = [file.relative_to(path).as_posix() for file in files]
     told = {
         "changed": [name for name, now in found.items() if now not in (None, written[name])],
-        "added": [name for log in logs if (name := log.relative_to(path).as_posix()) not in written],
+        "added": [name for name in read if name.removesuffix(".gz") not in written],
         # other readers miss the other files themselves, and without any captures there is nothing to misread
         "removed": [name for name in gone if name.startswith("captures/") and (path / "captures").is_dir()],
     }

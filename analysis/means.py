@@ -12,7 +12,7 @@ from pathlib import Path
 from analysis.errors import AnalysisError
 from analysis.metrics import METRICS, Metric
 from analysis.statistics import CONFIDENCE
-from analysis.summary import Summary
+from analysis.summary import UNSAFE, Summary, notes_cell
 from mobility.wholefile import check_place, write_whole
 
 FORMATS = (".json", ".csv")
@@ -101,13 +101,16 @@ def _as_csv(summary: Summary) -> str:
     out = io.StringIO()
     writer = csv.writer(out, lineterminator="\n")
     head: list[str] = []
+    unsafe = [] if summary.correct else [UNSAFE]
+    notes = notes_cell([*unsafe, *(f"NOT VALID: {reason}" for reason in summary.invalid), *summary.notes])
     for metric in _metrics(summary):
         row = _row(summary, metric)
         if not head:
-            head = [*row, *(f"seed {seed}" for seed in summary.seeds)]
+            head = [*row, *(f"seed {seed}" for seed in summary.seeds), "notes"]
             writer.writerow(head)
         values = [_plain(numbers[metric.key]) for numbers in summary.numbers]
-        writer.writerow(["" if cell is None else cell for cell in (*row.values(), *values)])
+        writer.writerow(["" if cell is None else cell for cell in (*row.values(), *values, notes)])
+        notes = ""
     return out.getvalue()
 
 

@@ -55,6 +55,10 @@ def charts(paths: Sequence[Path], over: str, keys: Sequence[str]) -> list[plot.C
         if key not in METRICS:
             raise AnalysisError(f"{key}: not a metric for groups of pairs; give one of {', '.join(METRICS)}")
     lines = _lines(paths)
+    if len(lines) > plot.MOST_LINES:
+        raise AnalysisError(
+            f"found {len(lines)} settings for one figure; at most {plot.MOST_LINES} can be told apart: give fewer"
+        )
     found = {label: {run.seed: numbers(run, over) for run in runs} for label, runs in lines.items()}
     names = _ordered([list(of) for by_seed in found.values() for of in by_seed.values()])
     notes = _notes(paths, [run for runs in lines.values() for run in runs]) + _legend(lines)
@@ -95,6 +99,7 @@ def _chart(
     if not any(lines.values()):
         raise AnalysisError(f"{key}: no run has a value for it; choose another metric")
     missing = [name for at, name in enumerate(names) if not any(point.x == at for of in lines.values() for point in of)]
+    missing += [f"all of line {label}" for label, of in lines.items() if not of]
     return plot.Chart(
         BY_KEY[key],
         over,

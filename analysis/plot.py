@@ -25,7 +25,8 @@ from matplotlib.figure import Figure  # noqa: E402
 from analysis.errors import AnalysisError  # noqa: E402
 from analysis.metrics import BY_KEY, FORMS, Metric  # noqa: E402
 from analysis.statistics import difference, estimate  # noqa: E402
-from analysis.table import Table  # noqa: E402
+from analysis.summary import SAFETY, notes_cell  # noqa: E402
+from analysis.table import EDITED, Table  # noqa: E402
 from mobility.wholefile import check_place, write_whole  # noqa: E402
 
 COLUMN = 3.5  # inches: a column of a paper with two
@@ -125,7 +126,22 @@ def chart(table: Table, metric: str, x: str | None = None, against: str | None =
         places if not axis else [],
         against or "",
         missing,
+        notes=_notes(table),
     )
+
+
+def _notes(table: Table) -> tuple[str, ...]:
+    """What a figure does not show about a study's runs."""
+    runs, noted = len(table.rows), sum(bool(row.notes) for row in table.rows)
+    unsafe = sum(any(row.numbers.get(key, 0) > 0 for key in SAFETY) for row in table.rows)
+    failed = sum(bool(row.failed) for row in table.rows)
+    possible = {
+        EDITED: table.edited,
+        f"safety is VIOLATED in {unsafe} of {runs} runs; see {', '.join(SAFETY)} in runs.csv": unsafe,
+        f"{noted} of {runs} runs have notes, in the column notes of runs.csv": noted,
+        f"{failed} failed runs are excluded; see the column failed in runs.csv for the reasons": failed,
+    }
+    return tuple(note for note, applies in possible.items() if applies)
 
 
 def _numeric(table: Table) -> dict[str, int]:
@@ -175,7 +191,7 @@ def _word(key: str, value: object) -> str:
     return (
         value
         if isinstance(value, str) and value and not value.startswith("[")
-        else f"{name} {value:g}"
+        else f"{name} {value:.15g}"
         if isinstance(value, float)
         else f"{name} {value}"
     )
@@ -372,7 +388,8 @@ def _bars(found: Chart, of: Sequence[Point], factor: float) -> list[list[float]]
 def _csv(found: Chart) -> str:
     out = io.StringIO()
     writer = csv.writer(out, lineterminator="\n")
-    writer.writerow(["line", found.x or "setting", "mean", "low", "high", "runs"])
+    writer.writerow(["line", found.x or "setting", "mean", "low", "high", "runs", "notes"])
+    notes = notes_cell(found.notes)
     for name, of in found.lines.items():
         for point in of:
             place = (
@@ -383,6 +400,7 @@ def _csv(found: Chart) -> str:
                 else found.places[int(point.x)]
             )
             writer.writerow(
-                [name, place, *("" if math.isnan(value) else repr(value) for value in point[1:4]), point.runs]
+                [name, place, *("" if math.isnan(value) else repr(value) for value in point[1:4]), point.runs, notes]
             )
+            notes = ""
     return out.getvalue()

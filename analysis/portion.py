@@ -251,7 +251,7 @@ def _handed(lines: Lines, parsed: Parsed, back: np.ndarray, hole: np.ndarray) ->
         if kind in KEPT:
             yield kind, table.select(["t", "node", "line", *KEPT[kind]])
         elif kind in COUNTED:
-            yield kind, _counted(table, *COUNTED[kind])
+            yield kind, counted(table, *COUNTED[kind])
         elif kind == "published":
             yield "numbers", _numbers(table)
         elif kind == "traffic":
@@ -273,7 +273,8 @@ def _segments(lines: Lines, parsed: Parsed) -> pa.Table:
     return pa.table({"node": lines.owner[cuts], "block": lines.block[cuts], "row": lines.row[cuts], "last": last})
 
 
-def _counted(table: pa.Table, by: list[str], sums: list[str], most: list[str]) -> pa.Table:
+def counted(table: pa.Table, by: list[str], sums: list[str], most: list[str]) -> pa.Table:
+    """Records counted as their line in COUNTED says: `node`, `by`, `n`, `sums`, `most`."""
     if "what" in by:  # an event's, a link's or a client's own name says nothing here and would make every line another
         plain = pc.replace_substring_regex(table["what"], r"\S*\d\S*", "…")
         table = table.set_column(table.column_names.index("what"), "what", plain)

@@ -29,7 +29,8 @@ UNFINISHED = {"running": "the run is still in progress, or was killed", "killed"
 LONGEST = 1e9  # s, or m: what a run can have at most, and more
 MOST_HOSTS = 100_000
 MOST_NAMED = 10  # in one note
-WORLDS = ("sim", "netns", "hwsim", "mininet", "field")
+REAL_TIME = ("netns", "hwsim", "mininet")
+WORLDS = ("sim", *REAL_TIME, "field")
 ORDERS = ("fifo", "causal")
 KNOWN = {
     "tree": ("maodv", "colored", "none"),
@@ -294,7 +295,10 @@ def _manifest_notes(run: Run) -> list[str]:
         unclean = f"the run did not end cleanly ({outcome}: {str(manifest.get('reason'))[:200]})"
         why = UNFINISHED.get(str(outcome or "running"), unclean)
         notes.append(f"according to manifest.json {why}: its last records may be missing")
-    for said in (manifest.get("notes"), manifest.get("fidelity", {}).get("notes")):  # before the run, and in it
+    fidelity = manifest.get("fidelity", {})
+    if "roamcast" in manifest and run.world in REAL_TIME and fidelity.get("valid") is None and not run.invalid_because:
+        notes.append("manifest.json does not say whether the run kept to real time: it may not be valid")
+    for said in (manifest.get("notes"), fidelity.get("notes")):  # before the run, and in it
         if isinstance(said, list):
             notes += map(str, said)
         elif said is not None:

@@ -203,6 +203,10 @@ def _listed(folder: Path, name: str) -> Listed:
     there = stat.S_ISREG(mode) if (mode := _mode(path / _REPORT)) else False
     ratio = _table(summary, "numbers").get("ratio")
     good, state = _state(manifest, summary, there)
+    if summary and there and _outdated(path, summary):
+        good, state, ratio = False, "changed since its analysis; analyse it again", None
+    elif there and isinstance(notes := summary.get("notes"), list) and notes:
+        state += f"; {len(notes)} note{'s' * (len(notes) > 1)} in its report"
     return Listed(
         name,
         f"/{quote(os.fsencode(name))}/{_REPORT}" if there else "",
@@ -215,6 +219,17 @@ def _listed(folder: Path, name: str) -> Listed:
         state,
         "" if there else f"roamcast analyse {shlex.quote(str(path))}",
     )
+
+
+def _outdated(path: Path, summary: dict[str, Any]) -> bool:
+    from analysis import run, sides
+
+    if "inputs_sha256" not in summary:  # nothing tells
+        return False
+    try:
+        return stat.S_ISFIFO(_mode(path / "manifest.json")) or sides.outdated(run.read(path), summary)
+    except (AnalysisError, OSError):
+        return True
 
 
 def _state(manifest: dict[str, Any], summary: dict[str, Any], there: bool) -> tuple[bool, str]:

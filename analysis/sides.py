@@ -12,7 +12,7 @@ import hashlib
 import json
 import math
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -21,8 +21,8 @@ from analysis import RULES, metrics
 from analysis.errors import AnalysisError
 from analysis.facts import Families, Sent
 from analysis.metrics import FAMILIES
-from analysis.run import Run, read, table_bytes
-from analysis.summary import SAFETY
+from analysis.run import Run, read, table_bytes, version_notes
+from analysis.summary import SAFETY, UNSAFE
 from mobility import outside
 from mobility.models import MODELS
 from mobility.wholefile import fingerprint
@@ -74,7 +74,7 @@ class Member:
 class Side:
     label: str
     members: tuple[Member, ...]
-    notes: tuple[str, ...] = ()  # on runs that are not among them
+    notes: tuple[str, ...] = ()  # on runs that are not among them, or on all runs
 
     @property
     def seeds(self) -> list[int]:
@@ -91,11 +91,13 @@ def sides(
     right: Sequence[Path | str],
     needed: Sequence[str],
     say: Callable[[str], None] = lambda sentence: None,
+    version: str | None = None,
 ) -> list[Side]:
     """Read the runs and lay them out on two or more sides; `needed` are the numbers that each must have.
 
     Without `right`, two runs are a side each and more are parted by their settings; one folder of a study has a side
     for each setting. A run without an analysis, or with one that lacks a number, is analysed, after `say` was told.
+    `version` is this Roamcast's; runs of another get a note.
     Raises AnalysisError: runs of different scenarios (it names the first key that differs), one run twice, not two
     kinds of settings.
     """
@@ -110,15 +112,18 @@ def sides(
     )
     for part in parts:
         _one_kind(part)
+    twice = Counter(run.path.resolve() for part in parts for run in part)
     summaries = {run.path: _summary_of(run, needed, say) for part in parts for run in part}
     _same_window({run.path: summaries[run.path]["window"] for part in parts for run in part})
-    members = [tuple(_member(run, summaries[run.path]) for run in part) for part in parts]
+    members = [tuple(_member(run, summaries[run.path], version) for run in part) for part in parts]
     labels = _strategies([part[0].settings for part in members]) or (
         _labels(members[0][0].settings, members[1][0].settings)
         if len(members) == 2
         else _several_labels([part[0].settings for part in members])
     )
-    return [Side(label, part) for label, part in zip(labels, members, strict=True)]
+    both = [f"{path} is on both sides, and is compared with itself" for path, times in twice.items() if times > 1]
+    notes = (*both, *unlike_parts([run for _, run in found]))
+    return [Side(label, part, () if at else notes) for at, (label, part) in enumerate(zip(labels, members))]
 
 
 def _of_study(folder: Path) -> list[Side]:
@@ -233,13 +238,27 @@ def moves_by_seed(run: Run) -> bool:
 
 def _model(run: Run) -> dict[str, object] | None:
     """The model from outside that made the movement, by the manifest, with code and parameters; None for any other."""
-    parts = run.manifest.get("parts")
-    found = [
-        part
-        for part in (parts if isinstance(parts, list) else [])
-        if isinstance(part, dict) and part.get("key") == "mobility.name"
-    ]
+    found = [part for part in _parts(run) if part.get("key") == "mobility.name"]
     return {key: found[0].get(key) for key in ("name", "sha256", "parameters")} if found else None
+
+
+def _parts(run: Run) -> list[dict[str, Any]]:
+    parts = run.manifest.get("parts")
+    return [part for part in parts if isinstance(part, dict)] if isinstance(parts, list) else []
+
+
+def unlike_parts(runs: Sequence[Run]) -> list[str]:
+    """Notes on parts from outside whose code changed between the runs. Their scenarios have only the name."""
+    codes: dict[str, dict[str, Run]] = {}
+    for run in runs:
+        for part in _parts(run):
+            codes.setdefault(f"{part.get('key')} = {part.get('name')}", {}).setdefault(str(part.get("sha256")), run)
+    return [
+        f"the runs have different code for {what}: "
+        + ", ".join(f"{code[:8]} ({run.path.name})" for code, run in found.items())
+        for what, found in codes.items()
+        if len(found) > 1
+    ]
 
 
 def _of_model(model: dict[str, object] | None) -> str:
@@ -331,7 +350,7 @@ def _same_window(windows: dict[Path, Sequence[float]]) -> None:
             )
 
 
-def _member(run: Run, found: dict[str, Any]) -> Member:
+def _member(run: Run, found: dict[str, Any], version: str | None) -> Member:
     """A run and what its analysis wrote."""
     numbers = {k: math.nan if v is None else float(v) for k, v in found["numbers"].items()}
     numbers |= metrics.numbers(families_sent(run, numbers.get("deliveries", 0)))
@@ -342,7 +361,7 @@ def _member(run: Run, found: dict[str, Any]) -> Member:
         flat(run.scenario),
         numbers,
         bool(found["correct"]),
-        tuple(map(str, found["notes"])),
+        tuple(dict.fromkeys([*map(str, found["notes"]), *version_notes(run, version)])),
         run.invalid_because,
         (run.manifest.get("roamcast"), run.manifest.get("commit")),
         clock=clock_of(run),
@@ -391,24 +410,37 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
         and ended != min(run.duration, run.ended)
         or any(log.stat().st_mtime > written for log in run.logs if log.is_file())
     )
-    digests = {"scenario_sha256": run.digest, "inputs_sha256": inputs(run)}
-    changed = any(found.get(key, now) != now for key, now in digests.items()) or not as_ingested(run)
+    changed = outdated(run, found) or not as_ingested(run)
     return found if whole and not gone_on and not changed and run.tables.is_dir() else None
 
 
+def outdated(run: Run, summary: Mapping[str, Any]) -> bool:
+    """Whether a summary is of other files than the run has now. Captures may go, to save room: their numbers hold."""
+    digests = {"scenario_sha256": run.digest, "inputs_sha256": inputs(run)}
+    known, now = summary.get("captures"), captures(run)
+    return any(summary.get(key, digest) != digest for key, digest in digests.items()) or (
+        isinstance(known, dict) and any(known.get(name) != print_ for name, print_ in now.items())
+    )
+
+
+def captures(run: Run) -> dict[str, str | None]:
+    """The fingerprint of each file in the folder of captures, by name."""
+    return {path.name: fingerprint(path) for path in sorted((run.path / "captures").glob("*"))}
+
+
 def inputs(run: Run) -> str:
-    """A digest of what decides a run's numbers besides its scenario: its records, the bounds of its clocks, and the
+    """A digest of what decides a run's numbers besides its scenario: its records, its manifest, its movement, and the
     code of metrics from outside. The tables cannot vouch for a summary, because `ingest` renews them without it."""
-    logs = [(log.name, fingerprint(log)) for log in run.logs]
+    logs = [(log.name, fingerprint(log)) for log in (*run.logs, run.path / TRACE)]
     code = sorted(part.sha256 for part in outside.parts(outside.METRICS))
-    return hashlib.sha256(json.dumps([logs, sorted(run.clocks.items()), code]).encode()).hexdigest()
+    return hashlib.sha256(json.dumps([logs, run.manifest, code]).encode()).hexdigest()
 
 
 def caveats(run: Run) -> list[str]:
     """What a figure that is drawn from a run's tables must say about them."""
     if (found := _summary(run, ())) is None:
         return [f"{run.path} has changed since its analysis, or another version made it; analyse it again"]
-    unsafe = [] if found["correct"] else ["safety (nothing twice, unpublished, unsubscribed) is VIOLATED"]
+    unsafe = [] if found["correct"] else [UNSAFE]
     return [f"{run.path}: {note}" for note in (*unsafe, *found["notes"])]
 
 
@@ -446,9 +478,10 @@ def families_sent(run: Run, deliveries: float) -> Families:
     from analysis.overhead import families
 
     known = families()
-    sent = dict.fromkeys(FAMILIES, (0, 0))
     path = run.tables / "traffic.parquet"
-    if path.exists():  # a kind of record that was never met has no table
+    told = path.exists()  # a kind of record that was never met has no table
+    sent: dict[str, tuple[float, float]] = dict.fromkeys(FAMILIES, (0, 0) if told else (math.nan, math.nan))
+    if told:
         lines = compute.list_flatten(
             parquet.read_table(str(path.resolve()), columns=["sent"], partitioning=None, filesystem=LocalFileSystem())[
                 "sent"

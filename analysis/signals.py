@@ -36,6 +36,12 @@ CAPTURED = pa.schema(
 SCHEMA = pa.schema([*CAPTURED, *((name, pa.float64()) for name in ("distance", "model", "fade"))])
 WITH_SIGNALS = ("hwsim", "mininet", "field")  # worlds whose captures have some, or should
 ASTRAY = 5.0  # s before or behind a run that a capture may be by its clock
+NEEDS = (  # of a frame whose signal counts
+    "has a radiotap header",
+    "has a signal in dBm, which not every driver reports",
+    "with a signal has a time",
+    f"is from another known host, which a whole datagram over UDP port {datagrams.PORT} would show",
+)
 
 Row = tuple[int, int, float, int, float | None, int]  # of CAPTURED
 
@@ -51,8 +57,8 @@ def captured(run: Run) -> tuple[dict[int, Path], list[str]]:
         host = int(name) if name.isascii() and name.isdecimal() and str(int(name)) == name else -1
         if host not in run.hosts:
             why = (
-                "its name is not NUMBER.pcap with the number of one of the run's "
-                "hosts; `roamcast frames` reads it as a sniffer's"
+                "its name is not NUMBER.pcap with the number of one of the run's hosts; `roamcast frames` reads it as "
+                + ("a sniffer's" if host < 0 else f"that of a host {host}")
             )
         else:
             link = _link(path)
@@ -92,11 +98,19 @@ class Heard(NamedTuple):
     """What captures told."""
 
     levels: Counter[int]  # signal in dBm -> frames received so
-    damaged: dict[int, int]  # host -> places where its capture is damaged or cut
-    without: dict[int, bool]  # host whose capture tells no signal -> whether it has radiotap headers at all
+    damaged: dict[int, int]  # host -> places where its capture is damaged or cut, or missed packets
+    without: dict[int, str]  # host whose capture tells no signal -> why
     spans: dict[int, tuple[float, float]]  # host -> s of the run, the earliest and the latest frame that counts
     fades: tuple[float, ...] = (0.0, 0.0, 0.0)  # their number, sum (dB) and sum of squares
     strangers: frozenset[int] = frozenset()  # senders that are not hosts of the run
+
+
+class Read(NamedTuple):
+    """What one capture told."""
+
+    rows: list[Row]
+    damaged: int  # places where it is damaged or cut, or says that it missed packets
+    why_none: str  # why there are no rows, if there are none
 
 
 def signals(
@@ -114,7 +128,7 @@ def signals(
     hosts = frozenset(run.hosts)
 
     def written(host: int, path: str) -> Heard:
-        rows, damaged, tells = heard(host, Path(path), began)
+        rows, damaged, why_none = heard(host, Path(path), began)
         columns = zip(*rows, strict=True) if rows else [()] * len(CAPTURED)
         table = pa.table(
             [pa.array(column, field.type) for column, field in zip(columns, CAPTURED, strict=True)], schema=CAPTURED
@@ -127,7 +141,7 @@ def signals(
         return Heard(
             Counter(row[3] for row in rows),
             {host: damaged} if damaged else {},
-            {} if rows else {host: tells},
+            {} if rows else {host: why_none},
             {host: (min(times), max(times))} if times else {},
             (len(faded), float(faded.sum()), float(faded @ faded)),
             frozenset(row[1] for row in rows) - hosts,
@@ -138,7 +152,7 @@ def signals(
     return Heard(
         sum((one.levels for one in found), Counter()),
         {host: count for one in found for host, count in one.damaged.items()},
-        {host: tells for one in found for host, tells in one.without.items()},
+        {host: why for one in found for host, why in one.without.items()},
         {host: span for one in found for host, span in one.spans.items()},
         tuple(sum(one.fades[k] for one in found) for k in range(3)),
         frozenset(sender for one in found for sender in one.strangers),
@@ -158,17 +172,12 @@ def broken_off(found: Heard, ended: float = math.inf) -> list[str]:
     """Notes on captures that are damaged, hold no signals after all, or were made at another time than the run."""
     notes = [
         f"the capture of host {host} is damaged or cut in {count:,} place{'s' if count > 1 else ''}: the readable "
-        "parts are used"
+        "parts are used; packets that the capturing host missed count as such places, and `roamcast frames` lists all"
         for host, count in sorted(found.damaged.items())
     ]
     notes += [
-        f"the capture of host {host} has no signals: none of its frames "
-        + (
-            f"is from another known host, which a datagram over UDP port {datagrams.PORT} would show"
-            if tells
-            else "has a radiotap header"
-        )
-        for host, tells in sorted(found.without.items())
+        f"the capture of host {host} has no signals: none of its frames {why}"
+        for host, why in sorted(found.without.items())
     ]
     if count := sum(frames for level, frames in found.levels.items() if layers.is_placeholder(level)):
         notes.append(f"the captures have {count:,} frames {layers.PLACEHOLDER}")
@@ -199,35 +208,38 @@ def fade_facts(found: Heard | None) -> Fades | None:
     return Fades(total / count, math.sqrt(max(squares / count - (total / count) ** 2, 0.0)))
 
 
-def heard(receiver: int, path: Path, began: float) -> tuple[list[Row], int, bool]:
-    """The rows of one capture, the places where it is damaged, and whether it has radiotap headers. Raises OSError."""
+def heard(receiver: int, path: Path, began: float) -> Read:
+    """The rows of one capture. Raises OSError."""
     rows: list[Row] = []
     stations: dict[str, int] = {}
-    damaged, tells = 0, False
+    damaged = furthest = 0  # `furthest`: how many of NEEDS the best frame met
     for packet in capture.packets(capture.parts(path, sys.maxsize)[0]):
         damaged += packet.fault is not None
         if packet.link != layers.RADIOTAP:
             continue
-        tells = True
         found = layers.read(packet.link, packet.length or 0, packet.data)
+        furthest = max(furthest, 1 if found.signal is None else 2 if packet.time is None else 3)
         if packet.fault == capture.GARBLED:
             continue
         snapped = packet.fault is None and len(packet.data) < (packet.length or 0)  # its signal is there all the same
         if (found.fault and not snapped) or found.station is None or found.signal is None or packet.time is None:
             continue  # an acknowledgement names no sender; what the radio sent itself has no signal
-        if found.station not in stations and found.kind != layers.RELAYED and (sender := _sender(found)) is not None:
+        if found.kind != layers.RELAYED and (sender := _sender(found, stations.get(found.station))) is not None:
             stations[found.station] = sender
         if stations.get(found.station, receiver) != receiver:  # a host's second radio hears the first, at its antenna
             rows.append(
                 (receiver, stations[found.station], packet.time / 1e9 - began, found.signal, found.rate, found.air or 0)
             )
-    return rows, damaged, tells
+    return Read(rows, damaged, NEEDS[furthest])
 
 
-def _sender(found: layers.Layers) -> int | None:
-    """Who sent the datagram of ours in a frame; None for any other frame."""
+def _sender(found: layers.Layers, known: int | None) -> int | None:
+    """Who sent the datagram of ours in a frame; None for any other frame. A device may restart with another id than the
+    `known` one. Only then is the datagram read whole, which takes long."""
     if found.payload is None or found.ports is None or datagrams.PORT not in found.ports:
         return None
+    if known is not None and datagrams.claimed_sender(found.payload) == known:
+        return known
     try:
         datagram = datagrams.read(found.payload)
     except datagrams.Malformed:

@@ -109,6 +109,14 @@ def records(context: Context, run: Run, folder: Path) -> ingest.Ingest:
     return ingest.whole(handed, run.logs, lives.pause(run))
 
 
+def ingested(run: Run) -> ingest.Ingest:
+    """What was found in the records of a run that `has_records`. Raises AnalysisError."""
+    try:
+        return ingest.whole(_load(run.tables / HANDED), run.logs, lives.pause(run))
+    except (OSError, pa.ArrowInvalid):
+        raise AnalysisError(f"{run.tables / HANDED}: damaged; remove it, and ingest the run again") from None
+
+
 def captures(run: Run) -> tuple[list[Path], list[str]]:
     """The captures of a run, by name, and notes on files that are none. Of two of one host the first counts, which
     puts N.air.pcap before N.pcap."""
@@ -139,10 +147,15 @@ def has_frames(run: Run) -> bool:
 
 def notes(run: Run) -> list[str]:
     """Where frames and records disagree, and how many frames are malformed, by what was ingested; nothing where frames
-    were not, or files have changed since."""
+    were not, or records have changed since, with which the frames go."""
     found = state(run)
-    if not found.get("rows") or not has_records(run) or not has_frames(run):
+    if not found.get("rows") or not has_records(run):
         return []
+    if not has_frames(run):
+        return [
+            f"tables/{FRAMES} does not match the captures any more, so frames and records are not compared; "
+            "`roamcast ingest` renews it"
+        ]
     bad = found.get("malformed") or {}
     malformed = (
         [

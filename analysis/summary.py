@@ -13,6 +13,7 @@ from analysis.statistics import Estimate, estimate
 from topologies.problems import one_line
 
 SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
+UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
 
 
 class Summary(Mapping[str, float]):
@@ -98,6 +99,11 @@ class Summary(Mapping[str, float]):
         lines += self._by_seed()
         lines += [f"note: {note}" for note in self.notes]
         return "\n".join(map(one_line, lines))  # names and notes come from files
+
+
+def notes_cell(notes: Sequence[str]) -> str:
+    """Notes for the column `notes` of a CSV file, one per line. They stand in the first row of what they are about."""
+    return "\n".join(map(one_line, notes))
 
 
 def _worth(metric: Metric, found: Estimate) -> bool:

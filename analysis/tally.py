@@ -3,8 +3,8 @@
 A sweep of many runs needs a few numbers of each and nothing to look at. The metrics are those of the analysis
 (metrics.py), and so are most of the functions (intervals, bound, misrouted, overhead); what is a join there is a loop
 here. tests/analysis/test_tally.py holds that the numbers are equal to those of the same run's analysis
-(analysis/findings.py). Why events were lost and what moves of clients cost it does not tell. For worlds that record the
-radio's truth: `sim`.
+(analysis/findings.py). So are the notes, but for those on files. Why events were lost, what moves of clients cost,
+order and healing it does not tell. For worlds that record the radio's truth: `sim`.
 """
 
 from __future__ import annotations
@@ -16,14 +16,16 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 import pandas as pd
+import pyarrow as pa
 
-from analysis import metrics, misrouted, overhead, roaming
+from analysis import incidents, metrics, misrouted, overhead, portion, remarks, roaming
 from analysis.bound import ContactGraph
 from analysis.breakdown import PERCENTS, RECORDED
 from analysis.constraints import matches
 from analysis.facts import Breaches, Cost, Delivered, Repairs, Sent
 from analysis.intervals import Intervals, put_together
 from analysis.routes import SLICE
+from analysis.summary import SAFETY, UNSAFE
 from analysis.tree import EXCHANGED
 
 if TYPE_CHECKING:
@@ -58,7 +60,10 @@ KEPT = {
     "session_opened",
     "session_closed",
     "buffer_dropped",
+    "event_rejected",
+    *portion.COUNTED,
 }
+UNJUDGED = "is not checked here; `roamcast run` without --measure or --batch checks it"
 Record = tuple[float, int, dict[str, Any]]  # t in s, node, fields
 Span = tuple[float, float]  # s
 
@@ -90,11 +95,12 @@ class Arrival(NamedTuple):
 
 
 class Tally:
-    """Give it every record of a run as it is made, then ask for `numbers`."""
+    """Give it every record of a run as it is made, then ask for `numbers`, and for the `notes` on them."""
 
     def __init__(self, scenario: Scenario) -> None:
         run = scenario.run
         self.hosts = len(scenario.names)
+        self._names, self._order = dict(enumerate(scenario.names)), scenario.node.order
         self.ended, self.warm_up, self.grace, self.deadline = run.duration, run.warm_up, run.grace, run.deadline
         first, last = run.window
         self.window = (first, max(first, min(last, run.duration - run.deadline)))
@@ -141,6 +147,38 @@ class Tally:
             "paid_losses": paid[1].lost_links,
             **{f"paid_{key}": value for key, value in metrics.numbers(*paid).items()},
         }
+
+    def notes(self, numbers: Mapping[str, float]) -> list[str]:
+        """What a reader of these `numbers` must know, in the words of the analysis, and what only that would find."""
+        twice = sum(n > 1 for n in Counter(fields["event"] for _, _, fields in self._of["published"]).values())
+        broken = ", ".join(f"{numbers[key]:g} {key}" for key in SAFETY if numbers[key])
+        possible = {
+            f"{UNSAFE}: {broken}": broken,
+            f"node.order = {self._order} {UNJUDGED}": self._order != "none",
+            f"the healing of corrupted tables {UNJUDGED}": self.counts["corrupted"],
+            remarks.published_twice(twice): twice,
+            remarks.NOTHING_EXPECTED: not numbers["expected"],
+            remarks.beyond_bound(int(numbers["beyond_bound"])): numbers["beyond_bound"],
+        }
+        return [
+            *(note for note, applies in possible.items() if applies),
+            *overhead.notes(_by_type(iter(self._of["traffic"])), self.treeless),
+            *incidents.incidents(self._incidents(), self._names),
+        ]
+
+    def _incidents(self) -> dict[str, pd.DataFrame]:
+        """What the tasks of an analysis count for incidents.py."""
+        found = {kind: pd.DataFrame() for kind in portion.COUNTED}
+        for kind, (by, sums, most) in portion.COUNTED.items():
+            if self._of[kind]:
+                found[kind] = portion.counted(self._table(kind, *by, *sums, *most), by, sums, most).to_pandas()
+        drops = [row for _, _, fields in self._of["traffic"] for row in fields["dropped"]]
+        rejected = self._table("event_rejected", "reason").to_pandas()
+        return found | {"dropped": pd.DataFrame(drops), "event_rejected": rejected}
+
+    def _table(self, kind: str, *names: str) -> pa.Table:
+        rows = [{"t": t, "node": node, **fields} for t, node, fields in self._of[kind]]
+        return pa.table({name: [row[name] for row in rows] for name in ("node", *names)})
 
     # ---- intervals ----------------------------------------------------------------------------------------
     def _intervals(self) -> Intervals:

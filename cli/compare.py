@@ -47,11 +47,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     """0: done; 2: not runs to compare; 3: a run was not valid (see `roamcast run`), and so is the comparison."""
     from analysis import AnalysisError, compare, means
+    from node import __version__
 
     try:
         if args.out is not None:
             means.check_name(args.out, (*means.FORMATS, means.PAGE))
-        found = compare.compare(args.runs, args.right, say)
+        found = compare.compare(args.runs, args.right, say, __version__)
         print(visible("\n\n".join(map(compare.table, found))))
         if args.out is not None and args.out.suffix == means.PAGE:
             from analysis import several

@@ -44,6 +44,7 @@ def lines(path: Path) -> Iterator[str]:
 
 def _line(packet: Packet, link: int) -> str:
     from analysis.frames import layers
+    from analysis.frames.table import datagram_of
     from emulation import dissect
     from topologies.problems import one_line
 
@@ -62,6 +63,6 @@ def _line(packet: Packet, link: int) -> str:
         line += f" ({packet.fault})"
     elif len(packet.data) < (packet.length or 0):
         line += f" (only {len(packet.data)} of {packet.length} bytes were captured)"
-    if found.fault:
-        line += f" (malformed: {found.fault})"
+    if fault := found.fault or datagram_of(found, packet.fault)[1]:  # scapy believes more than a node does
+        line += f" (malformed: {fault})"
     return one_line(line)

@@ -42,10 +42,10 @@ def host_of(run: Path, text: str) -> int:
 def whose(file: Path) -> str:
     """A sentence on whose file of a run directory this is (captures/1.pcap), where its number is not the host's name;
     else nothing."""
-    naming = _naming(file.parent.parent)
-    if naming is None or not naming.muddled or not file.stem.isdecimal() or int(file.stem) >= naming.count:
+    naming, number = _naming(file.absolute().parent.parent), file.name.partition(".")[0]
+    if naming is None or not naming.muddled or not number.isdecimal() or int(number) >= naming.count:
         return ""
-    return f"{file}: files are named by id: this one belongs to {naming.who(int(file.stem))}"
+    return f"{file}: files are named by id: this one belongs to {naming.who(int(number))}"
 
 
 def _naming(run: Path) -> Naming | None:

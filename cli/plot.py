@@ -92,7 +92,6 @@ def _over(args: Arguments, what: str) -> int:
 
 def _study(args: Arguments, study: Path) -> int:
     from analysis import AnalysisError, plot, table
-    from analysis.summary import SAFETY
 
     folder = args.out or study
     try:
@@ -119,12 +118,6 @@ def _study(args: Arguments, study: Path) -> int:
                 print(f"note: points with one {'pair' if args.against else 'run'} have no interval")
     except AnalysisError as error:
         raise UserError(str(error)) from None
-    if found.edited:
-        print(f"note: {table.EDITED}")
-    if unsafe := sum(any(row.numbers.get(key, 0) > 0 for key in SAFETY) for row in found.rows):
-        print(f"note: safety is VIOLATED in {unsafe} of {len(found.rows)} runs; see {', '.join(SAFETY)} in runs.csv")
-    if noted := sum(bool(row.notes) for row in found.rows):
-        print(f"note: {noted} of {len(found.rows)} runs have notes, in the column notes of runs.csv")
-    if failed := sum(bool(row.failed) for row in found.rows):
-        print(f"{failed} failed runs are excluded; see the column failed in runs.csv for the reasons")
+    for note in charts[0].notes:
+        print(f"note: {note}")
     return 0

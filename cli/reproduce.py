@@ -183,11 +183,8 @@ def _tell(found: Outcome, evaluation: Evaluation, seconds: float) -> None:
         + (f", {found.damaged} of them because their result was damaged" if found.damaged else "")
         + (f", {found.retried} that had failed" if found.retried else "")
     )
-    if other := found.tables.other_code:
-        print(
-            f"note: {other:,} of {found.tables.runs:,} results come from a different version of the code; remove the "
-            "results folder to rerun them"
-        )
+    for note in found.tables.notes:
+        print(f"note: {note}")
     for figure, says, measured, verdict in found.verdicts:
         place = f"figure {figure}" if figure in map(str, evaluation.figures) else figure
         print(f"{verdict:<10} {place}: {says}\n{'':<11}ours: {measured}")

@@ -192,9 +192,12 @@ def _measure(args: Arguments, path: Path) -> int:
         only_sim(scenario.run.world)
     except MeasureError as error:
         raise UserError(f"{path}: {error}") from None
-    for sentence in notes(scenario):
+    for sentence in (before := notes(scenario)):
         note(sentence)
-    print(json.dumps(Measure().measured(scenario)))
+    found = Measure().measured(scenario, before)
+    print(json.dumps(found), flush=True)
+    for sentence in found["notes"][len(before) :]:
+        note(sentence)
     return 0
 
 

@@ -50,10 +50,20 @@ class Found:
     @property
     def state(self) -> str:
         """complete, invalid, interrupted, .."""
-        fidelity = self.manifest.get("fidelity")
-        valid = fidelity.get("valid") if isinstance(fidelity, dict) else None
-        outcome = str(self.manifest.get("outcome"))
-        return "invalid" if outcome == "complete" and valid is False else outcome
+        valid, outcome = self.fidelity.get("valid"), str(self.manifest.get("outcome"))
+        invalid = valid is not None and valid is not True or self.fidelity.get("invalid_because")  # as the analysis
+        return "invalid" if outcome == "complete" and invalid else outcome
+
+    @property
+    def fidelity(self) -> dict[str, Any]:
+        found = self.manifest.get("fidelity")
+        return found if isinstance(found, dict) else {}
+
+    @property
+    def notes(self) -> list[str]:
+        """Why it is not valid, and the notes from before the run and from in it."""
+        said = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))
+        return [note for some in said for note in _texts(some)]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -174,7 +184,15 @@ def _chosen(args: Arguments) -> list[Found]:
                 f"{args.folder}: {(error.strerror or 'cannot be read').lower()}; give the folder of run "
                 "directories with --folder"
             ) from None
-        found = [one for path in paths if (one := look(path)) is not None]
+        looked = {path: look(path) for path in sorted(paths)}
+        found = [one for one in looked.values() if one is not None]
+        for path, one in looked.items():
+            if (
+                one is None
+                and not path.is_symlink()
+                and all(map(os.path.exists, (path / "scenario.toml", path / "nodes")))
+            ):
+                say(f"{path}: left out, because its manifest.json is missing or damaged")
     now = datetime.now(UTC)
     return sorted(
         (
@@ -266,9 +284,6 @@ def _sizes(found: Sequence[Found]) -> Iterator[str]:
 
 def _shown(one: Found) -> str:
     manifest = one.manifest
-    fidelity = manifest.get("fidelity")
-    because = fidelity.get("invalid_because") if isinstance(fidelity, dict) else None
-    notes = [*_texts(because), *_texts(manifest.get("notes"))]
     report = "report.html" if (one.path / "report.html").is_file() else f"none; roamcast analyse {one.path}"
     rows = {
         "state": one.state,
@@ -285,13 +300,13 @@ def _shown(one: Found) -> str:
         [
             str(one.path),
             *(f"  {key:<9} {value}" for key, value in rows.items() if value not in (None, "")),
-            *(f"  note      {note}" for note in notes),
+            *(f"  note      {note}" for note in one.notes),
         ]
     )
 
 
 def _texts(value: object) -> list[str]:
-    return list(map(str, value)) if isinstance(value, list) else []
+    return list(map(str, value)) if isinstance(value, list) else [str(value)] if value else []
 
 
 def _told(one: Found) -> dict[str, object]:
@@ -302,7 +317,7 @@ def _told(one: Found) -> dict[str, object]:
         "started": one.started.isoformat(),
         "bytes": one.bytes,
         "parts": one.parts,
-        "notes": one.manifest.get("notes"),
+        "notes": one.notes,
     }
 
 

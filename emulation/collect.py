@@ -38,6 +38,7 @@ CONFIRMED = 5.0  # s within which a wall clock confirms another
 NAMED = 6  # kinds, lives or files that a sentence names
 QUIET = 2.0  # intervals of its reports on traffic that a living node may be without a record, with some to spare
 DEADLINE, GRACE = (float(Run.model_fields[key].default) for key in ("deadline", "grace"))  # s
+UNKNOWN = "its activity in that time is unknown, and counts as lost or as never sent"
 UNTOLD = (
     "the nodes' settings were not given: [node] in the report shows the defaults, and reasons for losses depend "
     "on them; pass the real ones with collect --config node.toml"
@@ -107,6 +108,7 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
         ]
         began = datetime.fromtimestamp(walls[-1][0], UTC) if walls else None
         made.manifest["started"] = began and began.isoformat(timespec="seconds")
+        made.manifest["epoch"] = walls[-1][0] if walls else None  # captures count from it; `started` has whole seconds
         lives = [{"node": node, "epoch": epoch, "why": why} for (node, epoch), why in left_out.items()]
         made.finish(COMPLETE, duration, clocks=_told(clocks), nodes=nodes, left_out=lives, notes=notes)
     except BaseException:  # a full disk, Ctrl-C: half of it would look like a run
@@ -484,26 +486,26 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sle
             f"{_count(writer.untold, 'delivery', 'deliveries')} of events from lives that are not here: their "
             "publication times come from a clock that cannot be aligned with the others"
         )
+    usual = fieldlog.rhythm(life for found in surveys.values() for life in found.lives if life.name in aligned.clocks)
     for node, found in surveys.items():
         yield from _notes_of(node, found)
-        yield from _holes(node, found, aligned.clocks, sleeps)
+        yield from _holes(node, found, aligned.clocks, sleeps, usual)
 
 
 def _notes_of(node: NodeId, found: Survey) -> Iterator[str]:
     if found.begun_late:
         yield (
-            f"node {node}: its oldest records were removed to keep within its disk limit; its activity in that time "
-            "is unknown"
+            f"node {node}: its oldest records were removed to keep within its disk limit, or were not copied; {UNKNOWN}"
         )
     if found.missing:
         yield (
             f"node {node}: {_several([f'{found.path.name}.{k}' for k in found.missing])} missing among the pieces of "
-            "its records; its activity in that time is unknown"
+            f"its records; {UNKNOWN}"
         )
     if found.lost:
         yield f"node {node}: {_count(found.lost, 'record')} could not be written; their content is unknown"
-    if found.kinds["identity_conflict"]:
-        yield f"node {node}: two running nodes had this id; their records of each other are mixed up"
+    for twin in sorted(found.twins):
+        yield f"node {twin}: node {node} found two running nodes with this id; records about them are mixed up"
     if found.unknown:
         yield (
             f"node {node}: {_count(found.unknown.total(), 'record')} from another version of Roamcast "
@@ -511,19 +513,19 @@ def _notes_of(node: NodeId, found: Survey) -> Iterator[str]:
         )
 
 
-def _holes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps: Sleeps) -> Iterator[str]:
+def _holes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps: Sleeps, usual: float) -> Iterator[str]:
     holes = [
         [clocks[life.name].run_time(sleeps.time(life.name, t)) for t in hole]
         for life in found.lives
         if life.name in clocks
-        for hole in fieldlog.pauses(life)
+        for hole in found.pauses(life, usual)
     ]
     if holes:
         some = ", ".join(f"{a:.1f} to {b:.1f} s" for a, b in holes[:NAMED])
         yield (
             f"node {node}: no records from {some}"
             + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
-            + ": it stalled, or records are missing, and its activity in that time is unknown"
+            + f": it stalled, or records are missing, and {UNKNOWN}"
         )
 
 

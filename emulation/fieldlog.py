@@ -14,11 +14,11 @@ import re
 from array import array
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
-from statistics import median
+from statistics import median, median_low
 from typing import Any, NamedTuple
 
 from node import schema
@@ -211,7 +211,7 @@ class Survey:
     wrong: dict[int, str] = field(default_factory=dict)  # line -> why it is left out
     mixed: dict[LifeId, str] = field(default_factory=dict)  # lives that cannot be told from others
     unknown: Counter[str] = field(default_factory=Counter)  # records of kinds and with fields of another version
-    kinds: Counter[str] = field(default_factory=Counter)  # of what a note is made of
+    twins: set[NodeId] = field(default_factory=set)  # ids that two running nodes had, its own or another
     lost: int = 0  # records that the node could not write
     nodes: Counter[NodeId] = field(default_factory=Counter)  # whose lines these are
     missing: list[int] = field(default_factory=list)  # pieces between others, or before the file itself
@@ -240,7 +240,8 @@ class Survey:
         if line.carried and life.times and record["t"] < life.times[-1]:
             self.wrong[number] = ""  # it stood before, too, and nothing is missing without it
             return
-        self.kinds[kind] += 1
+        if kind == "identity_conflict":
+            self.twins.add(record["other"])
         if line.unknown:
             self.unknown[kind] += 1
         if kind in OF_THE_SHELL:
@@ -280,15 +281,21 @@ class Survey:
         """The life before this one, unless it had ended."""
         return [self.lives[k - 1].name] if k and not self.lives[k - 1].stopped else []
 
+    def pauses(self, life: Life, usual: float) -> list[tuple[float, float]]:
+        """From when to when of a life's clock nothing is on record, though its reports on traffic come more often: also
+        behind its start, and before its end in order. `usual`: the `rhythm` for a life too short to have its own."""
+        times = [t for line, t in zip(life.lines, life.times, strict=True) if self.wrong.get(line) != DISORDER]
+        every = rhythm([life])
+        if every == math.inf and times and any(life.beacons):  # without beacons it may have nothing to report
+            every = max(usual, median_low(b - a for a, b in pairwise([times[0], *life.reports])))
+        most = HOLE * every + 1.0
+        return [(a, b) for a, b in pairwise(times) if b - a > most]
 
-def pauses(life: Life) -> list[tuple[float, float]]:
-    """From when to when of its clock nothing is on record, though its reports on traffic come more often: also behind
-    its start, and before its end in order."""
-    between = [b - a for a, b in pairwise(sorted(life.reports))]
-    if len(between) < FEW:
-        return []
-    most = HOLE * median(between) + 1.0
-    return [(a, b) for a, b in pairwise(sorted(life.times)) if b - a > most]
+
+def rhythm(lives: Iterable[Life]) -> float:
+    """The usual time between two reports on traffic (s); inf where there are too few."""
+    between = [b - a for life in lives for a, b in pairwise(sorted(life.reports))]
+    return median(between) if len(between) >= FEW else math.inf
 
 
 def survey(path: Path, node: NodeId) -> Survey:
@@ -299,8 +306,8 @@ def survey(path: Path, node: NodeId) -> Survey:
     numbers = [int(piece.suffix[1:]) for piece in pieces(path)]
     found.begun_late = bool(numbers) and numbers[0] > 1
     found.missing = [k for a, b in pairwise(numbers) for k in range(a + 1, b)[:MOST_MISSING]]
-    if (last := _piece_before(path)) > max(numbers, default=0):
-        found.missing.append(last)
+    last = range(max(numbers, default=0) + 1, _piece_before(path) + 1)
+    found.missing += last if numbers and len(last) <= MOST_MISSING else last[-1:]  # the oldest may have been removed
     return found
 
 

@@ -47,7 +47,7 @@ def ingest(
     started = None
     for run in read:
         if store.all_current(run):
-            yield f"{run.path}: nothing has changed since it was ingested"
+            yield store.unchanged(run)
             continue
         if started is None:
             say("Ingesting (Spark) ...")

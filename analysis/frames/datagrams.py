@@ -76,6 +76,11 @@ def read(payload: bytes) -> Datagram | None:
     )
 
 
+def claimed_sender(payload: bytes) -> int | None:
+    """What stands where a datagram has its sender, with nothing checked."""
+    return _LAYOUT.unpack_from(payload)[_NAMES.index("sender")] if len(payload) >= _LAYOUT.size else None
+
+
 def _messages(body: bytes, size: int) -> list[Message]:
     try:
         found = canonical.loads(body, HEADER.max_depth)

@@ -151,7 +151,7 @@ def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iter
     theirs = pc.is_valid(good["sender"])
     yield (
         "counts",
-        _row("counts", len(frames), pc.sum(theirs).as_py() or 0, len(frames) - len(good), frames["rate"].null_count),
+        _row("counts", len(frames), pc.sum(theirs).as_py() or 0, len(frames) - len(good), good["rate"].null_count),
     )
     yield "kinds", _kinds(good, capture)
     if len(good) < len(frames):

@@ -24,7 +24,9 @@ from analysis.frames.air import BASE_RATE, DATA_RATE
 from analysis.frames.flat import Asked
 from analysis.frames.walk import doubled, doubts, notes, walk
 from analysis.run import Run
+from topologies.problems import one_line
 
+NOTES = "notes.txt"  # beside the tables that --out writes
 MOST = job.FIRST - 1  # rows of a table that are printed
 MOST_ALIKE = 3  # notes of one kind
 NUMBER = re.compile("[0-9]+")  # a capture so named must not be taken for the node
@@ -158,14 +160,19 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
         f"{', '.join(map(str, captures)) if run is None else f'{run.path}: {run.name}'}\n"
         f"{counts['frames']:,} frames, {counts['ours']:,} of Roamcast, {counts['malformed']:,} malformed"
     )
+    about = _numbered(captures) if run is None else [*store.about(run), *_timeless(run), *_hostless(run)]
+    said = [f"note: {note}" for note in (*notes(), *about, *merged)]
     if counts["unrated"]:
-        yield (
+        said.insert(
+            0,
             f"{'' if known else 'note: '}{counts['unrated']:,} frames have no rate: airtime as at "
             f"{rates[0] / 1e6:g} Mbit/s to all and {rates[1] / 1e6:g} Mbit/s to one host, "
-            f"{'by the scenario' if known else 'a guess'}"
+            f"{'by the scenario' if known else 'a guess'}",
         )
-    about = _numbered(captures) if run is None else [*stored.captures(run)[1], *_about(run)]
-    yield from (f"note: {note}" for note in (*notes(), *about, *merged))
+    if out is not None:
+        with _writing(out / NOTES):
+            (out / NOTES).write_text("".join(f"{one_line(line)}\n" for line in said), encoding="utf-8")
+    yield from said
     # "none" would suggest that there were no retries, or that cut captures were compared and agree
     untold = {"rates", *(["disagreements"] if run is not None and run.manifest.get("captures_cut") else [])}
     for name, table in tables.items():
@@ -173,9 +180,20 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
             yield _table(TITLES[name], ordered(name, table))
 
 
-def _about(run: Run) -> list[str]:
-    """The run's notes, which say if its captures are cut or its files have changed, and why it is not valid."""
-    return [*run.notes, *(f"the run is not valid: {reason}" for reason in run.invalid_because)]
+def _timeless(run: Run) -> list[str]:
+    if run.began is not None:
+        return []
+    return ["the manifest has neither an epoch nor a start with a time zone: times are in s since 1970"]
+
+
+def _hostless(run: Run) -> list[str]:
+    odd = [host for host in store.asked(run).hosts if host is not None and host not in run.hosts]
+    if not odd:
+        return []
+    return [
+        f"captures are named after hosts that this run does not have ({runs.some(sorted(odd))}), and count as "
+        "theirs; if they are sniffers', give them names that are not numbers"
+    ]
 
 
 def ordered(name: str, table: pa.Table) -> pa.Table:

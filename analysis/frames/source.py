@@ -6,7 +6,8 @@
     source.register(spark)
     frames = spark.read.format("pcap").load("captures")  # a file, or all captures in a folder
 
-What is wrong with a file is in the column `malformed` of its rows; only a path where nothing is raises an error.
+What is wrong with a file is in the column `malformed` of its rows; only a path where nothing is, or a folder
+with a capture both packed and unpacked, raises an error.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 from pyspark import SparkContext
 
-from analysis import stored
+from analysis import remarks, stored
 from analysis.errors import AnalysisError
 from analysis.frames import agree, capture, job, table
 from analysis.frames.air import BASE_RATE, DATA_RATE
@@ -48,7 +48,7 @@ def check(runs: Sequence[Run], version: str) -> list[str]:
                 f"{run.path}: has no readable manifest.json, so its files cannot be attributed to a run; wait for "
                 "the run to end, or run it again"
             )
-        name = (run.name, run.world, run.seed, str(run.manifest.get("started")))
+        name = (run.name, run.world, run.seed, str(run.manifest.get("started")), run.digest)
         if name in ids:
             raise AnalysisError(
                 f"{run.path} and {ids[name].path} are the same run ({run.name}, {run.world}, seed {run.seed}, "
@@ -101,6 +101,22 @@ def _compared(run: Run) -> bool:
     return not found.get("rows") or "disagreements" in found
 
 
+def about(run: Run) -> list[str]:
+    """Notes on a run whose records are ingested: on its files, on lines that were left out, and why it is not valid."""
+    return [
+        *stored.captures(run)[1],
+        *run.notes,
+        *remarks.about_logs(run, stored.ingested(run)),
+        *(f"the run is not valid: {reason}" for reason in run.invalid_because),
+    ]
+
+
+def unchanged(run: Run) -> str:
+    """As `told`, of a run that was ingested before."""
+    lines = [f"note: {note}" for note in (*about(run), *stored.notes(run))]
+    return "\n".join([f"{run.path}: nothing has changed since it was ingested", *lines])
+
+
 def told(run: Run, found: Ingested) -> str:
     """What was ingested, in a few lines."""
     what = found.frames
@@ -109,7 +125,7 @@ def told(run: Run, found: Ingested) -> str:
         f"{run.path}: {'records' if found.records else 'records as before'}, "
         f"{captures}{'' if what.fresh else ' as before'}"
     ]
-    return "\n".join([*lines, *(f"note: {note}" for note in (*what.notes, *found.notes))])
+    return "\n".join([*lines, *(f"note: {note}" for note in (*about(run), *found.notes))])
 
 
 def frames(context: SparkContext, run: Run) -> Frames:

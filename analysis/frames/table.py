@@ -109,13 +109,8 @@ def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
         return (*head, *[None] * (len(COLUMNS) - len(head) - 1), packet.fault)
     check = layers.FCS_BYTES if packet.checked and packet.link == layers.IEEE802_11 else 0  # radiotap says it itself
     found = layers.read(packet.link, (packet.length or 0) - check, packet.data)
-    fault = packet.fault or found.fault or _unread(found)
-    datagram = None
-    if found.payload is not None and found.ports is not None and datagrams.PORT in found.ports and not fault:
-        try:
-            datagram = datagrams.read(found.payload)
-        except datagrams.Malformed as error:
-            fault = str(error)
+    datagram, unread = datagram_of(found, packet.fault)
+    fault = packet.fault or found.fault or unread
     ours: tuple[Any, ...] = (None,) * 6
     if datagram is not None:
         ours = (
@@ -144,6 +139,18 @@ def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
         *ours,
         fault,
     )
+
+
+def datagram_of(found: layers.Layers, fault: str | None) -> tuple[datagrams.Datagram | None, str | None]:
+    """The datagram of ours in a frame, or why it is not read; neither if there is none, or the frame has a fault."""
+    if fault or found.fault:
+        return None, None
+    if (why := _unread(found)) or found.payload is None or datagrams.PORT not in (found.ports or ()):
+        return None, why
+    try:
+        return datagrams.read(found.payload), None
+    except datagrams.Malformed as error:
+        return None, str(error)
 
 
 def _unread(found: layers.Layers) -> str | None:

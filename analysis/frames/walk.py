@@ -25,6 +25,7 @@ from analysis.frames.layers import ENCRYPTED, PLACEHOLDER, RELAYED, is_placehold
 from analysis.frames.reached import seconds
 
 HOST = re.compile("0|[1-9][0-9]*")  # a capture so named is of that host of the run; 03 is a sniffer's
+UNSEEN = {"cut", "dropped", "unread"}  # words of `malformed` for frames that were sound on the air
 PAIR = ["receiver", "sender"]
 
 
@@ -148,8 +149,8 @@ def doubled(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, i
 
 def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     """Notes on captures whose numbers may not mean what the tables say."""
-    kinds, signals = (defaultdict[int, list[dict[str, Any]]](list) for _ in range(2))
-    for by_capture, name in ((kinds, "kinds"), (signals, "signals")):
+    kinds, signals, bad = (defaultdict[int, list[dict[str, Any]]](list) for _ in range(3))
+    for by_capture, name in ((kinds, "kinds"), (signals, "signals"), (bad, "malformed")):
         for row in told[name].to_pylist():
             by_capture[row["capture"]].append(row)
     for capture, name in enumerate(asked.captures):
@@ -168,6 +169,11 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
             )
         if count := sum(row["frames"] for row in signals[capture] if is_placeholder(row["signal"])):
             yield f"{name} has {count:,} frames {PLACEHOLDER}"
+        if unseen := sorted({row["what"] for row in bad[capture]} & UNSEEN):
+            yield (
+                f"{name} lacks frames or parts of them ({', '.join(unseen)}, under Malformed): these have no airtime, "
+                "and may count as lost although they were received"
+            )
     for sender, radios in sorted(Counter(told["stations"]["sender"].to_pylist()).items()):
         if radios > 1:
             yield (

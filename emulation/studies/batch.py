@@ -28,8 +28,8 @@ def batch(
     """Execute one run per line, a JSON object {"key": file stem, "parameters": {...}}, and write out/KEY.json.
 
     Prints `ended KEY` for each run and returns the number that failed. A failed run writes {"failed": why}. `say`
-    receives each scenario note once. All lines are read first, so an invalid one raises OverlayError before any run
-    starts.
+    receives each note once, with the key of the first run that has it. All lines are read first, so an invalid one
+    raises OverlayError before any run starts.
     """
     todo = [{"key": key, "parameters": values} for key, values in _read(lines).items()]
     failed, noted = 0, set[str]()
@@ -41,7 +41,7 @@ def batch(
         for note in Parameters.of(given["parameters"]).notes() if ran_overlay else result.get("notes", ()):
             if note not in noted:
                 noted.add(note)
-                say(note)
+                say(f"{note} (first in {given['key']})")
         results.keep(out / f"{given['key']}.json", result | {"key": given["key"]})
         print(f"ended {given['key']}", flush=True)
 

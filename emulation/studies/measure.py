@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 import time
+from collections.abc import Sequence
 from typing import Any
 
 import topologies
@@ -45,23 +46,24 @@ class Measure:
         raise."""
         scenario = topologies.build(tables_of(values))
         only_sim(scenario.run.world)
-        said = notes(scenario)
-        return {"parameters": values} | self.measured(scenario) | ({"notes": said} if said else {})
+        return {"parameters": values} | self.measured(scenario, notes(scenario))
 
-    def measured(self, scenario: Scenario) -> dict[str, Any]:
+    def measured(self, scenario: Scenario, before: Sequence[str] = ()) -> dict[str, Any]:
         """`numbers` (nan as null), `records` by kind, `involved`: brokers of each link lost from the warm-up on, `cpu`
-        in s."""
+        in s, and `notes`: those from `before`, on the scenario, and those on the numbers."""
         began = time.process_time()
         tally = Tally(scenario)
         involvement = None if tally.treeless else Involvement()
         observe(scenario, tally.record, involvement)
-        numbers = {key: None if math.isnan(value) else value for key, value in tally.numbers(self._known).items()}
+        found = tally.numbers(self._known)
+        numbers = {key: None if math.isnan(value) else value for key, value in found.items()}
         return {
             "numbers": numbers,
             "records": dict(sorted(tally.counts.items())),
             "link_messages": numbers["messages"],
             "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
             "cpu": round(time.process_time() - began, 3),
+            "notes": [*before, *tally.notes(found)],
         }
 
 

@@ -32,6 +32,21 @@ class Tables:
         self.messages = 0
         self.seconds = 0.0  # of a processor
         self.other_code = 0  # runs that were made by other code than this
+        self.noted = 0  # runs whose results have notes
+        self.unsafe = 0  # runs that delivered something twice, unpublished or unsubscribed
+
+    @property
+    def notes(self) -> list[str]:
+        """What the points do not show about their runs."""
+        said = (
+            (
+                self.other_code,
+                "results come from a different version of the code; remove the results folder to rerun them",
+            ),
+            (self.unsafe, "runs VIOLATE safety (nothing twice, unpublished, unsubscribed)"),
+            (self.noted, "runs have notes, in their files in the results folder"),
+        )
+        return [f"{count:,} of {self.runs:,} {what}" for count, what in said if count]
 
     def at(self, panel: str, series: str, x: Swept) -> Point:
         return self.points.get((panel, series, x), NOTHING)

@@ -14,6 +14,7 @@ from pathlib import Path
 import numpy as np
 
 from analysis.statistics import estimate
+from analysis.summary import UNSAFE
 from emulation.studies import results, simulators, sweep
 from emulation.studies.evaluation import Evaluation, Given, Panel, Result, Series
 from emulation.studies.points import NOTHING, Point, Swept, Tables
@@ -101,6 +102,8 @@ class _Reader:
             tables.wrong += result.get("wrong", 0)
             tables.messages += result.get("link_messages", 0)
             tables.seconds += result.get("cpu", 0.0)
+            tables.noted += bool(notes := result.get("notes", ()))
+            tables.unsafe += any(str(note).startswith(UNSAFE) for note in notes)
             tables.other_code += result.get("code") != simulators.simulator(simulators.command(given)).code
         return result
 

@@ -197,7 +197,7 @@ def test_figures_are_files_of_three_kinds_and_the_same_each_time(tmp_path, capsy
         and found[0][2].startswith(b"\x89PNG")
     )
     assert "9 settings, 4 seeds each, bars are 95 % intervals" in capsys.readouterr().out
-    assert names[3].read_text().startswith("line,mobility.pace,mean,low,high,runs\npath,1,0.")
+    assert names[3].read_text().startswith("line,mobility.pace,mean,low,high,runs,notes\npath,1,0.")
 
 
 def test_where_there_is_no_study_or_a_broken_one_it_says_so(tmp_path, capsys):

@@ -90,7 +90,7 @@ def test_a_batch_hands_the_notes_on_scenarios_on(tmp_path):
     found = {key: results.read(tmp_path / "out" / f"{key}.json") for key in ("quiet", "a", "b")}
     [note] = [note for note in found["a"]["notes"] if note.startswith("node.traffic_interval: 19 s")]
     assert note in found["b"]["notes"] and note not in found["quiet"].get("notes", ())
-    assert done.returncode == 0 and done.stderr.count(f"roamcast: note: {note}\n") == 1
+    assert done.returncode == 0 and done.stderr.count(f"roamcast: note: {note} (first in ") == 1
 
 
 def test_each_run_of_a_batch_says_what_was_wrong_with_it(tmp_path):

@@ -327,8 +327,10 @@ def test_what_is_not_read_or_not_there_is_said(tmp_path):
     )
     found = collect([cards], tmp_path / "run", NodeConfig())
     assert found.notes == [
-        "node 0: its oldest records were removed to keep within its disk limit; its activity in that time is unknown",
-        "node 0: 0.jsonl.3 missing among the pieces of its records; its activity in that time is unknown",
+        "node 0: its oldest records were removed to keep within its disk limit, or were not copied; its activity in "
+        "that time is unknown, and counts as lost or as never sent",
+        "node 0: 0.jsonl.3 missing among the pieces of its records; its activity in that time is unknown"
+        ", and counts as lost or as never sent",
         "node 0: 1 record from another version of Roamcast (new_kind): anything unknown to this version is ignored",
         f"{cards}: not read, because they are neither NAME.jsonl nor a piece of one: 2.jsonl.1",
     ]
@@ -432,7 +434,7 @@ def test_walks_whose_time_nobody_knows_come_last_and_can_be_taken(tmp_path):
         (
             lambda life: [r for r in reports(life) if not 20.0 < r["t"] < 40.0],
             "node 1: no records from 20.0 to 40.0 s: it stalled, or records are missing, "
-            "and its activity in that time is unknown",
+            "and its activity in that time is unknown, and counts as lost or as never sent",
         ),
         (
             lambda life: [r | {"event": "5.77.1"} if r["kind"] == "delivered" else r for r in life],

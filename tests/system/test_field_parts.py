@@ -69,7 +69,7 @@ def test_pieces_that_were_not_copied_are_missed_also_right_before_the_file_itsel
     found = collect([cards], tmp_path / "run", NodeConfig()).notes
     assert (
         f"node 0: 0.jsonl.{piece - 1} missing among the pieces of its records; its activity in that time is unknown"
-        in found
+        ", and counts as lost or as never sent" in found
     )
     assert any(note.startswith(f"node 0: no records from {'14.5' if there else '0.1'} to 30.0 s") for note in found)
 
@@ -86,7 +86,7 @@ def test_records_that_are_missing_behind_the_start_or_before_the_end_of_a_life_a
     life = [r for r in reports(a_life(0, 1)) if kept(r["t"])]
     assert notes(tmp_path, n0=life, n1=reports(a_life(1, 0))) == [
         f"node 0: no records from {told} s: it stalled, or records are missing, "
-        "and its activity in that time is unknown"
+        "and its activity in that time is unknown, and counts as lost or as never sent"
     ]
 
 

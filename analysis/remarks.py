@@ -1,0 +1,68 @@
+"""Notes that more than one command makes: on the log files, and on what was delivered."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from analysis import portion
+from analysis.run import Run, some
+
+if TYPE_CHECKING:
+    from analysis.ingest import Ingest
+
+NOTHING_EXPECTED = "nothing was expected: no event in the measurement window matched a lasting subscription"
+
+
+def beyond_bound(deliveries: int) -> str:
+    return (
+        f"{deliveries} deliveries are beyond the physical bound: a frame passed where the world recorded no radio "
+        'link (docs/analysis.md, "The physical bound")'
+    )
+
+
+def published_twice(events: int) -> str:
+    return (
+        f"{events:,} events were published more than once under one name, as by two hosts with one id or in "
+        "duplicate records; the first counts"
+    )
+
+
+def about_logs(run: Run, found: Ingest) -> list[str]:
+    """What in the log files is not as a run writes it."""
+    notes = []
+    if found.malformed:
+        lines = sum(found.malformed.values())
+        torn = f", {min(found.torn, lines)} of them a torn last line" if found.torn else ""
+        notes.append(f"{lines} lines of the logs are not records{torn} (in {some(sorted(found.malformed))})")
+    if found.odd:
+        told = [f"{what} ({n})" for what, n in sorted(found.odd.items())]
+        notes.append(
+            "records with unknown or missing fields, as from another version, are read using their known fields: "
+            f"{some(told)}"
+        )
+    if found.astray:
+        told = [
+            f"{file} of {'the world' if nodes == [-1] else f'nodes {some(nodes)}'}"
+            for file, nodes in sorted(found.astray.items())
+        ]
+        notes.append(f"{found.strayed} lines are in another node's file and were left out: {some(told)}")
+    if found.back:
+        told = [f"{file} ({times} times)" for file, times in sorted(found.back.items())]
+        notes.append(
+            f"times step back by more than {portion.STEP:g} s within {some(told)}: these may be two logs in one "
+            "file, and anything recorded in both counts twice"
+        )
+    if run.in_order and found.last > run.ended + 1:
+        notes.append(f"records continue until {found.last:g} s, past the run's end at {run.ended:g} s")
+    quiet = found.untold.get("traffic", [])
+    if quiet and found.counts:
+        notes.append(
+            f"{len(quiet)} hosts that left records did not report their traffic ({some(quiet)}): the overhead leaves "
+            "out their traffic"
+        )
+    if found.unknown:
+        notes.append(
+            "records of unknown kinds were left out: "
+            + ", ".join(f"{kind} ({n})" for kind, n in sorted(found.unknown.items()))
+        )
+    return notes
