@@ -43,6 +43,8 @@ REPLAYED = {
     FOOTPRINTS: "the obstacles differ from those in",
     TOPOLOGY: "the script that built the network differs from the one in",
 }
+# What the analysis takes from a manifest. The rest, such as the time of day, differs between two equal runs.
+DECIDING = ("outcome", "ended", "reason", "world", "notes", "clocks", "nodes", "never_up", "path_loss")
 REAL_TIME = "real time"
 ONE_SCENARIO = "only runs of one scenario can be compared"
 _NOTHING = object()
@@ -433,7 +435,9 @@ def inputs(run: Run) -> str:
     code of metrics from outside. The tables cannot vouch for a summary, because `ingest` renews them without it."""
     logs = [(log.name, fingerprint(log)) for log in (*run.logs, run.path / TRACE)]
     code = sorted(part.sha256 for part in outside.parts(outside.METRICS))
-    return hashlib.sha256(json.dumps([logs, run.manifest, code]).encode()).hexdigest()
+    during = run.manifest.get("fidelity", {}).get("notes")
+    manifest = [*map(run.manifest.get, DECIDING), during, run.invalid_because, run.links_unknown, run.began]
+    return hashlib.sha256(json.dumps([logs, manifest, code]).encode()).hexdigest()
 
 
 def caveats(run: Run) -> list[str]:
