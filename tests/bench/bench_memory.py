@@ -15,6 +15,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+import cbor2
+
 from node import wire
 from node.filters import Filter, candidates, covering
 from node.ids import PREFIX
@@ -42,7 +44,8 @@ def gained(make: Callable[[int], Filter], **config: str) -> int:
     for cache in (candidates._sketch, covering._by_name):
         cache.clear()
     member, before, numbers = Member(IDS, **config), memory.in_use(), count()
-    fresh, shares = map(make, numbers), Shares()
+    fresh = (Filter.from_wire(cbor2.loads(make(number).key)) for number in numbers)  # so that they share no value
+    shares = Shares()
     for device in range(MAX_SESSIONS):
         filters = list(takewhile(lambda one, device=device: shares.take(device, one) is None, fresh))
         for table in member.tables:
