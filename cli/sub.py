@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 MOST_BYTES = 4  # that somebody may have meant for a number
 _TYPED = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?|true|false")
 _WILDCARD = re.compile(r"\*|^%|(?<![0-9 ])%$|(^|/)[+#](/|$)")  # of shells, SQL and MQTT
+_DRIVE = re.compile(r"[A-Za-z]:[\t\n\r]")  # "C:\temp"
 HELP = "print matching events, received through a node"
 
 
@@ -124,6 +125,8 @@ def doubts(text: str) -> Iterator[str]:
         for word in (value for value in constraint.values if isinstance(value, str)):
             if constraint.op not in ("prefix", "suffix", "contains") and _TYPED.fullmatch(word):
                 yield f'"{word}" is text, and is compared only with texts; write {word} for the number or the value'
+            elif _DRIVE.match(word):
+                yield "\\t, \\n and \\r in a text are escapes; write each backslash of a path twice"
             elif wildcard := _WILDCARD.search(word):
                 yield f"{wildcard[0].strip('/')} in a text is no wildcard; use prefix, suffix or contains without it"
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -113,11 +114,11 @@ class Movement:
     def contacts(self, radius: float, start: float = 0.0, end: float | None = None) -> np.recarray:
         """Every contact within `radius` (m) in [start, end], in the form of `contacts.find_contacts`.
 
-        A contact trace has the same contacts for every radius.
+        A contact trace has the same contacts for every radius. As with positions, an absent host has none.
         """
         end = self.duration if end is None else end
         if self.links is not None:
-            return clipped(self.links, start, end)
+            return clipped(_while_present(self.links, self.trajectories), start, end)
         return find_contacts(self.pieces, radius, start, end)
 
     def met(self, radius: float, most: int) -> np.ndarray | None:
@@ -179,6 +180,30 @@ class Movement:
         self._span = (p.begin[current].max(initial=-np.inf), p.end[current].min(initial=np.inf))
         self._origin, self._velocity = p.origin[current], p.velocity[current]
         self._reference = p.reference[current][:, None]
+
+
+def _while_present(links: np.recarray, ways: Sequence[Trajectory]) -> np.recarray:
+    """The parts of the contacts during which both hosts exist."""
+    comes = np.array([not way.always_present for way in ways], dtype=bool)
+    doubtful = comes[links.i] | comes[links.j]
+    if not doubtful.any():
+        return links
+    lives = [way.lives.ravel().tolist() for way in ways]
+    parts = [
+        (i, j, *part)
+        for i, j, up, down in links[doubtful].tolist()
+        for span in _cut(lives[i], up, down)
+        for part in _cut(lives[j], *span)
+    ]
+    return united(np.concatenate((links[~doubtful], np.array(parts, dtype=links.dtype))))
+
+
+def _cut(borders: list[float], up: float, down: float) -> Iterator[tuple[float, float]]:
+    """The parts of a span within the lives that have these borders; all in s."""
+    for k in range(bisect_right(borders, up) // 2 * 2, len(borders), 2):
+        if borders[k] > up and borders[k] >= down:
+            return
+        yield max(up, borders[k]), min(down, borders[k + 1])
 
 
 def _checked(links: np.recarray, hosts: int) -> np.recarray:

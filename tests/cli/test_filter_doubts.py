@@ -58,3 +58,8 @@ PARTS = st.builds("{} {} {}".format, st.sampled_from("ab"), st.sampled_from(["="
 def test_what_some_event_satisfies_is_not(text, event):
     if parse(text).matches(event):
         assert list(doubts(text)) == []
+
+
+def test_a_path_whose_backslash_became_an_escape_is_told():
+    [told] = doubts(r'file prefix "C:\temp"')
+    assert "write each backslash of a path twice" in told and not list(doubts(r'file prefix "C:\\temp"'))

@@ -17,6 +17,7 @@ from emulation.clock import Clock
 from emulation.medium import Medium, propagation_of
 from emulation.worlds.mininet.carrier import Truth
 from emulation.worlds.sim.observe import observe
+from mobility import statistics
 from tests.topologies.test_notes import FAR, FLOW, LOG, ROW, WANT, fault, notes
 from topologies.scenario import Publish
 
@@ -180,3 +181,20 @@ def test_a_host_is_in_range_again_however_briefly_it_was_absent(tmp_path, away):
     kinds = []
     observe(topologies.build(tables), lambda t, node, kind, fields: kinds.append(kind), None)
     assert (kinds.count("radio_up"), kinds.count("radio_down")) == (4, 2)
+
+
+def test_a_flood_sends_no_unicast():
+    tables = {"run": {"duration": 12}, "mobility": {"positions": [[0, 0], [100, 0], [200, 0]]}}
+    tables |= {"node": {"tree": "none", "strategy": "flood"}, "radio": {"loss": 0.3}}
+    tables["faults"] = [{"at": 6, "host": 1, "action": "stop"}, {"at": 7, "host": 1, "action": "start"}]
+    counts = []
+    observe(topologies.build(tables), lambda t, node, kind, fields: counts.append(fields.get("unicasts")))
+    assert set(counts) == {None, 0}
+
+
+def test_statistics_of_a_contact_trace_leave_out_absent_hosts(tmp_path):
+    lives = "# roamcast host 0 present 2 4 6 inf\n# roamcast host 1 present -inf 7\n"
+    (tmp_path / "few.contacts").write_text(lives + "0 1 0 10\n0 2 4 6\n1 2 3 3\n1 2 7 7\n2 3 0 10\n")
+    movement = mobility.read(tmp_path / "few.contacts")
+    assert movement.contacts(1).tolist() == [(2, 3, 0, 10), (0, 1, 2, 4), (1, 2, 3, 3), (0, 1, 6, 7)]
+    assert statistics.network(movement, 1, 0, 10).partitions.min() == 2
