@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from enum import auto
 from hashlib import blake2s
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from node import wire
 from node.allowance import CLOGGED, CLOGGED_FOR
@@ -58,7 +58,7 @@ def _joined(first: wire.Message | None, second: wire.Message | None) -> wire.Mes
         inner = _joined(first.message, second.message)
         return None if inner is None else wire.Owned((*first.owners, *second.owners), inner)
     if isinstance(first, (wire.Sub, wire.Unsub, wire.Want, wire.Unwant)) and type(second) is type(first):
-        filters = first.filters + second.filters
+        filters: tuple[Any, ...] = first.filters + second.filters  # both hold filters, or both hashes
         if first[1:] == second[1:] and len(filters) <= JOINED:
             return first._replace(filters=filters)
     return None
