@@ -43,6 +43,7 @@ DROPPED = {
     "authenticated": "has an authentication tag, but this node has no secret",
     "unauthenticated": "has no authentication tag, but this node has a secret",
     "forged": "its authentication tag does not match this node's key, the address that it came from, or its addressee",
+    "copy": "the copy of a unicast by broadcast: its tag is not for this node, or the unicast has come",
     "key": "tagged with a key of a number that this node does not have",
     "unproven": "from a life that has not answered a challenge: a new neighbor's first datagrams, or a replay",
     "unsigned": "an event without a signature, at a node with `signatures = true`",

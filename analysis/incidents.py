@@ -38,6 +38,13 @@ def _forged(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     )
 
 
+def _diverted(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+    return (
+        f"{_names(table['node'], hosts)} kept missing unicasts of {_names(table['neighbor'], hosts)} while their "
+        "copies by broadcast arrived: somebody may have forged ARP or neighbor discovery"
+    )
+
+
 def _rejected(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     told = [f"{reason} ({n})" for reason, n in table.groupby("reason").size().items()]
     return (
@@ -140,6 +147,7 @@ def _slow_disks(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 _TELL = {
     "identity_conflict": _identities,
     "acknowledgement_forged": _forged,
+    "unicasts_missing": _diverted,
     "event_rejected": _rejected,
     "refused": _refused,
     "queue_overflow": _queues,

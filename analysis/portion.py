@@ -58,6 +58,7 @@ KEPT = {
 COUNTED = {
     "identity_conflict": (["other", "epochs"], [], []),
     "acknowledgement_forged": ([], [], []),
+    "unicasts_missing": (["neighbor"], [], []),
     "refused": (["what", "limit"], [], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),

@@ -17,6 +17,10 @@ class Bucket:
         self._holds -= amount
         return True
 
+    def holds(self, amount: int, now: float) -> bool:
+        """Whether `take` would succeed. It changes nothing, not even by rounding."""
+        return self._level(now) >= amount
+
     def charge(self, amount: int, now: float) -> None:
         """Take so much out, even if it does not hold so much."""
         self._fill(now)
@@ -28,5 +32,7 @@ class Bucket:
         return max(-self._holds / self._a_second, 0.0)
 
     def _fill(self, now: float) -> None:
-        self._holds = min(self._holds + (now - self._at) * self._a_second, self._most)
-        self._at = now
+        self._holds, self._at = self._level(now), now
+
+    def _level(self, now: float) -> float:
+        return min(self._holds + (now - self._at) * self._a_second, self._most)

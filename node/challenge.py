@@ -22,6 +22,7 @@ for the next beacon. If there are too many, lots decide, so that no timing of re
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from hashlib import blake2s
 
@@ -78,16 +79,16 @@ class _Life:
         """Whether the window cannot hold both this datagram and the newest."""
         return abs(counter - self.counter) >= WINDOW or source != self.source
 
-    def accepts(self, counter: int, source: bytes) -> bool:
-        """Slide the window. A late datagram from an address that the life has left would lead answers there."""
-        if counter > self.counter:
-            self.source = source
-        elif counter <= self.counter - WINDOW or source != self.source:
-            return False
+    def is_new(self, counter: int, source: bytes) -> bool:
+        """A late datagram from an address that the life has left is not: it would lead answers there."""
+        behind = self.counter - counter
+        return behind < 0 or behind < WINDOW and source == self.source and not self.seen >> behind & 1
+
+    def accept(self, counter: int, source: bytes, now: float) -> None:
+        """Slide the window over a datagram that is new."""
         window = slid(self.counter, self.seen, counter, _MASK)
-        if window is not None:
-            self.counter, self.seen = window
-        return window is not None
+        assert window is not None
+        (self.counter, self.seen), self.source, self.heard_at = window, source, now
 
 
 @dataclass(slots=True)
@@ -112,9 +113,11 @@ class _Call:
 class Challenges:
     """Stands between the tag and the rest of the node. It sends only in answer to a datagram, and sets no timer."""
 
-    def __init__(self, station: Radio, key: Key) -> None:
-        """`key` hides the nonces from strangers, who see other numbers of the node's random stream on the air."""
+    def __init__(self, station: Radio, key: Key, copy: Callable[[NodeId, bool], object]) -> None:
+        """`key` hides the nonces from strangers, who see other numbers of the node's random stream on the air.
+        `copy`: see `Copies.once`."""
         self._station = station
+        self._copy = copy
         self._env = env = station.env
         self._interval = station.config.hello_interval
         self._pace = min(max(self._interval / PACED, 1.0), SLOWEST)
@@ -142,31 +145,48 @@ class Challenges:
         self._crowded_out = 0
         return riders and riders[: max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0) // _RIDER_BYTES]
 
-    def admit(self, datagram: wire.Datagram, source: bytes) -> Messages | None:
-        """The messages to handle of a datagram with a right tag; None if it is dropped, which is counted."""
+    def only_counts(self, datagram: wire.Datagram, source: bytes, flags: int) -> str | None:
+        """The reason to drop a datagram that has no other effect. It must change nothing: a journal leaves these
+        datagrams out, so its replay never asks."""
         sender, counter, messages = datagram
         if sender == self._station.me:
-            self._station.dropped("own")
-            return None
-        now, life = self._env.now(), self._lives.get(sender.node)
-        if life is not None and (life.epoch != sender.epoch or now - life.heard_at > QUIET * self._interval):
+            return "own"
+        life = self._heard_lately(sender)
+        if life is not None and not self._is_proven(life):
             life = None
-        if life is None or now - life.proved_at > LASTS * self._pace:
-            return self._handshake(datagram, source, None, unheard=life is None)
-        if now < life.wary_until and life.leaps(counter, source):
-            return self._disputed(datagram, source, life)
-        if not life.accepts(counter, source):
-            if life.leaps(counter, source) or now - life.heard_at > STANDS * self._interval:  # no mere repeat
-                return self._disputed(datagram, source, life)
-            self._station.dropped("stale")
+        if life is not None and not self._is_disputed(life, counter, source):
+            return None if life.is_new(counter, source) else "copy" if flags & wire.COPY else "stale"
+        proves = any(type(one) is wire.Reply and self._awaits(sender.node, source, one.nonce) for one in messages)
+        asks = type(messages[0]) in _HANDSHAKE and any(type(one) is wire.Challenge for one in messages)
+        asks = asks and (life is None or counter <= life.counter)
+        if proves or asks and self._is_unanswered(sender, counter, False) or self._would_ask(sender.node, source):
             return None
-        life.heard_at = now
+        return "unproven" if life is None else "stale"
+
+    def admit(self, datagram: wire.Datagram, source: bytes, flags: int = wire.ADDRESSED) -> Messages | None:
+        """The messages to handle of a datagram with a right tag; None if it is dropped, which is counted."""
+        if reason := self.only_counts(datagram, source, flags):
+            self._station.dropped(reason)
+            return None
+        sender, counter, messages = datagram
+        now, life = self._env.now(), self._heard_lately(sender)
+        if life is None or not self._is_proven(life):
+            return self._handshake(datagram, source, flags, None, unheard=life is None)
+        if self._is_disputed(life, counter, source):
+            return self._disputed(datagram, source, flags, life)
+        life.accept(counter, source, now)
         plain = type(messages[0]) not in _HANDSHAKE and type(messages[-1]) not in _HANDSHAKE
         if plain and now - life.proved_at < RENEWED * self._pace:
             return messages
-        return self._handshake(datagram, source, life, unheard=False)
+        return self._handshake(datagram, source, flags, life, unheard=False)
 
-    def _disputed(self, datagram: wire.Datagram, source: bytes, life: _Life) -> Messages | None:
+    def _is_disputed(self, life: _Life, counter: int, source: bytes) -> bool:
+        now = self._env.now()
+        if life.is_new(counter, source):
+            return now < life.wary_until and life.leaps(counter, source)
+        return life.leaps(counter, source) or now - life.heard_at > STANDS * self._interval  # no mere repeat
+
+    def _disputed(self, datagram: wire.Datagram, source: bytes, flags: int, life: _Life) -> Messages | None:
         """A datagram of a proven life that does not fit its window. It may be a replay or a member's forgery, or the
         window may have followed one. Only a reply can tell."""
         sender, counter, _ = datagram
@@ -179,8 +199,10 @@ class Challenges:
                 self._conflict(sender, sender.epoch)
             self._questions.pop((sender.node, source), None)  # its pause must not delay the next dispute
             life.counter, life.seen, life.source, life.heard_at, life.proved_at = counter, _MASK, source, now, now
-            return self._handshake(datagram, source, life, unheard=True)
+            return self._handshake(datagram, source, flags, life, unheard=True)
         out = self._answer(datagram, False) if back else []  # it may be disputing our counter, too
+        if out and flags & (wire.COPY | wire.ASKING):
+            self._with_copy(sender.node, "replies", False)
         if nonce := self._nonce(sender.node, source, False):
             out.insert(0, wire.Challenge(nonce))
         if out:
@@ -196,7 +218,18 @@ class Challenges:
                 return self._call.made_at if one.nonce == self._call.nonce else self._questions[node, source].drawn_at
         return None
 
-    def _handshake(self, datagram: wire.Datagram, source: bytes, life: _Life | None, unheard: bool) -> Messages | None:
+    def _heard_lately(self, sender: Peer) -> _Life | None:
+        life = self._lives.get(sender.node)
+        if life is None or life.epoch != sender.epoch or self._env.now() - life.heard_at > QUIET * self._interval:
+            return None
+        return life
+
+    def _is_proven(self, life: _Life) -> bool:
+        return self._env.now() - life.proved_at <= LASTS * self._pace
+
+    def _handshake(
+        self, datagram: wire.Datagram, source: bytes, flags: int, life: _Life | None, unheard: bool
+    ) -> Messages | None:
         """Take a reply, answer a challenge and ask for a proof, as far as each is due. `life`: the sender's, if its
         proof holds. `unheard`: the beacon in a reply cannot have come before."""
         sender, counter, messages = datagram
@@ -206,6 +239,9 @@ class Challenges:
             if life is not None:
                 life.proved_at = now
         proven, out = life is not None, self._answer(datagram, life is not None)
+        # A call cannot ask for copies, and a stranger who forces calls could otherwise divert every reply.
+        if out and (flags & (wire.COPY | wire.ASKING) or not proven and not flags & wire.ADDRESSED):
+            self._with_copy(sender.node, "replies", proven)
         due = life is None or now - life.proved_at >= RENEWED * self._pace
         if due and (nonce := self._nonce(sender.node, source, proven)):
             out.insert(0, wire.Challenge(nonce))
@@ -230,6 +266,7 @@ class Challenges:
             return []
         if not self._is_unanswered(sender, counter, proven):
             return []
+        self._answered.remember((sender, proven), (counter, self._env.now()))
         if not self._within_rate("replies", proven):
             self._owe(sender, reply)
             return []
@@ -247,14 +284,26 @@ class Challenges:
             del self._owed[list(self._owed)[lot]]
         self._owed.remember(sender, reply)
 
-    def _came_back(self, node: NodeId, source: bytes, nonce: bytes) -> bool:
-        """Whether this is the nonce that we sent there, or to all, a moment ago. It counts once."""
+    def _with_copy(self, to: NodeId, what: str, proven: bool) -> None:
+        """The copy counts against the rate, so recordings provoke no more datagrams than without copies."""
+        self._rates[what, proven].charge(1, self._env.now())
+        self._copy(to, what == "challenges")
+
+    def _awaits(self, node: NodeId, source: bytes, nonce: bytes) -> bool:
+        """Whether this is the nonce that we sent there, or to all, a moment ago, and it has not come back yet."""
         if nonce == self._call.nonce:
-            return self._env.now() - self._call.made_at <= NONCE_LASTS and self._call.answered.first_time(node)
+            return self._env.now() - self._call.made_at <= NONCE_LASTS and node not in self._call.answered
         question = self._questions.get((node, source))
-        if question is None or question.nonce != nonce or self._env.now() - question.drawn_at > NONCE_LASTS:
+        return question is not None and question.nonce == nonce and self._env.now() - question.drawn_at <= NONCE_LASTS
+
+    def _came_back(self, node: NodeId, source: bytes, nonce: bytes) -> bool:
+        """Take a nonce if it is awaited. It counts once."""
+        if not self._awaits(node, source, nonce):
             return False
-        question.nonce = None
+        if nonce == self._call.nonce:
+            self._call.answered.remember(node, None)
+        else:
+            self._questions[node, source].nonce = None
         return True
 
     def _begin(self, sender: Peer, counter: int, source: bytes, drawn_at: float) -> _Life | None:
@@ -278,6 +327,14 @@ class Challenges:
         self._lives.remember(sender.node, life)
         return life
 
+    def _would_ask(self, node: NodeId, source: bytes) -> bool:
+        """Whether `_nonce` would do anything for an unproven sender: challenge, call, or record the refusal."""
+        now, question = self._env.now(), self._questions.get((node, source))
+        if question is not None and now - question.asked_at < question.pause:
+            return False
+        unrecorded = now - self._recorded.get("challenges", -math.inf) >= RECORD_PAUSE
+        return self._rates["challenges", False].holds(1, now) or now - self._call.made_at >= CALL_PAUSE or unrecorded
+
     def _nonce(self, node: NodeId, source: bytes, proven: bool) -> bytes | None:
         """The nonce to challenge with; None if it is too soon. The pause is not per life, so that replays of many
         past lives cost no more than one, and their challenge reaches the current life, too."""
@@ -290,6 +347,8 @@ class Challenges:
             if now - self._call.made_at >= CALL_PAUSE:
                 self._station.broadcast(self._new_call())
             return None
+        if question.nonce is not None and waited <= 2 * PAUSE_LAST * self._pace:  # the last one got no reply
+            self._with_copy(node, "challenges", proven)
         question.pause = PAUSE_FIRST if proven or waited > 2 * PAUSE_LAST else min(2 * question.pause, PAUSE_LAST)
         question.asked_at = now
         if question.nonce is None or now - question.drawn_at > NONCE_ASKED:
@@ -312,10 +371,7 @@ class Challenges:
         now = self._env.now()
         latest, at = self._answered.get((sender, proven), (-1, -math.inf))
         answered = not proven and counter <= latest and now - at <= QUIET * self._interval
-        if answered or now - at < REPLY_PAUSE:
-            return False
-        self._answered.remember((sender, proven), (counter, now))
-        return True
+        return not answered and now - at >= REPLY_PAUSE
 
     def _within_rate(self, what: str, proven: bool) -> bool:
         """Proven lives have rates of their own, which no recording can use up."""

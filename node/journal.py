@@ -20,8 +20,8 @@ Nor does a journal hold the life's entropy, so a replay cannot open the keys of 
 journal instead: behind an input stands a `disproved` (number: a life's checks count from 0) for each key or proof that
 was wrong. All others were right.
 
-With a group key, a datagram without a right tag is only counted, or any stranger could fill the journal. The input
-`junk` (dropped: how many, by reason) holds those that came since the input before it.
+With a group key, a datagram that the node only counts is only counted here, too, or any stranger could fill the journal
+with junk or recordings. The input `junk` (dropped: how many, by reason) holds those that came since the input before.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ from node.schema.config import from_outside
 from node.schema.once import once
 from node.schema.outside import PARTS
 from node.signing import Signing, as_json, from_json
-from node.station import Decode
+from node.station import ONLY_COUNTED, Decode
 
 FORMAT = 1
 LONGEST_LINE = 1 << 20  # bytes; the longest is that of an event with all its bounds used up
@@ -193,13 +193,10 @@ class JournaledBroker(Broker):
         self._input("signing", **as_json(signing))
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
-        if self.station.keys is not None and self.station.running:
-            try:
-                wire.verify(datagram, self.station.keys, source, self.me.node)
-            except wire.Malformed as error:
-                self.station.dropped(error.reason)
-                self._junk[error.reason] += 1
-                return False
+        if reason := self.station.only_counts(datagram, source):
+            self.station.dropped(reason)
+            self._junk[reason] += 1
+            return False
         self._input(
             "datagram",
             data=binary_out(datagram),
@@ -543,7 +540,7 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
 
 def _junk(line: dict[str, Any]) -> dict[str, int]:
     junk = dict(line["dropped"].items())
-    if not all(reason in wire.REASONS and type(many) is int and many > 0 for reason, many in junk.items()):
+    if not all(reason in ONLY_COUNTED and type(many) is int and many > 0 for reason, many in junk.items()):
         raise ValueError("these are no counts of dropped datagrams")
     return junk
 

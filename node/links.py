@@ -236,6 +236,8 @@ class Links:
                 continue
             if channel.lost:
                 for flight in channel.take_lost():
+                    if flight.tries > flight.broadcast:  # a broadcast that was missed says nothing about unicasts
+                        self._station.repeating(channel.far)
                     self._put(outgoing, [(channel, flight)])
             if channel.queue:
                 for flight in channel.take():

@@ -109,6 +109,8 @@ class Relay:
             return
         # jitter, or two neighbors that collided once collide again
         wait = flight.waits[flight.tries] * self._env.random.uniform(0.85, 1.15)
+        if flight.tries:
+            self._station.repeating(flight.to)
         flight.tries += 1
         flight.timer = self._env.call_later(wait, lambda: self._try(flight))
         self._station.unicast(flight.to, flight.relay)

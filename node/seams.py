@@ -75,6 +75,9 @@ class Radio(Sender, Protocol):
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """Send these messages in one datagram to one radio neighbor."""
 
+    def repeating(self, to: NodeId) -> None:
+        """The next unicast to this neighbor repeats one that got no answer. With a key, it gets a copy by broadcast."""
+
 
 # ---- the ways to others ------------------------------------------------------------------------------
 class Neighborhood(Protocol):

@@ -11,12 +11,14 @@ from collections.abc import Callable
 from node import __version__, wire
 from node.challenge import Challenges
 from node.config import NodeConfig
+from node.copies import Copies
 from node.environment import Environment
 from node.ids import Epoch, NodeId, Peer
 from node.keyring import Keyring
 from node.traffic import Traffic
 
 DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
+ONLY_COUNTED = (*wire.REASONS, "own", "stale", "unproven")  # what `only_counts` may say
 MOST_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
@@ -49,7 +51,8 @@ class Station:
         self._decode = decode  # a world of many nodes brings one that remembers
         self._keys = keys or Keyring.of_text(config.secret)
         self.keyed = self._keys is not None
-        self._challenges = None if self._keys is None else Challenges(self, self._keys.sender)
+        self._copies = Copies(env)
+        self._challenges = None if self._keys is None else Challenges(self, self._keys.sender, self._copies.once)
         self._spent = False  # that they are all sent was recorded
 
     @property
@@ -84,25 +87,41 @@ class Station:
         if not self.running:
             return None
         try:
-            if self._keys is not None:
-                wire.verify(datagram, self._keys, source, self.me.node)
-            opened = self._decode(datagram, self.keyed)
+            opened = self._open(datagram, source)
         except wire.Malformed as error:
             self.dropped(error.reason)
             return None
         sender, counter, messages = opened
-        if len(messages) > 1 and _repeats(messages):
-            self.dropped("misplaced")
-            return None
         if self._challenges is not None:
-            admitted = self._challenges.admit(opened, source)
+            flags = wire.flags_of(datagram)
+            admitted = self._challenges.admit(opened, source, flags)
             if admitted is None:
                 return None
+            self._copies.accepted(sender.node, flags)
             opened = wire.Datagram(sender, counter, admitted)
         if not heard(sender, counter, source):
             self.dropped("own" if sender.node == self.me.node else "stale")
             return None
         self.traffic.received(messages, len(datagram))
+        return opened
+
+    def only_counts(self, datagram: bytes, source: bytes) -> str | None:
+        """With a key: the reason under which `received` would count this datagram, if it would do nothing else. Asking
+        changes nothing."""
+        if self._challenges is None or not self.running:
+            return None
+        try:
+            return self._challenges.only_counts(self._open(datagram, source), source, wire.flags_of(datagram))
+        except wire.Malformed as error:
+            return error.reason
+
+    def _open(self, datagram: bytes, source: bytes) -> wire.Datagram:
+        """Raises Malformed."""
+        if self._keys is not None:
+            wire.verify(datagram, self._keys, source, self.me.node)
+        opened = self._decode(datagram, self.keyed)
+        if len(opened.messages) > 1 and _repeats(opened.messages):
+            raise wire.Malformed("misplaced")
         return opened
 
     def dropped(self, reason: str) -> None:
@@ -119,8 +138,17 @@ class Station:
 
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """One datagram with these messages to one radio neighbor."""
-        if datagram := self._datagram(messages, to):
+        copied, asking = self._copies.take(to) if self.keyed else (False, False)
+        marks = wire.ASKING if asking else 0
+        if datagram := self._datagram(messages, to, marks):
             self.env.unicast(to, datagram)
+            if copied:
+                self.env.broadcast(self._encoded(messages, self.counter, to, marks | wire.COPY))
+
+    def repeating(self, to: NodeId) -> None:
+        """The next unicast to this neighbor repeats one that got no answer."""
+        if self.keyed:
+            self._copies.once(to, asking=True)
 
     def _may_send(self) -> bool:
         """Whether the counter of datagrams goes on. Once it does not the node is silent, and the others repair."""
@@ -131,17 +159,22 @@ class Station:
             self.env.record("refused", what=DATAGRAMS, limit=MOST_DATAGRAMS)
         return False
 
-    def _datagram(self, messages: tuple[wire.Message, ...], to: NodeId | None) -> bytes | None:
+    def _datagram(self, messages: tuple[wire.Message, ...], to: NodeId | None, marks: int = 0) -> bytes | None:
         """None if this life is silent, or if what came from a neighbor has grown too long here, which is counted."""
         if not self.running or not self._may_send():
             return None
-        seal = None if self._keys is None else wire.Seal(self._keys.sender, self.env.source(), to)
         try:
-            datagram = wire.encode(self.me, self.counter + 1, messages, seal)
+            datagram = self._encoded(messages, self.counter + 1, to, marks)
         except wire.TooLong:
             self.dropped("oversize")
             return None
         self.counter += 1
+        return datagram
+
+    def _encoded(self, messages: tuple[wire.Message, ...], counter: int, to: NodeId | None, marks: int) -> bytes:
+        """The datagram, which is counted as sent. Raises TooLong."""
+        seal = None if self._keys is None else wire.Seal(self._keys.sender, self.env.source(), to, marks)
+        datagram = wire.encode(self.me, counter, messages, seal)
         self.traffic.sent(messages, len(datagram))
         return datagram
 

@@ -23,7 +23,7 @@ PORT = HEADER.port
 _NAMES = tuple(name for name, _, _ in HEADER.fields)
 _LAYOUT = HEADER.layout
 _AUTHENTICATED = 1  # bit of the header's flags
-_KEYED_FLAGS = 0xF3  # those that a datagram with a tag may have
+_ADDRESSED, _OF_UNICASTS = 2, 0x0C  # likewise; the two about copies need an addressee
 _EVENT = ("source", "epoch", "sequence")  # fields whose values name an event
 Check = Callable[[Any], bool]
 
@@ -58,11 +58,12 @@ def read(payload: bytes) -> Datagram | None:
     head = dict(zip(_NAMES, _LAYOUT.unpack_from(payload), strict=True))
     if head["version"] != HEADER.version:
         raise Malformed(f"version: {head['version']}, and this is version {HEADER.version}")
-    if head["flags"] & ~(_KEYED_FLAGS if head["flags"] & _AUTHENTICATED else 0):
-        raise Malformed(f"flags: {head['flags']:#x}")
+    flags = head["flags"]
+    if flags and (not flags & _AUTHENTICATED or flags & _OF_UNICASTS and not flags & _ADDRESSED):
+        raise Malformed(f"flags: {flags:#x}")
     if not head["epoch"]:
         raise Malformed("epoch: 0")
-    tag = HEADER.tag_bytes if head["flags"] & _AUTHENTICATED else 0
+    tag = HEADER.tag_bytes if flags & _AUTHENTICATED else 0
     if len(payload) > HEADER.max_datagram or len(payload) < _LAYOUT.size + 1 + tag:
         raise Malformed(
             f"oversize: {len(payload)} bytes" if len(payload) > HEADER.max_datagram else "short: no room for its tag"

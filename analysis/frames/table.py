@@ -84,7 +84,12 @@ COLUMNS = (
     Column("destination", pa.string(), "", "IP address"),
     Column("sender", pa.int64(), "", "for a Roamcast datagram, the node that transmitted it"),
     Column("epoch", pa.int64(), "", "the sender's boot epoch"),
-    Column("counter", pa.int64(), "", "datagram counter; increases by one per datagram within a node's life"),
+    Column(
+        "counter",
+        pa.int64(),
+        "",
+        "datagram counter; increases by one per datagram within a node's life; a copy has that of its unicast",
+    ),
     Column("authenticated", pa.bool_(), "", "the datagram has an authentication tag; the tag is not verified"),
     Column("bytes", pa.int64(), "B", "size of the datagram (UDP payload)"),
     Column("messages", pa.list_(MESSAGE), "", "the messages in the datagram; see [below](#messages)"),

@@ -135,7 +135,7 @@ class Device:
         self.clients = Clients(self.station, self.uplink, signer=self.signatures)
         self.on_denied: Callable[[str, Filter], object] = lambda client, wanted: None  # the shell tells the program
         self._beacons = Beacons(self.station)
-        self._question = Question(config, env, self._beacons, self.station.unicast, self._unanswered)
+        self._question = Question(config, env, self._beacons, self._say, self._unanswered)
         self._at: Attachment | None = None
         self._turn = 0
         self._holders: list[Holding] = []  # earliest first
@@ -310,8 +310,13 @@ class Device:
             return
         wait = ASK_WAITS[at.tries] * self.env.random.uniform(0.85, 1.15)
         at.tries += 1
-        self.station.unicast(at.broker.node, request)
+        self._say(at.broker.node, request, at.tries > 1)
         self.env.call_later(wait, lambda: self._ask_again(at, request))
+
+    def _say(self, broker: NodeId, message: wire.Message, again: bool) -> None:
+        if again:
+            self.station.repeating(broker)
+        self.station.unicast(broker, message)
 
     def _invited(self, sender: Peer, message: wire.Invite) -> None:
         """Only the first sound invite of a turn counts, so a turn costs one exponentiation."""
@@ -431,7 +436,7 @@ class Device:
         if tries > len(LEAVE_WAITS):
             self._gone(at)
             return
-        self.station.unicast(at.broker.node, wire.MoveOut(at.nonce, False))
+        self._say(at.broker.node, wire.MoveOut(at.nonce, False), tries > 0)
         wait = LEAVE_WAITS[min(tries, len(LEAVE_WAITS) - 1)]
         self.env.call_later(wait, lambda: self._goodbye_again(at, tries + 1))
 

@@ -39,14 +39,14 @@ CHANGES: Changes[Phase] = {
 
 
 class Question:
-    """Of one device. `say(broker, message)` sends; `unanswered()` is called once, when the broker is given up."""
+    """Of one device. `say(broker, message, again)` sends; `unanswered()` is called once, on giving the broker up."""
 
     def __init__(
         self,
         config: NodeConfig,
         env: Runtime,
         beacons: Beacons,
-        say: Callable[[NodeId, wire.Message], object],
+        say: Callable[[NodeId, wire.Message, bool], object],
         unanswered: Callable[[], object],
     ) -> None:
         self._config = config
@@ -114,7 +114,7 @@ class Question:
         wait = WAITS[min(self._tries, len(WAITS) - 1)] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(wait, self._try)
-        self._say(broker.node, wire.Alive(nonce))
+        self._say(broker.node, wire.Alive(nonce), self._tries > 1)
 
     def _is_hopeless(self, node: NodeId) -> bool:
         """A broker that is heard is asked for as long as a channel to it would try: it may be busy."""

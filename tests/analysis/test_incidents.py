@@ -18,6 +18,7 @@ def troubled(tmp_path_factory, spark):
         log.add(0, t, "identity_conflict", other=2, epochs=[1, 7])
     log.add(1, 3.5, "identity_conflict", other=2, epochs=[1, 7])
     log.add(0, 5.5, "acknowledgement_forged", link="0-1.00000001", neighbor=1)
+    log.add(0, 5.55, "unicasts_missing", neighbor=1)
     log.add(0, 5.6, "event_rejected", event="2.1.1", giver=1, reason="unknown_signer")
     log.add(3, 6.0, "refused", what="event 3.1.5 of 2000 bytes, to be flooded", limit=1150)
     log.add(3, 7.0, "refused", what="event 3.1.6 of 1500 bytes, to be flooded", limit=1150)
@@ -48,6 +49,8 @@ NOTES = [
     "two running nodes used one identity: h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)",
     "host h0 gave up a link once because of forged messages: events may have been lost on it without a "
     "record; use a group key",
+    "host h0 kept missing unicasts of host h1 while their copies by broadcast arrived: somebody may have forged ARP or "
+    "neighbor discovery",
     "host h0 dropped events without a valid signature: unknown_signer (1); unless they were forged, give all nodes the "
     "same roster; the messages that brought them count as misrouted",
     "nodes refused something at a limit: event … of … bytes, to be flooded (limit 1150; 2 times at host h3), "

@@ -350,7 +350,7 @@ MUTANTS = [
     _in(
         "device",
         "no goodbye",
-        "self.station.unicast(at.broker.node, wire.MoveOut(at.nonce, False))",
+        "self._say(at.broker.node, wire.MoveOut(at.nonce, False), tries > 0)",
         "pass",
         "a broker that is left is not told",
     ),

@@ -148,6 +148,9 @@ class Host:
         self.sent.append((self.air.time, to, messages))
         self.air.carry(self, [to], self._datagram(messages))
 
+    def repeating(self, to: NodeId) -> None:
+        """Without a key, nothing gets a copy."""
+
     def _datagram(self, messages: tuple[wire.Message, ...]) -> bytes:
         self.counter += 1
         return wire.encode(self.me, self.counter, messages)

@@ -84,6 +84,9 @@ class Core:
         for node in sorted(self.world.adjacent[self.me.node]):
             self.world.datagram(self, node, messages)
 
+    def repeating(self, to):
+        """Without a key, nothing gets a copy."""
+
     def unicast(self, to, *messages):
         if to in self.world.adjacent[self.me.node]:
             self.world.datagram(self, to, messages)

@@ -393,7 +393,7 @@ def _common(chain: Chain) -> Numbers:
         "late": chain.late,
     } | {
         kind: sum(len(chain.records(node, kind)) for node in NODES)
-        for kind in ("acknowledgement_forged", "identity_conflict", "refused")
+        for kind in ("acknowledgement_forged", "identity_conflict", "refused", "unicasts_missing")
     }
 
 

@@ -97,12 +97,12 @@ def test_row_2_a_forged_address_makes_no_event_vanish(judge):
     judge("2 forged", False, lambda n: not n["vanished"] and n["arrived"] >= 0.9 * n["published"] and n["forged"])
 
 
-@KEYS
-def test_row_2_diverted_traffic_ends_the_link_and_its_events_are_recorded(judge, keyed):
-    def holds(n):
-        return not n["vanished"] and n["recorded"] and bool(n["acknowledgement_forged"]) != keyed
+def test_row_2_without_a_key_diverted_traffic_ends_the_link_and_its_events_are_recorded(judge):
+    judge("2 diverted", False, lambda n: not n["vanished"] and n["recorded"] and n["acknowledgement_forged"])
 
-    judge("2 diverted", keyed, holds)
+
+def test_row_2_with_a_key_a_diverted_link_goes_on_by_broadcast(judge):
+    judge("2 diverted", True, lambda n: unharmed(n) and n["unicasts_missing"] and not n["acknowledgement_forged"])
 
 
 @KEYS

@@ -397,7 +397,9 @@ def test_one_sender_gets_few_challenges_and_replies():
     for counter in range(1, 1001):
         forge(world, Peer(7, 1), counter, wire.Challenge(bytes(8)))
         world.run(0.01)
-    assert 5 <= len(world.sent(0, wire.Challenge, mark)) <= 8 and 90 <= len(world.sent(0, wire.Reply, mark)) <= 101
+    copies = sum(sender == 0 and bool(datagram[3] & wire.COPY) for sender, datagram in world.tape[mark:])
+    challenges, replies = (len(world.sent(0, kind, mark)) for kind in (wire.Challenge, wire.Reply))
+    assert copies < challenges - copies and 5 <= challenges - copies <= 8 and 90 <= replies <= 101
     mark = len(world.tape)
     for counter in range(1, 900, 50):
         world.run(0.2)

@@ -41,6 +41,9 @@ class Core:
             timer.action()
         return sum(delay for delay, _ in live)
 
+    def repeating(self, to):
+        """Without a key, nothing gets a copy."""
+
     def unicast(self, to, *messages):
         self.sent += [(to, message) for message in messages]
 

@@ -124,6 +124,9 @@ class Broker:
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")
 
+    def repeating(self, to: NodeId) -> None:
+        raise NotImplementedError("the overlay has no radio")
+
 
 class _Direct:
     """Takes a message to any broker, outside the links."""

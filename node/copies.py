@@ -1,0 +1,72 @@
+"""With a group key: which unicasts go out a second time, by broadcast.
+
+A stranger can divert unicasts by forged ARP or neighbor discovery, but not broadcasts. So whatever is repeated for want
+of an answer gets a *copy* by broadcast, and asks for copies in return. The unicast goes first, and both have the same
+counter. A copy is therefore accepted only if its unicast is missing, and its receiver then goes on asking. Copies so
+last while unicasts get lost, in the direction in which they do, and end by themselves.
+
+The unicast is never left out: on a link that is merely weak, the radio's own repetitions make it the better of the two.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+from node import wire
+from node.bucket import Bucket
+from node.environment import Runtime
+from node.ids import NodeId
+from node.memory import Memory
+
+REMEMBERED = 1024  # neighbors
+LASTS = 2.5  # s of copies after requests, and of requests after a missing unicast; a device asks its broker more often
+BRIEFLY = 0.25  # s of copies after a single request, which a collision may have caused: enough for the answer
+BAD_LUCK = 8, 0.05  # missing unicasts of one neighbor that are not recorded: at once, and per second
+RECORD_PAUSE = 60.0  # s between two records about one neighbor
+
+
+@dataclass(slots=True)
+class _Neighbor:
+    luck: Bucket
+    asked_at: float = -math.inf  # when it last asked for copies
+    served_until: float = -math.inf  # with copies
+    missed_at: float = -math.inf  # when a copy last came without its unicast
+    recorded_at: float = -math.inf
+
+
+class Copies:
+    """It sends nothing and sets no timer. Only datagrams that were accepted have a lasting effect."""
+
+    def __init__(self, env: Runtime) -> None:
+        self._env = env
+        self._neighbors: Memory[NodeId, _Neighbor] = Memory(REMEMBERED)
+        self._next: Memory[NodeId, bool] = Memory(REMEMBERED)  # whose next unicast gets a copy, and whether it asks
+
+    def once(self, to: NodeId, asking: bool) -> None:
+        """Copy the next unicast to this node. `asking`: it asks for copies in return."""
+        self._next.remember(to, asking)
+
+    def accepted(self, sender: NodeId, flags: int) -> None:
+        """Note the header's flags of a new datagram from a proven life."""
+        if not flags & (wire.COPY | wire.ASKING):
+            return
+        now = self._env.now()
+        neighbor = self._neighbors.get(sender) or _Neighbor(Bucket(*BAD_LUCK, now))
+        self._neighbors.remember(sender, neighbor)
+        if flags & wire.ASKING:
+            neighbor.served_until = now + (LASTS if now - neighbor.asked_at < LASTS else BRIEFLY)
+            neighbor.asked_at = now
+        if flags & wire.COPY:
+            neighbor.missed_at = now
+            if not neighbor.luck.take(1, now) and now - neighbor.recorded_at >= RECORD_PAUSE:
+                neighbor.recorded_at = now
+                self._env.record("unicasts_missing", neighbor=sender)
+
+    def take(self, to: NodeId) -> tuple[bool, bool]:
+        """Of the unicast that is about to go to this node: whether it gets a copy, and whether it asks for copies."""
+        copied, asking = to in self._next, self._next.pop(to, False)
+        if (neighbor := self._neighbors.get(to)) is None:
+            return copied, asking
+        now = self._env.now()
+        return copied or now < neighbor.served_until, asking or now - neighbor.missed_at < LASTS
