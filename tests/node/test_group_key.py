@@ -476,9 +476,9 @@ def kept_apart(seed: int, lives: int, longest: float) -> float:
             for name in islice(names, datagrams):
                 admit(wire.Datagram(Peer(name, 1), next(counters), (wire.Challenge(bytes(8)),)), b"%d" % name)
 
-        def surrounded(datagram: wire.Datagram, came_from: bytes):
+        def surrounded(datagram: wire.Datagram, came_from: bytes, flags: int):
             play(10)
-            admitted = admit(datagram, came_from)
+            admitted = admit(datagram, came_from, flags)
             if admitted is None and type(datagram.messages[0]) is wire.Challenge:
                 play(lives)
             return admitted
