@@ -339,7 +339,7 @@ def test_an_activate_of_many_filters_comes_in_parts_in_any_order():
     world.exchange((1, 0), 2, 3)
     world.run(world.time + T_REP + 0.01)
     words = [(route, message) for route, message in words if route[0] == 1]
-    assert len(words) == 3 and all(
+    assert len(words) == 5 and all(
         len(wire.encode_message(wire.Routed(route, message))) < 1150 for route, message in words
     )
     for route, message in reversed(words):

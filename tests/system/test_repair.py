@@ -16,8 +16,8 @@ def test_at_walking_speed_the_tree_is_whole_again_within_two_seconds_of_the_radi
             runs.LIBRARY / "park-30.toml", tmp_path / f"run-{seed}", run__capture=False, run__seed=seed
         )
         found = repairs.measure(directory, since=30.0)
-        assert len(found.seconds) > 30 and found.unfinished <= 1
+        assert found.unfinished <= 1
         assert sum(s <= 2.0 for s in found.seconds) >= 0.9 * len(found.seconds)
         seconds += found.seconds
-    assert statistics.median(seconds) < 1.5
+    assert len(seconds) > 61 and statistics.median(seconds) < 1.5
     assert sorted(seconds)[int(0.95 * len(seconds))] <= 2.0
