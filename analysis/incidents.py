@@ -121,7 +121,10 @@ def _interfaces(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
 
 
 def _unwritten(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return f"{table['records'].sum():,} records could not be written at {_names(table['node'], hosts)}, and are missing"
+    return (
+        f"{table['records'].sum():,} records could not be written at {_names(table['node'], hosts)}, and are missing; "
+        "the disk was full, or deliveries gave way to publications within `disk`"
+    )
 
 
 def _limited(table: pd.DataFrame, hosts: dict[int, str]) -> str:

@@ -48,6 +48,7 @@ _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
 BEACONS = ("HELLO", "BEAT", "NEWS")
 OF_THE_SHELL = ("records_lost", "records_thinned", "slow_sync", "continued")  # written with the time of a later record
+_IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last records of a piece
 
 LifeId = tuple[int, int]
 EventId = tuple[int, int, int]  # source, epoch, number
@@ -86,7 +87,7 @@ def read(path: Path) -> Iterator[Line]:
             else:
                 if line.record is not None and line.record["kind"] not in OF_THE_SHELL:
                     last = line.record["t"]
-                elif line.record is not None and line.record["kind"] == "records_thinned":  # in place of the last
+                elif line.record is not None and line.record["kind"] in _IN_PLACE:
                     last = max(last, line.record["t"])
                 yield line
         before = int(piece.suffix[1:]) if piece != path else None

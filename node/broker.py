@@ -418,6 +418,7 @@ class Broker:
             self.optimizer.consumed(id_of(event))
         session = self.sessions.hops.get(client)
         if session is not None:
+            self.links.intake.delivered()
             return session.deliver(plain(event), born)
         if client not in self.clients:  # a corrupt entry can outlive its client
             return False

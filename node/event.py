@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import struct
 from typing import NamedTuple, TypeAlias
 
 from node import wire
-from node.ids import Epoch, EventId, NodeId
+from node.ids import EventId
 
 ENTRY = 200  # bytes that what holds an event takes for it, counted in
 OLDEST = (1 << 32) - 1  # ms
 COUNTER = 21  # bytes of a filter's hash and number
 
 AnyEvent: TypeAlias = "wire.Event | wire.TaggedEvent"
-Version: TypeAlias = tuple[NodeId, Epoch, int, float]
+Version: TypeAlias = bytes
+_VERSION = struct.Struct("!IIId")
 
 
 def id_of(event: AnyEvent) -> EventId:
@@ -21,8 +23,9 @@ def id_of(event: AnyEvent) -> EventId:
 
 
 def version_of(event: AnyEvent) -> Version:
-    """Its id and time of publication. A forger can claim an id in advance, but not the time (routing/duplicates.py)."""
-    return event[0], event[1], event[2], event[3]
+    """Its id and time of publication. A forger can claim an id in advance, but not the time (routing/duplicates.py).
+    As bytes, whose hash is salted: a forger could give thousands of tuples one hash, and make a dict quadratic."""
+    return _VERSION.pack(*event[:4])
 
 
 def age_of(born: float, now: float) -> int:

@@ -32,6 +32,7 @@ from node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
 from node.channel import MOST_TRIES, PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel
 from node.event import id_of
 from node.ids import LinkId, NodeId, Peer
+from node.intake import Intake
 from node.memory import Memory
 from node.seams import HopMessages, LinkNotices, Neighborhood, Radio
 
@@ -79,6 +80,7 @@ class Links:
         self._ready: dict[Channel, None] = {}  # with something to send at the end of this instant
         self._failing: dict[Channel, str] = {}
         self._footprints = Footprints()
+        self.intake = Intake(self._env)
         self._flush_set = False
         self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
@@ -376,11 +378,15 @@ class Links:
                 channel = self._channels.get((sender.node, nonce)) or self._unknown(sender, nonce)
                 if type(message.message) not in LOOSE:
                     self._station.dropped("misplaced")  # beside the channel nothing else keeps its order
-                elif channel is not None and not channel.closed:
-                    self._notices.link_message(channel.link, message.message)
-                elif channel is not None:
-                    self._station.dropped("dead_link")
+                elif channel and not self.intake.take(partial(self._hand_on, channel, message.message)):
+                    self._overflow(channel, message.message, _event_in(message.message))
                 return
+
+    def _hand_on(self, channel: Channel, message: wire.Message) -> None:
+        if channel.closed:
+            self._station.dropped("dead_link")
+        else:
+            self._notices.link_message(channel.link, message)
 
     def _unknown(self, sender: Peer, nonce: int) -> Channel | None:
         """A message of a link that is not open: it may be just about to open, else it is dead."""
@@ -431,6 +437,9 @@ class Links:
             self._notices.link_message(channel.link, inner)
             if channel.closed:
                 return
+            if self.intake.is_spent:
+                self._allowance(channel).spend(STEPS + 1, self._env.now())
+                self._pause(channel, self._allowance(channel))
         if channel.held:
             self._watch_gap(channel)
         if channel.ack_now:

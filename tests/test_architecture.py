@@ -79,6 +79,7 @@ NOUNS = {
     "node.binding",
     "node.bucket",
     "node.footprint",
+    "node.intake",
     "node.channel",
     "node.config",
     "node.environment",

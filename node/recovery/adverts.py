@@ -51,8 +51,8 @@ class Adverts:
         """The link wants a filter that it did not want before."""
         if self._is_full():
             return
-        for counter in self._numbers.of(key):
-            self._due.setdefault(link, {})[counter] = None
+        if counters := self._numbers.of(key):  # one dict from another, which hashes nothing anew
+            self._due.setdefault(link, {}).update(counters)
         if link in self._due:
             self._wake(SOON)
 

@@ -12,7 +12,7 @@ forgotten and begins again never goes back.
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from node.filters import Attributes, Filter
 from node.filters.meter import UNLIMITED, Meter, verdict
@@ -96,9 +96,9 @@ class Numbers:
     def get(self, counter: Counter) -> int | None:
         return self._highest.get(counter)
 
-    def of(self, key: bytes) -> list[Counter]:
-        """The counters of a filter."""
-        return list(self._of.get(key, ()))
+    def of(self, key: bytes) -> Mapping[Counter, None]:
+        """A live view of the counters of a filter."""
+        return self._of.get(key, {})
 
     def heard(self, counter: Counter, number: int) -> range | None:
         """Numbers skipped on the way to this one; empty for the first, which is the baseline; None for a number that
@@ -118,7 +118,7 @@ class Numbers:
 
     def forget(self, key: bytes) -> None:
         """All counters of a filter."""
-        for counter in self.of(key):
+        for counter in list(self.of(key)):
             self._forget(counter)
 
     def _forget(self, counter: Counter) -> None:

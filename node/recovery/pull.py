@@ -19,7 +19,7 @@ from node.recovery.gossip import FARTHEST, Gossip
 from node.recovery.lost import Lost
 from node.routes import has_come
 
-NOTICED = 1024  # losses by one message, and those of one counter more
+NOTICED = 1024  # losses in one input, and those of one counter more
 
 
 class Pull(Gossip):
@@ -33,6 +33,7 @@ class Pull(Gossip):
         self._table.by_filter()  # now, or the first event would pay for a table that others have filled
         self._latest = Numbers()  # of whatever passes here
         self._expected = Numbers()  # of what local clients want
+        self._noticed, self._noticed_at = 0, 0.0
         self._adverts = Adverts(self._station, self._channels, self._table, self._latest)
         self.link_messages |= {wire.Counters: self._counters_received}
 
@@ -96,32 +97,30 @@ class Pull(Gossip):
     def _counters_received(self, link: LinkId, message: wire.Counters) -> None:
         if not self.may_ask(link.far_end(self._me)):
             return
-        noticed = 0
         for key, rows in message.latest:
             for source, epoch, number in rows:
                 counter = key, source, epoch
                 if source == self._me or self._latest.heard(counter, number) is None:
                     continue
                 self._adverts.grown(counter, link, soon=True)
-                if noticed < NOTICED:  # the others are noticed by what comes next
-                    noticed += self._notice(counter, number, number + 1)
+                self._notice(counter, number, number + 1)
 
-    def _notice(self, counter: Counter, number: int, end: int) -> int:
-        """A number of a counter is known: what a local client wants of it and did not get, below `end`, is lost. How
-        many those are."""
-        key = counter[0]
-        if not self.subscribed(key):
-            return 0
+    def _notice(self, counter: Counter, number: int, end: int) -> None:
+        """A number of a counter is known: what a local client wants of it and did not get, below `end`, is lost."""
+        if (now := self._env.now()) != self._noticed_at:
+            self._noticed, self._noticed_at = 0, now
+        if self._noticed >= NOTICED or not self.subscribed(counter[0]):  # what comes next shows the rest
+            return
         known = self._expected.get(counter) is not None
         skipped = self._expected.heard(counter, number)
         if not known or skipped is None:
-            return 0  # the baseline; nothing new
+            return  # the baseline; nothing new
         missed = (*skipped, *range(number, end))
         for one in missed:
             self.lost.add((*counter, one))
         if missed:
             self.busy()
-        return len(missed)
+        self._noticed += len(missed)
 
     # ---- what the routing tells -----------------------------------------------------------------------
     def told(self, link: LinkId, key: bytes) -> None:

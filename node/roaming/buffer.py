@@ -30,6 +30,13 @@ def most_footprint(client_buffer: int) -> int:
     return max(FOOTPRINT, 256 * client_buffer)
 
 
+class Pool:
+    """The memory that several buffers take together, in bytes."""
+
+    def __init__(self, most: float = math.inf) -> None:
+        self.most, self.taken = most, 0
+
+
 class Entry:
     """An event that waits; `late`: later ones of its publisher may go before. `serial` and `end` are of its
     transmission: its number, the channel's position behind it."""
@@ -49,9 +56,9 @@ class Entry:
 class Buffer:
     """A queue whose first entries are on the air, and the rest not."""
 
-    def __init__(self, most: int, age: float, dropped: Dropped, crowded: Callable[[], bool] = bool) -> None:
-        """`most` in bytes, `age` in s. While the broker's buffers are `crowded`, this one does not grow."""
-        self._crowded = crowded
+    def __init__(self, most: int, age: float, dropped: Dropped, pool: Pool | None = None) -> None:
+        """`most` in bytes, `age` in s. While the `pool` is full, this buffer does not grow."""
+        self._pool = pool or Pool()
         self.footprint = 0
         self._most = most
         self._age = age
@@ -68,9 +75,11 @@ class Buffer:
         return [entry.held for entry in self._entries]
 
     def add(self, held: Held, now: float, late: bool = False) -> None:
-        entry = Entry(held, now, late)
+        self._add(Entry(held, now, late))
+
+    def _add(self, entry: Entry) -> None:
         room = math.inf
-        if self.footprint + entry.footprint > OWN_FOOTPRINT and self._crowded():
+        if self.footprint + entry.footprint > OWN_FOOTPRINT and self._pool.taken > self._pool.most:
             room = max(self.footprint, OWN_FOOTPRINT)
 
         def is_full() -> bool:
@@ -79,11 +88,12 @@ class Buffer:
         while is_full() and self._sent < len(self._entries):
             self._drop(self._sent, "bytes")
         if is_full() or entry.size > LARGEST:
-            self._dropped(id_of(held.event), "bytes")
+            self._dropped(id_of(entry.held.event), "bytes")
             return
         self._entries.append(entry)
         self.bytes += entry.size
         self.footprint += entry.footprint
+        self._pool.taken += entry.footprint
 
     def expire(self, now: float) -> None:
         """Drop what has waited for too long."""
@@ -130,19 +140,21 @@ class Buffer:
     def put_before(self, earlier: Iterable[Held], now: float) -> int:
         """Merge with what came earlier, each event once, those of one publisher in order; how many were there
         twice. Nothing must be on the air."""
-        waits = {version_of(entry.held.event): (entry.since, entry.late) for entry in self._entries}
+        here = {version_of(entry.held.event): entry for entry in self._entries}
         both = [*earlier, *self.events()]
         events = {version_of(one.event): one for one in both}
-        self._entries.clear()
-        self.bytes = self.footprint = 0
+        self.clear()
         for one in in_order(list(events.values())):
-            self.add(one, *waits.get(version_of(one.event), (now, False)))
+            entry = here.get(version_of(one.event)) or Entry(one, now, False)
+            entry.serial = 0
+            self._add(entry)
         return len(both) - len(events)
 
     def clear(self) -> list[Held]:
         """Take everything out."""
         events = self.events()
         self._entries.clear()
+        self._pool.taken -= self.footprint
         self.bytes = self.footprint = self.bytes_on_the_air = self._sent = 0
         return events
 
@@ -155,6 +167,7 @@ class Buffer:
     def _count_out(self, entry: Entry) -> None:
         self.bytes -= entry.size
         self.footprint -= entry.footprint
+        self._pool.taken -= entry.footprint
 
 
 def in_order(events: list[Held]) -> list[Held]:

@@ -6,7 +6,6 @@ knows a session as a hop by its name, as it knows a local client; so subscriptio
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from enum import auto
 
 from node import wire
@@ -15,7 +14,7 @@ from node.event import Held, Version, version_of
 from node.filters import Filter
 from node.ids import PREFIX, Epoch, EventId, LinkId, NodeId
 from node.memory import Memory
-from node.roaming.buffer import Buffer
+from node.roaming.buffer import Buffer, Pool
 from node.routes import Route
 from node.seams import DeviceChannels, Host
 from node.state import Changes, State, changed
@@ -52,9 +51,9 @@ class Session:
         device: NodeId,
         epoch: Epoch,
         key: bytes,
-        crowded: Callable[[], bool] = bool,
+        pool: Pool | None = None,
     ) -> None:
-        """`crowded`: whether the buffers of all sessions take too much memory."""
+        """`pool`: the memory of the buffers of all sessions."""
         self._env, config = station.env, station.config
         self._channels = channels
         self.device = device
@@ -74,7 +73,7 @@ class Session:
         self.filters: dict[bytes, Filter] = {}
         self.phase = Phase.TELLING
         self.told: set[bytes] = set()  # filters told since ATTACH
-        self.buffer = Buffer(config.client_buffer, config.client_age, self._dropped, crowded)
+        self.buffer = Buffer(config.client_buffer, config.client_age, self._dropped, pool)
         self._serial = 0  # of the event sent last
         self._recent: Memory[Version, None] = Memory(RECENT)
         self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self.heard_at)  # of filters

@@ -15,7 +15,7 @@ from node.filters import Filter
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory
 from node.roaming import proofs
-from node.roaming.buffer import most_footprint
+from node.roaming.buffer import Pool, most_footprint
 from node.roaming.door import Door
 from node.roaming.handoff import Handoffs
 from node.roaming.question import ALIVE_BEACONS
@@ -70,6 +70,7 @@ class Sessions:
         self._barred: Memory[NodeId, float] = Memory(MAX_SESSIONS)  # device -> until when
         self._full_recorded = -math.inf
         self._shares = Shares()
+        self._pool = Pool(most_footprint(self._config.client_buffer))
         self._sweeping = False
         self._watcher: Watcher = lambda *_: None
         self._holds = holds
@@ -130,7 +131,7 @@ class Sessions:
             session = None
         if session is None:
             held = self.handoffs.take_back(sender, message)
-            session = Session(self._station, self._channels, device, sender.epoch, key, self._is_crowded)
+            session = Session(self._station, self._channels, device, sender.epoch, key, self._pool)
             self.of[device] = self.hops[session.hop] = session
             session.merge(held)
         else:
@@ -359,10 +360,6 @@ class Sessions:
         """Forget a device; what waited for it is dropped."""
         for held in self.release(session, reason):
             self._env.record("buffer_dropped", device=session.device, event=str(id_of(held.event)), reason=reason)
-
-    def _is_crowded(self) -> bool:
-        taken = sum([session.buffer.footprint for session in self.of.values()])
-        return taken > most_footprint(self._station.config.client_buffer)
 
     def release(self, session: Session, reason: str) -> list[Held]:
         """End a session and give out what waited for the device."""

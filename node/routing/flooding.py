@@ -13,9 +13,11 @@ from __future__ import annotations
 
 from node import wire
 from node.event import AnyEvent, id_of
-from node.ids import EventId, LinkId, NodeId, Peer
+from node.ids import PREFIX, EventId, LinkId, NodeId, Peer
+from node.intake import DELIVERY
 from node.memory import Memory
 from node.quota import Quota
+from node.routing.backlog import PAUSE, Budget
 from node.routing.strategy import MAX_HOPS, Strategy, Surroundings
 
 JITTER = 0.01  # s a node waits at most before it repeats an event
@@ -35,11 +37,14 @@ class Flooding(Strategy):
         self._quota = Quota(self._env, "flooded events from neighbor {}", *OF_NEIGHBOR)
         self._held: Memory[tuple[NodeId, EventId], tuple[wire.Event, float]] = Memory(HELD)  # and until when
         self._waiting = 0
+        self._budget = Budget(self._env)  # for deliveries to devices
         self.link_messages = {}
         self.hop_messages = {wire.Flood: self._flood_received}
 
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        return [], self.table.match(event.attributes)[1]
+        clients = self.table.match(event.attributes)[1]
+        self._budget.allows(DELIVERY * sum(client.startswith(PREFIX) for client in clients))
+        return [], clients
 
     def publish(self, event: wire.Event) -> None:
         message = wire.Flood(event._replace(hops=event.hops + 1))
@@ -66,6 +71,9 @@ class Flooding(Strategy):
     def _release(self) -> None:
         """Take the held events whose senders have become neighbors, and drop those that have waited too long."""
         for key, (event, until) in list(self._held.items()):
+            if not self._budget.allows(0):
+                self._env.call_later(PAUSE, self._release)
+                return
             if key[0] in self._two_way or self._seen.has(*event[:4]):
                 self._take(key[0], event)
             elif self._env.now() < until:

@@ -8,8 +8,8 @@ a slow card delays nobody. If the disk is full, lines are lost; the node says so
 
 A full file of records becomes a piece `NAME.1`, `NAME.2`, ... and a new file begins, with a record `continued` and the
 current state (this life, its subscriptions, links, neighbors), so that the oldest pieces can be deleted. Before that,
-all pieces lose their cheap records (`thinning`). A journal cannot be cut within a life, or it would not replay: pieces
-of earlier lives are deleted first, and then it ends.
+all pieces lose their cheap records (`thinning`), and a flood of deliveries gives way to publications. A journal cannot
+be cut within a life, or it would not replay: pieces of earlier lives are deleted first, and then it ends.
 """
 
 from __future__ import annotations
@@ -29,9 +29,10 @@ from node.ids import NodeId
 from node.journal import open_journal
 from node.shell import DaemonError, say
 from node.shell.rates import PROVOKED, Rates
-from node.shell.thinning import thin
+from node.shell.thinning import Kept, thin
 
 PIECES = 8  # in a budget, the one being written included
+FLOODED = 0.75  # the share of deliveries in a piece from which they give way to publications
 SLOW = 0.5  # s; a disk that takes longer to sync is told of
 # what a record begins, and which fields it is known by; the record that ends it; a later one takes its place
 STANDING = {
@@ -229,7 +230,7 @@ class FieldRecords(Records):
         self._sync = self._file is not None and self._path.is_file()  # until it fails
         self._slow = False
         self._rates = Rates()
-        self._thinned: set[Path] = set()
+        self._thinned: dict[Path, Kept] = {}
         self._room: Generator[None, None, None] | None = None  # being made
         if self._sync:
             with contextlib.suppress(OSError):
@@ -240,10 +241,10 @@ class FieldRecords(Records):
             self.append(t, "records_limited", {"what": cheap, "records": count})
         if kind not in PROVOKED:
             return True
-        neighbor = "neighbor_up", fields.get(PROVOKED[kind])
-        if kind == "neighbor_down":  # whatever the rate, a recorded neighbor must end and no other can
-            return neighbor in self._standing
-        return self._rates.admits(t, kind, fields, neighbor in self._standing)
+        about = fields.get(PROVOKED[kind])
+        if kind in ENDS:  # whatever the rate, a recorded neighbor or link must end and no other can
+            return (ENDS[kind], about) in self._standing
+        return self._rates.admits(t, kind, fields, ("neighbor_up", about) in self._standing)
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
         super().append(t, kind, fields)
@@ -361,17 +362,32 @@ class FieldRecords(Records):
         most = self._budget - 2 * self._budget // PIECES  # room for the next piece, and for the copy of one
         try:
             while self._size() + sum(piece.stat().st_size for piece in pieces(self._path)) > most:
-                piece = next((piece for piece in pieces(self._path) if piece not in self._thinned), None)
-                if piece is None:
+                if not (old := pieces(self._path)):
                     break
-                self._thinned.add(piece)
+                piece = next((piece for piece in old if piece not in self._thinned), None) or self._flooded(old, most)
+                if piece is None:
+                    old[0].unlink()
+                    del self._thinned[old[0]]
+                    continue
+                again, scratch = piece in self._thinned, self._path.with_name(f".{self._path.name}.thinned")
+                self._thinned[piece] = Kept()
                 with contextlib.suppress(OSError):  # a disk without room for the copy
-                    yield from thin(piece, self._path.with_name(f".{self._path.name}.thinned"))
-            shrink(self._path, most, self._size())
-            self._thinned.intersection_update(pieces(self._path))
+                    self._thinned[piece] = yield from thin(piece, scratch, deliveries=again)
             sync_folder(self._path.parent)
         except OSError as error:
             self._no_more_pieces(error)
+
+    def _flooded(self, old: list[Path], most: int) -> Path | None:
+        """The oldest piece of almost nothing but deliveries, if removing those saves publications. Whoever can publish
+        can cause deliveries, so they must not push out what lies before them, up to half the room."""
+        before = publications = 0
+        for piece in old:
+            size, kept = piece.stat().st_size, self._thinned[piece]
+            publications += kept.publications
+            if kept.delivery_bytes > FLOODED * size:
+                return piece if publications and before <= most // 2 else None
+            before += size
+        return None
 
     def _no_more_pieces(self, error: OSError) -> None:
         say(f"{self._path}: cannot be rotated ({error.strerror}); it will exceed its part of the disk budget")

@@ -15,10 +15,15 @@ PROVOKED = {
     "settings_differ": "neighbor",
     "neighbor_up": "neighbor",
     "neighbor_down": "neighbor",
+    "link_gained": "link",
+    "link_lost": "link",
+    "tree_state": "",
+    "buffer_dropped": "",
     "refused": "",
 }
 STRANGERS = 256, 1.0  # records of one kind: at once (a full table of neighbors), and per second
 NEIGHBORS = 1024, 8.0  # the same for datagram_heard of two-way neighbors: 256 datagrams a second
+BUFFERS = 16384, 64.0  # the same for buffer_dropped: one event can cause one for each of 256 devices
 PAUSE = 10.0  # s between two reports of what was left out
 
 
@@ -36,7 +41,9 @@ class Rates:
         sample = neighbor and kind == "datagram_heard"
         key = kind, fields.get("limit"), sample
         if key not in self._buckets:
-            self._buckets[key] = Bucket(*(NEIGHBORS if sample else STRANGERS), t)
+            self._buckets[key] = Bucket(
+                *(NEIGHBORS if sample else BUFFERS if kind == "buffer_dropped" else STRANGERS), t
+            )
         if self._buckets[key].take(1, t):
             return True
         self._left_out[kind] += 1

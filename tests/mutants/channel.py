@@ -259,8 +259,8 @@ MUTANTS = [
     _in(
         "links",
         "delivered after the end",
-        "if channel.closed:\n                return\n        if channel.held:",
-        "pass\n        if channel.held:",
+        "if channel.closed:\n                return\n            if self.intake.is_spent:",
+        "pass\n            if self.intake.is_spent:",
         "messages are delivered after one of them has closed the channel",
         "Channel.arrived looks before each whether it is closed",
     ),

@@ -91,8 +91,8 @@ MUTANTS = [
     _in(
         "pull",
         "of anybody's tags",
-        "if not self.subscribed(key):\n            return 0",
-        "if False:\n            return 0",
+        " or not self.subscribed(counter[0]):",
+        ":",
         "what no client here wants is missed",
     ),
     _in(

@@ -14,7 +14,7 @@ from node.optimize import associativity
 from node.reconcile.words import Words
 from node.recovery import adverts
 from node.recovery.counters import Numbers
-from node.roaming.buffer import OWN_FOOTPRINT, Buffer
+from node.roaming.buffer import OWN_FOOTPRINT, Buffer, Pool
 from node.routing.table import MAX_FILTERS_PER_LINK
 from tests.node.heavy import SHAPES, Member
 
@@ -88,14 +88,14 @@ def test_an_activate_holds_no_more_hashes_than_a_link():
 
 
 def test_a_buffer_among_crowded_ones_keeps_its_share_and_the_newest_events():
-    dropped = []
-    buffer = Buffer(1 << 20, 60.0, lambda event, why: dropped.append(event.sequence), lambda: True)
+    dropped, pool = [], Pool(0)
+    buffer = Buffer(1 << 20, 60.0, lambda event, why: dropped.append(event.sequence), pool)
     for sequence in range(100):
         buffer.add(Held(MESSAGES["event"]._replace(sequence=sequence)), 0.0)
     assert 0.9 * OWN_FOOTPRINT < buffer.footprint <= OWN_FOOTPRINT
     assert dropped + [one.event.sequence for one in buffer.events()] == list(range(100))
     buffer.expire(60.0)
-    assert buffer.footprint == 0
+    assert buffer.footprint == pool.taken == 0
 
 
 def test_the_counters_that_are_due_are_bounded_for_all_links(monkeypatch):

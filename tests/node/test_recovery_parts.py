@@ -243,7 +243,7 @@ def test_numbers_skipped_are_noticed_from_the_first_one_heard_on():
     assert list(numbers.heard(counter, 56)) == []  # ... that does not silence the source
     assert list(numbers.heard(counter, 58)) == [57]
     numbers.forget(A)
-    assert numbers.get(counter) is None and numbers.of(A) == []
+    assert numbers.get(counter) is None and numbers.of(A) == {}
 
 
 def test_the_counters_heard_of_are_bounded():

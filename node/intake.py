@@ -1,0 +1,50 @@
+"""The pace at which a node takes events in, if each goes to many devices (docs/security.md).
+
+Anyone can attach under 256 ids, and one datagram can bring dozens of events. So deliveries to devices share a budget
+per instant. Once it is spent, a channel pauses (links.py), and what comes beside the channels waits here.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+
+from node.allowance import BREATH, STEPS
+from node.environment import Runtime
+
+DELIVERY = 40  # steps for one event and one device
+WAITING = 256  # messages
+
+
+class Intake:
+    def __init__(self, env: Runtime) -> None:
+        self._env = env
+        self._instant, self._steps = 0.0, 0
+        self._waiting: deque[Callable[[], object]] = deque()
+
+    def delivered(self) -> None:
+        """An event went to a device."""
+        now = self._env.now()
+        self._instant, self._steps = now, DELIVERY + (self._steps if now == self._instant else 0)
+
+    @property
+    def is_spent(self) -> bool:
+        return self._steps > STEPS and self._env.now() == self._instant
+
+    def take(self, handle: Callable[[], object]) -> bool:
+        """Handle a message now, or else in its turn. False if it finds no room."""
+        if not self._waiting and not self.is_spent:
+            handle()
+        elif len(self._waiting) == WAITING:
+            return False
+        else:
+            if not self._waiting:
+                self._env.call_later(BREATH, self._slice)
+            self._waiting.append(handle)
+        return True
+
+    def _slice(self) -> None:
+        while self._waiting and not self.is_spent:
+            self._waiting.popleft()()
+        if self._waiting:
+            self._env.call_later(BREATH, self._slice)

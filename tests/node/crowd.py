@@ -1,0 +1,58 @@
+"""A host that attaches to a broker under many ids, as devices that want every event."""
+
+from __future__ import annotations
+
+from itertools import count
+
+from node import wire
+from node.filters import parse
+from node.ids import Peer
+from node.roaming.sealing import Sealer, Secrets
+from tests.node.radio_world import RadioWorld
+
+FIRST, NONCE = 1000, 77
+
+
+class Crowd:
+    """Without a key. The devices go away at once, so they cost nothing more until `client_age` is over."""
+
+    def __init__(self, world: RadioWorld, node: int, devices: int) -> None:
+        self._broker, self._counters = world.brokers[node], count(1)
+        self._sealer = Sealer(Peer(0, 1), b"one exponent for all")
+        for device in range(FIRST, FIRST + devices):
+            self._attach(Peer(device, 1))
+            world.run(1 / 16)
+        assert len(self._broker.sessions.of) == devices
+
+    def _say(self, device: Peer, *messages: wire.Message) -> None:
+        self._broker.datagram_received(wire.encode(device, next(self._counters), messages))
+
+    def _attach(self, device: Peer) -> None:
+        broker = self._broker
+        self._say(device, wire.Knock(NONCE))
+        invite, self._sealer._me = broker.sessions._door._invites[device, NONCE][0], device
+        plain = wire.Attach(NONCE, 1, (), (), b"", b"", b"", b"", b"")
+        self._say(device, self._sealer.seal(Secrets(bytes(16), ()), broker.me, invite, plain))
+        self._say(
+            device, wire.Data(((broker.me.node, NONCE, 0),), wire.Want((parse("*"),))), wire.MoveOut(NONCE, False)
+        )
+
+
+def alike(many: int) -> list[wire.Event]:
+    """Events whose id and time, as a tuple, all have one hash in CPython. The time is solved for."""
+    mask, prime = 2**64 - 1, 2**61 - 1
+    one, two, start = 11400714785074694791, 14029467366897019727, 2870177450012600261  # of xxHash
+    inverse, events = pow(two, -1, 2**64), []
+    for sequence in count(1):
+        state = start
+        for lane in (sequence % 7 + 9, 1, sequence // 7):
+            state = state + lane * two & mask
+            state = (state << 31 | state >> 33) * one & mask
+        if (wanted := -state * inverse & mask) < prime:
+            turned = ((shift, (wanted << shift) % prime) for shift in range(61))
+            times = (mantissa / 2**shift for shift, mantissa in turned if mantissa < 2**53)
+            if (published := next(times, None)) is not None:
+                events.append(wire.Event(sequence % 7 + 9, 1, sequence // 7, published, 0, {}, b""))
+        if len(events) == many:
+            break
+    return events
