@@ -34,7 +34,8 @@ class Missed:
 class Push(Gossip):
     def __init__(self, around: Surroundings) -> None:
         super().__init__(around)
-        self._missed: OrderedDict[EventId, Missed] = OrderedDict()  # those asked for lately last
+        # Those asked for lately last. By the id's text, whose hash is salted: a member can give all tuples one hash.
+        self._missed: OrderedDict[str, Missed] = OrderedDict()
         self.link_messages |= {wire.PushGossip: self._gossip_received}
         self.routed_messages |= {wire.GossipRequest: self._request_received}
 
@@ -81,20 +82,20 @@ class Push(Gossip):
         now, pause = self._env.now(), self._config.gossip_interval / 2
         wanted = []
         for name in missing:
-            missed = self._missed.get(name)
+            missed = self._missed.get(key := str(name))
             if missed is None:
-                missed = self._missed[name] = Missed(now, now - pause)
+                missed = self._missed[key] = Missed(now, now - pause)
             missed.named += 1
             if now - missed.asked_at >= pause:
                 missed.asked_at = now
-                self._missed.move_to_end(name)  # those not asked for lately make room
+                self._missed.move_to_end(key)  # those not asked for lately make room
                 wanted.append(name)
         while len(self._missed) > REMEMBERED:
             self._missed.popitem(last=False)
         return wanted
 
     def asked_for(self, event: AnyEvent) -> tuple[float, int] | None:
-        missed = self._missed.pop(id_of(event), None)
+        missed = self._missed.pop(str(id_of(event)), None)
         if missed is None or self._env.now() - missed.asked_at > self._config.lost_patience:
             return None
         return missed.since, missed.named

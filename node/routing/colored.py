@@ -174,7 +174,7 @@ class ColoredRouting(Strategy):
 
     # ---- events ---------------------------------------------------------------------------------
     def publish(self, event: wire.Event) -> None:
-        if not self._seen.first_time(*event[:4]):
+        if not self._is_unpublished(event):
             return
         if None in self._waiting:
             self._waiting[None].add(size_of(event), partial(self._route_by, self.current, event, None))

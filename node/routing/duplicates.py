@@ -9,8 +9,8 @@ Whoever passes events on can forge them. Three rules keep a forger from silencin
 - A number far ahead leaves the old window in place, so the source's next event is new in one or the other.
 - A window keeps a mark of each event's publication time, which a forger cannot know in advance. An event with a known
   id and another mark is a *rival*, and is new once.
-- If nothing new has come from a source for STALE seconds, a timely event that is too old to tell starts a window. No
-  honest copy travels that long without being marked as late.
+- If a source's highest window has had nothing new for STALE seconds, a timely event that is too old to tell starts a
+  window. No honest copy travels that long without being marked as late.
 
 A window takes memory for the events that have come, not for the numbers between them.
 """
@@ -81,7 +81,7 @@ class _Source:
         self.window = _Window(sequence)
         self.before: _Window | None = None  # from before the numbers jumped
         self.floor = 0  # the highest number that belongs to `before`
-        self.heard = 0.0  # s, when its last new event came
+        self.heard = 0.0  # s, when the last new event came into `window`
 
     def window_of(self, sequence: int) -> _Window | None:
         if -WINDOW < sequence - self.window.highest < WINDOW:
@@ -119,7 +119,8 @@ class SeenEvents:
         if more is None:
             place = window.place(sequence)
             return window.marks[place] != mark and self._rivals.first_time(_version(key, sequence, published))
-        known.heard = self._now()
+        if window is known.window:  # or true events would keep a forged window fresh, until they run into it
+            known.heard = self._now()
         self._marks += more
         while len(self._sources) > MAX_SOURCES or self._marks > MAX_MARKS:
             self._marks -= self._sources.pop(self._spare()).size()

@@ -129,8 +129,15 @@ class Strategy:
 
     def publish(self, event: wire.Event) -> None:
         """Publish a local client's event. A device may resend an unconfirmed event; it is published only once."""
-        if self._seen.first_time(*event[:4]):
+        if self._is_unpublished(event):
             self._route(event, None)
+
+    def _is_unpublished(self, event: wire.Event) -> bool:
+        """Only forged numbers can make this node's own event look old. It is then lost, which must leave a record."""
+        new = self._seen.first_time(*event[:4])
+        if not new and event.source == self._me:
+            self._env.record("duplicate", event=str(id_of(event)), link=None)
+        return new
 
     # ---- the HELLO's digests --------------------------------------------------------------------
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:

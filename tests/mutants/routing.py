@@ -157,7 +157,7 @@ MUTANTS = [
     _in(
         "strategy",
         "published twice",
-        "if self._seen.first_time(*event[:4]):\n            self._route(event, None)",
+        "if self._is_unpublished(event):\n            self._route(event, None)",
         "if True:\n            self._route(event, None)",
         "a device's event that came by two brokers is two",
     ),

@@ -15,12 +15,13 @@ from node.event import version_of
 from node.ids import Peer
 from node.recovery import counters, pull
 from node.roaming.session import Session
+from node.routing.duplicates import STALE, WINDOW, SeenEvents
 from node.shell.logs import FieldRecords, pieces
 from node.shell.rates import BUFFERS, STRANGERS
 from tests.node.attacked_chain import hello
 from tests.node.crowd import Crowd, alike
 from tests.node.radio_world import RadioWorld
-from tests.node.test_aimed import grown
+from tests.node.test_aimed import grown, say
 from tests.node.test_aimed_again import hear
 from tests.node.test_logs import BUDGET, kept, taken
 
@@ -44,7 +45,7 @@ def behind_a_gap(world: RadioWorld, messages: list[wire.Message], together: int)
 
 
 def beside_the_channel(world: RadioWorld, some: list[wire.Event]) -> None:
-    nonce = world.brokers[1].tree.links[0].nonce
+    nonce = next(iter(world.brokers[1].routing.links)).nonce
     hear(world, 1, 0, *(wire.Once(((0, nonce),), one) for one in some))
 
 
@@ -98,6 +99,19 @@ def test_a_publisher_cannot_give_its_events_one_hash():
     assert len({hash(version_of(one)) for one in chosen}) == 50
 
 
+def test_gossip_cannot_fill_a_table_with_ids_of_one_hash():
+    """Lattice reduction finds thousands like these."""
+    ids = [(1928579931, 2068373662, 2245501442), (2027030752, 2043508539, 2370381937)]
+    assert hash(ids[0]) == hash(ids[1])
+    world = grown((0, 1), recovery="push")
+    broker = world.brokers[0]
+    broker.attach("c", print)
+    digest = tuple((source, epoch, (number,)) for source, epoch, number in ids)
+    say(world, 1, 0, wire.PushGossip((1,), broker.subscribe("c", "*").hash, digest))
+    world.run(0.1)
+    assert len(set(map(hash, broker.recovery._missed))) == 2
+
+
 def test_the_tags_of_events_show_a_limited_number_of_losses_per_input():
     world = grown((0, 1), recovery="subscriber_pull")
     broker = world.brokers[0]
@@ -108,6 +122,30 @@ def test_the_tags_of_events_show_a_limited_number_of_losses_per_input():
     behind_a_gap(world, [wire.TaggedEvent(*one[:7], own, ()) for one, own in zip(events(4), tags)], 2)
     world.run(0.01)
     assert pull.NOTICED <= len(broker.recovery.lost) <= pull.NOTICED + counters.GAP
+
+
+# ---- forged numbers ---------------------------------------------------------------------------------------
+def test_forged_numbers_cannot_be_set_to_hide_a_publisher_much_later():
+    """The true numbers go on in the window from before the jump, until they reach its end."""
+    now = 0.0
+    seen = SeenEvents(lambda: now)
+    for sequence in (1, 100 + WINDOW, 99 + 2 * WINDOW):
+        assert seen.first_time(9, 1, sequence, 0.0)
+    for sequence in range(2, 200):
+        now += STALE / 20
+        assert seen.first_time(9, 1, sequence, now) and not seen.first_time(9, 1, sequence, now)
+
+
+@pytest.mark.parametrize("config", [{}, {"tree": "colored", "strategy": "colored", "diameter": 4}])
+def test_a_publisher_records_that_forged_numbers_hide_its_own_event(config):
+    world = grown((0, 1), **config)
+    publisher = world.brokers[0]
+    publisher.attach("c", print)
+    forged = wire.Event(*publisher.me, 2 * WINDOW, 0.0, 0, {}, b"")
+    beside_the_channel(world, [wire.InColor(publisher.routing.current.color, forged) if config else forged])
+    world.run(0.1)
+    name = publisher.publish("c", {})
+    assert [one["event"] for one in world.of_kind("duplicate", 0)] == [str(name)]
 
 
 # ---- records ----------------------------------------------------------------------------------------------
