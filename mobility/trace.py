@@ -10,6 +10,7 @@ from pathlib import Path
 from pydantic import ValidationError
 
 from mobility import detect, losses, trouble
+from mobility.formats import marks
 from mobility.formats.format import Files, Format, Source, Target
 from mobility.formats.registry import FORMATS
 from mobility.formats.values import quoted
@@ -62,6 +63,8 @@ def _heights(movement: Movement, path: Path, dimensions: int | None) -> Movement
         if dimensions == 3:
             raise TraceError(path, None, "found dimensions = 3 for a trace without heights; leave it out")
         return movement
+    if dimensions != 2:
+        movement = movement.replace(notes=(*movement.notes, *marks.unknown_heights(ways)))
     if dimensions == 3 or dimensions is None and movement.origin is None:
         return movement
     low, high = min(way.points[:, 2].min() for way in ways), max(way.points[:, 2].max() for way in ways)

@@ -12,6 +12,7 @@ from topologies.problems import show
 _TRUTHS = frozenset(("true", "false"))
 _MISSING = frozenset(("na", "n/a", "#n/a", "nan", "null", "none", "nil", "\\n", "-", "--", "?"))
 _LIKE_A_NUMBER = re.compile(r"[-+\u2212]?\d[\d.,' \u00a0\u202f]*\s?[%\u00b0]?|0x[0-9a-f]+", re.IGNORECASE)
+_QUOTED = re.compile("'.*'|\u201c.*\u201d|\u2018.*\u2019")
 _LEADING_ZERO = re.compile(r"[+-]?0\d.*")
 
 Cells = Sequence[tuple[int, str]]  # line and text
@@ -39,8 +40,16 @@ def of_column(name: str, kind: str, cells: Cells) -> str | None:
         if odd:
             return f"{_cell(name, odd[0])} ({len(odd):,} in all) is read as a text, {what}"
     given = [(line, cell) for line, cell in cells if cell]
-    if given and all(cell.casefold() in _TRUTHS for _, cell in given):
+    others = [one for one in given if one[1].casefold() not in _TRUTHS]
+    if given and not others:
         return f"{_cell(name, given[0])} is read as a text; write true and false for booleans, or call it {name}:text"
+    if len(others) < len(given):
+        return (
+            f"{_cell(name, others[0])} makes all its cells texts, also true and false; correct that cell, or call it "
+            f"{name}:text"
+        )
+    if quoted := [one for one in given if _QUOTED.fullmatch(one[1])]:
+        return f'{_cell(name, quoted[0])} is read as a text with its quotes; leave them out, or use "'
     # no address, no version
     if given and all(_LIKE_A_NUMBER.fullmatch(cell) and cell.count(".") < 2 for _, cell in given):
         return f"{_cell(name, given[0])} is read as a text; write numbers such as 1234.5, or call it {name}:text"

@@ -17,15 +17,43 @@ _SEVERAL = 3  # hosts, from which on comments before each are no accident
 # a word for a column -> what it is
 _COLUMNS = {
     **dict.fromkeys(("t", "time", "times", "timestamp"), "t"),
-    "x": "x",
-    "y": "y",
+    **dict.fromkeys(("x", "east", "easting"), "x"),
+    **dict.fromkeys(("y", "north", "northing"), "y"),
     "z": "z",
     **dict.fromkeys(("lat", "latitude", "lon", "lng", "longitude"), "degrees"),
-    **dict.fromkeys(("id", "node", "host", "user", "vehicle"), "id"),
+    **dict.fromkeys(("id", "node", "host", "user", "vehicle", "device"), "id"),
     **dict.fromkeys(("speed", "v", "velocity", "heading", "bearing", "angle", "status", "state"), "other"),
 }
-_UNIT = r"(ms|msec|milliseconds|us|min|minutes|hours|mm|cm|km|kilometers|ft|feet|miles|deg|degrees)"
-_OTHER_UNIT = re.compile(rf"[\[(/]\s*{_UNIT}\s*[\])/]|[a-z]_{_UNIT}\b|\bin\s+{_UNIT}\b", re.IGNORECASE)
+# a word for a unit of time -> its symbol
+TIME_UNITS = {
+    word: symbol
+    for symbol, names in {
+        "s": "sec second",
+        "ms": "msec milli millisec millisecond",
+        "us": "\u00b5s \u03bcs usec micro microsec microsecond",
+        "ns": "nsec nano nanosec nanosecond",
+        "min": "min minute",
+        "h": "hr hour",
+        "d": "day",
+    }.items()
+    for word in (symbol, *(name + plural for name in names.split() for plural in ("", "s")))
+}
+_LENGTHS = r"mm|cm|dm|km|(?:milli|centi|deci|kilo)met(?:er|re)s?|ft|feet|yards|miles|deg|degrees"
+_ANY = "|".join([*(word for word, symbol in TIME_UNITS.items() if symbol != "s"), _LENGTHS])
+_PLAIN = rf"(?!(?:ns|h|d|day)\b)({_ANY})"  # these mean other things too, as in "in ns-2"
+_MEASURED = r"\b(?:[txyz]|times?|timestamps?|start|end|units?|coordinates|positions|places|lengths|distances)"
+_OTHER_UNIT = re.compile(
+    rf"[\[(/]\s*{_PLAIN}\s*[\])/]|[a-z]_{_PLAIN}\b|\bin\s+{_PLAIN}\b"
+    rf"|{_MEASURED}(?:\s*[\[(/_:=]\s*|\s+(?:(?:is|are|in)\s+)+)({_ANY})\b(?![-\s:=]*\d)",
+    re.IGNORECASE,
+)
+# what is not part of a column's name: [m], x_m, t/s, pos_x, x-coordinate, node_id
+_PLACE = r"(?:pos(?:ition)?|coord(?:inate)?|loc(?:ation)?)"
+_AFFIX = re.compile(
+    rf"[\[(][^\[\]()]*[\])]|(?<=[a-z])[_/](?:m|meters|s|sec|seconds)\b|\b{_PLACE}[-_.]?(?=[xyz](?![a-z]))"
+    rf"|(?<=\b[xyz])[-_]?{_PLACE}(?![a-z])|(?:(?<=node)|(?<=host)|(?<=user)|(?<=vehicle)|(?<=device))[-_ ]?id\b",
+    re.IGNORECASE,
+)
 
 
 def of_file(path: Path, read: Sequence[str] = ()) -> list[str]:
@@ -73,7 +101,7 @@ def _columns(text: str) -> list[str]:
     such row."""
     longest: list[str] = []
     row: list[str] = []
-    for word in [*re.findall(r"[A-Za-z]+", re.sub(r"[\[(][^\[\]()]*[\])]", "", text)), ""]:
+    for word in [*re.findall(r"[A-Za-z]+", _AFFIX.sub("", text)), ""]:
         if word.lower() in _COLUMNS:
             row.append(word)
             continue

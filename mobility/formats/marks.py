@@ -20,9 +20,9 @@ DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 
 
 def nowhere(trajectories: Sequence[Trajectory], cure: str = "use DisasterArea's dialect for absence") -> Iterator[str]:
-    """Places that others write for a host that is not there: all coordinates -1, where nothing else is below 0."""
+    """Places that others write for a host that is not there: x and y are -1, and no others are below 0."""
     count, total = 0, 0
-    for points in (np.asfortranarray(t.points) for t in trajectories):
+    for points in (np.asfortranarray(t.points[:, :2]) for t in trajectories):
         away = (points == -1).all(axis=1)
         if ((points < 0).any(axis=1) & ~away).any():
             return

@@ -200,7 +200,6 @@ def _marks(ways: list[Trajectory], degrees: bool, unnamed: bool) -> list[str]:
     cure = "remove such records"
     return [
         *marks.clock(ways),
-        *marks.unknown_heights(ways),
         *(() if degrees else (*marks.nowhere(ways, cure), *marks.places(ways, cure))),
         *((*marks.heights(ways), *marks.other_heights(ways)) if unnamed else ()),
     ]

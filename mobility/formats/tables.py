@@ -36,7 +36,8 @@ _HEADINGS = {
 _ROLES = {heading: role for role, headings in _HEADINGS.items() for heading in headings.split()}
 _AXES = {"lon": "x", "lat": "y"}
 _DEGREES = {"deg": 1.0, "degrees": 1.0}
-_UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({'|'.join(SECONDS | METERS | _DEGREES)})")
+_FACTORS = SECONDS | METERS | _DEGREES
+_UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({'|'.join(_FACTORS)})")
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 _MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
 _COARSE = 1 << 23  # from here on, a float of 32 bits is a whole number
@@ -101,9 +102,14 @@ class _Layout:
     def _overruled(self, first: Sequence[str]) -> Iterator[str]:
         """Notes on columns that the option names differently from their headings."""
         for role, column in self.at.items():
-            named = _heading(first[column])[0]
+            (named, unit), stated = _heading(first[column]), self._stated[role]
+            found = f"column {column + 1} has the heading {quoted(first[column])}, but is read"
             if named and _AXES.get(named, named) != _AXES.get(role, role):
-                yield f"column {column + 1} has the heading {quoted(first[column])}, but is read as {role}; see columns"
+                yield f"{found} as {role}; see columns"
+            elif named in _AXES and not self.degrees:
+                yield f"{found} as a length; call it {named} in columns if it has degrees"
+            elif unit and stated and _FACTORS.get(unit) != _FACTORS.get(stated):
+                yield f"{found} in {stated}; see columns"
 
     def _unit(self, role: str, units: dict[str, float], option: str | None) -> float:
         stated = self._stated.get(role)

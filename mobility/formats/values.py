@@ -11,8 +11,9 @@ from typing import Any
 from mobility.textfile import FARTHEST, TraceError
 
 NO_ZONE = "timestamps without a time zone are read as UTC"
-# Python takes more: it reads 10:30.5, which may be mm:ss.f, as 10:30:00.5, and skips a letter before the zone
-_ISO = re.compile(r"[\dW-]{7,10}(.\d\d(:?\d\d(:?\d\d([.,:]\d+)?)?)? ?(Z|[-+][\d:.]+)?)?")
+# Python takes more: it reads 10:30.5, which may be mm:ss.f, as 10:30:00.5, and the zone +05.5 likewise, and
+# it skips a letter before the zone
+_ISO = re.compile(r"[\dW-]{7,10}(.\d\d(:?\d\d(:?\d\d([.,:]\d+)?)?)? ?(Z|[-+][\d:]+)?)?")
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 

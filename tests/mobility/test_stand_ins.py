@@ -162,6 +162,37 @@ DOUBTS = {
         *(wiseml(f"<interpolation>{kind}</interpolation>") for kind in ("none", "linear")),
         'interpolation "none" is ignored',
     ),
+    "-1, -1 with a height": (
+        "csv",
+        {},
+        *("time_s,id,x_m,y_m,z_m\n" + rows("{},{},{},{},1.5", [*WALK, (400, 0, at, at)]) for at in (-1, 150)),
+        "is -1, -1",
+    ),
+    "an unknown height in BonnMotion": ("bonnmotion", {}, *(f"#3D\n0 1 2 {z}\n" for z in (-9999, 2)), "not as unknown"),
+    "an unknown height in ns-2": (
+        "ns2",
+        {},
+        *(f"$n0 set X_ 5\n$n0 set Z_ {z}\n" for z in (-9999, 2)),
+        "not as unknown",
+    ),
+    "another unit in the heading": (
+        "csv",
+        {"columns": "time_s,x,y"},
+        *(f"time_{unit},x,y\n0,5,5\n" for unit in ("ms", "s")),
+        'heading "time_ms", but is read in s',
+    ),
+    "degrees in the heading": (
+        "csv",
+        {"columns": "time,x,y"},
+        *(f"t,{axes}\n0,5,5\n" for axes in ("lon,lat", "x,y")),
+        'heading "lon", but is read as a length',
+    ),
+    "a jump after a long pause": (
+        "ns3",
+        {},
+        *("".join(f"now=+{t}ns node=0 pos={x}:0:0 vel=0:0:0\n" for t, x in ((0, 0), (36e12, to))) for to in (60, 0)),
+        "the host jumps there",
+    ),
     "a declared duration": ("wiseml", {}, wiseml("<duration>600</duration>"), wiseml(""), '"duration"'),
 }
 
@@ -240,3 +271,24 @@ def test_an_archive_of_logs_does_not_become_one_host(tmp_path, mode, dialect):
 def test_a_contact_plan_is_not_taken_for_the_contacts_of_two_hosts(tmp_path):
     with pytest.raises(TraceError, match="ION's contact plan"):
         read(tmp_path, "contacts", "a contact +0 +60 1 2 1000\n")
+
+
+@pytest.mark.parametrize(
+    ("header", "cure"),
+    [
+        ("Device A,Device B,Start Time ms,End Time ms", 'use time_unit = "ms"'),
+        ("node a\tnode b\tstart (ms)\tend (ms)", 'use time_unit = "ms"'),
+        ("a,b,start_millisecond,end_millisecond", 'use time_unit = "ms"'),
+        ("a;b;start_days;end_days", "convert its times to s"),
+        ("id a,id b,start time,contact duration", "in the place of END"),
+    ],
+)
+def test_headings_of_contacts_may_have_blanks_and_spell_out_their_units(tmp_path, header, cure):
+    with pytest.raises(TraceError, match=cure):
+        read(tmp_path, "contacts", f"{header}\n1,2,0,4000\n")
+    assert read(tmp_path, "contacts", "Device A,Device B,Start Time (s),End Time (s)\n1,2,0,40\n").duration == 40
+
+
+def test_a_time_zone_has_no_fraction(tmp_path):
+    with pytest.raises(TraceError, match="expected a time such as"):
+        read(tmp_path, "csv", "time,x,y\n2020-12-18T10:00:00+05.5,1,2\n")

@@ -56,6 +56,8 @@ def test_nothing_is_told_of_a_plain_log(tmp_path, log):
         ("open", "true NA", '"NA" in line 3 of the column "open" (1 in all) is read as a text, not as a missing value'),
         ("room", "007 12", '"007" in line 2 of the column "room" is read as a number, 7; call it room:text'),
         ("v", '"21,5" "1,234"', '"21,5" in line 2 of the column "v" is read as a text; write numbers such as 1234.5'),
+        ("open", "true unknown", '"unknown" in line 3 of the column "open" makes all its cells texts, also true'),
+        ("kind", "'temp' 'door'", '"\'temp\'" in line 2 of the column "kind" is read as a text with its quotes'),
         ("v", "5% 7%", '"5%" in line 2 of the column "v" is read as a text'),
         ("v", "\u22125 3,", None),
     ],

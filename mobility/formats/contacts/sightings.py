@@ -17,7 +17,7 @@ from mobility.contacts import CONTACT
 from mobility.formats import comments, marks
 from mobility.formats.format import Source
 from mobility.formats.samples import in_order
-from mobility.formats.values import number, quoted
+from mobility.formats.values import is_number, number, quoted
 from mobility.movement import Movement
 from mobility.options import SECONDS
 from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
@@ -30,21 +30,16 @@ DECLARES = "# roamcast "
 _DECLARES = re.compile(rf"{DECLARES}|(?i:\s*#+\s*roamcast[\s:-]+(?=(?:duration|host|present)\b))")  # however typed
 _TIMES = {"t", "ts", "time", "timestamp", "start", "starttime", "begin", "up", "end", "endtime", "stop", "down"}
 _LENGTHS = {"duration", "dur", "length"}
-_SPELLINGS = {
-    "s": "sec secs seconds",
-    "ms": "msec millis milliseconds",
-    "us": "usec micros microseconds",
-    "ns": "nsec nanos nanoseconds",
-    "min": "mins minute minutes",
-    "h": "hr hour hours",
-}
-_UNITS = {word: unit for unit, words in _SPELLINGS.items() for word in (unit, *words.split())}
 _MANY = 20  # contacts, from which on their times should be more varied than their hosts
 
 
 def words_of(text: str) -> list[str]:
     """The fields of a line, separated by blanks, commas or semicolons."""
     words = text.split()
+    if words and not words[0][0].isdigit() and not words[-1][-1].isdigit() and sum(map(is_number, words)) < 2:
+        for separator in ";\t,":
+            if is_header(headings := [word.strip() for word in text.split(separator)]):  # they may contain blanks
+                return headings
     if len(words) < 3 or words[0][-1] in ",;":  # elsewhere, a comma may be a decimal comma
         separator = ";" if ";" in text else ","
         if separator in text:
@@ -187,11 +182,12 @@ class Sightings:
         for heading, role in zip(headings[:4], self._layout.split()):
             words = [word.lower() for word in re.findall("[A-Z]?[a-z]+|[A-Z]+", heading)]
             found = f"found the column {quoted(heading)}"
-            unit = _UNITS[words.pop()] if len(words) > 1 and words[-1] in _UNITS else None
+            unit = comments.TIME_UNITS[words.pop()] if len(words) > 1 and words[-1] in comments.TIME_UNITS else None
             if _TIMES.issuperset(words) if role == "HOST" else _LENGTHS.intersection(words):
                 raise self.error(f"{found} in the place of {role}; give the columns `{self._layout}`")
-            if role != "HOST" and unit and SECONDS[unit] != self._unit:
-                raise self.error(f'{found}; use time_unit = "{unit}"')
+            if role != "HOST" and unit and SECONDS.get(unit) != self._unit:
+                cure = f'use time_unit = "{unit}"' if unit in SECONDS else "convert its times to s"
+                raise self.error(f"{found}; {cure}")
 
     def _limit(self, records: int) -> None:
         if records > MOST_RECORDS:

@@ -32,7 +32,8 @@ class _Course(NamedTuple):
 
     def leads_to(self, other: _Course) -> bool:
         """Within ns-3's rounding: three decimals for positions and velocities, and six digits for times."""
-        slack = 2e-3 * (2 + other.time - self.time) + 1e-5 * abs(other.time) * math.hypot(*self.velocity)
+        moved = other.time - self.time if any(self.velocity) else 0.0  # s; ns-3 rounds a slow host's speed up, not to 0
+        slack = 2e-3 * (2 + moved) + 1e-5 * abs(other.time) * math.hypot(*self.velocity)
         return math.dist(self.at(other.time), other.point) <= slack
 
 
