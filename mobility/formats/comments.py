@@ -20,9 +20,11 @@ _COLUMNS = {
     **dict.fromkeys(("x", "east", "easting"), "x"),
     **dict.fromkeys(("y", "north", "northing"), "y"),
     "z": "z",
-    **dict.fromkeys(("lat", "latitude", "lon", "lng", "longitude"), "degrees"),
+    **dict.fromkeys(("lat", "latitude"), "lat"),
+    **dict.fromkeys(("lon", "lng", "longitude"), "lon"),
     **dict.fromkeys(("id", "node", "host", "user", "vehicle", "device"), "id"),
     **dict.fromkeys(("speed", "v", "velocity", "heading", "bearing", "angle", "status", "state"), "other"),
+    **dict.fromkeys(("occupied", "occupancy"), "other"),
 }
 # a word for a unit of time -> its symbol
 TIME_UNITS = {
@@ -65,7 +67,7 @@ def of_file(path: Path, read: Sequence[str] = ()) -> list[str]:
 def doubts(comments: Sequence[tuple[int, str]], read: Sequence[str]) -> Iterator[str]:
     """`comments`: number of the line and text. `read`: what the columns are read as, such as t, x and y."""
     for number, text in comments:
-        if found := _OTHER_UNIT.search(text[:_LONGEST]):
+        if "lat" not in read and (found := _OTHER_UNIT.search(text[:_LONGEST])):
             unit = next(group for group in found.groups() if group)
             yield f"its comment in line {number} mentions {unit}: times are read in s and places in m all the same"
             return

@@ -37,7 +37,8 @@ _ROLES = {heading: role for role, headings in _HEADINGS.items() for heading in h
 _AXES = {"lon": "x", "lat": "y"}
 _DEGREES = {"deg": 1.0, "degrees": 1.0}
 _FACTORS = SECONDS | METERS | _DEGREES
-_UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({'|'.join(_FACTORS)})")
+_KNOWN = "|".join(_FACTORS)
+_UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({_KNOWN})|(.+)[(\[]({_KNOWN})[)\]]")
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 _MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
 _COARSE = 1 << 23  # from here on, a float of 32 bits is a whole number
@@ -47,8 +48,10 @@ Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the ce
 def _heading(cell: str) -> tuple[str | None, str | None]:
     """The role and the unit that a heading such as `x_km` or `Time (ms)` states."""
     name = cell.strip(' "').lower()
-    match = _UNIT.fullmatch(name)
-    return (_ROLES.get(match[1] or match[3]), match[2] or match[4]) if match else (_ROLES.get(name), None)
+    if not (match := _UNIT.fullmatch(name)):
+        return _ROLES.get(name), None
+    name, unit = filter(None, match.groups())
+    return _ROLES.get(name.strip()), unit
 
 
 def _complete(headings: Sequence[str]) -> bool:
@@ -92,14 +95,14 @@ class _Layout:
         self.header &= not any(is_number(first[k]) for k in (self.x, self.y))
         self.header &= not is_number(first[self.at["time"]]) and not re.search(r"\d:\d\d", first[self.at["time"]])
         if self.header:
-            self.notes += self._overruled(first)
+            self.notes += self.overruled(first)
         if not options.columns and self.z is not None and "height" in first[self.z].lower():
             self.notes.append(
                 f"the column {quoted(first[self.z])} is read as z; if it is the size of a body or a box, skip it with "
                 "columns"
             )
 
-    def _overruled(self, first: Sequence[str]) -> Iterator[str]:
+    def overruled(self, first: Sequence[str]) -> Iterator[str]:
         """Notes on columns that the option names differently from their headings."""
         for role, column in self.at.items():
             (named, unit), stated = _heading(first[column]), self._stated[role]
@@ -117,6 +120,7 @@ class _Layout:
         if stated and stated not in allowed:
             raise self._error(f"found {role} in {quoted(stated)}; expected {' or '.join(allowed)}")
         if unit := stated or option:
+            self._stated[role] = unit
             return units[unit]
         if role in self.at and units is not _DEGREES:
             self.notes.append("numbers without a stated unit are read as s and m; see time_unit and length_unit")
@@ -141,7 +145,7 @@ def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movemen
             layout.notes.append("without a column named node, each file is one host, named after the file")
         samples.notes += layout.notes
         if source.options.columns and first[0]:  # row 0 is Parquet's names
-            samples.notes += _commented(path, source.options.columns)
+            samples.notes += _commented(path, layout, source.options.columns)
         hosts = _take(path, rows if layout.header or first[0] == 0 else chain([first], rows), layout, host, samples)
         shared |= hosts & seen
         seen |= hosts
@@ -151,15 +155,13 @@ def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movemen
     return samples.movement(degrees=degrees.pop())
 
 
-def _commented(path: Path, columns: str) -> Iterator[str]:
-    """A note on a header in a comment, as `numpy.savetxt` writes it, that differs from the option `columns`."""
-    roles = [_AXES.get(role or "", role) for role, _ in map(_heading, columns.split(","))]
+def _commented(path: Path, layout: _Layout, columns: str) -> Iterator[str]:
+    """A note on a header in a comment, as `numpy.savetxt` writes it, that differs from how the columns are read."""
     for line, text in enumerate(Head(path).text.split("\n", comments.MOST)[: comments.MOST], 1):
-        cells = re.split(r"\s*[;,|]\s*|\s+", text.strip("# \t"))
-        if text.lstrip().startswith("#") and len(cells) == len(roles) and _complete(cells):
-            named = [_AXES.get(role or "", role) for role, _ in map(_heading, cells)]
-            if any(ours and theirs and ours != theirs for ours, theirs in zip(roles, named)):
-                yield f"its comment in line {line} names the columns differently; they are read as {quoted(columns)}"
+        cells = re.split(r"\s*[;,|]\s*|\s+(?![\s(\[])", text.strip("# \t"))
+        if text.lstrip().startswith("#") and len(cells) == layout.width and _complete(cells):
+            if differs := next(layout.overruled(cells), None):
+                yield f"its comment in line {line} names the columns differently from {quoted(columns)}: {differs}"
 
 
 def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) -> set[str]:

@@ -193,6 +193,27 @@ DOUBTS = {
         *("".join(f"now=+{t}ns node=0 pos={x}:0:0 vel=0:0:0\n" for t, x in ((0, 0), (36e12, to))) for to in (60, 0)),
         "the host jumps there",
     ),
+    **{
+        f"the comment {wrong}": (
+            "csv",
+            {"columns": "time,x,y", "time_unit": "s", "length_unit": "m"},
+            *(f"# {header}\n0,5,5\n" for header in (wrong, "time (s), x (m), y (m)")),
+            "names the columns differently",
+        )
+        for wrong in ("time (s), y (m), x (m)", "time_ms,x,y", "time lon lat")
+    },
+    "a comment in Cabspotting": (
+        "cabspotting",
+        {},
+        *(f"# {axes} occupied time\n13.1 52.1 0 1213084687\n" for axes in ("lon lat", "lat lon (degrees)")),
+        "names columns lon, lat",
+    ),
+    "a quality of two digits": (
+        "nmea",
+        {},
+        *(nmea(f"GPGGA,081437,5212.98,N,00653.10,E,{q},3,2,9,M,,M,,", RMC("GP", "5000.0")) for q in ("00", "01")),
+        "no fix are skipped",
+    ),
     "a declared duration": ("wiseml", {}, wiseml("<duration>600</duration>"), wiseml(""), '"duration"'),
 }
 
@@ -292,3 +313,11 @@ def test_headings_of_contacts_may_have_blanks_and_spell_out_their_units(tmp_path
 def test_a_time_zone_has_no_fraction(tmp_path):
     with pytest.raises(TraceError, match="expected a time such as"):
         read(tmp_path, "csv", "time,x,y\n2020-12-18T10:00:00+05.5,1,2\n")
+
+
+def test_a_heading_of_several_words_states_its_unit(tmp_path):
+    table = "Elapsed time (ms),Pos X [km],Pos Y [km]\n0,1,2\n5000,1.1,2\n"
+    movement = read(tmp_path, "csv", table, columns="time,x,y")
+    assert (movement.duration, movement.positions(0).tolist()) == (5, [[1000, 2000]])
+    with pytest.raises(TraceError, match='found time in "ms"; expected s'):
+        read(tmp_path, "csv", table, columns="time,x,y", time_unit="s")

@@ -67,6 +67,7 @@ def _recognize_cabs(head: Head) -> Match:
 
 
 def _parse_cabs(reading: Reading) -> Iterator[Fix]:
+    reading.notes += comments.of_file(reading.path, ("lat", "lon", "occupied", "time"))
     for line, (lat, lon, occupied, time) in _numbers(reading, "latitude longitude occupied time"):
         if occupied not in (0, 1):
             raise NotUnderstood(reading.path, line, f"found {occupied:g} in the third column; expected 0 or 1")

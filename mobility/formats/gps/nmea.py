@@ -79,9 +79,9 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
         reading.count(line, "sentences without a position are skipped")
         return None
     mode = "".join(fields[_MODES[kind] :][:1])
-    if (fields[status] in ("V", "0", "") or mode == "N") and not reading.accepts_void(line):
+    if (fields[status] in ("V", "0", "00", "") or mode == "N") and not reading.accepts_void(line):
         return None
-    if mode in ("E", "M", "S", "6", "7", "8"):
+    if mode.lstrip("0") in ("E", "M", "S", "6", "7", "8"):
         reading.count(line, UNMEASURED)
     hours, minutes, seconds = _parts(_CLOCK, fields[clock])
     midnight = height = math.nan
