@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
+from analysis.frames import capture
 from mobility.wholefile import fingerprint
 
 
@@ -22,7 +23,7 @@ def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> di
     gone = [name for name, now in found.items() if now is None and fingerprint(path / f"{name}.gz") is None]
     # a field's captures are copied in later, and so may a sniffer's be, whose name is no number
     captures = [] if manifest.get("world") == "field" else sorted(path.glob("captures/*"))
-    files = (*logs, *(file for file in captures if file.name.partition(".")[0].isdecimal()))
+    files = (*logs, *(file for file in captures if capture.name_of(file).isdecimal()))
     read = [file.relative_to(path).as_posix() for file in files]
     told = {
         "changed": [name for name, now in found.items() if now not in (None, written[name])],

@@ -53,7 +53,7 @@ def captured(run: Run) -> tuple[dict[int, Path], list[str]]:
     files, notes = stored.captures(run)
     found: dict[int, Path] = {}
     for path in files:
-        name = path.name.partition(".")[0]
+        name = capture.name_of(path)
         host = int(name) if name.isascii() and name.isdecimal() and str(int(name)) == name else -1
         if host not in run.hosts:
             why = (

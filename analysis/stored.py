@@ -124,7 +124,7 @@ def captures(run: Run) -> tuple[list[Path], list[str]]:
     found: dict[str, Path] = {}
     for file in sorted(folder.iterdir()) if folder.is_dir() else ():
         if capture.NAME.fullmatch(file.name) and file.is_file():
-            found.setdefault(file.name.partition(".")[0], file)
+            found.setdefault(capture.name_of(file), file)
     here = {path.name for path in folder.iterdir()} if folder.is_dir() else set()
     others = sorted(here - {path.name for path in found.values()} - {MEDIUM} - capture.covered(folder))
     notes = (

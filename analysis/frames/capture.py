@@ -36,6 +36,7 @@ STEP = 1 << 14  # bytes searched at once for where packets begin again
 CHAIN = {"pcap": 4, "pcapng": 2}  # headers in a row that show where packets begin again
 CLOSE = 86_400  # s between a packet and the next; headers further apart show nothing
 NAME = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.gz)?", re.IGNORECASE)  # of captures in a folder
+_ENDINGS = re.compile(r"(\.air)?(\.(pcap|pcapng|cap))?(\.gz)?$", re.IGNORECASE)
 GZIP = b"\x1f\x8b"
 HEAD, RECORD = 24, 16  # bytes in front of a pcap file and of each of its packets
 MAGICS = {0xA1B2C3D4: 1_000_000, 0xA1B23C4D: 1_000_000_000}  # of a pcap file -> parts of a second in its stamps
@@ -87,14 +88,20 @@ class Captured(NamedTuple):
     capture: str
 
 
+def name_of(path: Path) -> str:
+    """What the tables call a capture. A number means a host, so 2.4GHz.pcap and 10.0.0.2.pcap keep all their parts."""
+    first, stem = path.name.partition(".")[0], _ENDINGS.sub("", path.name)
+    return stem if first.isdecimal() else first
+
+
 def cut(paths: list[Path]) -> list[Captured]:
     """What tasks can read side by side. Raises OSError."""
-    return [Captured(part, path.name.partition(".")[0]) for path in paths for part in parts(path.resolve())]
+    return [Captured(part, name_of(path)) for path in paths for part in parts(path.resolve())]
 
 
 def covered(folder: Path) -> set[str]:
     """The names in a folder to skip: a world's N.pcap only repeats the data frames of the N.air.pcap beside it."""
-    stems = {path.name.partition(".")[0] for path in folder.glob("*.air.pcap*") if NAME.fullmatch(path.name)}
+    stems = {name_of(path) for path in folder.glob("*.air.pcap*") if NAME.fullmatch(path.name)}
     return {stem + ending for stem in stems if stem.isdecimal() for ending in (".pcap", ".pcap.gz")}
 
 

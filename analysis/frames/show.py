@@ -81,7 +81,7 @@ def divided(paths: Sequence[Path]) -> tuple[list[Run], list[Path]]:
         why = _unread(path)
         if why is not None:
             raise AnalysisError(f"{path}: not a capture ({why}); give a file in the format pcap or pcapng")
-        name = path.name.partition(".")[0]
+        name = capture.name_of(path)
         if name in captures:
             raise AnalysisError(
                 f"{path} and {captures[name]} have the same name, but the tables identify captures by name; rename one"
@@ -226,7 +226,7 @@ def of_captures(
     context: SparkContext, captures: Sequence[Path], rates: tuple[float, float], out: Path | None
 ) -> tuple[Tables, dict[str, int], list[str]]:
     """As `of_run`, of captures."""
-    names = sorted(path.name.partition(".")[0] for path in captures)
+    names = sorted(capture.name_of(path) for path in captures)
     ask = Asked(
         tuple(f"capture {name}" if NUMBER.fullmatch(name) else name for name in names),
         (None,) * len(names),
@@ -311,7 +311,7 @@ def _numbered(captures: Sequence[Path]) -> list[str]:
         f"{path}: given without its run, so it is treated as a sniffer's capture, which the tables call \"capture "
         f'{name}"'
         for path in captures
-        if NUMBER.fullmatch(name := path.name.partition(".")[0])
+        if NUMBER.fullmatch(name := capture.name_of(path))
     ]
 
 

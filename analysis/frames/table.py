@@ -45,7 +45,7 @@ COLUMNS = (
         "capture",
         pa.string(),
         "",
-        "the file name up to its first dot; in a run, the id of the capturing host",
+        "the file name up to its first dot (after a number, up to its endings); in a run, the id of the capturing host",
     ),
     Column("offset", pa.int64(), "B", "position of this row's data in the uncompressed file"),
     Column(

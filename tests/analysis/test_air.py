@@ -122,3 +122,10 @@ def test_the_beacons_of_all_hosts_count_once_each(spark, tmp_path):
     captures = {host: made.pcap([sent + beacon(host), heard + beacon((host + 1) % 3)], 127) for host in range(3)}
     (row,) = of_hosts(spark, captures, tmp_path).airtime.to_pylist()
     assert (row["type"], row["messages"]) == ("802.11 beacon", 3)
+
+
+def test_a_capture_whose_name_only_begins_with_a_number_is_a_sniffers(tmp_path):
+    names = {"10.0.0.2.pcap": "10.0.0.2", "2.4GHz.pcap.gz": "2.4GHz", "2.air.pcap": "2", "3.PCAPNG": "3"}
+    for name in names:
+        (tmp_path / name).touch()
+    assert [one.capture for one in capture.cut(capture.files(tmp_path))] == list(names.values())
