@@ -98,6 +98,14 @@ def labels(comments: Sequence[tuple[int, str]], hosts: Sequence[int]) -> Iterato
         )
 
 
+def numbered(line: int, cells: Sequence[str]) -> Iterator[str]:
+    """A first row 0, 1, 2, ..: the header that pandas writes for columns without names, after an empty one for its
+    index."""
+    given = list(filter(None, map(str.strip, cells)))
+    if len(given) >= _SEVERAL and given == list(map(str, range(len(given)))):
+        yield f"line {line} counts 0, 1, 2, .., as names of columns do: it is read as data; delete it if it is a header"
+
+
 def _columns(text: str) -> list[str]:
     """The longest row of words for columns, up to where it begins again (`t0 x0 y0 t1 x1 y1`); empty where it is no
     such row."""

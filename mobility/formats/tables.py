@@ -96,6 +96,8 @@ class _Layout:
         self.header &= not is_number(first[self.at["time"]]) and not re.search(r"\d:\d\d", first[self.at["time"]])
         if self.header:
             self.notes += self.overruled(first)
+        elif line:  # row 0 is Parquet's names
+            self.notes += comments.numbered(line, first)
         if not options.columns and self.z is not None and "height" in first[self.z].lower():
             self.notes.append(
                 f"the column {quoted(first[self.z])} is read as z; if it is the size of a body or a box, skip it with "

@@ -214,6 +214,15 @@ DOUBTS = {
         *(nmea(f"GPGGA,081437,5212.98,N,00653.10,E,{q},3,2,9,M,,M,,", RMC("GP", "5000.0")) for q in ("00", "01")),
         "no fix are skipped",
     ),
+    **{
+        f"numbers as a header of {format}": (format, options, f"{header}\n{row}\n", f"{row}\n", "as names of columns")
+        for format, options, header, row in (
+            ("csv", {"columns": "-,time,x,y"}, ",0,1,2", "0,10,50,60"),
+            ("contacts", {}, "0,1,2,3", "5,6,0,40"),
+            ("sociopatterns", {}, "0,1,2", "20,5,6"),
+            ("kaist", {}, "0\t1\t2", "30\t50\t60"),
+        )
+    },
     "a declared duration": ("wiseml", {}, wiseml("<duration>600</duration>"), wiseml(""), '"duration"'),
 }
 

@@ -92,6 +92,7 @@ class Sightings:
                     self._check_header(words)
                     self.notes.append(f"line {self.line} is skipped as a header; columns are read as `{self._layout}`")
                 else:
+                    self.notes += comments.numbered(self.line, words) if header else ()
                     yield words
                 header = False
             elif header and is_header(words := words_of(text.lstrip("#"))):

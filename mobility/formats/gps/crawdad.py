@@ -24,6 +24,7 @@ def _numbers(reading: Reading, columns: str) -> Iterator[tuple[int, list[float]]
     width = len(columns.split())
     for line, text in enumerate(read_lines(reading.path, reading.notes), 1):
         words = text.split(None, width)
+        reading.notes += comments.numbered(line, words) if line == 1 else ()
         if not words or words[0].startswith("#"):
             continue
         if len(words) != width or not all(map(is_number, words)):
