@@ -24,7 +24,7 @@ _COLUMNS = {
     **dict.fromkeys(("lon", "lng", "longitude"), "lon"),
     **dict.fromkeys(("id", "node", "host", "user", "vehicle", "device"), "id"),
     **dict.fromkeys(("speed", "v", "velocity", "heading", "bearing", "angle", "status", "state"), "other"),
-    **dict.fromkeys(("occupied", "occupancy"), "other"),
+    **dict.fromkeys(("occupied", "occupancy", "frame", "tick"), "other"),
 }
 # a word for a unit of time -> its symbol
 TIME_UNITS = {
@@ -37,12 +37,13 @@ TIME_UNITS = {
         "min": "min minute",
         "h": "hr hour",
         "d": "day",
+        "frame": "frame tick",
     }.items()
     for word in (symbol, *(name + plural for name in names.split() for plural in ("", "s")))
 }
-_LENGTHS = r"mm|cm|dm|km|(?:milli|centi|deci|kilo)met(?:er|re)s?|ft|feet|yards|miles|deg|degrees"
+_LENGTHS = r"mm|cm|dm|km|(?:milli|centi|deci|kilo)met(?:er|re)s?|ft|feet|yards|miles|px|pixels|deg|degrees"
 _ANY = "|".join([*(word for word, symbol in TIME_UNITS.items() if symbol != "s"), _LENGTHS])
-_PLAIN = rf"(?!(?:ns|h|d|day)\b)({_ANY})"  # these mean other things too, as in "in ns-2"
+_PLAIN = rf"(?!(?:ns|h|d|day|frame|tick)\b)({_ANY})"  # these mean other things too, as in "in ns-2"
 _MEASURED = r"\b(?:[txyz]|times?|timestamps?|start|end|units?|coordinates|positions|places|lengths|distances)"
 _OTHER_UNIT = re.compile(
     rf"[\[(/]\s*{_PLAIN}\s*[\])/]|[a-z]_{_PLAIN}\b|\bin\s+{_PLAIN}\b"
@@ -56,6 +57,12 @@ _AFFIX = re.compile(
     rf"|(?<=\b[xyz])[-_]?{_PLACE}(?![a-z])|(?:(?<=node)|(?<=host)|(?<=user)|(?<=vehicle)|(?<=device))[-_ ]?id\b",
     re.IGNORECASE,
 )
+_LABEL = re.compile(r"^[\w ]{0,30}\b(?:format|layout|header|(?:column|field|line|row|record)s?)\s*[:=]", re.IGNORECASE)
+
+
+def heading(comment: str) -> str:
+    """What may be the names of columns: `a b start end` of `# format: <a> <b> <start> <end>`."""
+    return re.sub("[<>]", "", _LABEL.sub("", comment.strip("# \t"))).strip()
 
 
 def of_file(path: Path, read: Sequence[str] = ()) -> list[str]:

@@ -160,7 +160,7 @@ def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movemen
 def _commented(path: Path, layout: _Layout, columns: str) -> Iterator[str]:
     """A note on a header in a comment, as `numpy.savetxt` writes it, that differs from how the columns are read."""
     for line, text in enumerate(Head(path).text.split("\n", comments.MOST)[: comments.MOST], 1):
-        cells = re.split(r"\s*[;,|]\s*|\s+(?![\s(\[])", text.strip("# \t"))
+        cells = re.split(r"\s*[;,|]\s*|\s+(?![\s(\[])", comments.heading(text))
         if text.lstrip().startswith("#") and len(cells) == layout.width and _complete(cells):
             if differs := next(layout.overruled(cells), None):
                 yield f"its comment in line {line} names the columns differently from {quoted(columns)}: {differs}"

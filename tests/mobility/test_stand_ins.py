@@ -200,7 +200,7 @@ DOUBTS = {
             *(f"# {header}\n0,5,5\n" for header in (wrong, "time (s), x (m), y (m)")),
             "names the columns differently",
         )
-        for wrong in ("time (s), y (m), x (m)", "time_ms,x,y", "time lon lat")
+        for wrong in ("time (s), y (m), x (m)", "time_ms,x,y", "time lon lat", "columns: time,y,x")
     },
     "a comment in Cabspotting": (
         "cabspotting",
@@ -223,6 +223,12 @@ DOUBTS = {
             ("kaist", {}, "0\t1\t2", "30\t50\t60"),
         )
     },
+    "a labeled comment of contacts": (
+        "contacts",
+        {},
+        *(f"# Line format: <a> <b> <start> <{last}>\n5 6 7 40\n" for last in ("duration", "end")),
+        "in the place of END",
+    ),
     "a declared duration": ("wiseml", {}, wiseml("<duration>600</duration>"), wiseml(""), '"duration"'),
 }
 
@@ -309,6 +315,7 @@ def test_a_contact_plan_is_not_taken_for_the_contacts_of_two_hosts(tmp_path):
         ("Device A,Device B,Start Time ms,End Time ms", 'use time_unit = "ms"'),
         ("node a\tnode b\tstart (ms)\tend (ms)", 'use time_unit = "ms"'),
         ("a,b,start_millisecond,end_millisecond", 'use time_unit = "ms"'),
+        ("a,b,start_frame,end_frame", "convert its times to s"),
         ("a;b;start_days;end_days", "convert its times to s"),
         ("id a,id b,start time,contact duration", "in the place of END"),
     ],

@@ -95,7 +95,7 @@ class Sightings:
                     self.notes += comments.numbered(self.line, words) if header else ()
                     yield words
                 header = False
-            elif header and is_header(words := words_of(text.lstrip("#"))):
+            elif header and is_header(words := words_of(comments.heading(text))):
                 try:
                     self._check_header(words)
                 except TraceError as error:  # only a note, because the comment may be prose
