@@ -3,6 +3,9 @@
 `covers` needs, for each constraint of the wide filter, one of the narrow filter on the same attribute. An equality only
 covers equalities with its values, and numeric bounds only cover tighter ones. The index rules out what fails these
 tests, and leaves the rest to `covers`. It knows nothing of patterns, of `!=` or of the order of texts.
+
+It must miss no cover, not even between neighboring doubles. One filter can come to stand for another by way of a third,
+and if it does not find that one when it is withdrawn, nobody tells it again.
 """
 
 from __future__ import annotations
@@ -107,8 +110,10 @@ def _sketch(one: Filter) -> _Sketch:
         low, high = shelves.get(name, OPEN)
         if all(type_of(value) == "number" for value in values):
             numbers = cast("tuple[float, ...]", values)
-            low = max(low, min(numbers)) if op in ("=", "in", ">", ">=") else low
-            high = min(high, max(numbers)) if op in ("=", "in", "<", "<=") else high
+            if op in ("=", "in", ">", ">="):
+                low = max(low, math.nextafter(numbers[0], math.inf) if op == ">" else min(numbers))
+            if op in ("=", "in", "<", "<="):
+                high = min(high, math.nextafter(numbers[0], -math.inf) if op == "<" else max(numbers))
         shelves[name] = low, high
         if op in ("=", "in"):
             choices.append(tuple((name, type_of(value), value) for value in values))
