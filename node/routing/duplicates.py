@@ -147,6 +147,10 @@ class SeenEvents:
         window = known.window_of(sequence)
         return self._too_old(known, sequence, True) if window is None else window.holds(sequence)
 
+    def is_guess(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
+        """Of an event that `first_time` has just turned away: whether it was only too old to tell."""
+        return self._sources[_life(source, epoch)].window_of(sequence) is None
+
     def _too_old(self, known: _Source, sequence: int, late: bool) -> bool:
         return sequence < known.window.highest and (late or self._now() - known.heard < self._stale)
 

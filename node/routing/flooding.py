@@ -3,7 +3,8 @@
 The baseline of all routing in mobile ad hoc networks: no tree, no subscriptions, no acknowledgements; one
 broadcast per node and event, after a random while so that those who heard the same broadcast do not all
 answer it at once (Ni, Tseng, Chen and Sheu, MobiCom 1999, call what happens otherwise a broadcast storm).
-What was seen is known by (source, epoch, sequence), as everywhere.
+What was seen is known by (source, epoch, sequence), as everywhere. A forger can make two events push each other out of
+that memory, and their copies would then go round. So the latest events are also remembered one by one.
 
 Only two-way neighbors are believed, and each has a rate. A host that has just come into range is none yet, so what it
 floods is held until it is one.
@@ -12,10 +13,10 @@ floods is held until it is one.
 from __future__ import annotations
 
 from node import wire
-from node.event import AnyEvent, id_of
+from node.event import AnyEvent, Version, id_of, version_of
 from node.ids import PREFIX, EventId, LinkId, NodeId, Peer
 from node.intake import DELIVERY
-from node.memory import Memory
+from node.memory import Memory, Once
 from node.quota import Quota
 from node.routing.backlog import PAUSE, Budget
 from node.routing.strategy import MAX_HOPS, Strategy, Surroundings
@@ -26,6 +27,7 @@ WAITING = 256  # events that wait to be repeated
 OF_NEIGHBOR = 512, 100  # new events from one neighbor that are repeated: at once, and per second
 HELD = 256  # events that wait for their sender to become a neighbor
 HOLD = 10  # beacon intervals for which they do
+TAKEN = 4096  # events that are remembered one by one
 
 
 class Flooding(Strategy):
@@ -36,6 +38,7 @@ class Flooding(Strategy):
         self._interval = around.station.config.hello_interval
         self._quota = Quota(self._env, "flooded events from neighbor {}", *OF_NEIGHBOR)
         self._held: Memory[tuple[NodeId, EventId], tuple[wire.Event, float]] = Memory(HELD)  # and until when
+        self._taken: Once[Version] = Once(TAKEN)
         self._waiting = 0
         self._budget = Budget(self._env)  # for deliveries to devices
         self.link_messages = {}
@@ -85,8 +88,12 @@ class Flooding(Strategy):
             self._env.call_later(self._interval / 4, self._release)
 
     def _take(self, neighbor: NodeId, event: wire.Event) -> None:
-        if not self._seen.first_time(*event[:4]):
+        if not self._taken.first_time(version_of(event)):
             return  # every neighbor repeats it: no record
+        if not self._seen.first_time(*event[:4]):
+            if self._seen.is_guess(*event[:3]):
+                self._env.record("duplicate", event=str(id_of(event)), link=None)
+            return
         self._route(event, None)
         if event.hops >= self._hop_limit or self._waiting >= WAITING or not self._quota.allows(neighbor):
             self._station.dropped("not_repeated")

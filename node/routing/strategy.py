@@ -133,9 +133,9 @@ class Strategy:
             self._route(event, None)
 
     def _is_unpublished(self, event: wire.Event) -> bool:
-        """Only forged numbers can make this node's own event look old. It is then lost, which must leave a record."""
+        """Forged numbers can make a new event look old. It is then lost, which must leave a record."""
         new = self._seen.first_time(*event[:4])
-        if not new and event.source == self._me:
+        if not new and (event.source == self._me or self._seen.is_guess(*event[:3])):
             self._env.record("duplicate", event=str(id_of(event)), link=None)
         return new
 

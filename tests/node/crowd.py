@@ -20,22 +20,21 @@ class Crowd:
         self._broker, self._counters = world.brokers[node], count(1)
         self._sealer = Sealer(Peer(0, 1), b"one exponent for all")
         for device in range(FIRST, FIRST + devices):
-            self._attach(Peer(device, 1))
+            self.attach(Peer(device, 1))
+            want = wire.Data(((node, NONCE, 0),), wire.Want((parse("*"),)))
+            self.say(Peer(device, 1), want, wire.MoveOut(NONCE, False))
             world.run(1 / 16)
         assert len(self._broker.sessions.of) == devices
 
-    def _say(self, device: Peer, *messages: wire.Message) -> None:
+    def say(self, device: Peer, *messages: wire.Message) -> None:
         self._broker.datagram_received(wire.encode(device, next(self._counters), messages))
 
-    def _attach(self, device: Peer) -> None:
+    def attach(self, device: Peer) -> None:
         broker = self._broker
-        self._say(device, wire.Knock(NONCE))
+        self.say(device, wire.Knock(NONCE))
         invite, self._sealer._me = broker.sessions._door._invites[device, NONCE][0], device
         plain = wire.Attach(NONCE, 1, (), (), b"", b"", b"", b"", b"")
-        self._say(device, self._sealer.seal(Secrets(bytes(16), ()), broker.me, invite, plain))
-        self._say(
-            device, wire.Data(((broker.me.node, NONCE, 0),), wire.Want((parse("*"),))), wire.MoveOut(NONCE, False)
-        )
+        self.say(device, self._sealer.seal(Secrets(bytes(16), ()), broker.me, invite, plain))
 
 
 def alike(many: int) -> list[wire.Event]:
