@@ -316,6 +316,8 @@ def test_a_contact_plan_is_not_taken_for_the_contacts_of_two_hosts(tmp_path):
         ("node a\tnode b\tstart (ms)\tend (ms)", 'use time_unit = "ms"'),
         ("a,b,start_millisecond,end_millisecond", 'use time_unit = "ms"'),
         ("a,b,start_frame,end_frame", "convert its times to s"),
+        ("a,b,start (ms since epoch),end (ms since epoch)", 'use time_unit = "ms"'),
+        ("a,b,ms_start,ms_end", 'use time_unit = "ms"'),
         ("a;b;start_days;end_days", "convert its times to s"),
         ("id a,id b,start time,contact duration", "in the place of END"),
     ],
@@ -323,7 +325,11 @@ def test_a_contact_plan_is_not_taken_for_the_contacts_of_two_hosts(tmp_path):
 def test_headings_of_contacts_may_have_blanks_and_spell_out_their_units(tmp_path, header, cure):
     with pytest.raises(TraceError, match=cure):
         read(tmp_path, "contacts", f"{header}\n1,2,0,4000\n")
-    assert read(tmp_path, "contacts", "Device A,Device B,Start Time (s),End Time (s)\n1,2,0,40\n").duration == 40
+
+
+@pytest.mark.parametrize("times", ["Start Time (s),End Time (s)", "min_time,max_time", "start_time_of_day,end", "s,d"])
+def test_headings_of_contacts_without_another_unit(tmp_path, times):
+    assert read(tmp_path, "contacts", f"Device A,Device B,{times}\n1,2,0,40\n").duration == 40
 
 
 def test_a_time_zone_has_no_fraction(tmp_path):

@@ -183,7 +183,9 @@ class Sightings:
         for heading, role in zip(headings[:4], self._layout.split()):
             words = [word.lower() for word in re.findall("[A-Z]?[a-z]+|[A-Z]+", heading)]
             found = f"found the column {quoted(heading)}"
-            unit = comments.TIME_UNITS[words.pop()] if len(words) > 1 and words[-1] in comments.TIME_UNITS else None
+            unit = _unit(words)
+            if len(words) > 1 and words[-1] in comments.TIME_UNITS:
+                words.pop()
             if _TIMES.issuperset(words) if role == "HOST" else _LENGTHS.intersection(words):
                 raise self.error(f"{found} in the place of {role}; give the columns `{self._layout}`")
             if role != "HOST" and unit and SECONDS.get(unit) != self._unit:
@@ -213,6 +215,15 @@ class Sightings:
 def is_header(words: list[str]) -> bool:
     """Whether fields are the names of columns."""
     return len(words) >= 3 and all(re.match(r'"?[A-Za-z]', word) for word in words)
+
+
+def _unit(words: list[str]) -> str | None:
+    """The unit among the words of a heading. Short ones count only after a name (not in `min_time`), and the day of
+    `time_of_day` is none."""
+    for before, word in zip(["", *words], words):
+        if word in comments.TIME_UNITS and before != "of" and (before or word not in ("s", "h", "d", "min")):
+            return comments.TIME_UNITS[word]
+    return None
 
 
 def _natural(name: str) -> tuple[str, str]:
