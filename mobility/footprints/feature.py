@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -10,6 +11,10 @@ import shapely
 MOST_CORNERS = 500_000  # in one file: a town
 SMALLER = "export only the area in which the hosts move"
 TOO_MANY = f"found more than {MOST_CORNERS:,} corners; {SMALLER}"
+LOSSES = ("wall_loss", "depth_loss")  # properties or tags with which a feature states its own
+LIKE_A_LOSS = re.compile(r"(?i)(wall|depth)[-_:. ]?loss?")
+_NO = ("", "no", "n", "false", "f", "0", "0.0", "nan", "none", "null", "na", "<na>", "n/a", "-")
+_LINEAR = ("natural=tree_row", "natural=cliff", "man_made=embankment", "man_made=dyke")
 
 
 class Feature(NamedTuple):
@@ -28,14 +33,24 @@ def on_earth(longitude: float, latitude: float) -> bool:
 
 
 def has(tags: Mapping[str, object], tag: str) -> bool:
-    """Whether "key" or "key=value" applies. A GIS has many ways to say no, and may write 1 as 1.0."""
+    """Whether "key" or "key=value" applies. A GIS has many ways to say no, and may write 1 as 1.0.
+
+    OSM separates several values by semicolons.
+    """
     key, _, value = tag.partition("=")
     text = str(tags.get(key, ""))
     if value:
-        return value in (text, text.removesuffix(".0"))
-    return text.strip().lower() not in ("", "no", "false", "0", "0.0", "nan")
+        return value in (text, text.removesuffix(".0"), *map(str.strip, text.split(";")))
+    return text.strip().lower() not in _NO
 
 
 def is_area(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something with an inside, however it is drawn."""
     return any(has(tags, tag) for tag in ("building", "landuse", "natural=wood"))
+
+
+def is_line(tags: Mapping[str, object]) -> bool:
+    """Whether OSM tags describe something without an inside, even if its way is closed."""
+    if tags.get("area") == "no":
+        return True
+    return any(has(tags, tag) for tag in _LINEAR) and not has(tags, "area") and not is_area(tags)

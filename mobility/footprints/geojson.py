@@ -12,8 +12,8 @@ from typing import Any
 
 import shapely
 
-from mobility.footprints.feature import SMALLER, Feature, on_earth
-from mobility.formats.values import members
+from mobility.footprints.feature import LIKE_A_LOSS, SMALLER, Feature, on_earth
+from mobility.formats.values import members, quoted
 from mobility.geo import crs_problem
 from mobility.textfile import TraceError, open_bytes
 
@@ -28,6 +28,7 @@ def read(path: Path) -> Iterator[Feature]:
         try:
             tags = _expect(dict, _expect(dict, item).get("properties") or {})
             shapes = list(_shapes(item.get("geometry")))
+            _refuse_losses(item)
         except (ValueError, RecursionError) as error:
             raise TraceError(path, None, f"{name}: {error}") from None
         if isinstance(tags.get("tags"), dict):  # some converters nest the OSM tags
@@ -63,13 +64,26 @@ def _features(path: Path, document: Any) -> list[Any]:
         return [document if document["type"] == "Feature" else {"geometry": document}]
     if not isinstance(features := document.get("features"), list):
         raise TraceError(path, None, 'found no list of "features"; export the file again')
+    if key := _loss_in(document) or _loss_in(document.get("properties")):
+        raise TraceError(path, None, f"found {quoted(key)} for the whole collection; give it in [radio.obstacles]")
     return features
+
+
+def _loss_in(place: object) -> str | None:
+    return next(filter(LIKE_A_LOSS.search, place), None) if isinstance(place, dict) else None
+
+
+def _refuse_losses(*places: object) -> None:
+    """GeoJSON allows members of any name anywhere, but only a feature's properties are read. Raises ValueError."""
+    for key in filter(None, map(_loss_in, places)):
+        raise ValueError(f'found {quoted(key)} in the wrong place; put it into the "properties" of a Feature')
 
 
 def _shapes(geometry: Any) -> Iterator[shapely.Geometry]:
     if geometry is None:
         return
     kind, coordinates = _expect(dict, geometry).get("type"), geometry.get("coordinates")
+    _refuse_losses(geometry, geometry.get("properties"))
     if kind == "GeometryCollection":
         for part in _expect(list, geometry.get("geometries")):
             yield from _shapes(part)

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import shapely
 
-from mobility.footprints.feature import MOST_CORNERS, SMALLER, TOO_MANY, Feature, is_area, on_earth
+from mobility.footprints.feature import LOSSES, MOST_CORNERS, SMALLER, TOO_MANY, Feature, is_area, is_line, on_earth
 from mobility.formats.values import quoted
 from mobility.formats.xmlfile import Element, elements
 from mobility.textfile import TraceError
@@ -49,7 +49,9 @@ def read(path: Path) -> Iterator[Feature]:
         yield Feature(f"relation {number}", item.tags, shapes, "" if shapes else _OPEN if complete else _MISSING)
         if shapes:  # older data tags the outer ways too
             outer = {at for shape in shapes for at in shape.exterior.coords}
-            repeated |= {way for way in item.members if _alike(ways[way], item) and outer.issuperset(lines[way])}
+            own = [way for way in item.members if _alike(ways[way], item) and outer.issuperset(lines[way])]
+            _refuse_own_losses(path, number, item, {way: ways[way] for way in own})
+            repeated.update(own)
     for number, item in relations.items():
         if number not in areas and is_area(item.tags):
             yield Feature(f"relation {number}", item.tags, [], "that are relations but not multipolygons")
@@ -63,10 +65,19 @@ def _alike(way: _Item, relation: _Item) -> bool:
     return ("building" in way.tags and "building" in relation.tags) or way.tags.items() <= relation.tags.items()
 
 
+def _refuse_own_losses(path: Path, number: int, relation: _Item, outline: dict[int, _Item]) -> None:
+    """Only the relation counts, so a loss that is stated on its outline would be passed over."""
+    for way, item in outline.items():
+        for key in LOSSES:
+            if key in item.tags and item.tags[key] != relation.tags.get(key):
+                found = f"way {way}: found {key} on the outline of relation {number}"
+                raise TraceError(path, None, f"{found}; move it to the relation")
+
+
 def _way(name: str, tags: dict[str, str], line: list[Point] | None) -> Feature:
     if line is None:
         return Feature(name, tags, [], _MISSING)
-    if len(line) > 3 and line[0] == line[-1] and tags.get("area") != "no":
+    if len(line) > 3 and line[0] == line[-1] and not is_line(tags):
         return Feature(name, tags, [shapely.Polygon(line)])
     if is_area(tags):  # cut off by the export
         return Feature(name, tags, [], _OPEN)

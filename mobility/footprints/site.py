@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import math
-import re
 import reprlib
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -15,21 +14,23 @@ import numpy as np
 import shapely
 
 from mobility.footprints import geojson, osm
-from mobility.footprints.feature import MOST_CORNERS, TOO_MANY, Feature, has, is_area
+from mobility.footprints.feature import LIKE_A_LOSS, LOSSES, MOST_CORNERS, TOO_MANY, Feature, has, is_area, is_line
 from mobility.footprints.shadows import Footprint, Shadows
+from mobility.formats.values import quoted
 from mobility.geo import Origin
 from mobility.textfile import TraceError, open_bytes
 
 FARTHEST = 1e6  # m from the origin; the plane distorts shapes beyond
 MOST_LOSS = 1000.0  # dB, or dB/m
-LOSSES = ("wall_loss", "depth_loss")  # properties or tags with which a feature states its own
 OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
-_LIKE_A_LOSS = re.compile("(?i)(wall|depth)[-_: ]?loss")
+_OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys that say nothing of what it encloses
+_REPEATED = "features that repeat an earlier outline count only once"
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
 _MAYBE_NO_WALLS = ("parking=underground", "wall=no")
 _NOT_STANDING = ("proposed", "planned", "construction", "demolished", "destroyed", "collapsed", "razed", "ruins")
 
 Loss = tuple[float, float]  # dB per wall, dB per meter inside
+_Key = tuple[bytes, float, float]  # a shape and its losses
 
 
 @dataclass(frozen=True)
@@ -64,7 +65,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     Raises TraceError, also for a file without obstacles.
     """
     features, from_osm = _features(path)
-    found: dict[tuple[bytes, float, float], Footprint] = {}  # by outline and loss
+    found: dict[_Key, Footprint] = {}
+    owners: dict[_Key, Feature] = {}
     noted: dict[str, list[str]] = defaultdict(list)
     for feature in features:
         _check_spelling(path, feature)
@@ -79,10 +81,15 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
             own = {(shape.normalize().wkb, wall, depth): Footprint(shape, wall, depth, not built) for shape in shapes}
             remarks = list(_doubts(feature.tags, own.values()))
             if any(key in found for key in own):
-                remarks.append("features that repeat an earlier outline count only once")
+                remarks.append(_REPEATED)
             found |= own
+            owners |= dict.fromkeys(own, feature)
         for remark in remarks:
             noted[remark].append(feature.name)
+    for key, remark in list(_closed_lines(found, owners)):
+        noted[remark].append(owners[key].name)
+        if remark == _REPEATED:
+            del found[key]
     notes = [f"{remark}: {_some(names)}" for remark, names in noted.items()]
     if not found:
         details = "".join(f" ({note})" for note in notes)
@@ -93,11 +100,25 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     return Site(_projected(path, list(found.values()), origin), notes, from_osm)
 
 
-def _doubts(tags: Mapping[str, object], footprints: Iterable[Footprint]) -> Iterator[str]:
+def _closed_lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
+    """Remarks on closed lines that repeat a polygon, as in osmium's exports, or stand for one, as in CAD drawings."""
+    filled = {(one.shape.exterior.normalize().wkb, *key[1:]): key for key, one in found.items() if one.solid}
+    for key, one in found.items():
+        tags = owners[key].tags
+        if key in filled:
+            yield filled[key] if is_line(tags) else key, _REPEATED
+        elif shapely.is_ring(one.shape) and all(key[1:]) and not has(tags, "barrier") and not is_line(tags):
+            yield key, "closed lines are only walls, and need to be polygons for a depth_loss"
+
+
+def _doubts(tags: Mapping[str, object], footprints: Collection[Footprint]) -> Iterator[str]:
     if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in (*_NO_WALLS, *_MAYBE_NO_WALLS)):
         yield "features that may be underground or have no walls count as obstacles"
     if tags.get("building") in _NOT_STANDING:
         yield "buildings that are planned, unfinished or gone count as obstacles"
+    open_ground = has(tags, "barrier") and not has(tags, "area") and not is_area(tags) and "depth_loss" not in tags
+    if open_ground and any(one.depth_loss and one.solid for one in footprints):
+        yield "the depth_loss of their kind applies to all the ground within these barriers"
     if any(one.depth_loss and not one.wall_loss and not one.solid for one in footprints):
         yield "lines have no inside, so these have no effect without a wall_loss"
 
@@ -139,7 +160,7 @@ def _shapes(feature: Feature, kind: str) -> list[shapely.Geometry]:
     kind: the tag that gave the feature its loss, if any.
     """
     tags = feature.tags
-    as_barrier = not kind or (kind.partition("=")[0] == "barrier" and not has(tags, "area"))
+    as_barrier = not kind or (kind.partition("=")[0] in _OF_A_BARRIER and not has(tags, "area"))
     if as_barrier and has(tags, "barrier") and not has(tags, "building") and "depth_loss" not in tags:
         return [line for shape in feature.shapes for line in list(shapely.get_rings(shape)) or [shape]]
     if is_area(tags):
@@ -152,8 +173,11 @@ def _shapes(feature: Feature, kind: str) -> list[shapely.Geometry]:
 
 def _check_spelling(path: Path, feature: Feature) -> None:
     for key in feature.tags:
-        if key not in LOSSES and (meant := _LIKE_A_LOSS.fullmatch(key)):
-            raise TraceError(path, None, f"{feature.name}: found {key}; rename it to {meant[1].lower()}_loss")
+        if key not in LOSSES and (like := LIKE_A_LOSS.search(key)):
+            meant = f"{like[1].lower()}_loss"
+            if like[0] == key or meant not in feature.tags:  # wall_loss_source may well stand next to wall_loss
+                shown = key if like[0] == key else quoted(key)
+                raise TraceError(path, None, f"{feature.name}: found {shown}; rename it to {meant}")
 
 
 def _own_loss(path: Path, feature: Feature, loss: Loss) -> Iterator[float]:

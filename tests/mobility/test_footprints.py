@@ -172,6 +172,8 @@ def test_a_building_that_is_tagged_on_both_relation_and_way_counts_once(tmp_path
 
 
 ONE, HUT = 18 + 0.8 * UNIT, feature(building="hut")
+ROW = {"natural": "tree_row"}
+SCRUB_LINE = feature("LineString", square(1)[::-1], natural="scrub")
 WOOD = '<tag k="natural" v="wood"/>'
 
 
@@ -184,10 +186,10 @@ WOOD = '<tag k="natural" v="wood"/>'
         ([feature("LineString", square(1)[::-1], barrier="wall"), feature(barrier="wall")], [], 18, "only once"),
         *(
             ([HUT, feature("Polygon", [square(3)], building=no)], [], ONE, "skipped")
-            for no in ("", False, 0, "No", np.nan)
+            for no in ("", False, 0, "No", np.nan, "None", "NULL", "<NA>", "N")
         ),
         ([feature(tags={"building": "yes"}), feature("MultiLineString", tags={"highway": "path"})], [], ONE, "skipped"),
-        ([feature(), feature("MultiLineString", name="road")], [], ONE + 18, "every polygon and line"),
+        ([feature(), feature("LineString", square(1)[1:], name="road")], [], ONE + 18, "every polygon and line"),
         ([feature(building="yes", layer=-1)], [], ONE, "may be underground"),
         ([feature(building="roof")], [("building", (1, 0))], 2, "no walls"),
         ([HUT], [("building", (5, 0)), ("building=hut", (1, 0))], 10, "all features with the tag building=hut"),
@@ -195,6 +197,16 @@ WOOD = '<tag k="natural" v="wood"/>'
         ([feature(barrier="hedge")], [("barrier=hedge", (2, 1))], 4, ""),
         ([feature(barrier="hedge", area="yes")], [("barrier=hedge", (2, 1))], 4 + 2 * UNIT, ""),
         ([feature(code=1.0)], [("code=1", (1, 0))], 2, ""),
+        ([feature(building="yes", material="steel; glass")], [("material=glass", (1, 0))], 2, ""),
+        ([SCRUB_LINE, feature(natural="scrub")], [("natural", (2, 1))], 4 + 2 * UNIT, "only once: feature 1"),
+        ([feature(natural="scrub"), SCRUB_LINE], [("natural", (2, 1))], 4 + 2 * UNIT, "only once: feature 2"),
+        ([feature("LineString", square(1), **ROW), feature(**ROW)], [("natural", (2, 1))], 4, "only once: feature 2"),
+        ([SCRUB_LINE], [("natural", (2, 1))], 4, "closed lines are only walls"),
+        ([feature("LineString", square(1))], [], 18, "closed lines are only walls"),
+        ([feature(barrier="wall", material="concrete")], [("material=concrete", (2, 1))], 4, ""),
+        ([feature(barrier="wall", name="north")], [("name=north", (2, 1))], 4 + 2 * UNIT, "within these barriers"),
+        ([feature(barrier="fence", natural="wood")], [("natural", (2, 1))], 4 + 2 * UNIT, ""),
+        ([feature(wall_loss=1, depth_loss=0, wall_loss_source="survey")], [], 2, ""),
     ],
 )
 def test_misleading_maps_are_read_as_meant_or_noted(tmp_path, items, kinds, expected, note):
@@ -208,6 +220,13 @@ def test_a_wood_on_both_relation_and_way_counts_once_and_other_relations_are_not
     found = read(tmp_path, osm(*wood, relation(2, 3).replace("multipolygon", "building")), [("natural", (0, 1))])
     assert across(found) == pytest.approx(4 * UNIT)
     assert found.notes == ["skipped features that are relations but not multipolygons: relation 2"]
+
+
+@pytest.mark.parametrize(("more", "expected"), [("", 4), ('<tag k="area" v="yes"/>', 4 + 2 * UNIT)])
+def test_a_closed_row_of_trees_has_no_inside(tmp_path, more, expected):
+    trees = way(1, [10, 11, 12, 13, 10], '<tag k="natural" v="tree_row"/>' + more)
+    found = read(tmp_path, osm(trees), [("natural", (2, 1))])
+    assert across(found) == pytest.approx(expected) and not found.notes
 
 
 def test_the_houses_of_a_real_village_have_their_geodesic_areas():
@@ -233,6 +252,14 @@ BAD = {
     "wall_loss = -1": collection(feature(wall_loss=-1)),
     "depth_loss = 'nan'": collection(feature(depth_loss="nan")),
     "found WALL_LOSS; rename it to wall_loss": collection(feature(WALL_LOSS=1)),
+    '"wall_loss_db"; rename it to wall_loss': collection(feature(wall_loss_db=1)),
+    "found depth_los; rename it to depth_loss": collection(feature(depth_los=1)),
+    'feature 1: found "wall_loss" in the wrong place': collection(feature() | {"wall_loss": 1}),
+    '"depth_loss" in the wrong place': json.dumps(feature()["geometry"] | {"properties": {"depth_loss": 1}}),
+    "for the whole collection": collection(feature(), properties={"wall_loss": 1}),
+    "way 1: found wall_loss on the outline of relation 2": osm(
+        way(1, [10, 11, 12, 10], HOUSE + '<tag k="wall_loss" v="1"/>'), relation(2, 1)
+    ),
     "other than WGS 84": collection(feature(), crs={"properties": {"name": "EPSG:25832"}}),
     "no obstacles": collection(feature(highway="path")),
     "map:10: .*nan": osm('<node id="1" lat="nan" lon="0"/>'),
