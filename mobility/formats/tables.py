@@ -37,6 +37,12 @@ _ROLES = {heading: role for role, headings in _HEADINGS.items() for heading in h
 _AXES = {"lon": "x", "lat": "y"}
 _DEGREES = {"deg": 1.0, "degrees": 1.0}
 _FACTORS = SECONDS | METERS | _DEGREES
+_SPELLED = {  # a word for a unit -> its symbol; single letters mean too many other things
+    **{word: symbol for word, symbol in comments.TIME_UNITS.items() if len(word) > 1 and symbol in SECONDS},
+    **dict.fromkeys(("ft", "feet"), "ft"),
+    **dict.fromkeys(("km", "kilometers", "kilometres"), "km"),
+    **{word: word for word in ("cm", "mm", "miles", "yards", "px", "pixels", "rad", "radians")},
+}
 _KNOWN = "|".join(_FACTORS)
 _UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({_KNOWN})|(.+)[(\[]({_KNOWN})[)\]]")
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
@@ -52,6 +58,15 @@ def _heading(cell: str) -> tuple[str | None, str | None]:
         return _ROLES.get(name), None
     name, unit = filter(None, match.groups())
     return _ROLES.get(name.strip()), unit
+
+
+def _hinted(cell: str) -> tuple[str | None, str | None]:
+    """Likewise for `GPS Latitude` or `altFeet`, where they are among other words. That is only enough for a note."""
+    role, unit = _heading(cell)
+    words = [word.lower() for word in re.findall("[A-Z]?[a-z]+|[A-Z]+(?![a-z])", cell)]
+    axes = {_ROLES[word] for word in words if _ROLES.get(word) in ("x", "y", "z", *_AXES)}
+    spelled = (_SPELLED[word] for word in words[1:] if word in _SPELLED)
+    return role or (axes.pop() if len(axes) == 1 else None), unit or next(spelled, None)
 
 
 def _complete(headings: Sequence[str]) -> bool:
@@ -107,7 +122,8 @@ class _Layout:
     def overruled(self, first: Sequence[str]) -> Iterator[str]:
         """Notes on columns that the option names differently from their headings."""
         for role, column in self.at.items():
-            (named, unit), stated = _heading(first[column]), self._stated[role]
+            named, unit = (_heading if role in ("node", "date") else _hinted)(first[column])
+            stated = self._stated[role] or ("degrees" if self.degrees and role in ("x", "y", *_AXES) else None)
             found = f"column {column + 1} has the heading {quoted(first[column])}, but is read"
             if named and _AXES.get(named, named) != _AXES.get(role, role):
                 yield f"{found} as {role}; see columns"

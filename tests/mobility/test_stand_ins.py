@@ -78,6 +78,34 @@ DOUBTS = {
         "when,y,x\n0,50,7\n",
         'column 2 has the heading "longitude", but is read as lat',
     ),
+    "columns against words in the header": (
+        "csv",
+        {"columns": "node,time,lat,lon"},
+        "Long name,when,GPS Longitude,GPS Latitude\na,0,7,50\n",
+        "Long name,when,GPS Latitude,GPS Longitude\na,0,50,7\n",
+        "but is read as",
+    ),
+    "radians in the header": (
+        "csv",
+        {"columns": "time,lat,lon"},
+        *(f"when,lat_{unit},lon_{unit}\n0,0.9,0.1\n" for unit in ("rad", "deg")),
+        'the heading "lat_rad", but is read in degrees',
+    ),
+    "a spelled unit in the header": (
+        "csv",
+        {"columns": "time_s,x_m,y_m,z_m"},
+        *(f"when,x,y,alt{unit}\n0,5,5,30\n" for unit in ("Feet", "Meters")),
+        'the heading "altFeet", but is read in m',
+    ),
+    "heights among a line's properties": (
+        "geojson",
+        {"step": 1.0},
+        *(
+            json.dumps({"properties": {"ele": [5, 9]}, "geometry": {"type": "LineString", "coordinates": places}})
+            for places in ([[7, 50], [7, 50]], [[7, 50, 5], [7, 50, 9]])
+        ),
+        "heights among",
+    ),
     "-1, -1 in a table": ("csv", {}, *(CSV + rows("{},{},{},{}", one) for one in (lost(-1, -1), WALK)), "-1, -1"),
     "0, 0 in a table": ("csv", {}, *(CSV + rows("{},{},{},{}", one) for one in (lost(0, 0), WALK)), "are 0, 0"),
     "-1, -1 in The ONE": ("one", {}, ONE + rows("{} {} {} {}", lost(-1, -1)), ONE + SAMPLES, "-1, -1"),

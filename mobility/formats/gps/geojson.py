@@ -19,6 +19,7 @@ from mobility.textfile import NotUnderstood, TraceError, open_bytes
 MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
 _OWNERS = ("device", "device_id", "deviceId", "user", "user_id", "userId", "vehicle", "vehicle_id", "track_fid")
 _HEIGHTS = ("ele", "elevation", "alt", "altitude")  # GDAL keeps the first from GPX, as it does "fix"
+_NOT_A_HEIGHT = "heights among the properties are ignored; only a third coordinate is a height"
 _SIGN = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
 
 
@@ -77,7 +78,7 @@ def _feature(reading: Reading, feature: object, points: dict[str, tuple[Track, o
             if _first(properties, "fix") == "none" and not reading.accepts_void(0):
                 return
             if isinstance(place, list) and len(place) == 2 and _first(properties, *_HEIGHTS) != "":
-                reading.count(0, "heights among the properties are ignored; only a third coordinate is a height")
+                reading.count(0, _NOT_A_HEIGHT)
             if name not in points:
                 points[name] = reading.track(0, "series of points", 1, name), properties
             track, first = points[name]
@@ -90,6 +91,9 @@ def _feature(reading: Reading, feature: object, points: dict[str, tuple[Track, o
                 if track.fixes:
                     reading.count(0, JOINED)
                 _line(reading, track, part, own)
+            heights = _first(properties, *_HEIGHTS) or _first(_first(properties, "coordinateProperties"), *_HEIGHTS)
+            if heights and track.fixes and math.isnan(track.fixes[-1]):
+                reading.count(0, _NOT_A_HEIGHT)
         case _:
             reading.count(0, "features that are neither lines nor points with a time are skipped")
 
