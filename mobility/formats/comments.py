@@ -65,19 +65,21 @@ def heading(comment: str) -> str:
     return re.sub("[<>]", "", _LABEL.sub("", comment.strip("# \t"))).strip()
 
 
-def of_file(path: Path, read: Sequence[str] = ()) -> list[str]:
+def of_file(path: Path, read: Sequence[str] = (), time_unit: str = "s") -> list[str]:
     """`doubts` about the comments at the head of a file; without `read`, only about units. Raises TraceError."""
     lines = enumerate(Head(path).text.split("\n", MOST)[:MOST], 1)
-    return list(doubts([(number, text) for number, text in lines if text.lstrip().startswith("#")], read))
+    return list(doubts([(number, text) for number, text in lines if text.lstrip().startswith("#")], read, time_unit))
 
 
-def doubts(comments: Sequence[tuple[int, str]], read: Sequence[str]) -> Iterator[str]:
+def doubts(comments: Sequence[tuple[int, str]], read: Sequence[str], time_unit: str = "s") -> Iterator[str]:
     """`comments`: number of the line and text. `read`: what the columns are read as, such as t, x and y."""
     for number, text in comments:
         if "lat" not in read and (found := _OTHER_UNIT.search(text[:_LONGEST])):
             unit = next(group for group in found.groups() if group)
-            yield f"its comment in line {number} mentions {unit}: times are read in s and places in m all the same"
-            return
+            if TIME_UNITS.get(unit.lower()) != time_unit:
+                reading = f"times are read in {time_unit} and places in m all the same"
+                yield f"its comment in line {number} mentions {unit}: {reading}"
+                return
         words = _columns(text[:_LONGEST])
         named = [_COLUMNS[word.lower()] for word in words]
         if read and len(words) >= min(3, len(read)) and named != [_COLUMNS[word] for word in read]:

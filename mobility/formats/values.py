@@ -14,6 +14,7 @@ NO_ZONE = "timestamps without a time zone are read as UTC"
 # Python takes more: it reads 10:30.5, which may be mm:ss.f, as 10:30:00.5, and the zone +05.5 likewise, and
 # it skips a letter before the zone
 _ISO = re.compile(r"[\dW-]{7,10}(.\d\d(:?\d\d(:?\d\d([.,:]\d+)?)?)? ?(Z|[-+][\d:]+)?)?")
+_ZONED_DAY = re.compile(r"\d{4}-?\d\d-?\d\d[-+]\d\d(:?\d\d)?")  # Python takes the zone for the time of day
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -53,8 +54,9 @@ def members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 def timestamp(path: Path, line: int, word: str, notes: list[str]) -> float:
     """An ISO 8601 date and time as s since 1970. Adds a note, once, if it has no time zone. Raises TraceError."""
+    text = word.strip()
     try:
-        moment = datetime.fromisoformat(word.strip() if _ISO.fullmatch(word.strip()) else "")
+        moment = datetime.fromisoformat(text if _ISO.fullmatch(text) and not _ZONED_DAY.fullmatch(text) else "")
     except ValueError:
         raise TraceError(path, line, f"found {quoted(word)}; expected a time such as 2020-12-18T06:15:50Z") from None
     if moment.tzinfo is None:

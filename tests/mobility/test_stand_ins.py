@@ -371,3 +371,27 @@ def test_a_heading_of_several_words_states_its_unit(tmp_path):
     assert (movement.duration, movement.positions(0).tolist()) == (5, [[1000, 2000]])
     with pytest.raises(TraceError, match='found time in "ms"; expected s'):
         read(tmp_path, "csv", table, columns="time,x,y", time_unit="s")
+
+
+@pytest.mark.parametrize("day", ["2020-12-18+01:00", "2020-12-18-05:00", "20201218+0100"])
+def test_the_zone_of_a_day_is_no_time_of_day(tmp_path, day):
+    with pytest.raises(TraceError, match=f'found "{day[:8]}.*; expected'):
+        read(tmp_path, "csv", f"time,x,y\n{day},1,2\n")
+
+
+TPV = '{"class":"TPV","mode":3,"status":%d,"time":"2020-12-18T10:00:00Z","lat":48.1,"lon":11.5}\n'
+
+
+@pytest.mark.parametrize(
+    ("kind", "plain", "doubtful", "options", "note"),
+    [
+        ("glomosim", "0 0S (1, 2, 0)\n", "# units: km\n0 0S (1, 2, 0)\n", {}, "mentions km"),
+        ("glomosim", "0 0S (1, 2, 0) 0 0.0\n", "0 0S (1, 2, 0) 90 0\n", {}, "numbers after a position"),
+        ("one-snapshots", "[0]\np0 1 2\n", "# units: km\n[0]\np0 1 2\n", {}, "mentions km"),
+        ("contacts", "# times in ms\n1 2 0 40\n", "# times in minutes\n1 2 0 40\n", {"time_unit": "ms"}, "read in ms"),
+        ("gpsd", TPV % 1, TPV % 0, {}, "status 0"),
+    ],
+)
+def test_what_contradicts_the_reading_gets_a_note(tmp_path, kind, plain, doubtful, options, note):
+    assert note not in " ".join(read(tmp_path, kind, plain, **options).notes)
+    assert note in " ".join(read(tmp_path, kind, doubtful, **options).notes)

@@ -67,7 +67,7 @@ class Sightings:
 
     def __init__(self, source: Source, layout: str) -> None:
         """`layout`: what a line looks like, for messages."""
-        self.notes = [] if source.options.time_unit else comments.of_file(source.path)
+        self.notes = comments.of_file(source.path, time_unit=source.options.time_unit or "s")
         self.line = 0
         self.duration: float | None = None  # s, if the file declares it
         self._path, self._layout = source.path, layout

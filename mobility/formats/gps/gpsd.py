@@ -56,6 +56,8 @@ def _parse(reading: Reading) -> Iterator[Fix]:
             continue
         if report.get("status") in (5, 7, 8):  # dead reckoning, surveyed, simulated
             reading.count(line, UNMEASURED)
+        elif report.get("status") == 0:
+            reading.count(line, "positions with status 0 are used; an old gpsd means no fix by it, a new one unknown")
         device = device or report.get("device")
         if report.get("device", device) != device:
             raise TraceError(reading.path, line, "found a second device; give a folder with a file for each receiver")

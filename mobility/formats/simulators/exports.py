@@ -15,7 +15,8 @@ from mobility.movement import Movement
 from mobility.textfile import TraceError, base_name, find_beside
 
 _UNITS = {"NS": 1e-9, "US": 1e-6, "MS": 1e-3, "S": 1.0, "M": 60.0, "H": 3600.0, "D": 86400.0, "": 1.0}
-_WAYPOINT = re.compile(rf"([0-9]+)\s+(\S+?)({'|'.join(_UNITS)})\s+\(([^,]+),([^,]+),([^,)]+)\)[-\d.\s]*")
+_WAYPOINT = re.compile(rf"([0-9]+)\s+(\S+?)({'|'.join(_UNITS)})\s+\(([^,]+),([^,]+),([^,)]+)\)([-\d.\s]*)")
+_ORIENTATION = "numbers after a position are ignored; in QualNet they turn the antenna"
 _WISEML_UNITS = {"unit": "seconds", "coordinateType": "cartesian"}
 _WISEML_SWITCHES = ("enableLink", "disableLink", "enableNode", "disableNode")
 # elements that only hold others, or say nothing about who is where
@@ -42,11 +43,14 @@ def _read_glomosim(source: Source) -> Movement:
     for path in (*_placement(source.path), source.path):
         samples.begin(path)
         before = len(samples)
+        samples.notes += [note for note in comments.of_file(path) if note not in samples.notes]
         for line, text in lines(path, samples.notes):
             if not (match := _WAYPOINT.fullmatch(text)):
                 raise unexpected(path, line, "id 10S (x, y, z)")
             time = number(path, line, match[2], _UNITS[match[3]])
             samples.add(line, match[1], time, *numbers(path, line, match.group(4, 5, 6)))
+            if match[7].strip(" \t0.") and _ORIENTATION not in samples.notes:
+                samples.notes.append(_ORIENTATION)
         if len(samples) == before:
             samples.notes.append(f"{quoted(path.name)} has no positions")
     if base_name(source.path).endswith(".glomo_nodes"):

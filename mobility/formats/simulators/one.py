@@ -79,6 +79,7 @@ def _snapshots(path: Path, notes: list[str]) -> Iterator[Snapshot]:
 def _read_snapshots(source: Source) -> Movement:
     samples = Samples(source)
     samples.notes.append("hosts move in straight lines between snapshots; their actual paths are not in the file")
+    samples.notes += comments.of_file(source.path)
     return samples.movement(span=collect(_snapshots(source.path, samples.notes), samples))
 
 
