@@ -62,6 +62,8 @@ ODD = [  # what is odd about it, the key that the note begins with
      "workload.publish[0].event.a: numbers such as 2, truths such as true"),
     ({"tail": WANT + DRAWN.format("{ uniform = [0, 1] }", "")},
      "workload.publish[0].event.a: uniform = [0, 1] draws 0 or 1"),
+    ({"tail": WANT + DRAWN.format("2", "on = 2\noff = { uniform = [0, 1] }")},
+     "workload.publish[0].off: uniform = [0, 1] draws 0 or 1"),
     ({"tail": WANT + DRAWN.format("2", "payload = { normal = [100, 200] }")},
      "workload.publish[0].payload: 31% of its draws are below 0 and count as 0 bytes"),
     ({"tail": WANT + DRAWN.format("2", "payload = { exponential = 30000 }")},

@@ -58,15 +58,14 @@ def _values(key: str, event: dict[str, Value]) -> Iterator[str]:
             if len(found) > 1:
                 some = ", ".join(f"{word} such as {show(one)}" for word, one in found.items())
                 yield f"{key}.{name}: {some}: a filter for one kind never finds the other"
-        if (
-            isinstance(value, Uniform)
-            and value.uniform == (0, 1)
-            and all(isinstance(end, int) for end in value.uniform)
-        ):
-            yield (
-                f"{key}.{name}: uniform = [0, 1] draws 0 or 1, as both are whole numbers; write [0.0, 1.0] for all "
-                "numbers between"
-            )
+        yield from _coin(f"{key}.{name}", value)
+
+
+def _coin(key: str, value: Value) -> Iterator[str]:
+    if isinstance(value, Uniform) and value.uniform == (0, 1) and all(isinstance(end, int) for end in value.uniform):
+        yield (
+            f"{key}: uniform = [0, 1] draws 0 or 1, as both are whole numbers; write [0.0, 1.0] for all numbers between"
+        )
 
 
 def _cut(key: str, row: Publish) -> Iterator[str]:
@@ -88,6 +87,7 @@ def _cut_spans(key: str, row: Publish | Subscribe) -> Iterator[str]:
     for name, span in (("on", row.on), ("off", row.off)):
         if span is not None:
             yield from _negative(f"{key}.{name}", span, "1 ms")
+            yield from _coin(f"{key}.{name}", span)
 
 
 def _negative(key: str, amount: Amount, instead: str) -> Iterator[str]:
