@@ -66,6 +66,13 @@ class Unlimited(Budget):
         return True
 
 
+class Spent(Budget):
+    """For jobs that must wait for another reason (pace.py)."""
+
+    def run(self, job: Job) -> bool:
+        return False
+
+
 class Backlog:
     """The unfinished jobs of one link. Each has a subject, and only the latest job of a subject waits."""
 

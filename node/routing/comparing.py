@@ -11,7 +11,7 @@ from typing import Protocol
 
 from node.filters import Filter, cost, covers
 from node.ids import LinkId
-from node.routing.backlog import Job
+from node.routing.backlog import Budget, Job
 from node.routing.holding import Holding
 from node.routing.table import FilterHash, SubscriptionTable
 from node.routing.told import Told
@@ -87,6 +87,15 @@ class Comparing:
                     yield from self.offer(wanted, None)
         if key in state.filters or key in state.excess:
             state.withdraw(key)
+
+    def catch_up(self, budget: Budget) -> None:
+        """One slice: continue the jobs, use room that has become free, and take down an umbrella that is not needed."""
+        state = self._state
+        if state.backlog.advance(budget):
+            if state.next_excess() is not None:
+                state.backlog.add("refill", self.refill(), budget)
+            if not state.backlog and not state.excess:
+                state.unshelter()
 
     def refill(self) -> Job:
         """Tell the filters that found no room, oldest first, as far as there is room now."""

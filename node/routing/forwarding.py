@@ -26,7 +26,7 @@ from node.filters import Filter, weight
 from node.filters.candidates import Candidates
 from node.ids import LinkId, NodeId
 from node.reconcile import EVERYTHING, Everything
-from node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Unlimited
+from node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Spent, Unlimited
 from node.routing.comparing import Comparing, Question
 from node.routing.differences import differences
 from node.routing.holding import Holding
@@ -362,12 +362,11 @@ class SubscriptionForwarding(Replaying):
 
     def digests(self) -> list[Digest]:
         """For the next HELLO: (neighbor, nonce, channel position, digest of what it was told)."""
-        me = self._me
         links = list(self.links.items())
         if len(links) > MAX_DIGESTS:  # a beacon has no room for all: take turns
             self._turn = (self._turn + MAX_DIGESTS) % len(links)
             links = (links + links)[self._turn : self._turn + MAX_DIGESTS]
-        return [(link.far_end(me), link.nonce, state.position, state.digest) for link, state in links]
+        return [(link.far_end(self._me), link.nonce, state.position, state.digest) for link, state in links]
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
@@ -544,7 +543,7 @@ class SubscriptionForwarding(Replaying):
         self, link: LinkId, state: Told, subject: Hashable, job: Job, urgent: bool = False, since: float | None = None
     ) -> None:
         """Run the job, now if possible. An `urgent` one adds filters: if it has to wait, the umbrella stands in."""
-        if (state.shut or not state.backlog.add(subject, job, self.budget)) and urgent:
+        if (state.shut or not state.backlog.add(subject, job, self._budget_of(link, state))) and urgent:
             state.shelter(self._env.now(), state.missed_since if since is None and self.holds_back(link) else since)
         if state.backlog or state.to_sub or state.to_unsub or state.again or state.sheltered:
             self.unsent[link] = state
@@ -559,11 +558,11 @@ class SubscriptionForwarding(Replaying):
     def _catch_up(self) -> None:
         link = next(iter(self._behind))
         state = self.unsent[link] = self._behind.pop(link)
-        if state.backlog.advance(self.budget):
-            if state.next_excess() is not None:
-                state.backlog.add("refill", Comparing(self, link, state).refill(), self.budget)
-            if not state.backlog and not state.excess:
-                state.unshelter()
+        Comparing(self, link, state).catch_up(self._budget_of(link, state))
+
+    def _budget_of(self, link: LinkId, state: Told) -> Budget:
+        waits = state.pace.must_wait(self._channels.acknowledged_position(link), self._env.now())
+        return Spent(self._env) if waits else self.budget
 
     def discard(self) -> None:
         """The table is no longer in use: drop its unfinished work."""
@@ -589,11 +588,13 @@ class SubscriptionForwarding(Replaying):
 
     def _send_unsent(self) -> None:
         sent, self.unsent = self.unsent, {}
+        before = {link: self._channels.sent_position(link) for link in sent}
         for links, message in differences(sent, self._ago, self._rider):
             self._channels.send(links, message)
             if type(message) is wire.SubFlush:
                 self._ridden.update(links)
         for link, state in sent.items():
             state.position = self._channels.sent_position(link)
+            state.pace.sent(range(before[link], state.position), self._env.now())
             if state.is_behind():
                 self._behind[link] = state

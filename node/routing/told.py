@@ -15,6 +15,7 @@ from node.filters import Filter
 from node.filters.candidates import Candidates
 from node.ids import LinkId
 from node.routing.backlog import Backlog
+from node.routing.pace import Pace
 from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_BYTES, MAX_TOLD_FOOTPRINT, FilterHash, digest_of
 
 UMBRELLA = Filter()
@@ -42,6 +43,7 @@ class Told:
         "sheltered",
         "footprint",
         "shut",
+        "pace",
     )
 
     def __init__(self, missed_since: float | None = None, covering: bool = False) -> None:
@@ -63,6 +65,7 @@ class Told:
         self.sheltered = False  # the umbrella is up; it is in `filters` only if somebody wants `*`
         self.footprint = 0  # of `filters`
         self.shut = False  # the broker has no memory for this link, which is told only the umbrella (room.py)
+        self.pace = Pace()
 
     def whole(self) -> Mapping[FilterHash, Filter]:
         """`filters` and the umbrella."""

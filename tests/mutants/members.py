@@ -11,7 +11,9 @@ MUTANTS = listed(
             ("filters of any size are told", "<= MAX_TOLD_BYTES", ">= 0"),
         ],
         "routing/forwarding": [
-            ("a filter waits without the umbrella", "self.budget)) and urgent:", "self.budget)) and False:"),
+            ("a filter waits without the umbrella", "state))) and urgent:", "state))) and False:"),
+        ],
+        "routing/comparing": [
             ("the umbrella goes too early", "if not state.backlog and not state.excess:", "if not state.backlog:"),
         ],
         "routing/backlog": [("steps cost nothing", "self._left -= steps", "pass")],

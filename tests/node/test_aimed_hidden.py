@@ -9,12 +9,12 @@ from itertools import count
 
 import pytest
 
-from node import wire
+from node import allowance, wire
 from node.filters import Constraint, Filter, FilterError, covers, parse
 from node.filters.candidates import Candidates
 from node.filters.language import OPERATORS
 from node.ids import LinkId, Peer
-from node.routing import duplicates
+from node.routing import duplicates, pace
 from node.routing.duplicates import STALE, WINDOW
 from tests.node.crowd import FIRST, NONCE, Crowd
 from tests.node.radio_world import RadioWorld
@@ -64,6 +64,43 @@ def test_covering_is_transitive_at_the_edges_and_the_index_knows_it():
     for one, covered in under.items():
         assert covered <= set(index.narrower(one)[0])
         assert all(under[other] <= covered and one in wider[other] for other in covered)
+
+
+# ---- a filter that comes and goes, above many others --------------------------------------------------------
+@pytest.mark.parametrize(("filters", "pause"), [(60, 0.2), (6, 0.04)], ids=["in slices", "at once"])
+def test_short_messages_do_not_make_a_broker_exceed_its_own_allowance(filters, pause, monkeypatch):
+    """Each UNSUB has all the long filters told again. The burst is small here, so that it is soon used up."""
+    for module in (allowance, pace):
+        monkeypatch.setattr(module, "FILTERS", 256)
+    world, wide, got = grown((0, 1), (1, 2), forwarding="covering"), parse("z exists"), []
+    world.brokers[0].attach("c", got.append)
+    world.brokers[0].subscribe("c", "x = 1")
+    world.brokers[1].attach("p", print)
+    world.brokers[2].attach("a", print)
+    for number in range(filters):
+        world.brokers[2].subscribe("a", f'z = "{number:0890}"')
+    world.run(1)
+    for turn in range(round(6 / pause)):
+        say(world, 2, 1, wire.Unsub((wide.hash,)) if turn % 2 else wire.Sub((wide,), None))
+        world.run(pause)
+    world.brokers[1].publish("p", {"x": 1})
+    world.run(0.1)
+    assert len(got) == 1 and not world.of_kind("link_lost") and not world.of_kind("refused", 0)
+    world.run(4)
+    assert len(world.brokers[0].routing.table.filters_of(world.brokers[0].tree.links[1])) == filters
+
+
+def test_jobs_wait_for_a_link_that_does_not_take_their_messages():
+    world, wide = grown((0, 1), forwarding="covering"), parse("z exists")
+    broker, link = world.brokers[1], world.brokers[1].tree.links[0]
+    broker.attach("a", print)
+    for wanted in (wide, *(f'z = "{number:0890}"' for number in range(120))):
+        broker.subscribe("a", wanted)
+    world.run(1)
+    before, broker._hop[wire.Ack] = broker.links.sent_position(link), lambda sender, message: None
+    broker.unsubscribe("a", wide)
+    world.run(0.3)
+    assert pace.UNACKNOWLEDGED <= broker.links.sent_position(link) - before < pace.UNACKNOWLEDGED + 16
 
 
 # ---- forged numbers ---------------------------------------------------------------------------------------

@@ -1,0 +1,38 @@
+"""How fast the jobs of one link may send changes of filters (docs/security.md).
+
+With covering or advertisements, one short message can make a broker withdraw a whole table, and the next can make it
+tell all of it again. The sender's allowance counts only the two. So jobs wait while the link has not taken what they
+sent, or while they would use up the broker's own allowance at the far end. The umbrella stands in meanwhile.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+
+from node.allowance import FILTERS, FILTERS_A_SECOND
+from node.bucket import Bucket
+
+UNACKNOWLEDGED = 64  # messages about filters
+SHARE = 0.75  # of the allowance
+
+
+class Pace:
+    __slots__ = ("_bucket", "_latest")
+
+    def __init__(self) -> None:
+        self._bucket: Bucket | None = None
+        self._latest: deque[int] = deque(maxlen=UNACKNOWLEDGED)
+
+    def sent(self, positions: range, now: float) -> None:
+        """Messages about filters have taken these positions in the channel."""
+        if len(positions) > 1:  # one for one is no more than came in
+            self._latest.extend(positions)
+        self._bucket = self._bucket or Bucket(int(SHARE * FILTERS), SHARE * FILTERS_A_SECOND, now)
+        if self._bucket.holds(0, now):  # changes that need no job never wait here, and must not pile up a debt
+            self._bucket.charge(len(positions), now)
+
+    def must_wait(self, acknowledged: int, now: float) -> bool:
+        """`acknowledged`: the channel's position below which everything has arrived."""
+        if self._bucket is not None and not self._bucket.holds(0, now):
+            return True
+        return len(self._latest) == UNACKNOWLEDGED and self._latest[0] >= acknowledged
