@@ -46,6 +46,7 @@ _SPELLED = {  # a word for a unit -> its symbol; single letters mean too many ot
 _KNOWN = "|".join(_FACTORS)
 _UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({_KNOWN})|(.+)[(\[]({_KNOWN})[)\]]")
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
+_COMMENTED = "rows that begin with # are skipped as comments, such as line {}"
 _MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
 _COARSE = 1 << 23  # from here on, a float of 32 bits is a whole number
 Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the cells
@@ -210,17 +211,32 @@ def _separator(line: str) -> str:
     return next((sign for sign in ";\t,|" if sign in line), " ")
 
 
+def _is_row(comment: str, separator: str) -> bool:
+    return sum(is_number(cell.strip(' "')) for cell in comment.split(separator)) >= 2
+
+
+def _as_wide(one: str, other: str, separator: str) -> bool:
+    return len({len(text.split(None if separator == " " else separator)) for text in (one, other)}) == 1
+
+
 def _csv_rows(path: Path, notes: list[str]) -> Rows:
     separator, told = "", False
+    leading: list[tuple[int, str]] = []  # comments before the first row, which tells the separator
     for line, text in enumerate(read_lines(path, notes), 1):
         if not text.strip() or text.lstrip().startswith("#"):
-            if separator and not told and sum(map(is_number, text[:_MOST_ROW].split(separator))) >= 2:
-                notes.append(f"rows that begin with # are skipped as comments, such as line {line}")
+            if not separator and len(leading) < comments.MOST:
+                leading.append((line, text[:_MOST_ROW]))
+            elif separator and not told and _is_row(text[:_MOST_ROW], separator):
+                notes.append(_COMMENTED.format(line))
                 told = True
             continue
         if len(text) > _MOST_ROW:
             raise TraceError(path, line, f"found a row of more than {_MOST_ROW} characters; give one position per row")
-        separator = separator or _separator(text)
+        if not separator:
+            separator = _separator(text)
+            rows = [at for at, one in leading if _is_row(one, separator) and _as_wide(one, text, separator)]
+            notes += map(_COMMENTED.format, rows[:1])
+            told = bool(rows)
         if '"' not in text:
             yield line, text.split(None if separator == " " else separator)
             continue

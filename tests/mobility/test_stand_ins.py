@@ -85,6 +85,18 @@ DOUBTS = {
         "Long name,when,GPS Latitude,GPS Longitude\na,0,50,7\n",
         "but is read as",
     ),
+    "a first host called #1": (
+        "csv",
+        {"columns": "node,time,x,y"},
+        *(f"{first}\na,0,5,5\n" for first in ("#1,0,4,4", "# seeds 1,2,3")),
+        "skipped as comments, such as line 1",
+    ),
+    "quoted cells of a host called #1": (
+        "csv",
+        {},
+        *(f"node,time,x,y\n{row}\na,0,5,5\n" for row in ('#1,"0","4","4"', '# "a","b"')),
+        "skipped as comments, such as line 2",
+    ),
     "radians in the header": (
         "csv",
         {"columns": "time,lat,lon"},
