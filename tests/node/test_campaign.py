@@ -21,7 +21,14 @@ def test_the_network_is_whole_again_and_with_a_key_was_never_touched(seed, keyed
 
 
 def test_it_notices_a_node_that_takes_any_tag(monkeypatch):
-    monkeypatch.setattr(wire, "verify", lambda *_: None)
+    verify = wire.verify
+
+    def only_copies(datagram, *rest):
+        """Only its tag says whom a copy is for. If bystanders took copies, they would answer each other for ever."""
+        if len(datagram) < wire._LAYOUT.size or wire.flags_of(datagram) & wire.COPY:
+            verify(datagram, *rest)
+
+    monkeypatch.setattr(wire, "verify", only_copies)
     assert campaign.play(1, keyed=True, seconds=1.0).untouched is False
 
 
