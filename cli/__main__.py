@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from types import FrameType
 
-_interrupted = False
+_AGAIN = 0.05  # s until a lost interrupt is repeated
+_interrupted = 0  # the signal
 
 
 def main() -> int:
@@ -35,9 +36,21 @@ def _heed_interrupts() -> None:
 
     def interrupt(number: int, frame: FrameType | None) -> None:
         global _interrupted
-        _interrupted = True
+        _interrupted = number
         signal.default_int_handler(number, frame)
 
+    def again(lost: sys.UnraisableHookArgs) -> None:
+        """Python drops what a finalizer or a library's callback raises, and the command would go on."""
+        if not _interrupted or not isinstance(lost.exc_value, KeyboardInterrupt):
+            sys.__unraisablehook__(lost)
+            return
+        import threading
+
+        timer = threading.Timer(_AGAIN, signal.pthread_kill, (threading.main_thread().ident, _interrupted))
+        timer.daemon = True
+        timer.start()
+
+    sys.unraisablehook = again
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # whoever started us may have it ignored
         signal.signal(signal.SIGINT, interrupt)
     if signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:

@@ -224,7 +224,7 @@ def test_a_supervisor_or_a_command_that_stands_still_is_named(tmp_path):
         first = supervisor(out)
         time.sleep(1.0)
         os.kill(first, signal.SIGSTOP)
-        time.sleep(2.0)
+        time.sleep(3.0)  # its next task may be a second away, and only that can be late
         os.kill(first, signal.SIGCONT)
         _, loud = process.communicate(timeout=PATIENCE)
     assert process.returncode == 3 and "supervisor, which carries out the faults, stalled for " in loud
