@@ -33,10 +33,11 @@ PAUSE = 60.0  # s between two records about one neighbor
 STEPS = 4000  # of work on one neighbor's filters per instant; a step takes about a microsecond
 LONG = 2000  # steps of decoding; a message that takes more is handled in an input of its own
 WITHDRAWAL = 48  # steps; a hash does not tell how long its filter is
+PRUNING = STEPS // 2  # steps; after a REC, a broker looks at all that the link was told
 BREATH = 0.01  # s that its channel then waits
 
 _PASSED_ON = frozenset({wire.Flush, wire.SubFlush, wire.Reserve, wire.Broken, wire.Leader, wire.Switch, wire.Lock})
-_PASSED_ON |= {wire.Recolor, wire.Propose, wire.Proposed}
+_PASSED_ON |= {wire.Recolor, wire.Propose, wire.Proposed, wire.Rec}
 _FILTERS = frozenset(
     {
         wire.Sub,
@@ -86,8 +87,8 @@ class Allowance:
 
     def charge(self, message: wire.Message, now: float) -> None:
         """A message of CHARGED has come."""
-        self.spend(work_of(message), now)
         kind = type(message)
+        self.spend(work_of(message) + PRUNING * (kind is wire.Rec), now)
         if kind in _PASSED_ON:
             self._passed_on.charge(1, now)
         if kind in _FILTERS:

@@ -46,6 +46,7 @@ MAX_ROUTE = 64  # brokers, likewise
 TRIES = 6  # requests over one link after a trigger; the pauses between them double
 PATIENCE = 10.0  # s that a request blocks a link if no reply comes
 BURST, A_SECOND = 16, 4.0  # requests that one link may bring; each costs measurements
+LOOKS = 4, 1.0  # at the clients between periods, at once and per second; each may send the zone over all links
 MOST_WAITING = 32  # messages of one link that wait for a slice
 FOOTPRINT = 16 << 20  # of the messages that wait and the zones, of all links together
 SIZES = 32  # that are remembered
@@ -104,6 +105,7 @@ class Associativity:
         self._drop_weakest = around.station.config.associativity_drop == "weakest"
         self._zone = NOWHERE
         self._stale = True  # the clients may have changed their subscriptions
+        self._looks = Bucket(*LOOKS, self._env.now())
         self._links: dict[LinkId, Bucket] = {}  # those that know this broker's zone, and the requests each may bring
         self._zones: dict[LinkId, Zone] = {}  # of the neighbors that have told theirs
         self._covered: dict[LinkId, tuple[bytes, float]] = {}  # digest and associativity of each link's zone
@@ -144,7 +146,7 @@ class Associativity:
         self._waiting -= Counter([link])
         self._footprint -= footprint_of(message)
         yield 64
-        yield from self._catch_up()
+        yield from self._catch_up(self._stale and self._looks.take(1, self._env.now()))
         if link in self._links and (link in self._zones or type(message) is wire.Zone):
             yield from handler(link, message) or ()
         else:
@@ -163,12 +165,12 @@ class Associativity:
         self._jobs.advance(self._budget)
         self._go_on_later()
 
-    def _catch_up(self) -> Job:
-        """Follow the clients and the tree. On every link, ZONE thus goes before any request or reply."""
+    def _catch_up(self, clients: bool) -> Job:
+        """Follow the tree, and perhaps the `clients`. On every link, ZONE thus goes before any request or reply."""
         for link in [link for link in self._links if link not in self._around.links]:
             for of_links in (self._links, self._zones, self._covered, self._searches, self._blocked):
                 of_links.pop(link, None)
-        changed = self._stale and (yield from self._look_at_clients())
+        changed = clients and (yield from self._look_at_clients())
         new = [link for link in self._around.links if link not in self._links]
         self._links |= {link: Bucket(BURST, A_SECOND, self._env.now()) for link in new}
         if untold := list(self._links) if changed else new:
@@ -182,7 +184,7 @@ class Associativity:
         self._begin("period", self._tick())
 
     def _tick(self) -> Job:
-        yield from self._catch_up()
+        yield from self._catch_up(self._stale)
         yield from self._look_behind_links()
         for link, search in list(self._searches.items()):
             if search.pause:

@@ -38,6 +38,7 @@ from node.reconcile.old_end import OldEnd
 from node.reconcile.pending import Pending
 from node.reconcile.reservation import Course, Reservation
 from node.routing.backlog import LARGE, PAUSE
+from node.routing.resync import ANSWER_PAUSE
 from node.routing.table import FilterHash
 from node.seams import LinkMessages, RoutedMessages
 
@@ -76,6 +77,7 @@ class ReconfigurationPath:
         self._substituted: Memory[LinkId, Substitute] = Memory(SUBSTITUTED)
         self._refusals: Memory[LinkId, Path] = Memory(SUBSTITUTED)
         self._unanswered: dict[tuple[LinkId, LinkId], Timer] = {}  # RECs, by link and rid
+        self._resting: dict[LinkId, bool] = {}  # links that have just had a snapshot, and whether another is due
         self.pending = Pending(around)
         self.flush = Flush(around, self._flushed)
         self.old_end = OldEnd(around)
@@ -177,9 +179,22 @@ class ReconfigurationPath:
         if course.begun:
             self.new_end.activate(course.new, (), "broken")
             for link in links:
-                self._send_snapshot(link)
+                self._compare(link)
         elif course.prev is None:
             self._refused(course.rid, course.new, course.path, "timeout" if reason == "timeout" else "broken")
+
+    def _compare(self, link: LinkId) -> None:
+        """Two short messages break a path, so the breaks within a pause share one snapshot at its end."""
+        if link in self._resting:
+            self._resting[link] = True
+        elif link in self._routing.links:
+            self._resting[link] = False
+            self._env.call_later(ANSWER_PAUSE, lambda: self._rested(link))
+            self._send_snapshot(link)
+
+    def _rested(self, link: LinkId) -> None:
+        if self._resting.pop(link):
+            self._compare(link)
 
     def _send_snapshot(self, link: LinkId, asked: bool = False) -> None:
         """A large one gets an input of its own."""
@@ -200,6 +215,8 @@ class ReconfigurationPath:
         elif course is None or course.rid != message.rid or course.prev != link or course.begun:
             self._rec_astray(link, message)
         elif course.next is None and not course.last():  # the path is not reserved yet
+            self._rec_astray(link, message)
+        elif course.at > course.turn + 1 and (message.add or message.remove):  # its sender follows another path
             self._rec_astray(link, message)
         elif course.on_head():
             self.reservation.wait_on(course)

@@ -7,18 +7,20 @@ changes trees. As section 4.5.5 suggests, a new subscription also enters the cur
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import cast
 
 from node import wire
+from node.allowance import work_of
 from node.config import NodeConfig
 from node.event import AnyEvent, id_of, size_of
 from node.filters import Filter
 from node.footprint import footprint_of
 from node.ids import LinkId
-from node.routing.backlog import Budget
+from node.routing.backlog import PAUSE, Budget
 from node.routing.damage import Damage, Entries
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.rewriting import Rewriting
@@ -81,7 +83,9 @@ class ColoredRouting(Strategy):
         self._turn = 0
         self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
         self._early: list[tuple[LinkId, wire.ForTable]] = []
-        self._early_footprint = 0
+        self._due: deque[tuple[LinkId, wire.ForTable]] = deque()  # those whose RECOLOR has come, and what follows them
+        self._due_links: set[LinkId] = set()
+        self._early_footprint = 0  # of both
         # s after RECOLOR until no event of the previous color is left: RECOLOR crosses the tree, then the last event
         self.drain = 2 * config.diameter * config.hop_delay_max
         self._waiting: dict[LinkId | None, Waiting] = {}  # None: at the publisher
@@ -110,9 +114,23 @@ class ColoredRouting(Strategy):
                 table.inner.refresh((client, wanted) for (client, _), wanted in self._renewed.items())
         if turns:
             self._begin_waiting(coloring.exchanged)
-            early, self._early, self._early_footprint = self._early, [], 0
-            for link, message in early:
-                self._apply(link, message)
+            early, self._early, idle = self._early, [], not self._due
+            self._due += early
+            self._due_links.update(link for link, _ in early)
+            if idle:
+                self._apply_due()
+
+    def _apply_due(self) -> None:
+        budget, in_time = Budget(self._env), True
+        while self._due and in_time:
+            link, message = self._due.popleft()
+            self._early_footprint -= footprint_of(message)
+            self._apply(link, message)
+            in_time = budget.allows(work_of(message))
+        if self._due:
+            self._env.call_later(PAUSE, self._apply_due)
+        else:
+            self._due_links.clear()
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         super().remove_link(link)
@@ -160,8 +178,13 @@ class ColoredRouting(Strategy):
         if not in_a_tree and link in self.links and len(self._early) < EARLY and has_room:
             self._early.append((link, message))
             self._early_footprint += footprint_of(message)
-        else:
+        elif link not in self._due_links:
             self._apply(link, message)
+        elif has_room and len(self._due) < 2 * EARLY:
+            self._due.append((link, message))
+            self._early_footprint += footprint_of(message)
+        else:
+            self._station.dropped("unknown_table")
 
     def _apply(self, link: LinkId, message: wire.ForTable) -> None:
         table, kind = self._table(message.tag, link), type(message.message)

@@ -24,6 +24,7 @@ def differences(
     unsubs: dict[Keys, list[LinkId]] = {}
     for link, state in unsent.items():
         told, since = state.take_subscriptions()
+        state.pace.bytes = sum([len(one.key) for one in told.values()])
         if told:
             subs.setdefault((since_of(since), tuple(told)), ([], told))[0].append(link)
         if state.to_unsub:

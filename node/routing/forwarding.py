@@ -37,7 +37,7 @@ from node.routing.resync import Resync
 from node.routing.simple import Owners, owned
 from node.routing.strategy import Surroundings
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
-from node.routing.told import UMBRELLA, Told
+from node.routing.told import UMBRELLA, Told, are_long
 from node.seams import Digest
 
 OWN_MESSAGE = 64  # steps to send a client's withdrawal by itself
@@ -100,7 +100,7 @@ class SubscriptionForwarding(Replaying):
             self._tell_all(link, state)
 
     def _tell_all(self, link: LinkId, state: Told) -> None:
-        if self._compares or self._slices_links and len(self.table) > MANY_TO_TELL:
+        if self._compares or self._slices_links and (len(self.table) > MANY_TO_TELL or are_long(self.table)):
             self._offer_all(link, state)
         else:
             for key, wanted in self.table:
@@ -158,7 +158,7 @@ class SubscriptionForwarding(Replaying):
 
     def _tell_wanted(self, link: LinkId, state: Told, keys: Sequence[FilterHash]) -> None:
         """Tell the link those of these filters that it needs. If they are many, treat it like a new link."""
-        if self._slices_links and len(keys) > MANY_TO_TELL:
+        if self._slices_links and (len(keys) > MANY_TO_TELL or are_long(self.table, keys)):
             self._offer_all(link, state)
             return
         for key in keys:
@@ -196,11 +196,11 @@ class SubscriptionForwarding(Replaying):
             self.less_wanted(link, state, key)
 
     # ---- the steps of a reconfiguration path (node/reconcile/path.py); `flush` ends them ---------------
-    def assume(self, link: LinkId, filters: Iterable[Filter], rid: LinkId) -> None:
+    def assume(self, link: LinkId, filters: Sequence[Filter], rid: LinkId) -> None:
         """Enter these as if the link's far end had told them, before it knows, and as if it had asked for what it may
         have missed. Its UNSUBs of them are older than that knowledge and do not count before `assured`."""
-        filters = list(filters)
         if link in self.links:
+            self.links[link].spoken_for = True
             self.holding.assume(link, (wanted.hash for wanted in filters), rid)
             since = self._missed_since(link)
             self.replay(link, [wanted for wanted in filters if self.enter(link, wanted, since)], since)
@@ -235,7 +235,8 @@ class SubscriptionForwarding(Replaying):
 
     def erase(self, link: LinkId, keys: Iterable[FilterHash]) -> None:
         """As an UNSUB of these would, without telling anyone yet."""
-        assumed = self.holding.assumed_of(link) | ({UMBRELLA.hash} if link in self.room.crowded else set())
+        assumed = self.holding.assumed_of(link)
+        keys = [key for key in keys if key != UMBRELLA.hash] if link in self.room.crowded else keys
         self._take_out(link, [key for key in keys if key not in assumed])
         if link in self.links:
             self._resync.changed(link)
@@ -251,10 +252,8 @@ class SubscriptionForwarding(Replaying):
 
     def send_snapshot(self, link: LinkId, asked: bool = False) -> None:
         """All filters told over the link, whole, whatever the far end holds; `asked` for, not too often."""
-        if asked:
-            self._resync.asked(link)
-        elif link in self.links:
-            self._resync.send(link)
+        if link in self.links:
+            (self._resync.asked if asked else self._resync.send)(link)
 
     def is_fenced(self, link: LinkId) -> bool:
         """Whether the far end does not know yet what was assumed of it."""
@@ -381,14 +380,15 @@ class SubscriptionForwarding(Replaying):
             self._ask(hop, key, wanted, since)
         if key in own:
             return False
-        if type(hop) is LinkId and len(own) >= MAX_FILTERS_PER_LINK + spare:
+        full = type(hop) is LinkId and len(own) >= MAX_FILTERS_PER_LINK + spare
+        if full and type(hop) is LinkId and not self.links[hop].spoken_for:
             self._refuse(hop)
             return False
         if hop in self.table.hops_of(key):  # it was retired, and nobody has been told yet
             return self.table.add(hop, wanted)
         if self.table.leaving:  # one out for one in, so that retired entries cannot pile up
             next(self._clearing())
-        if type(hop) is LinkId and not self.room.admits(hop, wanted, self.holding.footprint):
+        if type(hop) is LinkId and not self.room.admits(hop, wanted, self.holding.footprint, full):
             self.enter(hop, UMBRELLA, since, spare)
             self.replay(hop, [UMBRELLA], since)
             return False
@@ -424,7 +424,7 @@ class SubscriptionForwarding(Replaying):
                     self.unsent[link] = state
             elif self._covering or state.sheltered:
                 unsure = state.sheltered or bool(state.backlog)  # of what stands for the filter
-                if unsure or not self.budget.run(Comparing(self, link, state).ask(wanted, since)):
+                if unsure or not self._budget_of(link, state).run(Comparing(self, link, state).ask(wanted, since)):
                     state.shelter(self._env.now(), since)
                 if state.since is not None or state.sheltered:
                     self.unsent[link] = state

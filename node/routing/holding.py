@@ -24,11 +24,13 @@ class Holding:
         self.footprint = 0  # of all that is kept
         # link -> reconfiguration -> filters assumed of it
         self.assumed: dict[LinkId, dict[LinkId, frozenset[FilterHash]]] = {}
+        self._united: dict[LinkId, frozenset[FilterHash]] = {}  # of each link, until it changes; every UNSUB asks
 
     def forget(self, link: LinkId) -> None:
         """The link is closed."""
         self.back.pop(link, None)
         self.assumed.pop(link, None)
+        self._united.pop(link, None)
 
     # ---- held back on a link --------------------------------------------------------------------
     def hold(self, link: LinkId, keys: Iterable[FilterHash] | Everything) -> None:
@@ -69,14 +71,18 @@ class Holding:
     # ---- assumed of a link --------------------------------------------------------------------------
     def assume(self, link: LinkId, keys: Iterable[FilterHash], rid: LinkId) -> None:
         self.assumed.setdefault(link, {})[rid] = frozenset(keys)
+        self._united.pop(link, None)
 
     def assured(self, link: LinkId, rid: LinkId) -> None:
         """The far end of the link knows what this reconfiguration assumed of it."""
         of = self.assumed.get(link, {})
-        of.pop(rid, None)
+        if of.pop(rid, None) is not None:
+            self._united.pop(link, None)
         if not of:
             self.assumed.pop(link, None)
 
     def assumed_of(self, link: LinkId) -> frozenset[FilterHash]:
         of = self.assumed.get(link)
-        return frozenset().union(*of.values()) if of else frozenset()
+        if of and link not in self._united:
+            self._united[link] = frozenset().union(*of.values())
+        return self._united[link] if of else frozenset()

@@ -13,19 +13,21 @@ from node.allowance import FILTERS, FILTERS_A_SECOND
 from node.bucket import Bucket
 
 UNACKNOWLEDGED = 64  # messages about filters
+LONG = 256  # bytes of filters; a message with more may be far longer than the one that caused it
 SHARE = 0.75  # of the allowance
 
 
 class Pace:
-    __slots__ = ("_bucket", "_latest")
+    __slots__ = ("_bucket", "_latest", "bytes")
 
     def __init__(self) -> None:
         self._bucket: Bucket | None = None
         self._latest: deque[int] = deque(maxlen=UNACKNOWLEDGED)
+        self.bytes = 0  # of the filters that are being sent
 
     def sent(self, positions: range, now: float) -> None:
         """Messages about filters have taken these positions in the channel."""
-        if len(positions) > 1:  # one for one is no more than came in
+        if len(positions) > 1 or self.bytes > LONG:  # one short one for one is no more than came in
             self._latest.extend(positions)
         self._bucket = self._bucket or Bucket(int(SHARE * FILTERS), SHARE * FILTERS_A_SECOND, now)
         if self._bucket.holds(0, now):  # changes that need no job never wait here, and must not pile up a debt

@@ -15,7 +15,7 @@ from node.config import NodeConfig
 from node.environment import Runtime
 from node.filters import Filter
 from node.ids import LinkId
-from node.routing.table import MAX_TOLD_FOOTPRINT, SubscriptionTable
+from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_FOOTPRINT, SubscriptionTable
 from node.routing.told import UMBRELLA, Told
 
 HEARD = TOLD = 96 << 20  # bytes, for all tables of a broker together
@@ -41,10 +41,13 @@ class Room:
         self._any_shut = False
         self._recorded: dict[str, float] = {}
 
-    def admits(self, link: LinkId, wanted: Filter, kept: int = 0) -> bool:
-        """Whether a new entry fits; if not, the caller enters the umbrella. `kept`: bytes held for lost links."""
-        table = self._table
-        if table.footprint_of(link) + wanted.footprint > self._of_link:
+    def admits(self, link: LinkId, wanted: Filter, kept: int = 0, full: bool = False) -> bool:
+        """Whether a new entry fits; if not, the caller enters the umbrella. `kept`: bytes held for lost links.
+        `full`: the link has as many entries as it may."""
+        table, what = self._table, "filters" if full else "bytes of memory for filters"
+        if full:
+            limit: float = MAX_FILTERS_PER_LINK
+        elif table.footprint_of(link) + wanted.footprint > self._of_link:
             limit = self._of_link
         elif table.footprint_of_links + kept + wanted.footprint > self._heard:
             limit = self._heard
@@ -54,7 +57,7 @@ class Room:
             return True
         if link not in self.crowded:
             self.crowded.add(link)
-            self._record("bytes of memory for filters over link {}, which gets all events instead", link, limit)
+            self._record(what + " over link {}, which gets all events instead", link, limit)
         return False
 
     def turning(self, links: Collection[LinkId], told: dict[LinkId, Told], busy: Callable[[], bool]) -> list[LinkId]:

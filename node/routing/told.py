@@ -16,9 +16,23 @@ from node.filters.candidates import Candidates
 from node.ids import LinkId
 from node.routing.backlog import Backlog
 from node.routing.pace import Pace
-from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_BYTES, MAX_TOLD_FOOTPRINT, FilterHash, digest_of
+from node.routing.table import (
+    MAX_FILTERS_PER_LINK,
+    MAX_TOLD_BYTES,
+    MAX_TOLD_FOOTPRINT,
+    FilterHash,
+    SubscriptionTable,
+    digest_of,
+)
 
 UMBRELLA = Filter()
+AT_ONCE = MAX_TOLD_BYTES // 4  # bytes of filters; up to four tables share the queue of one link
+
+
+def are_long(table: SubscriptionTable, keys: Collection[FilterHash] | None = None) -> bool:
+    """Whether the table's filters, or those with these hashes, must keep the pace of a link (pace.py)."""
+    filters = table.distinct() if keys is None else [table.filter(key) for key in keys if table.hops_of(key)]
+    return sum([len(one.key) for one in filters]) > AT_ONCE
 
 
 class Told:
@@ -35,6 +49,7 @@ class Told:
         "asked",
         "to_unsub",
         "refused",
+        "spoken_for",
         "cover",
         "bytes",
         "excess",
@@ -57,6 +72,7 @@ class Told:
         self.asked: dict[FilterHash, float] = {}  # from when on (s) the far end was asked for events
         self.to_unsub: dict[FilterHash, None] = {}
         self.refused = False  # its far end went past MAX_FILTERS_PER_LINK
+        self.spoken_for = False  # a REC has entered filters in its name, so it may be full through no fault of its own
         self.cover = Candidates() if covering else None  # of `filters` and `excess`
         self.bytes = 0  # of `filters`
         self.excess: OrderedDict[FilterHash, Filter] = OrderedDict()  # wanted, but without room
