@@ -14,12 +14,12 @@ broker's STOP, which each holder answers from the beginning; nothing here fails 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from node import wire
 from node.bucket import Bucket
-from node.event import Held, held, id_of
+from node.event import Held, held, id_of, size_of
 from node.footprint import footprint_of
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory, Once
@@ -37,6 +37,8 @@ STOPS, STOPS_A_SECOND = 64, 16.0  # that a broker takes from one neighbor: at on
 SIGNATURES, SIGNATURES_A_SECOND = 4, 4  # that it checks for one neighbor, likewise; each takes milliseconds
 NEIGHBORS = 256
 STOPPED = 256  # devices for which events are held that the new broker has not taken
+HANDINGS, HANDED_A_SECOND = 4, 8192  # times that held events may be handed over; then bytes, as in `_effort`
+EVENT = 256  # bytes that each counts more, for the work
 AGAIN_LAST = 16.0  # s between two STOPs of one handoff, at most
 
 
@@ -81,16 +83,22 @@ class Handoff:
         return ways is not None and (not ways or any(way[: len(back)] == back for way in ways))
 
 
+def _effort(events: Sequence[Held]) -> int:
+    return sum([EVENT + size_of(one.event) for one in events])
+
+
 class Stopped:
     """What a former broker holds for a device, until the new one has taken it."""
 
-    def __init__(self, session: Session, epoch: int, turn: int, events: list[Held], until: float) -> None:
+    def __init__(self, session: Session, epoch: int, turn: int, events: list[Held], now: float, age: float) -> None:
         self.key, self.signer = session.key, session.signer
         self.ticket = b""  # of the latest STOP
         self.id = session.id
         self.epoch, self.turn = epoch, turn  # of the STOP
         self.events = events
-        self.until = until  # s
+        self.until = now + age  # s
+        # a short STOP or FETCH causes a long answer, and the owner of the device can prove any number of them
+        self.allowed = Bucket(HANDINGS * _effort(events), HANDED_A_SECOND, now)
         self.footprint = 0  # of the events
 
 
@@ -429,7 +437,7 @@ class Handoffs:
         session.buffer.expire(self._env.now())
         footprint = session.buffer.footprint
         events = self._sessions.release(session, "stopped")
-        stopped = Stopped(session, message.epoch, message.turn, events, self._env.now() + self._config.client_age)
+        stopped = Stopped(session, message.epoch, message.turn, events, self._env.now(), self._config.client_age)
         stopped.footprint = footprint
         while sum(one.footprint for one in self._stopped.values()) > most_footprint(self._config.client_buffer):
             self._drop(*self._stopped.popitem(last=False), "room")
@@ -452,12 +460,16 @@ class Handoffs:
         """Hand over a part, along the route reversed."""
         events: list[wire.Event | wire.Late] = []
         size, now = 0, self._env.now()
+        if stopped.allowed.wait(now):
+            self._station.dropped("too_often")
+            return
         for one in stopped.events[serial : serial + PART_EVENTS]:
             event = one.carried(now)
             size += len(wire.encode_message(event))
             if events and size > PART_BYTES:
                 break
             events.append(event)
+        stopped.allowed.charge(_effort(stopped.events[serial : serial + len(events)]), now)
         last = serial + len(events) >= len(stopped.events)
         proof = proofs.of_handed(stopped.ticket, device, request, serial, last, tuple(events), self._me, route[0])
         self._pass_on(

@@ -17,6 +17,7 @@ PROVOKED = {
     "neighbor_down": "neighbor",
     "link_gained": "link",
     "link_lost": "link",
+    "link_replaced": "",
     "tree_state": "",
     "buffer_dropped": "",
     "refused": "",

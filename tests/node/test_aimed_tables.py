@@ -8,9 +8,12 @@ import pytest
 
 from node import wire
 from node.filters import parse
-from node.ids import LinkId
+from node.ids import LinkId, Peer
+from node.roaming import proofs
 from node.routing import forwarding
 from node.routing.resync import ANSWER_PAUSE
+from node.shell.rates import PROVOKED, STRANGERS, Rates
+from tests.node.crowd import FIRST, Crowd
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed import grown, say
 
@@ -166,3 +169,40 @@ def test_short_requests_for_replay_do_not_have_long_filters_told_without_end(fil
         world.run(0.00001)
     world.run(0.5)
     assert not world.of_kind("link_lost") and arrives(world, 1, 0)
+
+
+# ---- handoffs and records -----------------------------------------------------------------------------------
+def test_a_former_broker_does_not_hand_over_the_same_events_without_end():
+    """The member owns the device, so it can prove each FETCH."""
+    world = grown((0, 1), (1, 2))
+    broker = world.brokers[0]
+    Crowd(world, 0, 1)
+    broker.attach("p", print)
+    for _ in range(64):
+        broker.publish("p", {}, bytes(200))
+    session = broker.sessions.of[FIRST]
+    holders = ((0, session.id, 0),)
+    ticket = proofs.ticket(session.key, proofs.move(Peer(FIRST, 1), 2, holders, 2))
+    say(world, 2, 1, wire.Stop(FIRST, 1, 2, 1, holders, b"", (proofs.of_stop(ticket, 1),), (2,), ()))
+    fetch = wire.Fetch(FIRST, 1, 0, proofs.of_fetch(ticket, FIRST, 1, 0, 2, 0), (2, 1, 0))
+    handed = instants(world, world.brokers[2].sessions.handoffs, "_along")
+    for _ in range(10):
+        say(world, 2, 1, *[fetch] * 4)
+        world.run(0.1)
+    assert 1 <= handed.total() <= 8
+    before = handed.total()
+    world.run(5)
+    say(world, 2, 1, fetch)
+    world.run(0.2)
+    assert handed.total() == before + 1
+
+
+def test_made_up_replacements_leave_records_only_at_a_rate():
+    """Any two-way neighbor can send them, also one without a tree link."""
+    world, rates = grown((0, 1)), Rates()
+    for number in range(STRANGERS[0] + 50):
+        world.brokers[1].relay.send(0, wire.Replaced((1, 9, number), (7, 8, 0), (1, 0, 9)))
+        world.run(0.001)
+    records = world.of_kind("link_replaced")
+    assert len(records) > STRANGERS[0] + 1 and "link_replaced" in PROVOKED
+    assert sum(rates.admits(one["t"], one["kind"], one, False) for one in records) <= STRANGERS[0] + 1

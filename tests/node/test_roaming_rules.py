@@ -163,7 +163,7 @@ def test_a_holder_keeps_all_until_the_last_part_is_fetched():
     handoffs, session = broker.sessions.handoffs, broker.sessions.of[DEVICE]
     (link,) = broker.routing.links
     events = [held(number) for number in range(PART_EVENTS + 1)]
-    handoffs._stopped.remember(DEVICE, Stopped(session, 1, 2, events, 99.0))
+    handoffs._stopped.remember(DEVICE, Stopped(session, 1, 2, events, 0.0, 99.0))
     for serial in (PART_EVENTS, PART_EVENTS + 1):
         assert DEVICE in handoffs._stopped
         proof = proofs.of_fetch(handoffs._stopped[DEVICE].ticket, DEVICE, 1, serial, 1, 0)
@@ -176,7 +176,7 @@ def test_who_is_back_before_its_new_broker_fetched_finds_what_was_held():
     handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].me
     session, message = handoffs._sessions.of[DEVICE], wire.Attach(7, 9, (), (), b"", b"", b"", b"", b"")
     for epoch, found in ((device.epoch, [held(1)]), (device.epoch + 1, [])):
-        handoffs._stopped.remember(DEVICE, Stopped(session, device.epoch, 2, [held(1)], 99.0))
+        handoffs._stopped.remember(DEVICE, Stopped(session, device.epoch, 2, [held(1)], 0.0, 99.0))
         assert handoffs.take_back(device._replace(epoch=epoch), message) == found and DEVICE not in handoffs._stopped
 
 
