@@ -45,6 +45,7 @@ from node.seams import LinkMessages, RoutedMessages
 MAX_REMOVE = 1024  # hashes in a REC (schema/messages.toml)
 MAX_BYTES = 40000  # of its filters, so that REC is one message of a channel
 SUBSTITUTED = 64  # replacements that a far old end remembers
+WAITS = 4  # times `path_wait` after which a new link is told all; each reservation would let its wait begin anew
 UNANSWERED = 20.0  # s until REC counts as known without a RECACK; the digest does not heal its link meanwhile
 
 
@@ -129,6 +130,7 @@ class ReconfigurationPath:
             self.new_end.activate(link, (), "no_path")
         else:
             self.new_end.wait(link, replacement, self._config.path_wait)
+            self._env.call_later(WAITS * self._config.path_wait, lambda: self.new_end.activate(link, (), "timeout"))
             self.reservation.opened(link)
             self.new_end.listen(replacement.rid)
 

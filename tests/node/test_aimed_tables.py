@@ -104,6 +104,22 @@ def test_each_rec_looks_at_the_whole_table_so_they_take_turns_and_have_a_rate():
     assert max(pruned.values()) <= 2 and pruned.total() < 100
 
 
+def test_reservations_do_not_keep_a_new_link_untold_for_ever():
+    """The liar 0 is an old end and sends no ACTIVATE. It reserves the new link again before each wait is over."""
+    world = grown((0, 1), (0, 2), reconcile="path", path_wait=1.0)
+    world.link(1, 2)
+    world.run(3)
+    liar, rid = world.brokers[0], LinkId.between(0, 2, 1)
+    liar.reconciler.replaced = liar._link[wire.Reserve] = lambda *_: None
+    world.unlink(0, 2)
+    while 2 not in world.brokers[1].tree.links:
+        world.run(0.05)
+    reserve = wire.Reserve(rid, world.brokers[1].tree.links[2], (0, 1, 2))
+    for turn in range(16):
+        world.at(world.time + turn / 2, lambda: say(world, 0, 1, wire.Broken(rid, False), reserve))
+    assert arrives(world, 2, 1, wait=6)
+
+
 def batch(first: int) -> tuple:
     return tuple(parse(f"y = {number}") for number in range(first, first + 16))
 
