@@ -104,9 +104,9 @@ def test_each_rec_looks_at_the_whole_table_so_they_take_turns_and_have_a_rate():
     assert max(pruned.values()) <= 2 and pruned.total() < 100
 
 
-def test_reservations_do_not_keep_a_new_link_untold_for_ever():
-    """The liar 0 is an old end and sends no ACTIVATE. It reserves the new link again before each wait is over."""
-    world = grown((0, 1), (0, 2), reconcile="path", path_wait=1.0)
+def left_waiting(path_wait: float):
+    """The liar 0 is an old end and sends no ACTIVATE. Returns the world, and a RESERVE for the new link."""
+    world = grown((0, 1), (0, 2), reconcile="path", path_wait=path_wait)
     world.link(1, 2)
     world.run(3)
     liar, rid = world.brokers[0], LinkId.between(0, 2, 1)
@@ -114,9 +114,22 @@ def test_reservations_do_not_keep_a_new_link_untold_for_ever():
     world.unlink(0, 2)
     while 2 not in world.brokers[1].tree.links:
         world.run(0.05)
-    reserve = wire.Reserve(rid, world.brokers[1].tree.links[2], (0, 1, 2))
+    return world, wire.Reserve(rid, world.brokers[1].tree.links[2], (0, 1, 2))
+
+
+def test_reservations_do_not_keep_a_new_link_untold_for_ever():
+    """The liar reserves the new link again before each wait is over."""
+    world, reserve = left_waiting(path_wait=1.0)
     for turn in range(16):
-        world.at(world.time + turn / 2, lambda: say(world, 0, 1, wire.Broken(rid, False), reserve))
+        world.at(world.time + turn / 2, lambda: say(world, 0, 1, wire.Broken(reserve.rid, False), reserve))
+    assert arrives(world, 2, 1, wait=6)
+
+
+def test_after_a_broken_reservation_a_new_link_does_not_wait_for_its_last_timer():
+    world, reserve = left_waiting(path_wait=5.0)
+    say(world, 0, 1, reserve)
+    world.run(0.5)
+    say(world, 0, 1, wire.Broken(reserve.rid, False))
     assert arrives(world, 2, 1, wait=6)
 
 

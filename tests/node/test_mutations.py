@@ -170,7 +170,15 @@ def PathWhoseStrayRecIsDropped(path, routing):
 
 @mutant(ReconfigurationPath)
 def PathThatLeavesItsNewLinkWaiting(path, routing):
-    path.new_end.resume = lambda link: None
+    """No timer ends the wait after a reservation. If only `resume` fails, the last timer repairs that, and
+    test_aimed_tables.py notices the delay."""
+    left = set()
+
+    def activate(link, only, cause, activate=path.new_end.activate):
+        if cause != "timeout" or link not in left:
+            activate(link, only, cause)
+
+    path.new_end.resume, path.new_end.activate = left.add, activate
 
 
 # The only one that needs a race of three at once, an UNSUB, the REC that it crosses and one filter: some
