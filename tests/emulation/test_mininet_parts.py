@@ -28,6 +28,7 @@ from emulation.realtime.plan import Plan
 from emulation.realtime.processes import Failed
 from emulation.world import WorldError
 from emulation.worlds.mininet import loop, network, station, wmediumd
+from emulation.worlds.mininet.drops import Drops
 from emulation.worlds.mininet.world import WORLD
 from tests.emulation.spaces import elsewhere
 from tests.system import runs
@@ -221,6 +222,23 @@ def test_a_station_that_never_joins_is_told(monkeypatch):
     assert said.startswith("NotJoined: its radio wlan0 did not join the ad hoc network in 0.1 s") and "netns" in said
 
 
+@given(st.lists(st.sampled_from(["drop", "off", "on", "done"]), max_size=30))
+def test_only_drops_outside_the_outages_of_a_radio_count(steps):
+    total = expected = waiting = 0  # waiting: orders to go on that have no answer yet
+    on = True
+    drops = Drops(lambda host: total)
+    for step in steps:
+        if step == "drop":
+            total, expected = total + 1, expected + (on and not waiting)
+        elif step == "done" and waiting:
+            waiting -= 1
+            drops.went_on(0)
+        elif step != "done":
+            on, waiting = step == "on", waiting + (step == "on")
+            drops.switch(0, on)
+        assert drops.count(0) == expected
+
+
 # ---- the adapter, with stations on a wire --------------------------------------------------------
 def command(*words: str) -> list[str]:
     return [sys.executable, "-P", "-m", "tests.emulation.wired", *words]
@@ -252,6 +270,7 @@ def test_a_run_moves_captures_and_strikes_its_faults(tmp_path):
     (note,) = fidelity["notes"]  # none about the radio, which the scenario's own faults switch
     assert "no 802.11 capture for 3 of the hosts" in note
     assert manifest["world"] == "mininet" and fidelity["valid"] and fidelity["medium"]["samples"] == 0
+    assert fidelity["tap_drops"] == 0  # the crash drops a frame, and that is not the machine's fault
     assert 0 < fidelity["positions"]["samples"] <= 46 and fidelity["receptions"] > 50
     assert {(r["from"], r["to"]) for r in runs.of_kind(out, "radio_down")} == {(0, 2), (2, 0), (1, 2), (2, 1)}
     delivered = runs.of_kind(out, "delivered")

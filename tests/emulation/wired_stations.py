@@ -6,6 +6,7 @@ all.
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import json
 import os
@@ -48,13 +49,20 @@ def make(number: int, address: str, channel: socket.socket) -> int:
         "netns",
         str(pid),
     )
-    ip("link", "set", f"v{number}", "master", "wire", "up")
+    ip("link", "set", f"v{number}", "mtu", "2000", "master", "wire", "up")
     inside(pid, "link", "set", "wlan0", "up")
     return pid
 
 
 def inside(pid: int, *words: str) -> None:
     subprocess.run(["nsenter", "-t", str(pid), "-n", "ip", *words], check=True)
+
+
+def lose_a_frame(number: int) -> None:
+    """Make a station's device count a drop. A frame that meets an interface going down does so only by chance; one
+    that is too long does so every time."""
+    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as wire, contextlib.suppress(OSError):
+        wire.sendto(b"\xff" * 1900, (f"v{number}", 0))
 
 
 def serve(channel: socket.socket) -> None:
@@ -71,6 +79,8 @@ def serve(channel: socket.socket) -> None:
         order = json.loads(message)
         if "radio" in order:
             number, on = order["radio"]
+            if not on:
+                lose_a_frame(number)
             inside(pids[number], "link", "set", "wlan0", "up" if on else "down")
         else:
             print("at", json.dumps(order["at"]), flush=True)  # into hosts.log

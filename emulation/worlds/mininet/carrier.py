@@ -14,6 +14,7 @@ import socket
 import struct
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from os import read, write
 from typing import Any
@@ -33,6 +34,7 @@ from emulation.scheduler import Scheduler
 from emulation.worlds.hwsim import radio
 from emulation.worlds.mininet import loop, station
 from emulation.worlds.mininet.custom import Observed
+from emulation.worlds.mininet.drops import Drops
 from emulation.worlds.mininet.monitors import Monitors
 from emulation.worlds.mininet.wmediumd import Moves
 
@@ -156,6 +158,7 @@ class Watcher:
         self._home = os.open("/proc/self/ns/net", os.O_RDONLY)
         self._from = 0  # ns since 1970: the run's begin, before which nothing is captured
         self._monitors = Monitors(plan, setting.spaces)
+        self._drops = Drops(self._device_drops)
         self._observed = Observed(plan, setting.scheduler.now, setting.record) if plan.scenario.mininet else None
         self._network = Network(plan, setting.scheduler, self._observed)
         self.air = self._observed or Truth(setting.scheduler, plan, setting.record, self._switch)
@@ -182,7 +185,7 @@ class Watcher:
             self._stations.rename(host, own.name)
             self._stations.give(host, bytes.fromhex(own.mac))
         for host in () if self._observed else plan.late():
-            self._network.switch(host, False)
+            self._order(host, False)
 
     def probing(self, scheduler: RealTime) -> None:
         """wmediumd carries the probes."""
@@ -225,6 +228,12 @@ class Watcher:
         return [*self._captured, *self._monitors.files.values()]
 
     def dropped(self, host: int, interface: str) -> int:
+        return self._drops.count(host)
+
+    def _device_drops(self, host: int) -> int:
+        """Enters the host's namespace. Raises OSError."""
+        kernel.setns(self._spaces[host], kernel.CLONE_NEWNET)
+        interface = self._stations.name(host)
         return device_drops(interface) + radio.dropped(interface)
 
     def told(self) -> dict[str, object]:
@@ -237,12 +246,21 @@ class Watcher:
 
     def _switch(self, host: int, on: bool) -> None:
         self._monitors.switch(host, on)
+        self._order(host, on)
+
+    def _order(self, host: int, on: bool) -> None:
+        with suppress(OSError):  # the interface was removed
+            self._drops.switch(host, on)
         self._network.switch(host, on)
 
     # ---- what comes in ---------------------------------------------------------------------------
     def _hear_network(self) -> None:
         host = self._network.heard()
-        if host is None or host in self._ports or host in self._stations.unplugged:  # gone, or put down by hand
+        if host is None:
+            return
+        with suppress(OSError):  # the interface was removed
+            self._drops.went_on(host)
+        if host in self._ports or host in self._stations.unplugged:  # gone, or put down by hand
             return
         kernel.setns(self._spaces[host], kernel.CLONE_NEWNET)  # its radio went on; its IPv6 addresses went with it
         station.address(self._setting.plan, host)
