@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 import shapely
 
 MOST_CORNERS = 500_000  # in one file: a town
 SMALLER = "export only the area in which the hosts move"
+NO_SHAPE = "without a line or polygon"
 TOO_MANY = f"found more than {MOST_CORNERS:,} corners; {SMALLER}"
 LOSSES = ("wall_loss", "depth_loss")  # properties or tags with which a feature states its own
 LIKE_A_LOSS = re.compile(r"(?i)(wall|depth)[-_:. ]?loss?")
@@ -19,12 +20,14 @@ _LINEAR = ("natural=tree_row", "natural=cliff", "man_made=embankment", "man_made
 
 class Feature(NamedTuple):
     """name: for messages, such as "way 17". shapes: polygons and lines of (longitude, latitude); none if `flaw` says
-    why, in words that follow "features"."""
+    why, in words that follow "features". hidden: tags that the file also gives it, but that `tags` overrides or
+    lacks."""
 
     name: str
     tags: Mapping[str, object]
     shapes: list[shapely.Geometry]
     flaw: str = ""
+    hidden: Sequence[tuple[str, object]] = ()
 
 
 def on_earth(longitude: float, latitude: float) -> bool:
@@ -35,13 +38,13 @@ def on_earth(longitude: float, latitude: float) -> bool:
 def has(tags: Mapping[str, object], tag: str) -> bool:
     """Whether "key" or "key=value" applies. A GIS has many ways to say no, and may write 1 as 1.0.
 
-    OSM separates several values by semicolons.
+    OSM separates several values by semicolons. The case of a value does not matter.
     """
     key, _, value = tag.partition("=")
-    text = str(tags.get(key, ""))
+    text = str(tags.get(key, "")).lower()
     if value:
-        return value in (text, text.removesuffix(".0"), *map(str.strip, text.split(";")))
-    return text.strip().lower() not in _NO
+        return value.lower() in (text, text.removesuffix(".0"), *map(str.strip, text.split(";")))
+    return text.strip() not in _NO
 
 
 def is_area(tags: Mapping[str, object]) -> bool:
@@ -51,6 +54,6 @@ def is_area(tags: Mapping[str, object]) -> bool:
 
 def is_line(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something without an inside, even if its way is closed."""
-    if tags.get("area") == "no":
+    if has(tags, "area=no"):
         return True
     return any(has(tags, tag) for tag in _LINEAR) and not has(tags, "area") and not is_area(tags)

@@ -5,38 +5,76 @@ from __future__ import annotations
 import json
 import re
 import reprlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import shapely
 
-from mobility.footprints.feature import LIKE_A_LOSS, SMALLER, Feature, on_earth
+from mobility.footprints.feature import LIKE_A_LOSS, NO_SHAPE, SMALLER, Feature, on_earth
+from mobility.footprints.unread import Unread
 from mobility.formats.values import members, quoted
 from mobility.geo import crs_problem
 from mobility.textfile import TraceError, open_bytes
 
 MOST_TEXT = 1 << 24  # bytes; JSON is parsed as a whole
-_PACKED = re.compile(r'"([^"]{1,255})"=>"([^"]{0,255})"')
+_PACKED = re.compile(r'"((?:[^"\\]|\\.){1,255})"=>"((?:[^"\\]|\\.){0,255})"(?:, ?|\Z)')
+_HARMLESS = frozenset(  # members of any object
+    "bbox id name title description generator copyright attribution license timestamp geometry_name "
+    "totalFeatures timeStamp xy_coordinate_resolution".split()
+)
+
+Skip = Callable[[str], None]  # takes what is passed over
 
 
-def read(path: Path) -> Iterator[Feature]:
+def read(path: Path, unread: Unread) -> Iterator[Feature]:
     """The features of a collection, or the file's only feature or geometry. Raises TraceError."""
-    for number, item in enumerate(_features(path, _document(path)), 1):
+    for number, item in enumerate(_features(path, _document(path), unread), 1):
         name = f"feature {number}"
+        skip = partial(unread.add, place=name)
         try:
-            tags = _expect(dict, _expect(dict, item).get("properties") or {})
-            shapes = list(_shapes(item.get("geometry")))
+            tags, hidden = _tags(_expect(dict, _expect(dict, item).get("properties") or {}))
+            parts = list(_shapes(item.get("geometry"), skip))
             _refuse_losses(item)
+            _other_members(item, ("properties", "geometry"), skip)
         except (ValueError, RecursionError) as error:
             raise TraceError(path, None, f"{name}: {error}") from None
-        if isinstance(tags.get("tags"), dict):  # some converters nest the OSM tags
-            tags = tags["tags"] | tags
-        if isinstance(tags.get("other_tags"), str):  # GDAL packs the OSM tags that have no column into one text
-            tags = dict(_PACKED.findall(tags["other_tags"])) | {k: v for k, v in tags.items() if v is not None}
-        tags = {key: value for key, value in tags.items() if value is not None}  # a GIS writes empty cells as null
-        yield Feature(name, tags, shapes, "" if shapes else "without a line or polygon")
+        if item.get("type", "Feature") != "Feature":
+            skip(f"the type {quoted(str(item['type']))}")
+        shapes = [part for part in parts if part is not None]
+        if 0 < len(shapes) < len(parts):
+            skip("a point or empty part of a geometry")
+        yield Feature(name, tags, shapes, "" if shapes else NO_SHAPE, hidden)
+
+
+def _tags(properties: dict[str, Any]) -> tuple[dict[str, object], list[tuple[str, object]]]:
+    """The properties with the OSM tags that converters nest or pack, and those that an earlier one overrides."""
+    inner: list[tuple[str, object]] = []
+    if isinstance(properties.get("tags"), dict):
+        inner += properties.pop("tags").items()
+    if isinstance(packed := properties.get("other_tags"), str):  # GDAL's text of the tags that have no column
+        at = 0
+        while pair := _PACKED.match(packed, at):
+            inner.append((pair[1], pair[2]))
+            at = pair.end()
+        properties["other_tags"] = packed[at:] or None
+    tags: dict[str, object] = {}
+    hidden = []
+    for key, value in (*properties.items(), *inner):
+        if value is not None and str(tags.setdefault(key, value)) != str(value):  # a GIS writes empty cells as null
+            hidden.append((key, value))
+    return tags, hidden
+
+
+def _other_members(place: dict[str, Any], used: tuple[str, ...], skip: Skip) -> None:
+    """Account for the members of an object that its reader has not `used`. Raises ValueError."""
+    if problem := crs_problem(place.get("crs")):
+        raise ValueError(problem)
+    for key, value in place.items():
+        harmless = value in (None, {}, []) or (key in _HARMLESS and not isinstance(value, dict))
+        if key not in ("type", "crs", *used) and not harmless:
+            skip(f"the member {quoted(key)}")
 
 
 def _document(path: Path) -> Any:
@@ -55,7 +93,7 @@ def _document(path: Path) -> Any:
         raise TraceError(path, None, "found extremely deep nesting or long numbers; expected GeoJSON") from None
 
 
-def _features(path: Path, document: Any) -> list[Any]:
+def _features(path: Path, document: Any, unread: Unread) -> list[Any]:
     if not isinstance(document, dict) or "type" not in document:
         raise TraceError(path, None, 'found JSON without a "type"; export the map as GeoJSON or OSM XML')
     if problem := crs_problem(document.get("crs")):
@@ -66,6 +104,7 @@ def _features(path: Path, document: Any) -> list[Any]:
         raise TraceError(path, None, 'found no list of "features"; export the file again')
     if key := _loss_in(document) or _loss_in(document.get("properties")):
         raise TraceError(path, None, f"found {quoted(key)} for the whole collection; give it in [radio.obstacles]")
+    _other_members(document, ("features",), partial(unread.add, place="the collection"))
     return features
 
 
@@ -79,33 +118,39 @@ def _refuse_losses(*places: object) -> None:
         raise ValueError(f'found {quoted(key)} in the wrong place; put it into the "properties" of a Feature')
 
 
-def _shapes(geometry: Any) -> Iterator[shapely.Geometry]:
+def _shapes(geometry: Any, skip: Skip) -> Iterator[shapely.Geometry | None]:
+    """The lines and polygons, and None for each part that is neither."""
     if geometry is None:
+        yield None
         return
     kind, coordinates = _expect(dict, geometry).get("type"), geometry.get("coordinates")
     _refuse_losses(geometry, geometry.get("properties"))
+    _other_members(geometry, ("geometries" if kind == "GeometryCollection" else "coordinates",), skip)
     if kind == "GeometryCollection":
         for part in _expect(list, geometry.get("geometries")):
-            yield from _shapes(part)
+            yield from _shapes(part, skip)
     elif kind in ("LineString", "MultiLineString"):
         for line in [coordinates] if kind == "LineString" else _expect(list, coordinates):
-            yield shapely.LineString(_corners(line, 2))
+            yield shapely.LineString(_corners(line, 2, skip))
     elif kind in ("Polygon", "MultiPolygon"):
         for polygon in [coordinates] if kind == "Polygon" else _expect(list, coordinates):
-            rings = [_corners(ring, 4) for ring in _expect(list, polygon)]
+            rings = [_corners(ring, 4, skip) for ring in _expect(list, polygon)]
             if any(ring[0] != ring[-1] for ring in rings):
                 raise ValueError("found a ring that is not closed; repeat its first position at the end")
-            if rings:
-                yield shapely.Polygon(rings[0], rings[1:])
-    elif kind not in ("Point", "MultiPoint"):
+            yield shapely.Polygon(rings[0], rings[1:]) if rings else None
+    elif kind in ("Point", "MultiPoint"):
+        yield None
+    else:
         raise ValueError(f"found the type {reprlib.repr(kind)}; expected a GeoJSON geometry, such as Polygon")
 
 
-def _corners(positions: Any, least: int) -> list[list[float]]:
+def _corners(positions: Any, least: int, skip: Skip) -> list[list[float]]:
     for at in _expect(list, positions):
         numbers = len(_expect(list, at)) >= 2 and all(type(value) in (int, float) for value in at)
         if not numbers or not on_earth(at[0], at[1]):
             raise ValueError(f"found the position {reprlib.repr(at)}; expected [longitude, latitude] in degrees")
+        if len(at) > 3:
+            skip("a position's fourth number")
     if len(positions) < least:
         raise ValueError(f"found a line or ring with too few positions; expected at least {least}")
     return [at[:2] for at in positions]

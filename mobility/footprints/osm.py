@@ -11,7 +11,18 @@ from pathlib import Path
 
 import shapely
 
-from mobility.footprints.feature import LOSSES, MOST_CORNERS, SMALLER, TOO_MANY, Feature, is_area, is_line, on_earth
+from mobility.footprints.feature import (
+    LOSSES,
+    MOST_CORNERS,
+    NO_SHAPE,
+    SMALLER,
+    TOO_MANY,
+    Feature,
+    is_area,
+    is_line,
+    on_earth,
+)
+from mobility.footprints.unread import Unread
 from mobility.formats.values import quoted
 from mobility.formats.xmlfile import Element, elements
 from mobility.textfile import TraceError
@@ -19,21 +30,41 @@ from mobility.textfile import TraceError
 MOST_ELEMENTS = 3 * MOST_CORNERS  # a corner takes a node and a reference to it
 LONGEST = 255  # characters of a key or value, as in OSM itself
 _MISSING, _OPEN = "with nodes or ways missing from the file", "with an outline that is not closed"
+_OBJECT = "id action visible version changeset timestamp user uid"
+_KNOWN = {  # (parent, element) -> its attributes; None where neither they nor anything inside it matters
+    (parent, tag): None if attributes is None else frozenset(attributes.split())
+    for parents, tags, attributes in (
+        ("/", "osm", "version generator timestamp copyright attribution license upload download locked"),
+        ("osm", "node", f"{_OBJECT} lat lon"),
+        ("osm", "way relation", _OBJECT),
+        ("node way relation", "tag", "k v"),
+        ("way", "nd", "ref"),
+        ("relation", "member", "type ref role"),
+        ("osm", "bounds bound note meta changeset", None),
+        ("way relation", "bounds center", None),
+    )
+    for parent in parents.split()
+    for tag in tags.split()
+}
+_STATES = {"action": ("modify", "delete"), "visible": ("true", "false")}
 
 Point = tuple[float, float]  # longitude, latitude
 
 
 @dataclass(slots=True)
 class _Item:
-    """A way with the ids of its nodes, or a relation with those of its ways."""
+    """A node, a way with the ids of its nodes, or a relation with the ids and roles of its ways."""
 
     members: list[int] = field(default_factory=list)
     tags: dict[str, str] = field(default_factory=dict)
+    roles: list[str] = field(default_factory=list)
+    others: int = 0  # members that are not ways
 
 
-def read(path: Path) -> Iterator[Feature]:
-    """The multipolygons, then the tagged ways that do not just repeat one of them. Raises TraceError."""
-    nodes, ways, relations = _parse(path)
+def read(path: Path, unread: Unread) -> Iterator[Feature]:
+    """The relations, the ways that are not just a part of a multipolygon, and the tagged nodes. Raises TraceError."""
+    nodes, items = _parse(path, unread)
+    ways, relations = items["way"], items["relation"]
     lines = {
         number: [nodes[node] for node in way.members]
         for number, way in ways.items()
@@ -42,22 +73,43 @@ def read(path: Path) -> Iterator[Feature]:
     areas = {number: item for number, item in relations.items() if item.tags.get("type") == "multipolygon"}
     if sum(len(lines.get(way, ())) for item in areas.values() for way in item.members) > MOST_CORNERS:
         raise TraceError(path, None, TOO_MANY)
-    repeated = set()
+    parts = {way for item in areas.values() for way in item.members if way in ways and not ways[way].tags}
     for number, item in areas.items():
+        name = f"relation {number}"
         complete = item.members and all(way in lines for way in item.members)
-        shapes = _polygons([lines[way] for way in item.members]) if complete else []
-        yield Feature(f"relation {number}", item.tags, shapes, "" if shapes else _OPEN if complete else _MISSING)
-        if shapes:  # older data tags the outer ways too
-            outer = {at for shape in shapes for at in shape.exterior.coords}
-            own = [way for way in item.members if _alike(ways[way], item) and outer.issuperset(lines[way])]
-            _refuse_own_losses(path, number, item, {way: ways[way] for way in own})
-            repeated.update(own)
+        if not (shapes := _polygons([lines[way] for way in dict.fromkeys(item.members)]) if complete else []):
+            yield Feature(name, item.tags, [], _OPEN if complete else _MISSING)
+            continue
+        outer = {at for shape in shapes for at in shape.exterior.coords}
+        for what in _unused_members(item, lines, shapes, outer):
+            unread.add(what, name)
+        # older data tags the outer ways too
+        own = {way: ways[way] for way in item.members if _alike(ways[way], item) and outer.issuperset(lines[way])}
+        _refuse_own_losses(path, number, item, own)
+        parts.update(own)
+        hidden = [tag for way in own.values() for tag in way.tags.items() if tag not in item.tags.items()]
+        yield Feature(name, item.tags, shapes, "", hidden)
     for number, item in relations.items():
-        if number not in areas and is_area(item.tags):
+        if number not in areas:
             yield Feature(f"relation {number}", item.tags, [], "that are relations but not multipolygons")
     for number, item in ways.items():
-        if item.tags and number not in repeated:
+        if number not in parts:
             yield _way(f"way {number}", item.tags, lines.get(number))
+    for number, item in items["node"].items():
+        yield Feature(f"node {number}", item.tags, [], NO_SHAPE)
+
+
+def _unused_members(
+    relation: _Item, lines: dict[int, list[Point]], shapes: list[shapely.Polygon], outer: set[Point]
+) -> Iterator[str]:
+    """What the shapes of a multipolygon do not show of its members. outer: the corners of their outer rings."""
+    edges = {edge for ring in shapely.get_rings(shapes) for edge in _edges(list(ring.coords))}
+    yield from ["a member that is not a way"] * relation.others
+    for way, role in zip(relation.members, relation.roles, strict=True):
+        if edges.isdisjoint(_edges(lines[way])):
+            yield "a way that adds nothing to an outline"
+        elif role not in ("", "outer" if outer.issuperset(lines[way]) else "inner"):
+            yield f"the role {quoted(role)}, which does not fit the rings"
 
 
 def _alike(way: _Item, relation: _Item) -> bool:
@@ -84,9 +136,13 @@ def _way(name: str, tags: dict[str, str], line: list[Point] | None) -> Feature:
     return Feature(name, tags, [shapely.LineString(line)])
 
 
+def _edges(line: list[Point]) -> Iterator[tuple[Point, Point]]:
+    return ((min(a, b), max(a, b)) for a, b in pairwise(line) if a != b)
+
+
 def _polygons(lines: list[list[Point]]) -> list[shapely.Polygon]:
     """What the lines enclose, whatever their order, direction and role; nothing unless all of them form rings."""
-    edges = Counter((min(a, b), max(a, b)) for line in lines for a, b in pairwise(line) if a != b)
+    edges = Counter(edge for line in lines for edge in _edges(line))
     outline = shapely.MultiLineString([edge for edge, count in edges.items() if count % 2])  # touching holes merge
     try:
         area = shapely.build_area(outline)
@@ -95,43 +151,87 @@ def _polygons(lines: list[list[Point]]) -> list[shapely.Polygon]:
     return list(shapely.get_parts(area)) if math.isclose(area.length, outline.length) else []
 
 
-def _parse(path: Path) -> tuple[dict[int, Point], dict[int, _Item], dict[int, _Item]]:
-    """Nodes, ways and relations by id, without the deleted ones."""
+def _parse(path: Path, unread: Unread) -> tuple[dict[int, Point], dict[str, dict[int, _Item]]]:
+    """The places of nodes, and the tagged nodes, the ways and the relations, by id and without the deleted ones."""
     nodes: dict[int, Point] = {}
-    items: dict[str, dict[int, _Item]] = {"way": {}, "relation": {}}
-    item = _Item()
-    for element in _opened(path):
+    items: dict[str, dict[int, _Item]] = {"node": {}, "way": {}, "relation": {}}
+    item, node = _Item(), None
+    for element in _known(path, unread):
         tag, attributes = element.tag, element.attributes
         if tag == "tag":
-            key, value = element.need("k")[:LONGEST], element.need("v")[:LONGEST]
-            if item.tags.setdefault(key, value) != value:
-                raise TraceError(path, element.line, f"found the tag {quoted(key)} twice in one object; keep one")
-        elif tag == "nd" or (tag == "member" and attributes.get("type") == "way"):
-            item.members.append(int(element.number("ref")))
-        elif tag != "member":
-            item = _Item()
-        if tag in ("node", *items) and attributes.get("action") != "delete" and attributes.get("visible") != "false":
-            number = int(element.number("id"))
+            if node is not None:
+                item = items["node"].setdefault(node, item)
+            _tag(element, item.tags, unread)
+        elif tag == "nd":
+            item.members.append(_id(element, "ref"))
+        elif tag == "member" and attributes.get("type") == "way":
+            item.members.append(_id(element, "ref"))
+            item.roles.append(attributes.get("role", ""))
+        elif tag == "member":
+            item.others += 1
+        else:
+            item, node = _Item(), None
+        if tag in items and attributes.get("action") != "delete" and attributes.get("visible") != "false":
+            number = _id(element, "id")
             if tag == "node":  # Overpass lists some nodes twice, once without their tags
-                same = nodes.setdefault(number, point := _point(element)) == point
+                node, same = number, nodes.setdefault(number, point := _point(element)) == point
             else:
                 same = items[tag].setdefault(number, item) is item
             if not same:
                 raise TraceError(path, element.line, f"found {tag} {number} twice; export each object once")
-    return nodes, items["way"], items["relation"]
+    return nodes, items
 
 
-def _opened(path: Path) -> Iterator[Element]:
-    for count, element in enumerate(element for opens, element in elements(path) if opens):
-        if count == 0 and element.tag != "osm":
-            raise TraceError(path, element.line, f"found <{element.tag[:40]}>; expected <osm>")
-        if count > MOST_ELEMENTS:
-            raise TraceError(path, element.line, f"found more than {MOST_ELEMENTS:,} XML elements; {SMALLER}")
-        if element.tag == "remark":
-            raise TraceError(path, element.line, f"found a <remark>, by which Overpass reports a failure; {SMALLER}")
-        if element.tag == "nd" and "lat" in element.attributes:
-            raise TraceError(path, element.line, "found the output of `out geom`; end the query with `(._;>;); out;`")
+def _tag(element: Element, tags: dict[str, str], unread: Unread) -> None:
+    key, value = element.need("k"), element.need("v")
+    if max(len(key), len(value)) > LONGEST:
+        unread.add(f"what a tag has beyond {LONGEST} characters", f"line {element.line}")
+    if tags.setdefault(key[:LONGEST], value[:LONGEST]) != value[:LONGEST]:
+        raise TraceError(element.path, element.line, f"found the tag {quoted(key)} twice in one object; keep one")
+
+
+def _id(element: Element, attribute: str) -> int:
+    if (number := element.number(attribute)) % 1:
+        raise TraceError(element.path, element.line, f"found {attribute} = {number}; expected a whole number")
+    return int(number)
+
+
+def _known(path: Path, unread: Unread) -> Iterator[Element]:
+    """The elements that are read, as they open. All others, and all unknown attributes, go into `unread`."""
+    skipped, count = None, 0  # the element whose inside is being passed over
+    for opens, element in elements(path):
+        if not opens:
+            if skipped is None and element.text:
+                unread.add(f"text in the element {quoted(element.tag)}", f"line {element.line}")
+            skipped = None if element is skipped else skipped
+            continue
+        _check(element, count)
+        count += 1
+        if skipped is not None:
+            continue
+        where = element.parent.tag if element.parent else "/", element.tag
+        if (known := _KNOWN.get(where)) is None:
+            skipped = element
+            if where not in _KNOWN:
+                unread.add(f"the element {quoted(element.tag)}", f"line {element.line}")
+            continue
+        for key, value in element.attributes.items():
+            if (key not in known and not key.startswith("xmlns")) or (key in _STATES and value not in _STATES[key]):
+                unread.add(f"the attribute {quoted(key)}", f"line {element.line}")
         yield element
+
+
+def _check(element: Element, count: int) -> None:
+    """Refuse what is not a complete map. count: of the elements before this one."""
+    path, line = element.path, element.line
+    if count == 0 and element.tag != "osm":
+        raise TraceError(path, line, f"found <{element.tag[:40]}>; expected <osm>")
+    if count > MOST_ELEMENTS:
+        raise TraceError(path, line, f"found more than {MOST_ELEMENTS:,} XML elements; {SMALLER}")
+    if element.tag == "remark":
+        raise TraceError(path, line, f"found a <remark>, by which Overpass reports a failure; {SMALLER}")
+    if element.tag == "nd" and "lat" in element.attributes:
+        raise TraceError(path, line, "found the output of `out geom`; end the query with `(._;>;); out;`")
 
 
 def _point(node: Element) -> Point:

@@ -16,6 +16,7 @@ import shapely
 from mobility.footprints import geojson, osm
 from mobility.footprints.feature import LIKE_A_LOSS, LOSSES, MOST_CORNERS, TOO_MANY, Feature, has, is_area, is_line
 from mobility.footprints.shadows import Footprint, Shadows
+from mobility.footprints.unread import Unread
 from mobility.formats.values import quoted
 from mobility.geo import Origin
 from mobility.textfile import TraceError, open_bytes
@@ -26,7 +27,7 @@ OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "o
 _OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys that say nothing of what it encloses
 _REPEATED = "features that repeat an earlier outline count only once"
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
-_MAYBE_NO_WALLS = ("parking=underground", "wall=no")
+_MAYBE_NO_WALLS = ("parking=underground", "wall=no", "amenity=shelter", "building=canopy", "building=underground")
 _NOT_STANDING = ("proposed", "planned", "construction", "demolished", "destroyed", "collapsed", "razed", "ruins")
 
 Loss = tuple[float, float]  # dB per wall, dB per meter inside
@@ -64,7 +65,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     kinds: the losses of features with a tag, "key" or "key=value"; the first match applies.
     Raises TraceError, also for a file without obstacles.
     """
-    features, from_osm = _features(path)
+    unread, asked = Unread(), {tag.partition("=")[0] for tag, _ in kinds}
+    features, from_osm = _features(path, unread)
     found: dict[_Key, Footprint] = {}
     owners: dict[_Key, Feature] = {}
     noted: dict[str, list[str]] = defaultdict(list)
@@ -80,17 +82,18 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
             wall, depth = _own_loss(path, feature, loss or (0.0, 0.0))
             own = {(shape.normalize().wkb, wall, depth): Footprint(shape, wall, depth, not built) for shape in shapes}
             remarks = list(_doubts(feature.tags, own.values()))
-            if any(key in found for key in own):
+            unread.tags(feature, asked)
+            if len(own) < len(shapes) or any(key in found for key in own):
                 remarks.append(_REPEATED)
             found |= own
             owners |= dict.fromkeys(own, feature)
         for remark in remarks:
             noted[remark].append(feature.name)
-    for key, remark in list(_closed_lines(found, owners)):
+    for key, remark in list(_lines(found, owners)):
         noted[remark].append(owners[key].name)
         if remark == _REPEATED:
             del found[key]
-    notes = [f"{remark}: {_some(names)}" for remark, names in noted.items()]
+    notes = [f"{remark}: {_some(names)}" for remark, names in noted.items()] + list(unread.notes())
     if not found:
         details = "".join(f" ({note})" for note in notes)
         raise TraceError(path, None, f"found no obstacles{details}; give a map with buildings or walls")
@@ -100,8 +103,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     return Site(_projected(path, list(found.values()), origin), notes, from_osm)
 
 
-def _closed_lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
-    """Remarks on closed lines that repeat a polygon, as in osmium's exports, or stand for one, as in CAD drawings."""
+def _lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
+    """Remarks on lines that repeat a polygon, as in osmium's exports, or stand for one, as in CAD drawings."""
     filled = {(one.shape.exterior.normalize().wkb, *key[1:]): key for key, one in found.items() if one.solid}
     for key, one in found.items():
         tags = owners[key].tags
@@ -109,12 +112,14 @@ def _closed_lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature
             yield filled[key] if is_line(tags) else key, _REPEATED
         elif shapely.is_ring(one.shape) and all(key[1:]) and not has(tags, "barrier") and not is_line(tags):
             yield key, "closed lines are only walls, and need to be polygons for a depth_loss"
+        elif not one.solid and all(key[1:]) and ("depth_loss" in tags or has(tags, "building")):
+            yield key, "lines have no inside, so these get no depth_loss"
 
 
 def _doubts(tags: Mapping[str, object], footprints: Collection[Footprint]) -> Iterator[str]:
     if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in (*_NO_WALLS, *_MAYBE_NO_WALLS)):
         yield "features that may be underground or have no walls count as obstacles"
-    if tags.get("building") in _NOT_STANDING:
+    if any(has(tags, f"building={state}") for state in _NOT_STANDING):
         yield "buildings that are planned, unfinished or gone count as obstacles"
     open_ground = has(tags, "barrier") and not has(tags, "area") and not is_area(tags) and "depth_loss" not in tags
     if open_ground and any(one.depth_loss and one.solid for one in footprints):
@@ -132,14 +137,14 @@ def _unused(tags: list[str], features: list[Feature]) -> Iterator[str]:
         yield f"an earlier kind takes all features with the tag {_some(hidden)}; list the more specific kind first"
 
 
-def _features(path: Path) -> tuple[list[Feature], bool]:
+def _features(path: Path, unread: Unread) -> tuple[list[Feature], bool]:
     """The features, and whether they have OSM tags."""
     with open_bytes(path) as stream:
         first = stream.read(4096).decode("utf-8-sig", "replace").lstrip()[:1]
     if first not in ("<", "{"):
         raise TraceError(path, None, "found neither GeoJSON nor OSM XML; export the map in one of these formats")
     features, corners = [], 0
-    for feature in (osm.read if first == "<" else geojson.read)(path):
+    for feature in (osm.read if first == "<" else geojson.read)(path, unread):
         features.append(feature)
         corners += max(1, shapely.count_coordinates(feature.shapes))
         if corners > MOST_CORNERS:
@@ -149,7 +154,7 @@ def _features(path: Path) -> tuple[list[Feature], bool]:
 
 def _built(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something with walls above the ground."""
-    if tags.get("barrier") in ("wall", "city_wall"):
+    if has(tags, "barrier=wall") or has(tags, "barrier=city_wall"):
         return not has(tags, "location=underground")
     return has(tags, "building") and not any(has(tags, tag) for tag in _NO_WALLS)
 
