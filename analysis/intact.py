@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from analysis.frames import capture
-from mobility.wholefile import fingerprint
+from mobility.wholefile import fingerprint, fingerprint_unpacked
 
 
 def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> dict[str, list[str]]:
@@ -20,18 +20,26 @@ def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> di
     if not isinstance(written, dict):  # the run was killed, or is older than fingerprints
         return {}
     found = {name: fingerprint(path / name) for name in written if _inside(name)}
-    gone = [name for name, now in found.items() if now is None and fingerprint(path / f"{name}.gz") is None]
+    packed = [name for name in found if fingerprint(path / f"{name}.gz") is not None]
+    gone = [name for name, now in found.items() if now is None and name not in packed]
     # a field's captures are copied in later, and so may a sniffer's be, whose name is no number
     captures = [] if manifest.get("world") == "field" else sorted(path.glob("captures/*"))
     files = (*logs, *(file for file in captures if capture.name_of(file).isdecimal()))
     read = [file.relative_to(path).as_posix() for file in files]
     told = {
-        "changed": [name for name, now in found.items() if now not in (None, written[name])],
+        "changed": [name for name, now in found.items() if now not in (None, written[name])]
+        + [f"{name}.gz" for name in packed if not _holds(path / f"{name}.gz", str(written[name]))],
         "added": [name for name in read if name.removesuffix(".gz") not in written],
         # other readers miss the other files themselves, and without any captures there is nothing to misread
         "removed": [name for name in gone if name.startswith("captures/") and (path / "captures").is_dir()],
     }
     return {what: names for what, names in told.items() if names}
+
+
+def _holds(packed: Path, written: str) -> bool:
+    """Whether a file unpacks to what has this fingerprint, which begins with the size."""
+    size = written.partition(" ")[0][:20]
+    return size.isdecimal() and fingerprint_unpacked(packed, int(size)) == written
 
 
 def _inside(name: str) -> bool:

@@ -42,8 +42,14 @@ def host_of(run: Path, text: str) -> int:
 def whose(file: Path) -> str:
     """A sentence on whose file of a run directory this is (captures/1.pcap), where its number is not the host's name;
     else nothing."""
-    naming, number = _naming(file.absolute().parent.parent), file.name.partition(".")[0]
-    if naming is None or not naming.muddled or not number.isdecimal() or int(number) >= naming.count:
+    place = Path(os.path.abspath(file))
+    naming = _naming(place.parent.parent) if place.parent.name in ("captures", "journals") else None
+    if naming is None or not naming.muddled:
+        return ""
+    from analysis.frames.capture import name_of  # a host that has the node alone has no runs, and lacks this
+
+    number = name_of(place) if place.parent.name == "captures" else place.name.partition(".journal")[0]
+    if not number.isdecimal() or int(number) >= naming.count:
         return ""
     return f"{file}: files are named by id: this one belongs to {naming.who(int(number))}"
 

@@ -56,7 +56,7 @@ def run(args: Arguments) -> int:
     from node.journal import JournalError, NoJournal, replay
     from node.shell.logs import pieces
 
-    if args.journal.absolute().parent.name == "journals" and (told := whose(args.journal)):
+    if told := whose(args.journal):
         say(told)
     if earlier := pieces(args.journal):
         say(

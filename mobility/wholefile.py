@@ -8,6 +8,7 @@ started the program.
 from __future__ import annotations
 
 import errno
+import gzip
 import os
 import secrets
 import stat
@@ -66,4 +67,16 @@ def fingerprint(path: Path) -> str | None:
             file.seek(max(size - SAMPLED, len(head)))
             return f"{size} {zlib.crc32(head + file.read(SAMPLED)):08x}"
     except OSError:
+        return None
+
+
+def fingerprint_unpacked(path: Path, most: int) -> str | None:
+    """The fingerprint of what gzip packed into a file. None if that is damaged, or longer than `most` bytes."""
+    try:
+        with gzip.open(path) as file:
+            head, tail = file.read(SAMPLED), b""
+            while file.tell() <= most and (more := file.read(16 * SAMPLED)):
+                tail = (tail + more)[-SAMPLED:]
+            return f"{file.tell()} {zlib.crc32(head + tail):08x}" if file.tell() <= most else None
+    except (OSError, EOFError, zlib.error):
         return None

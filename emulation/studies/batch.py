@@ -15,6 +15,7 @@ from emulation.studies.simulators import done
 from node.schema.once import Twice, once
 from topologies import inexact
 
+NAMED = 10  # runs that a note names
 _KEY = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}")  # the stem of a file in the folder, and nowhere else
 
 
@@ -28,11 +29,11 @@ def batch(
     """Execute one run per line, a JSON object {"key": file stem, "parameters": {...}}, and write out/KEY.json.
 
     Prints `ended KEY` for each run and returns the number that failed. A failed run writes {"failed": why}. `say`
-    receives each note once, with the key of the first run that has it. All lines are read first, so an invalid one
-    raises OverlayError before any run starts.
+    receives each note once, with the key of the first run that has it, and at the end again with the keys of all, if
+    there are several. All lines are read first, so an invalid one raises OverlayError before any run starts.
     """
     todo = [{"key": key, "parameters": values} for key, values in _read(lines).items()]
-    failed, noted = 0, set[str]()
+    failed, noted = 0, dict[str, set[str]]()
 
     def keep(given: dict[str, Any], result: dict[str, Any]) -> None:
         nonlocal failed
@@ -40,12 +41,16 @@ def batch(
         ran_overlay = simulator == "overlay" and "failed" not in result
         for note in Parameters.of(given["parameters"]).notes() if ran_overlay else result.get("notes", ()):
             if note not in noted:
-                noted.add(note)
                 say(f"{note} (first in {given['key']})")
+            noted.setdefault(note, set()).add(given["key"])
         results.keep(out / f"{given['key']}.json", result | {"key": given["key"]})
         print(f"ended {given['key']}", flush=True)
 
     engine.work(partial(_done, simulator), todo, keep, at_once)
+    for note, keys in noted.items():
+        if len(keys) > 1:
+            more = f" and {len(keys) - NAMED:,} more" if len(keys) > NAMED else ""
+            say(f"{note} (in {len(keys):,} runs: {', '.join(sorted(keys)[:NAMED])}{more})")
     return failed
 
 

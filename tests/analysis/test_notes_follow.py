@@ -6,6 +6,7 @@ import csv
 import gzip
 import json
 import math
+import random
 import shutil
 from pathlib import Path
 
@@ -26,6 +27,7 @@ from cli import dissecttext, hosts
 from emulation import runner
 from emulation.studies.measure import Measure
 from emulation.studies.points import Tables
+from mobility.wholefile import SAMPLED, fingerprint, fingerprint_unpacked
 from tests.analysis import test_compare, test_signals
 from tests.analysis.test_read_again import analysed, chain
 from tests.cli.command import here
@@ -234,6 +236,28 @@ def test_whose_capture_it_is_is_said_however_it_is_named(tmp_path, monkeypatch):
     (tmp_path / "captures").mkdir()
     monkeypatch.chdir(tmp_path / "captures")
     assert "files are named by id" in hosts.whose(Path("1.air.pcap"))
+    assert all(hosts.whose(Path(name)) for name in ("1.pcap.gz", "../journals/1.journal", "../journals/1.journal.2"))
+    assert not any(hosts.whose(Path(name)) for name in ("1.4GHz.pcap", "1.0.0.2.pcap", "../other/1.pcap"))
+
+
+@pytest.mark.parametrize("damage", ["", "longer", "shorter", "last byte", "cut", "not packed"])
+def test_a_packed_capture_is_held_against_its_fingerprint(path, damage):
+    file = path / "captures" / "0.pcap"
+    data = file.read_bytes()
+    other = {"longer": data + b"x", "shorter": data[:-1], "last byte": data[:-1] + bytes([data[-1] ^ 1])}
+    packed = gzip.compress(other.get(damage, data))
+    file.with_name("0.pcap.gz").write_bytes({"cut": packed[:-9], "not packed": b"x"}.get(damage, packed))
+    file.unlink()
+    notes = runs.file_notes(runs.read(path))
+    told = [note.startswith("files were changed") and note.endswith("0.pcap.gz") for note in notes]
+    assert told == [True] * bool(damage)
+
+
+@pytest.mark.parametrize("size", [0, 5, SAMPLED, SAMPLED + 5, 2 * SAMPLED, 40 * SAMPLED + 5])
+def test_packing_keeps_the_fingerprint(tmp_path, size):
+    (tmp_path / "a").write_bytes(data := random.Random(1).randbytes(size))
+    (tmp_path / "a.gz").write_bytes(gzip.compress(data, 1))
+    assert fingerprint_unpacked(tmp_path / "a.gz", size) == fingerprint(tmp_path / "a")
 
 
 def test_a_capture_that_takes_the_place_of_a_host_s_own_is_named(path):

@@ -91,6 +91,7 @@ def test_a_batch_hands_the_notes_on_scenarios_on(tmp_path):
     [note] = [note for note in found["a"]["notes"] if note.startswith("node.traffic_interval: 19 s")]
     assert note in found["b"]["notes"] and note not in found["quiet"].get("notes", ())
     assert done.returncode == 0 and done.stderr.count(f"roamcast: note: {note} (first in ") == 1
+    assert f"roamcast: note: {note} (in 2 runs: a, b)" in done.stderr
 
 
 def test_each_run_of_a_batch_says_what_was_wrong_with_it(tmp_path):
