@@ -8,7 +8,7 @@ of the gap is how wrong it may be (the symmetric-delay argument of NTP, RFC 5905
 
 A record that is wrong makes a bound that contradicts the others. In each window of time the offset is sought that
 contradicts the fewest (Marzullo's algorithm, which NTP uses to tell truechimers from falsetickers, RFC 5905, section
-11.2.1); the bounds that it contradicts are thrown out and named.
+11.2.1); the bounds that it contradicts are thrown out and named (agreeing.py).
 
 Hosts move, so a pair may hear each other for only a part of the walk, and its clocks drift apart afterwards. Each
 minute is therefore aligned again, along the pairs that were in touch then (`_followed`). The error that a clock
@@ -17,32 +17,30 @@ states is then widened until it provably covers every delivery (`_proved`).
 Lives that ran side by side on one machine share its monotonic clock, and need no estimate (`_one_machine`).
 
 Lives that heard nobody are placed by their wall clocks, as far as those can be believed (`_placed`); the others are
-left out, and named.
+left out, and named. What still does not fit in the end is named, too (clockdoubts.py).
 """
 
 from __future__ import annotations
 
 import heapq
 import math
-from bisect import bisect_left, bisect_right
+from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from itertools import combinations, permutations
+from itertools import combinations, permutations, product
 from typing import NamedTuple
 
 import numpy as np
 
 from emulation import clockbounds
+from emulation.agreeing import FEW, agreeing, timely
 from emulation.clockbounds import DRIFT as DRIFT
 from emulation.clockbounds import WANDER, Bound, Corridor, Pair
 from emulation.clockbounds import LifeId as LifeId
 
 MINUTE = 60.0  # s of one estimate
-WINDOWS = (300.0, MINUTE)  # s in which bounds are compared, with those of the window before and behind
-SUPPORT = 1.0  # s within which the surest bound of one direction alone needs a second one ...
-FEW = 8  # ... where there are at least so many
 MANY = 0.1  # share of the bounds that, if thrown out, leaves the rest in doubt
 APART = 1.0  # s by which the wall clock of two lives of a node may let them overlap
 BORN = 1_672_531_200.0  # unix time: the first day of 2023. No life of this software began before
@@ -84,7 +82,9 @@ class Clock(NamedTuple):
     at: tuple[float, ...]
     offsets: tuple[float, ...]
     by: str  # REFERENCE, MACHINE, DATAGRAMS, ONE_WAY or WALL
-    wrong: float  # s it may be off against the reference at most; nan when nothing tells
+    wrong: (
+        float  # s it may be off against the reference at most; nan when nothing tells; inf when only events do, one way
+    )
 
     def run_time(self, t: float) -> float:
         """The run's time at `t` of this clock."""
@@ -168,12 +168,14 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
             clocks[root] = Clock((0.0,), (offset,), WALL, math.nan)
             _spread(root, clocks, edges)
     clocks = _proved(_followed(clocks, edges), edges, corridors, lives)
-    for name in _twice(clocks, lives):
-        del clocks[name]
-        left_out[name] = (
-            "it exchanged no datagram with the others, and its wall clock "
-            "puts it at the time of another life of its node"
-        )
+    for group, twice in _twice(groups, clocks, lives):
+        for name in group:
+            del clocks[name]
+            who = ("it", "its") if name[0] == twice else (f"node {twice}, which it met,", "that")
+            left_out[name] = (
+                f"it exchanged no datagram with the others, and its wall clock puts {who[0]} at the time of another "
+                f"life of {who[1]} node"
+            )
     start = min(clock.run_time(lives[name].first) for name, clock in clocks.items())
     clocks = {name: clock._replace(offsets=tuple(o - start for o in clock.offsets)) for name, clock in clocks.items()}
     return Aligned(clocks, left_out, disagreeing, walks, next(one.number for one in walks if one.lives == walk))
@@ -190,26 +192,19 @@ def _drop_namesakes(edges: dict[LifeId, dict[LifeId, _Edge]], lives: Mapping[Lif
                     del own[a], edges[a][name]
 
 
-def _twice(clocks: Mapping[LifeId, Clock], lives: Mapping[LifeId, Life]) -> list[LifeId]:
-    """Lives that their wall clocks put where another life of the same node is, as no node can live twice."""
-
-    def span(name: LifeId) -> tuple[float, float]:
-        return clocks[name].run_time(lives[name].first), clocks[name].run_time(lives[name].last)
-
-    found = []
-    for name in sorted(
-        (name for name, clock in clocks.items() if clock.by == WALL), key=lambda name: span(name)[0] - span(name)[1]
-    ):
-        begins, ends = span(name)
-        if any(
-            other[0] == name[0]
-            and other != name
-            and other not in found
-            and min(ends, span(other)[1]) - max(begins, span(other)[0]) > APART
-            for other in clocks
-        ):
-            found.append(name)
-    return found
+def _twice(
+    groups: Sequence[list[LifeId]], clocks: Mapping[LifeId, Clock], lives: Mapping[LifeId, Life]
+) -> Iterator[tuple[list[LifeId], int]]:
+    """Groups whose wall clock puts one of their nodes where another of its lives is, and that node. No node lives
+    twice, so the clock is wrong for all of the group."""
+    spans = {name: (one.run_time(lives[name].first), one.run_time(lives[name].last)) for name, one in clocks.items()}
+    placed = [group for group in groups if group[0] in clocks and clocks[group[0]].by == WALL]
+    for group in sorted(placed, key=lambda group: min(spans[name][0] - spans[name][1] for name in group)):
+        for a, b in product(group, spans.keys() - group):
+            if a[0] == b[0] and min(spans[a][1], spans[b][1]) - max(spans[a][0], spans[b][0]) > APART:
+                spans = {name: span for name, span in spans.items() if name not in group}
+                yield group, a[0]
+                break
 
 
 def _walks(
@@ -353,7 +348,8 @@ def _spread(root: LifeId, clocks: dict[LifeId, Clock], edges: Mapping[LifeId, Ma
             by = WALL if root_by == WALL else ONE_WAY if ONE_WAY in (edge.by, other.by) else DATAGRAMS
             if edge.by == MACHINE and other.by in (REFERENCE, MACHINE):
                 by = MACHINE
-            clocks[name] = Clock(edge.at, offsets, by, math.nan if root_by == WALL else wrong)
+            unbounded = by == WALL or (by == ONE_WAY and wrong < math.inf)
+            clocks[name] = Clock(edge.at, offsets, by, math.nan if unbounded else wrong)
         for neighbor, edge in edges[name].items():
             if neighbor not in done:
                 heapq.heappush(waiting, (wrong + edge.wrong, neighbor, name))
@@ -364,7 +360,7 @@ def _followed(clocks: Mapping[LifeId, Clock], edges: Mapping[LifeId, Mapping[Lif
 
     A group without the reference follows one of its members, so its delays stay right while it drifts as a whole.
     """
-    ranked = sorted(clocks, key=lambda name: (math.isnan(clocks[name].wrong), clocks[name].by != REFERENCE, name))
+    ranked = sorted(clocks, key=lambda name: (not clocks[name].wrong < math.inf, clocks[name].by != REFERENCE, name))
     minutes = {
         int(clocks[a].run_time(t) // MINUTE) + beside  # a meeting begins before its first estimate
         for beside in (-1, 0, 1)
@@ -465,11 +461,13 @@ def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edg
     }
     shared = _one_machine(lives)
     for a, b in sorted(pairs | shared.keys()):
-        back = [(t, -difference) for t, difference in delays(lives[b], b, lives[a], there=True)]
-        highest, lowest, thrown = _agreeing(delays(lives[a], a, lives[b]), back)
+        forth, back = _bounds(lives[a], a, lives[b], False), _bounds(lives[b], b, lives[a], True)
+        highest, lowest, thrown = agreeing(timely(*forth), [(t, -difference) for t, difference in timely(*back)])
         if thrown:
             disagreeing[a, b] = len(thrown), max(thrown)
         edge = _estimate(highest, lowest)
+        if edge is not None and edge.by == ONE_WAY and not forth[0] and not back[0]:
+            edge = edge._replace(wrong=math.inf)  # an event may have waited for any time
         if edge is not None and len(thrown) >= max(FEW, MANY * (len(highest) + len(lowest))):
             edge = edge._replace(wrong=max(edge.wrong, *thrown))  # no bad records, but a clock that is being slewed
         top, floor = min((x for _, x in highest), default=math.inf), max((x for _, x in lowest), default=-math.inf)
@@ -497,76 +495,22 @@ def _one_machine(lives: Mapping[LifeId, Life]) -> dict[Pair, float]:
 def delays(sender: Life, name: LifeId, hearer: Life, there: bool = False) -> list[Bound]:
     """(time, hearer's less sender's time) of what one got of the other; the time is the sender's, or with `there`
     the hearer's."""
-    both = [(sender.sent[counter], t) for counter, t in hearer.heard.get(name, ()) if counter in sender.sent]
-    both += hearer.followed.get(name, ())
-    return [(heard if there else sent, heard - sent) for sent, heard in both]
+    sampled, events = _bounds(sender, name, hearer, there)
+    return sampled + events
 
 
-# ---- which bounds agree -------------------------------------------------------------------------------
-def _agreeing(highest: list[Bound], lowest: list[Bound]) -> tuple[list[Bound], list[Bound], list[float]]:
-    """Both without the bounds that contradict the rest, and by how much each of those does (s)."""
-    thrown: list[float]
-    if not highest or not lowest:
-        kept, thrown = _supported(highest or [(t, -bound) for t, bound in lowest])
-        return (kept, [], thrown) if highest else ([], [(t, -bound) for t, bound in kept], thrown)
-    thrown = []
-    for width in WINDOWS:
-        highest, lowest = _uncontradicted(highest, lowest, width, thrown)
-    return highest, lowest, thrown
+def datagrams(sender: Life, name: LifeId, hearer: Life) -> list[tuple[float, float]]:
+    """When each datagram that both recorded was sent, and when it was heard, by their own clocks."""
+    return [(sender.sent[counter], t) for counter, t in hearer.heard.get(name, ()) if counter in sender.sent]
 
 
-def _uncontradicted(
-    highest: Sequence[Bound], lowest: Sequence[Bound], width: float, thrown: list[float]
-) -> tuple[list[Bound], list[Bound]]:
-    """The bounds that agree with most of those near them; by how much the others are off goes into `thrown`."""
-    tops, floors = _by_window(highest, width), _by_window(lowest, width)
-    slack = 3 * width * DRIFT  # s that true bounds may contradict each other
-    kept: tuple[list[Bound], list[Bound]] = [], []
-    for window in sorted(tops.keys() | floors.keys()):
-        above, below = ([bound for k in (-1, 0, 1) for _, bound in side.get(window + k, ())] for side in (tops, floors))
-        offset = _least_contradicted(above, below, slack)
-        for bounds, sign, good in ((tops.get(window, ()), 1, kept[0]), (floors.get(window, ()), -1, kept[1])):
-            for t, bound in bounds:
-                off = 0.0 if offset is None else sign * (offset - bound)
-                if off > slack:
-                    thrown.append(off)
-                else:
-                    good.append((t, bound))
-    return kept
-
-
-def _least_contradicted(above: list[float], below: list[float], slack: float) -> float | None:
-    """The offset that the fewest bounds contradict; of several the middle. None where nothing tells which of them is
-    right: one against one."""
-    if not above or not below:
-        return None
-    above, below = sorted(above), sorted(below)
-
-    def cost(offset: float) -> int:
-        return bisect_left(above, offset) + len(below) - bisect_right(below, offset)
-
-    costs = [(cost(end), end) for end in sorted({*above, *below})]
-    least = min(costs)[0]
-    best = [end for found, end in costs if found == least]
-    middle = (best[0] + best[-1]) / 2
-    return middle if best[-1] - best[0] <= slack or cost(middle) == least else None
-
-
-def _supported(bounds: Sequence[Bound]) -> tuple[list[Bound], list[float]]:
-    """One direction alone: what lies far below all others is no datagram that was faster, but a record that is
-    wrong."""
-    kept, thrown = sorted(bounds, key=lambda x: x[1]), []
-    while len(kept) >= FEW and kept[1][1] - kept[0][1] > SUPPORT + DRIFT * abs(kept[1][0] - kept[0][0]):
-        thrown.append(kept[1][1] - kept[0][1])
-        del kept[0]
-    return kept, thrown
-
-
-def _by_window(bounds: Sequence[Bound], width: float) -> dict[int, list[Bound]]:
-    found: dict[int, list[Bound]] = defaultdict(list)
-    for t, bound in bounds:
-        found[int(t // width)].append((t, bound))
-    return found
+def _bounds(sender: Life, name: LifeId, hearer: Life, there: bool) -> tuple[list[Bound], list[Bound]]:
+    """The `delays` of datagrams, and those of events."""
+    sampled, events = (
+        [(heard if there else sent, heard - sent) for sent, heard in both]
+        for both in (datagrams(sender, name, hearer), hearer.followed.get(name, []))
+    )
+    return sampled, events
 
 
 # ---- estimates --------------------------------------------------------------------------------------

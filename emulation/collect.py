@@ -18,7 +18,7 @@ from pathlib import Path
 
 import tomli_w
 
-from emulation import fieldlog
+from emulation import clockdoubts, fieldlog
 from emulation.alignment import WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
 from emulation.fieldsettings import contradictions
@@ -100,6 +100,7 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
             *_lives(left_out),
             *_forgotten(gathered, surveys, clocks),
             *_slept(gathered, clocks),
+            *clockdoubts.notes(gathered.lives, aligned),
             *_dated(walls),
             *_short(duration),
             *_notes(surveys, aligned, writer, gathered.sleeps),
@@ -549,7 +550,7 @@ def _told(clocks: dict[LifeId, Clock]) -> list[dict[str, object]]:
             "node": node,
             "epoch": epoch,
             "by": clock.by,
-            "wrong": None if math.isnan(clock.wrong) else round(clock.wrong, 6),
+            "wrong": round(clock.wrong, 6) if math.isfinite(clock.wrong) else None,
         }
         for (node, epoch), clock in sorted(clocks.items())
     ]

@@ -438,6 +438,8 @@ def test_walks_whose_time_nobody_knows_come_last_and_can_be_taken(tmp_path):
         ),
         (
             lambda life: [r | {"event": "5.77.1"} if r["kind"] == "delivered" else r for r in life],
+            "node 1, life 100: only events place it, and no recorded datagram; an event may come long after its "
+            "publication, and all times of this life are then off by as much\n"
             "60 deliveries of events from lives that are not here: "
             "their publication times come from a clock that cannot be aligned "
             "with the others",
@@ -448,7 +450,7 @@ def test_what_is_odd_in_the_records_of_a_node_is_said(tmp_path, change, told):
     found = collect(
         [write(tmp_path / "in", n0=reports(a_life(0, 1)), n1=change(a_life(1, 0)))], tmp_path / "run", NodeConfig()
     )
-    assert found.notes == [told] and found.nodes == [0, 1]
+    assert found.notes == told.split("\n") and found.nodes == [0, 1]
 
 
 def reports(life: list[dict]) -> list[dict]:

@@ -52,3 +52,8 @@ def test_captures_count_from_the_very_start_and_the_nodes_version_is_said(tmp_pa
     run = runs.read(tmp_path / "run")
     assert run.began == pytest.approx(WALK + 0.9, abs=1e-3)
     assert any(note.startswith("the nodes ran version 1;") for note in findings(Local(), run).notes)
+
+
+def test_a_life_that_only_an_event_places_is_named_and_has_no_bound(tmp_path):
+    assert "only events place it" in notes(tmp_path, n0=a_life(0, None), n1=a_life(1, 0))
+    assert [clock["wrong"] for clock in runs.read(tmp_path / "run").manifest["clocks"]] == [0, None]
