@@ -30,7 +30,7 @@ import hmac
 import json
 import os
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, fields
 from functools import partial
 from itertools import count
@@ -46,6 +46,7 @@ from node.event import id_of
 from node.filters import Filter, FilterError, parse
 from node.ids import Epoch, EventId, NodeId
 from node.injection import ORDERS, Injection
+from node.journaldoubts import Doubts
 from node.keyring import Key, Keyring
 from node.lines import binary_in, binary_out
 from node.replayed import Replayed, ReplayedBroker
@@ -268,84 +269,6 @@ def _from_json(value: Any) -> Any:
 
 
 # ---- replay ------------------------------------------------------------------------------------
-KEYS = {
-    "start": (),
-    "stop": (),
-    "flush": (),
-    "inject": Injection._fields,
-    "datagram": ("data", "signal", "source"),
-    "junk": ("dropped",),
-    "rekey": ("keys", "sending", "checks"),
-    "signing": ("roster",),
-    "timer": ("number",),
-    "attach": ("client",),
-    "detach": ("client",),
-    "subscribe": ("client", "filter"),
-    "unsubscribe": ("client", "filter"),
-    "advertise": ("client", "filter"),
-    "unadvertise": ("client", "filter"),
-    "publish": ("client", "attributes", "payload"),
-    "untaken": ("client", "event"),
-    "disproved": ("number",),
-}  # of an input, beside t, n and in
-HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending", "checks", "roster")
-MOST_SAID = 10
-
-
-class _Doubts:
-    """What a journal holds that a replay does not heed, or lacks and has a default for: each is said once."""
-
-    def __init__(self, say: Callable[[str], object]) -> None:
-        self._say = say
-        self._said: set[str] = set()
-        self._open = ""  # where the journal stands, unless its life has ended there
-        self._next = 0  # the number of the next input
-
-    def look(self, where: str, line: Mapping[str, object]) -> None:
-        self._open = "" if line.get("in") in ("stop", "flush") else where
-        self._count(where, line)
-        known: Collection[str] = (
-            HEADER if "journal" in line else ("t", "n", "in", *KEYS.get(str(line.get("in")), tuple(line)))
-        )
-        kind = "the header" if "journal" in line else f"input {line.get('in')}"
-        for key in line:
-            if key not in known:
-                self._once(where, f"{kind} has {key[:40]!r}, which this version does not know and ignores")
-        config = line.get("config")
-        if "journal" in line and isinstance(config, dict):
-            left = [field.name for field in fields(NodeConfig) if field.name not in config]
-            if left:
-                self._once(
-                    where,
-                    f"the header's config has no {', '.join(left[:MOST_SAID])}: using this version's default",
-                )
-            if line.get("version") != __version__:
-                self._once(
-                    where,
-                    f"written by version {str(line.get('version'))[:40]}; this is {__version__}, which may behave "
-                    "differently",
-                )
-
-    def _count(self, where: str, line: Mapping[str, object]) -> None:
-        number = -1 if "journal" in line else line.get("n", self._next)  # older journals have none
-        if "journal" not in line and number != self._next:
-            self._once(
-                where,
-                f"found input {str(number)[:20]} in place of {self._next}: lines are missing or repeated, so the "
-                "records from here on may not be the node's",
-            )
-        self._next = (number if type(number) is int else self._next) + 1
-
-    def end(self) -> None:
-        if self._open:
-            self._say(f"{self._open}: ends while the node runs: it crashed, or the journal was full or is cut")
-
-    def _once(self, where: str, what: str) -> None:
-        if what not in self._said and len(self._said) <= MOST_SAID:
-            self._said.add(what)
-            self._say(f"{where}: {what}" if len(self._said) <= MOST_SAID else f"{where}: and there is more like this")
-
-
 def replay(
     path: str | Path, say: Callable[[str], object] = lambda sentence: None, keys: Keyring | None = None
 ) -> Iterator[dict[str, object]]:
@@ -361,7 +284,7 @@ def replay(
     life: tuple[Broker, Replayed] | None = None
     # the input before, and whose it was, until the lines that tell its outcome have been read
     before: tuple[Callable[[], object], Replayed] | None = None
-    doubts = _Doubts(say)
+    doubts = Doubts(say, keys is not None)
     for where, line in read_lines(path, "a line of a journal", say):
         doubts.look(where, line)
         if before is not None and line.get("in") not in ("untaken", "disproved"):
@@ -466,10 +389,13 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, Replay
     if type(node) is not int or type(epoch) is not int or not (0 <= node < 2**32 and 1 <= epoch < 2**32):
         raise JournalError(f"node {node} in epoch {epoch}, which is not a valid identity: restore the file from a copy")
     _same_parts(header)
+    config = NodeConfig(**header["config"])
+    for name, found, cure in config.faults():
+        raise JournalError(f"{name} of the config is {found}, and a node takes {cure}: restore the file from a copy")
     env = Replayed(node, header["random"])
     ring = _ring(header, keys) if "keys" in header else None
     signing = from_json(node, header["roster"]) if "roster" in header else None
-    return ReplayedBroker(node, epoch, NodeConfig(**header["config"]), env, ring, signing), env
+    return ReplayedBroker(node, epoch, config, env, ring, signing), env
 
 
 def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:

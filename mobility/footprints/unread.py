@@ -23,7 +23,7 @@ _HARMLESS_KEYS = """
     height min_height ele levels building:(levels|min_level|height) roof:(shape|levels|height|colou?r|orientation)
     shape_(area|leng(th)?) (stroke|fill)(-width|-opacity)?
 """
-_HARMLESS = re.compile(f"(?i)({'|'.join(_HARMLESS_KEYS.split())})(:.*)?")
+_HARMLESS = re.compile(f"(?is)({'|'.join(_HARMLESS_KEYS.split())})(:.*)?")
 
 
 class Unread:

@@ -31,9 +31,11 @@ def read(path: Path) -> Keyring:
     try:
         with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
             mode = os.fstat(file.fileno()).st_mode
-            data = file.read(MOST_BYTES) if stat.S_ISREG(mode) else b""
+            data = file.read(MOST_BYTES + 1) if stat.S_ISREG(mode) else b""
     except OSError as error:
         raise KeyFileError(f"{path}: {error.strerror}; {_CURE}, owned by the user who runs the node") from None
+    if len(data) > MOST_BYTES:
+        raise KeyFileError(f"{path}: not a key file, as it has more than {MOST_BYTES >> 10} KiB; {_CURE}")
     keys = _parsed(path, data)
     if mode & 0o077:
         raise KeyFileError(f"{path}: found the mode {stat.S_IMODE(mode):04o}, which is open to others; chmod 600 it")

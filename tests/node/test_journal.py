@@ -299,3 +299,27 @@ def test_a_line_that_is_missing_from_the_middle_is_said(run, tmp_path):
     path.write_text("".join(lines[:gone] + lines[gone + 1 : gone + 2]))
     list(replay(path, told.append))
     assert told[0].startswith(f"{path}:{gone + 1}: found input ") and "lines are missing" in told[0]
+
+
+def test_lives_that_are_cut_repeated_or_of_another_node_are_said(run, tmp_path):
+    one, other = ((run[1] / f"{node}.journal").read_text().splitlines(keepends=True) for node in (1, 2))
+
+    def said(lines, keys=None) -> str:
+        (tmp_path / "j").write_text("".join(lines))
+        sentences: list[str] = []
+        list(replay(tmp_path / "j", sentences.append, keys))
+        return "\n".join(sentences)
+
+    assert "j:50: ends while the node runs" in said(one[:50] + one[:60])
+    assert "j:51: found node 1 in epoch 1 again" in said(one[:50] + one[:60])
+    assert "j:51: found a life of node 2 after one of node 1" in said(one[:50] + other[:50])
+    assert "no group key" in said(one[:50], Keyring.of_text("unused")) and "no group key" not in said(one[:50])
+
+
+def test_a_config_that_no_node_takes_is_refused(run, tmp_path):
+    header, *rest = (run[1] / "1.journal").read_text().splitlines(keepends=True)
+    edited = json.loads(header)
+    edited["config"]["hello_interval"] = -1
+    (tmp_path / "j").write_text("".join([json.dumps(edited) + "\n", *rest]))
+    with pytest.raises(JournalError, match="j:1: hello_interval of the config is -1"):
+        list(replay(tmp_path / "j"))
