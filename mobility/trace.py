@@ -44,7 +44,7 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
         if error.path in files and (found := detect.mistaken(error.path, chosen)):
             raise TraceError(error.path, error.line, f"looks like {found[0]}; {found[1]}") from None
         raise
-    notes = [*movement.notes, *_name_notes(path, movement)]
+    notes = [*movement.notes, *source.unread.notes(path), *_name_notes(path, movement)]
     if skipped:
         first = quoted(skipped[0].name)
         notes.append(

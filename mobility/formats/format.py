@@ -10,6 +10,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Literal
 
+from mobility.formats.unread import Unread
 from mobility.formats.values import is_number
 from mobility.movement import Movement
 from mobility.options import Options
@@ -57,11 +58,15 @@ class Head:
 
 @dataclass(frozen=True)
 class Source:
-    """What a reader gets. `files` is (path,), or the files of the format in the folder `path`."""
+    """What a reader gets. `files` is (path,), or the files of the format in the folder `path`.
+
+    The reader tells `unread` all that it neither reads nor knows to be harmless.
+    """
 
     path: Path
     files: tuple[Path, ...]
     options: Options
+    unread: Unread = field(default_factory=Unread)
 
 
 @dataclass(frozen=True)

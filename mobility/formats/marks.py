@@ -16,6 +16,7 @@ _MOST_TIMES = 100_000  # that are looked at
 _READINGS = 12  # of a clock; that so many times have no second above 59 by chance is one case in 400
 _SECONDS = 5  # different ones among them
 _DATED = 1e9  # from here on, a number has enough digits for a date and a time
+_SEVERAL = 3  # cells, from which on counting is no accident
 DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 
 
@@ -146,3 +147,11 @@ def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         f"its times could be clock times, with {digits} in one number ({times[0]:.15g} to {times[-1]:.15g}): they "
         "are read in s" + ("; write them as 2020-12-18T06:15:50Z" if dated else ", with a pause after each minute")
     )
+
+
+def numbered(line: int, cells: Sequence[str]) -> Iterator[str]:
+    """A first row 0, 1, 2, ..: the header that pandas writes for columns without names, after an empty one for its
+    index."""
+    given = list(filter(None, map(str.strip, cells)))
+    if len(given) >= _SEVERAL and given == list(map(str, range(len(given)))):
+        yield f"line {line} counts 0, 1, 2, .., as names of columns do: it is read as data; delete it if it is a header"

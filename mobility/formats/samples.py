@@ -29,10 +29,12 @@ class Samples:
     """Hosts may be interleaved. Times are in s and lengths in m. All methods raise TraceError.
 
     notes: the reader adds its own here, and passes the list to `read_lines` and `timestamp`.
+    unread: that of the source.
     """
 
     def __init__(self, source: Source) -> None:
         self.notes: list[str] = []
+        self.unread = source.unread
         self._source = source
         self._hosts: dict[str, int] = {}
         self._rows = array("d")

@@ -14,10 +14,11 @@ from typing import Any
 
 import numpy as np
 
-from mobility.formats import comments, parquetpages
+from mobility.formats import marks, parquetpages
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, RECORDED, Samples
 from mobility.formats.sampling import extent, present_at, segments
+from mobility.formats.unread import Unread
 from mobility.formats.values import is_number, number, quoted, timestamp
 from mobility.movement import Movement
 from mobility.options import METERS, SECONDS, Options
@@ -37,17 +38,11 @@ _ROLES = {heading: role for role, headings in _HEADINGS.items() for heading in h
 _AXES = {"lon": "x", "lat": "y"}
 _DEGREES = {"deg": 1.0, "degrees": 1.0}
 _FACTORS = SECONDS | METERS | _DEGREES
-_SPELLED = {  # a word for a unit -> its symbol; single letters mean too many other things
-    **{word: symbol for word, symbol in comments.TIME_UNITS.items() if len(word) > 1 and symbol in SECONDS},
-    **dict.fromkeys(("ft", "feet"), "ft"),
-    **dict.fromkeys(("km", "kilometers", "kilometres"), "km"),
-    **{word: word for word in ("cm", "mm", "miles", "yards", "px", "pixels", "rad", "radians")},
-}
 _KNOWN = "|".join(_FACTORS)
 _UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({_KNOWN})|(.+)[(\[]({_KNOWN})[)\]]")
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
-_COMMENTED = "rows that begin with # are skipped as comments, such as line {}"
 _MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
+_WRITERS = (b"ARROW:", b"PARQUET:", b"pandas", b"org.apache.spark.")  # their metadata repeat the types of columns
 _COARSE = 1 << 23  # from here on, a float of 32 bits is a whole number
 Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the cells
 
@@ -61,15 +56,6 @@ def _heading(cell: str) -> tuple[str | None, str | None]:
     return _ROLES.get(name.strip()), unit
 
 
-def _hinted(cell: str) -> tuple[str | None, str | None]:
-    """Likewise for `GPS Latitude` or `altFeet`, where they are among other words. That is only enough for a note."""
-    role, unit = _heading(cell)
-    words = [word.lower() for word in re.findall("[A-Z]?[a-z]+|[A-Z]+(?![a-z])", cell)]
-    axes = {_ROLES[word] for word in words if _ROLES.get(word) in ("x", "y", "z", *_AXES)}
-    spelled = (_SPELLED[word] for word in words[1:] if word in _SPELLED)
-    return role or (axes.pop() if len(axes) == 1 else None), unit or next(spelled, None)
-
-
 def _complete(headings: Sequence[str]) -> bool:
     roles = {_heading(cell)[0] for cell in headings}
     return roles >= {"time", "x", "y"} or roles >= {"time", "lat", "lon"}
@@ -78,7 +64,7 @@ def _complete(headings: Sequence[str]) -> bool:
 class _Layout:
     """What the columns of one file mean, from its first row and the options. Raises TraceError."""
 
-    def __init__(self, path: Path, line: int, first: Sequence[str], options: Options) -> None:
+    def __init__(self, path: Path, line: int, first: Sequence[str], options: Options, unread: Unread) -> None:
         self._error = partial(TraceError, path, line)
         headings = options.columns.split(",") if options.columns else first
         if not _complete(headings):
@@ -88,6 +74,7 @@ class _Layout:
             raise self._error(f"found {len(first)} columns, but the option names {self.width}; {_NAME_THEM}")
         self.at: dict[str, int] = {}
         self.notes: list[str] = []
+        self.unstated: set[str] = set()  # the roles whose unit nothing states
         self._stated: dict[str, str | None] = {}
         for column, cell in enumerate(headings):
             role, unit = _heading(cell)
@@ -95,8 +82,8 @@ class _Layout:
                 raise self._error(f"found {'a second' if role else 'an unknown'} column {quoted(cell)}; {_NAME_THEM}")
             if role:
                 self.at[role], self._stated[role] = column, unit or _heading(first[column])[1]
-        if not options.columns and (ignored := [quoted(cell) for cell in first if not _heading(cell)[0]]):
-            self.notes.append(f"unknown columns are ignored ({len(ignored)}): {', '.join(ignored[:8])}")
+            elif not options.columns:
+                unread.add(path, line, "column", cell)
         geographic = bool(self.at.keys() & {"lat", "lon"})
         if geographic and (self.at.keys() & {"x", "y"} or options.coordinates == "meters"):
             raise self._error(f"found both degrees and meters for the columns; {_NAME_THEM}")
@@ -111,19 +98,23 @@ class _Layout:
         self.header &= not any(is_number(first[k]) for k in (self.x, self.y))
         self.header &= not is_number(first[self.at["time"]]) and not re.search(r"\d:\d\d", first[self.at["time"]])
         if self.header:
-            self.notes += self.overruled(first)
+            self.notes += self._overruled(first)
+            for role, column in self.at.items():
+                named, unit = _heading(first[column])
+                if first[column].strip() and (not named or unit and role in ("node", "date")):
+                    unread.add(path, line, "heading", first[column])
         elif line:  # row 0 is Parquet's names
-            self.notes += comments.numbered(line, first)
+            self.notes += marks.numbered(line, first)
         if not options.columns and self.z is not None and "height" in first[self.z].lower():
             self.notes.append(
                 f"the column {quoted(first[self.z])} is read as z; if it is the size of a body or a box, skip it with "
                 "columns"
             )
 
-    def overruled(self, first: Sequence[str]) -> Iterator[str]:
+    def _overruled(self, first: Sequence[str]) -> Iterator[str]:
         """Notes on columns that the option names differently from their headings."""
         for role, column in self.at.items():
-            named, unit = (_heading if role in ("node", "date") else _hinted)(first[column])
+            named, unit = _heading(first[column])
             stated = self._stated[role] or ("degrees" if self.degrees and role in ("x", "y", *_AXES) else None)
             found = f"column {column + 1} has the heading {quoted(first[column])}, but is read"
             if named and _AXES.get(named, named) != _AXES.get(role, role):
@@ -142,19 +133,19 @@ class _Layout:
             self._stated[role] = unit
             return units[unit]
         if role in self.at and units is not _DEGREES:
-            self.notes.append("numbers without a stated unit are read as s and m; see time_unit and length_unit")
+            self.unstated.add(role)
         return 1.0
 
 
-def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movement:
+def _read(rows_of: Callable[[Path, Samples, Options], Rows], source: Source) -> Movement:
     samples, degrees = Samples(source), set[bool]()
     seen, shared = set[str](), set[str]()
     for path in source.files:
-        rows = rows_of(path, samples.notes)
+        rows = rows_of(path, samples, source.options)
         first = next(rows, None)
         if first is None:
             raise NotUnderstood(path, None, "found no row; expected a table with one position per row")
-        layout = _Layout(path, *first, source.options)
+        layout = _Layout(path, *first, source.options, source.unread)
         degrees.add(layout.degrees)
         if len(degrees) > 1:
             raise TraceError(path, first[0], "found degrees and meters in one folder; use the same in all files")
@@ -163,8 +154,6 @@ def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movemen
             samples.declare(first[0], host, once=True)
             layout.notes.append("without a column named node, each file is one host, named after the file")
         samples.notes += layout.notes
-        if source.options.columns and first[0]:  # row 0 is Parquet's names
-            samples.notes += _commented(path, layout, source.options.columns)
         hosts = _take(path, rows if layout.header or first[0] == 0 else chain([first], rows), layout, host, samples)
         shared |= hosts & seen
         seen |= hosts
@@ -174,18 +163,9 @@ def _read(rows_of: Callable[[Path, list[str]], Rows], source: Source) -> Movemen
     return samples.movement(degrees=degrees.pop())
 
 
-def _commented(path: Path, layout: _Layout, columns: str) -> Iterator[str]:
-    """A note on a header in a comment, as `numpy.savetxt` writes it, that differs from how the columns are read."""
-    for line, text in enumerate(Head(path).text.split("\n", comments.MOST)[: comments.MOST], 1):
-        cells = re.split(r"\s*[;,|]\s*|\s+(?![\s(\[])", comments.heading(text))
-        if text.lstrip().startswith("#") and len(cells) == layout.width and _complete(cells):
-            if differs := next(layout.overruled(cells), None):
-                yield f"its comment in line {line} names the columns differently from {quoted(columns)}: {differs}"
-
-
 def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) -> set[str]:
     """Add the rows of one file, and return their hosts."""
-    hosts, empty = set(), False
+    hosts, empty, counted = set(), False, False
     node, date, clock = layout.at.get("node"), layout.at.get("date"), layout.at["time"]
     for line, cells in rows:
         if len(cells) != layout.width:
@@ -195,6 +175,7 @@ def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) 
         hosts.add(host)
         when = cells[clock] if date is None else f"{cells[date].replace('/', '-')}T{cells[clock]}"
         time = timestamp(path, line, when, samples.notes) if ":" in when else number(path, line, when, layout.time_unit)
+        counted = counted or ":" not in when
         x, y, z = cells[layout.x], cells[layout.y], "" if layout.z is None else cells[layout.z]
         if x or y:
             east, north = number(path, line, x, layout.x_unit), number(path, line, y, layout.y_unit)
@@ -202,6 +183,14 @@ def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) 
         else:
             samples.leave(line, host, time)
             empty = True
+            if z:
+                samples.unread.add(path, line, "height", z)
+    units = {"s": "time_unit"} if counted and "time" in layout.unstated else {}
+    units |= {"m": "length_unit"} if layout.unstated - {"time"} else {}
+    if units:
+        samples.notes.append(
+            f"numbers without a stated unit are read as {' and '.join(units)}; see {' and '.join(units.values())}"
+        )
     if empty:
         samples.notes.append("after a row with empty coordinates, its host is down until its next position")
     return hosts
@@ -211,32 +200,29 @@ def _separator(line: str) -> str:
     return next((sign for sign in ";\t,|" if sign in line), " ")
 
 
-def _is_row(comment: str, separator: str) -> bool:
-    return sum(is_number(cell.strip(' "')) for cell in comment.split(separator)) >= 2
+def _restating(options: Options) -> re.Pattern[str] | None:
+    """A comment that names the columns and units as the options do. A column that they skip may have any name."""
+    cells = []
+    for cell in options.columns.split(",") if options.columns else ():
+        role, unit = _heading(cell)
+        names = "|".join(_HEADINGS[role].split()) if role else r"\w+"
+        if role == "time":
+            unit = unit or options.time_unit or "s"
+        elif role == "z" or role in ("x", "y") and options.coordinates != "degrees":
+            unit = unit or options.length_unit or "m"
+        cells.append(f"(?:{names})" + (rf"(?:_{unit}| ?[(\[]{unit}[)\]])?" if unit else ""))
+    return re.compile(r"[\s,;|]+".join(cells), re.IGNORECASE) if cells else None
 
 
-def _as_wide(one: str, other: str, separator: str) -> bool:
-    return len({len(text.split(None if separator == " " else separator)) for text in (one, other)}) == 1
-
-
-def _csv_rows(path: Path, notes: list[str]) -> Rows:
-    separator, told = "", False
-    leading: list[tuple[int, str]] = []  # comments before the first row, which tells the separator
-    for line, text in enumerate(read_lines(path, notes), 1):
+def _csv_rows(path: Path, samples: Samples, options: Options) -> Rows:
+    separator, usual = "", _restating(options)
+    for line, text in enumerate(read_lines(path, samples.notes), 1):
         if not text.strip() or text.lstrip().startswith("#"):
-            if not separator and len(leading) < comments.MOST:
-                leading.append((line, text[:_MOST_ROW]))
-            elif separator and not told and _is_row(text[:_MOST_ROW], separator):
-                notes.append(_COMMENTED.format(line))
-                told = True
+            samples.unread.comment(path, line, text, usual)
             continue
         if len(text) > _MOST_ROW:
             raise TraceError(path, line, f"found a row of more than {_MOST_ROW} characters; give one position per row")
-        if not separator:
-            separator = _separator(text)
-            rows = [at for at, one in leading if _is_row(one, separator) and _as_wide(one, text, separator)]
-            notes += map(_COMMENTED.format, rows[:1])
-            told = bool(rows)
+        separator = separator or _separator(text)
         if '"' not in text:
             yield line, text.split(None if separator == " " else separator)
             continue
@@ -257,7 +243,7 @@ def _recognize_csv(head: Head) -> Match:
     return Match.MAYBE if numbers >= 2 and len(rows[0]) >= 3 and len(set(map(len, rows))) == 1 else Match.NO
 
 
-def _parquet_rows(path: Path, notes: list[str]) -> Rows:
+def _parquet_rows(path: Path, samples: Samples, _: Options) -> Rows:
     """The names as row 0, then the cells as text, which keeps every digit and lets both formats share one reader."""
     import pyarrow as pa  # slow to import
     import pyarrow.parquet as pq
@@ -272,11 +258,15 @@ def _parquet_rows(path: Path, notes: list[str]) -> Rows:
             pa.types.is_nested(t) or pa.types.is_duration(t) or pa.types.is_fixed_size_binary(t) for t in schema.types
         ):
             raise TraceError(path, None, "found a column that is not numbers, text or timestamps; convert or remove it")
+        for keys in (meta.metadata, *(field.metadata for field in schema)):
+            for key in keys or ():
+                if not key.startswith(_WRITERS):
+                    samples.unread.add(path, 0, "metadata", key.decode(errors="replace"))
         yield 0, schema.names
         batches = pq.ParquetFile(pa.BufferReader(data), read_dictionary=schema.names).iter_batches(
             2048, use_threads=False
         )
-        yield from enumerate(chain.from_iterable(_batch_rows(batch, notes) for batch in batches), 1)
+        yield from enumerate(chain.from_iterable(_batch_rows(batch, samples.notes) for batch in batches), 1)
     except (pa.ArrowException, OSError, ValueError, LookupError, TypeError):
         raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
 

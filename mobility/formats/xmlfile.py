@@ -1,24 +1,53 @@
 """XML as a stream of elements with line numbers, in bounded memory (expat).
 
 Entity declarations are refused, so nothing expands and no other file is opened. Namespace prefixes are dropped
-unchecked, because some exporters do not declare theirs.
+unchecked, because some exporters do not declare theirs. A reader with a `Shape` sees only the elements that it
+names there, and all else is counted as unread.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from xml.parsers import expat
 
 from mobility.formats import values
+from mobility.formats.unread import Unread
 from mobility.textfile import MOST_LINE, NotUnderstood, TraceError, Truncated, open_bytes
 
 MOST_DEPTH, MOST_NAMES, MOST_TAG = 32, 10_000, 1 << 19  # elements; distinct tags and attributes; bytes
 _CHUNK = 1 << 16
 _UNIT_KEYS = ("unit", "units", "uom")  # attributes that none of our formats has, but that would change a number
 _OUR_UNITS = ("s", "seconds", "m", "meters", "metres")
+_SCHEMA = re.compile(r"xmlns(:.*)?|xsi:(noNamespaceS|s)chemaLocation")  # attributes that any element may have
+
+
+class _Rule:
+    """What one element may hold, from words as in `Shape`."""
+
+    def __init__(self, words: str, text: bool = False) -> None:
+        marked = {sign: {word[1:] for word in words.split() if word[0] == sign} for sign in "@~!"}
+        self.attributes, self.harmless, self.once, self.text = marked["@"], marked["~"], marked["!"], text
+        self.children = {word.lstrip("~!") for word in words.split() if word[0] != "@"}
+
+
+_LEAF = _Rule("", text=True)
+
+
+class Shape:
+    """All that a format reads or knows to be harmless.
+
+    tags: for each element, what it may hold: `@attribute`, `child`, `!child` if only the first one counts, and `~child`
+    if nothing in it matters. A child without an entry holds only text. The first entry is for the root.
+    comments: a pattern for those that the format's tools write.
+    """
+
+    def __init__(self, tags: Mapping[str, str], comments: str = "") -> None:
+        self.rules = {tag: _Rule(words) for tag, words in tags.items()}
+        self.root = next(iter(self.rules.values()))
+        self.comments = re.compile(comments, re.DOTALL)
 
 
 @dataclass(slots=True)
@@ -49,15 +78,21 @@ class Element:
 
 
 def elements(
-    path: Path, fragment: bool = False, drop: bytes = b"", doubts: list[str] | None = None
+    path: Path,
+    shape: Shape | None = None,
+    unread: Unread | None = None,
+    fragment: bool = False,
+    drop: bytes = b"",
+    doubts: list[str] | None = None,
 ) -> Iterator[tuple[bool, Element]]:
     """(True, element) when an element opens and (False, element) when it closes. Raises TraceError.
 
+    shape: only its elements are yielded, and `unread` is told all else in the file.
     fragment: a file without an XML declaration may lack a root, and is read as if inside <fragment>.
     drop: a pattern for a known defect near the start of the file, which is removed.
     doubts: gets a sentence if a fragment stops within a line, since it has no closing tag to show that it is complete.
     """
-    parser = _Parser(path)
+    parser = _Shaped(path, shape, unread or Unread()) if shape else _Parser(path)
     with open_bytes(path) as stream:
         chunk = stream.read(_CHUNK).removeprefix(b"\xef\xbb\xbf")
         chunk = re.sub(drop, b"", chunk, count=1)
@@ -139,3 +174,66 @@ class _Parser:
             self._length += len(text)
             if self._length > MOST_LINE:
                 raise self._error(f"found more than {MOST_LINE >> 20} MiB of text in one element; split it")
+
+
+class _Shaped(_Parser):
+    """Passes on only the elements of a shape."""
+
+    def __init__(self, path: Path, shape: Shape, unread: Unread) -> None:
+        super().__init__(path)
+        self._shape, self._unread = shape, unread
+        self._rules: list[_Rule] = []  # of the open elements, down to one that is unknown or harmless
+        self._parents: dict[str, Element] = {}  # a tag that counts once -> where it was last seen
+        self._hidden = 0  # open elements that are not passed on
+        self._expat.CommentHandler = self._comment
+        self._expat.ProcessingInstructionHandler = self._instruction
+
+    def _tell(self, kind: str, name: str) -> None:
+        if len(self._rules) == len(self._open):
+            self._unread.add(self._path, self._expat.CurrentLineNumber, kind, name)
+
+    def _start(self, tag: str, attributes: dict[str, str]) -> None:
+        name, rule = tag.rpartition(":")[2], None
+        if not self._open:
+            rule = self._shape.rules.get(name, self._shape.root)
+        elif len(self._rules) < len(self._open):
+            self._hidden += 1
+        elif name not in (outer := self._rules[-1]).children:
+            self._tell("element", name)
+            self._hidden += 1
+        elif name in outer.once and self._parents.get(name) is self._open[-1]:
+            self._tell("second element", name)
+            self._hidden += 1
+        elif name not in outer.harmless:
+            rule = self._shape.rules.get(name, _LEAF)
+            if name in outer.once:
+                self._parents[name] = self._open[-1]
+        if rule and not attributes.keys() <= rule.attributes:
+            for key in attributes:
+                if key not in rule.attributes and not _SCHEMA.fullmatch(key):
+                    self._tell("attribute", key)
+        super()._start(tag, attributes)
+        if rule:
+            self._rules.append(rule)
+        elif self._hidden:
+            self._events.pop()
+
+    def _end(self, tag: str) -> None:
+        super()._end(tag)
+        del self._rules[len(self._open) :]
+        if self._hidden:
+            self._hidden -= 1
+            self._events.pop()
+
+    def _text(self, text: str) -> None:
+        super()._text(text)
+        if not text.isspace() and not self._rules[-1].text:
+            self._tell("text", text.strip())
+
+    def _comment(self, text: str) -> None:
+        if not self._shape.comments.fullmatch(text := text.strip()) and text:
+            self._tell("comment", text)
+
+    def _instruction(self, target: str, _: str) -> None:
+        if target != "xml-stylesheet":
+            self._tell("instruction", target)

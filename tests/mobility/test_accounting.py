@@ -34,9 +34,9 @@ def read(tmp_path, name, text, **options):
 
 @pytest.mark.parametrize("ending", XML)
 def test_an_unknown_element_is_named(tmp_path, ending):
-    assert not any("are ignored: " in note for note in read(tmp_path, f"x.{ending}", XML[ending].format("")).notes)
+    assert not any("not read" in note for note in read(tmp_path, f"x.{ending}", XML[ending].format("")).notes)
     notes = read(tmp_path, f"x.{ending}", XML[ending].format("<Move><to/></Move>")).notes
-    assert any('are ignored: "Move"' in note for note in notes)
+    assert any('element "Move"' in note for note in notes)
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,7 @@ def test_what_could_be_read_in_two_ways_is_refused(tmp_path, name, text, told):
     ("name", "text", "options", "told"),
     [
         ("x.csv", "id,time,x,y,height\na,0,5,5,180\n", {}, '"height" is read as z'),
-        ("x.csv", "# x y t\n1 5 0\n2 5 1\n", {"columns": "time,x,y"}, "line 1 names the columns differently"),
+        ("x.csv", "# x y t\n1 5 0\n2 5 1\n", {"columns": "time,x,y"}, 'line 1): comment "x y t"'),
         ("x.csv", WALK + "a,40,50,0\n", {"gaps": "down"}, 'gaps = "down" has no effect'),
         ("x.csv", WALK + "a,5,200,0\n", {"teleports": "stay"}, 'teleports = "stay" has no effect'),
         ("x.csv", WALK + "a,900,4,0\na,1800,9,0\n", {"gaps": "down"}, "end where they begin (1) are read as pauses"),
@@ -128,11 +128,11 @@ IMN = "node n1 {{\ncanvas c1\niconcoords {{1 2}}\n}}\nnode n2 {{\ntype {}\ncanva
             "x.gpx",
             GPX.format("<extensions><hr>90</hr></extensions>", ""),
             GPX.format("<elevation>90</elevation>", ""),
-            'ignored: "elevation"',
+            'element "elevation"',
         ),
-        ("x.gpx", GPX.format("", ""), GPX.format("", "<track><pt/></track>"), 'ignored: "track"'),
-        ("x.kml", KML.format(""), KML.format(f"<Folder>{TRACK}</Folder>"), "outside a <Placemark>"),
-        ("x.xml", CORE.format(""), CORE.format('<host id="2"/>'), 'ignored: "host"'),
+        ("x.gpx", GPX.format("", ""), GPX.format("", "<track><pt/></track>"), 'element "track"'),
+        ("x.kml", KML.format(""), KML.format(f"<Folder>{TRACK}</Folder>"), 'element "Track"'),
+        ("x.xml", CORE.format(""), CORE.format('<host id="2"/>'), 'element "host"'),
         ("x.xml", CORE.format(DEVICE.format(2, 1, 2)), CORE.format(DEVICE.format(2, 2, 2)), "on 2 canvases"),
         ("x.xml", CORE.format(DEVICE.format(2, 1, 2)), CORE.format(DEVICE.format(2, 1, 500)), "from 2 to 500 m"),
         ("x.imn", IMN.format("pc", "c1"), IMN.format("pc", "c2"), "on 2 canvases"),
@@ -141,5 +141,5 @@ IMN = "node n1 {{\ncanvas c1\niconcoords {{1 2}}\n}}\nnode n2 {{\ntype {}\ncanva
 )
 def test_what_gps_and_core_files_hold_besides_gets_one_note(tmp_path, name, plain, odd, told):
     usual = read(tmp_path, name, plain).notes
-    assert not any("ignored" in note for note in usual)
+    assert not any("ignored" in note or "not read" in note for note in usual)
     assert [told in note for note in read(tmp_path, name, odd).notes if note not in usual] == [True]

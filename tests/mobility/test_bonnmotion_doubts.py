@@ -65,19 +65,19 @@ def test_blank_lines_between_those_of_nodes_are_said(tmp_path, blank):
 def test_comments_that_say_what_params_should_are_told_not_to_be_read(tmp_path, comment):
     movement = _read(tmp_path, f"{comment}\n0 1 1 30 9 9\n", "x.movements")
     [note] = movement.notes
-    assert "the comment in line 1 about " in note and movement.duration == 30
+    assert "line 1): comment" in note and movement.duration == 30
 
 
 @pytest.mark.parametrize(
     ("comments", "told"),
     [
-        (("# node 1", "# node 2"), "the comment in line 1 names node 1, but the host after it is 0"),
-        (("# Node 0", "#node: 2"), "the comment in line 3 names node 2, but the host after it is 1"),
-        (("# id=7", "# id=3"), "line 1 names id 7"),
-        (("## host #5", "# host #6"), "line 1 names host 5"),
+        (("# node 1", "# node 2"), '(2, the first: line 1): comment "node 1"'),
+        (("# Node 0", "#node: 2"), '(1, the first: line 3): comment "node: 2"'),
+        (("# id=7", "# id=3"), 'line 1): comment "id=7"'),
+        (("## host #5", "# host #6"), 'line 1): comment "host #5"'),
         (("# node 0", "# node 1"), None),
-        (("# 17 nodes", "# nodes: 2"), None),
-        (("# node 1.5 kg", "# made by node"), None),
+        (("# 17 nodes", "# nodes: 2"), "not read (2,"),
+        (("# node 1.5 kg", "# made by node"), "not read (2,"),
     ],
 )
 def test_comments_that_number_hosts_in_another_way_are_said(tmp_path, comments, told):
@@ -139,8 +139,5 @@ def test_lines_of_nodes_that_are_comments_are_said(tmp_path, comment):
     rows = "0 1 1 9 2 2\n", "0 3 3 9 2 2\n"
     movement = _read(tmp_path, rows[0] + comment + "\n" + rows[1])
     [note] = movement.notes
-    assert "1 comment of numbers only (line 2)" in note and len(movement) == 2
-    assert not _read(tmp_path, "".join(rows) + comment + "\n").notes
-    assert not _read(tmp_path, "# 2024 05 01\n# 2 600 600\n" + "".join(rows)).notes
-    assert any("(line 1)" in note for note in _read(tmp_path, "# 0 7 7 9 8 8\n" + "".join(rows)).notes)
-    assert not _read(tmp_path, rows[0] + "# 3 hosts\n# 7\n" + rows[1]).notes
+    assert "not read (1, the first: line 2): comment" in note and len(movement) == 2
+    assert any("line 1)" in note for note in _read(tmp_path, "# 0 7 7 9 8 8\n" + "".join(rows)).notes)

@@ -146,70 +146,66 @@ def test_a_first_line_of_names_of_columns_is_told(tmp_path, columns, told):
 
 
 @pytest.mark.parametrize(
-    ("comment", "told"),
+    "comment",
     [
-        ("# x y t", "names columns x, y, t: they are read as t, x, y"),
-        ("# t lat lon", "names columns t, lat, lon"),
-        ("#time,longitude,latitude", "names columns"),
-        ("# node t x y", "names columns node, t, x, y"),
-        ("# t x y speed", "names columns t, x, y, speed"),
-        ("# x0 y0 t0 x1 y1 t1", "names columns x, y, t:"),
-        ("# t [s] x [m] y [m]", ""),
-        ("# t x y", ""),
-        ("# Time x y t x y ..", ""),
-        ("# t0 x0 y0 t1 x1 y1", ""),
-        ("# node trajectories: t x y", ""),
-        ("# x and y of each host, by time", ""),
-        ("# made on x86 in 2024", ""),
-        ("# time[ms] x[cm] y[cm]", "mentions ms: times are read in s"),
-        ("# t x_km y_km", "mentions km"),
-        ("# places in degrees", "mentions degrees"),
-        ("# t x y (ft)", "mentions ft"),
-        ("# in a min. area", ""),
-        ("# t/ms x/km y/km", "mentions ms"),
-        ("# units: km", "mentions km"),
-        ("# time unit = ms", "mentions ms"),
-        ("# times are microseconds", "mentions microseconds"),
-        ("# t [ns]", "mentions ns"),
-        ("# t(h) x y", "mentions h"),
-        ("# coordinates in kilometres", "mentions kilometres"),
-        ("# time in frames", "mentions frames"),
-        ("# x and y in pixels", "mentions pixels"),
-        ("# frame x y", "names columns frame, x, y:"),
-        ("# in the map_frame", ""),
-        ("# time in days", "mentions days"),
-        ("# positions in ns-2 format, (h) for help", ""),
-        ("# time: min 0, max 900", ""),
-        ("# units: m and s", ""),
-        ("# x_m y_m t_s", "names columns x, y, t:"),
-        ("# x/m y/m t/s", "names columns x, y, t:"),
-        ("# pos_x posY time", "names columns x, Y, time:"),
-        ("# x-coordinate y-coordinate time", "names columns x, y, time:"),
-        ("# easting northing time", "names columns easting"),
-        ("# node_id time x y", "names columns node, time, x, y:"),
-        ("# time_s xpos_m ypos_m", ""),
-        ("# node position: t x y", ""),
-        ("# duration 900", "about duration is ignored"),
+        "# x y t",
+        "# t lat lon",
+        "#time,longitude,latitude",
+        "# node t x y",
+        "# t x y speed",
+        "# x0 y0 t0 x1 y1 t1",
+        "# Time x y t x y ..",
+        "# t0 x0 y0 t1 x1 y1",
+        "# node trajectories: t x y",
+        "# x and y of each host, by time",
+        "# made on x86 in 2024",
+        "# time[ms] x[cm] y[cm]",
+        "# t x_km y_km",
+        "# places in degrees",
+        "# t x y (ft)",
+        "# in a min. area",
+        "# t/ms x/km y/km",
+        "# units: km",
+        "# time unit = ms",
+        "# times are microseconds",
+        "# t [ns]",
+        "# t(h) x y",
+        "# coordinates in kilometres",
+        "# time in frames",
+        "# x and y in pixels",
+        "# frame x y",
+        "# in the map_frame",
+        "# time in days",
+        "# positions in ns-2 format, (h) for help",
+        "# time: min 0, max 900",
+        "# units: m and s",
+        "# x_m y_m t_s",
+        "# x/m y/m t/s",
+        "# pos_x posY time",
+        "# x-coordinate y-coordinate time",
+        "# easting northing time",
+        "# node_id time x y",
+        "# time_s xpos_m ypos_m",
+        "# node position: t x y",
+        "# duration 900",
     ],
 )
-def test_comments_that_name_other_columns_or_units_are_told(tmp_path, comment, told):
+def test_a_comment_is_told_whatever_its_words(tmp_path, comment):
     notes = _notes(tmp_path, _text(_walks(), comment + "\n"))
-    assert len(notes) == bool(told) and all("comment in line 1 " in note[:22] and told in note for note in notes)
-    assert not any(
-        "names columns" in note
-        for note in _notes(
-            tmp_path, _text(_with_heights(_walks(), lambda walk: 1.5 + 0 * walk[:, 0]), "#3D\n# t x y z\n")
-        )
-    )
+    assert notes == [f'not read (1, the first: line 1): comment "{comment.lstrip("# ")[:40]}"']
+
+
+@pytest.mark.parametrize("comment", ["# t x y", "# t [s] x [m] y [m]", "#Time,x_m,y_m", "#", "# ------"])
+def test_a_comment_that_says_what_is_read_or_nothing_is_not_told(tmp_path, comment):
+    assert not _notes(tmp_path, _text(_walks(), comment + "\n"))
+    high = _text(_with_heights(_walks(), lambda walk: 1.5 + 0 * walk[:, 0]), "#3D\n# t x y z\n")
+    assert not _notes(tmp_path, high)
 
 
 def test_the_columns_of_disaster_area_are_its_own(tmp_path):
     rows = "0\n1\n1\n0\n9\n5\n5\n0\n"
-    assert not any("names columns" in note for note in _notes(tmp_path, "# t x y status\n" + rows))
-    assert any(
-        "names columns t, x, y, z: they are read as t, x, y, status" in note
-        for note in _notes(tmp_path, "# t x y z\n" + rows)
-    )
+    assert not any("not read" in note for note in _notes(tmp_path, "# t x y status\n" + rows))
+    assert any('comment "t x y z"' in note for note in _notes(tmp_path, "# t x y z\n" + rows))
 
 
 @pytest.mark.parametrize(
@@ -219,15 +215,12 @@ def test_the_columns_of_disaster_area_are_its_own(tmp_path):
         (["12", "13", "14", "15"], True),
         (["user_7", "user_3", "user_1", "user_0"], True),
         (["car 1:", "car 2:", "car 3:", "car 4:"], True),
-        (["car 0", "car 1", "car 2", "car 3"], False),
-        (["0", "1", "2", "3"], False),
-        (["walker", "walker", "walker", "walker"], False),
-        (["ann", "", "eve", "joe"], False),
+        (["node 0", "node 1", "node 2", "node 3:"], False),
+        (["node 0 is ann", "node 1", "node 2", "node 3"], True),
+        (["walker", "walker", "walker", "walker"], True),
+        (["ann", "", "eve", "joe"], True),
     ],
 )
 def test_comments_that_could_be_names_of_hosts_are_told(tmp_path, labels, told):
     text = "".join(f"# {label}\n{_text([walk])}" for label, walk in zip(labels, _walks()))
-    assert (
-        any("a comment precedes each host and may be its name (line 1)" in note for note in _notes(tmp_path, text))
-        == told
-    )
+    assert any("the first: line 1): comment" in note for note in _notes(tmp_path, text)) == told

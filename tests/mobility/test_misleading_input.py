@@ -36,12 +36,12 @@ def _pair(lives=None, zero=0.0, x=500.0):
     ("name", "text", "note"),
     [
         ("x.csv", HEAD + "a,0,7.1001,50.73\na,1,7.1002,50.73\n", "not degrees"),
-        ("x.csv", HEAD + "#1,0,0,0\nb,0,1,1\n", "comments, such as line 2"),
+        ("x.csv", HEAD + "#1,0,0,0\nb,0,1,1\n", 'line 2): comment "1,0,0,0"'),
         ("x.csv", HEAD + "a,0,0,0\na,1,,\na,2,1,1\n", "empty coordinates"),
         ("x.csv", HEAD + "1,0,0,0\n1.0,1,1,1\n", '"1" and "1.0" are two hosts'),
         ("x.contacts", "01 2 0 5\n1 3 0 5\n", '"01" and "1" are two hosts'),
         ("x.geojson", json.dumps(POINT), "all belong to one host"),
-        ("x.geojson", json.dumps(POINT | {"properties": {"time": 0, "name": "bus", "id": 4}}), "by their name"),
+        ("x.geojson", json.dumps(POINT | {"properties": {"time": 0, "name": "bus", "id": 4}}), 'member "id"'),
         ("x.kml", f"<kml><Placemark>{TRACK}</Placemark></kml>", "altitudeMode"),
         ("x.eel", "0 nem:1 location gps 50,7,500\n0 nem:2 location gps 50,7,2,agl\n", "are mixed"),
         ("x.nmea", _nmea("GPGGA,120000,5000.0,N,00700.0,E,6,,,5,M,,M,,"), "estimated"),
@@ -178,7 +178,7 @@ PRESENT = "# roamcast host 1 present 0 10 20 30\n"
     ("name", "doubtful", "sound", "note"),
     [
         ("a.csv", clock_table(100), clock_table(60), "could be clock times"),
-        ("a.contacts", "# a b start duration\n1 2 0 9\n", "# a b start end\n1 2 0 9\n", "names the columns"),
+        ("a.contacts", "# a b start duration\n1 2 0 9\n", "# a b start end\n1 2 0 9\n", "not read"),
         ("a.contacts", PRESENT + "1 2 5 25\n", PRESENT + "1 2 0 10\n2 1 20 25\n", "declared presence"),
     ],
     ids=["clock", "comment", "presence"],

@@ -52,9 +52,10 @@ def test_several_commands_or_several_lines(tmp_path, text):
 
 
 def test_a_comment_that_goes_on_is_said(tmp_path):
-    [note] = _read(tmp_path, FIRST + "# from C:\\traces\\\n$node_(0) set X_ 9\n$node_(0) set Y_ 6\n").notes
+    note, _ = _read(tmp_path, FIRST + "# from C:\\traces\\\n$node_(0) set X_ 9\n$node_(0) set Y_ 6\n").notes
     assert note == "1 line is not movement and ignored: a comment that continues after a backslash, as in Tcl (line 3)"
-    assert not _read(tmp_path, FIRST + "# two\n# comments\n\n# and a third\n$node_(0) set Y_ \\\n6\n").notes
+    notes = _read(tmp_path, FIRST + "# two\n# comments\n\n# and a third\n$node_(0) set Y_ \\\n6\n").notes
+    assert notes == ('not read (3, the first: line 3): comment "two"',)
 
 
 @pytest.mark.parametrize(
@@ -361,7 +362,7 @@ def test_ns_params_as_tcl_writes_numbers(tmp_path, params, packed):
         gzip.compress(params.encode()) if packed else params.encode()
     )
     movement = _read(tmp_path, FIRST, "x.ns_movements")
-    assert movement.duration == 30 and movement.notes == ()
+    assert movement.duration == 30 and [note[:8] for note in movement.notes] == ["not read"] * ("#" in params)
 
 
 @pytest.mark.parametrize(
@@ -372,7 +373,7 @@ def test_ns_params_as_tcl_writes_numbers(tmp_path, params, packed):
         ("set stop 30\n", "ignored (line 1)"),
         ("words\n", "ignored (line 1)"),
         ("SET VAL(DURATION) 30\n", "ignored (line 1)"),
-        ("# nothing\n", "x.ns_params next to it is ignored, because it has no line"),
+        ("#\n", "x.ns_params next to it is ignored, because it has no line"),
         ("", "x.ns_params next to it is ignored, because it has no line"),
         ("set val(x) 4\nset val(duration) 9\n", "hosts reach x = 5 m, but x.ns_params next to it says 4"),
         (

@@ -82,41 +82,41 @@ DOUBTS = {
         "csv",
         {"columns": "node,time,lat,lon"},
         "Long name,when,GPS Longitude,GPS Latitude\na,0,7,50\n",
-        "Long name,when,GPS Latitude,GPS Longitude\na,0,50,7\n",
-        "but is read as",
+        "Long name,when,Latitude,Longitude\na,0,50,7\n",
+        'heading "GPS Longitude"',
     ),
     "a first host called #1": (
         "csv",
         {"columns": "node,time,x,y"},
-        *(f"{first}\na,0,5,5\n" for first in ("#1,0,4,4", "# seeds 1,2,3")),
-        "skipped as comments, such as line 1",
+        *(f"{first}\na,0,5,5\n" for first in ("#1,0,4,4", "# node,time,x,y")),
+        "line 1): comment",
     ),
     "quoted cells of a host called #1": (
         "csv",
         {},
-        *(f"node,time,x,y\n{row}\na,0,5,5\n" for row in ('#1,"0","4","4"', '# "a","b"')),
-        "skipped as comments, such as line 2",
+        *(f"node,time,x,y\n{row}\na,0,5,5\n" for row in ('#1,"0","4","4"', "#")),
+        "line 2): comment",
     ),
     "radians in the header": (
         "csv",
         {"columns": "time,lat,lon"},
         *(f"when,lat_{unit},lon_{unit}\n0,0.9,0.1\n" for unit in ("rad", "deg")),
-        'the heading "lat_rad", but is read in degrees',
+        'heading "lat_',
     ),
     "a spelled unit in the header": (
         "csv",
         {"columns": "time_s,x_m,y_m,z_m"},
-        *(f"when,x,y,alt{unit}\n0,5,5,30\n" for unit in ("Feet", "Meters")),
-        'the heading "altFeet", but is read in m',
+        *(f"when,x,y,alt{unit}\n0,5,5,30\n" for unit in ("Feet", "_m")),
+        'heading "alt',
     ),
     "heights among a line's properties": (
         "geojson",
         {"step": 1.0},
         *(
-            json.dumps({"properties": {"ele": [5, 9]}, "geometry": {"type": "LineString", "coordinates": places}})
-            for places in ([[7, 50], [7, 50]], [[7, 50, 5], [7, 50, 9]])
+            json.dumps({"properties": {"ele": ele}, "geometry": {"type": "LineString", "coordinates": places}})
+            for ele, places in (([5, 9], [[7, 50], [7, 50]]), (None, [[7, 50, 5], [7, 50, 9]]))
         ),
-        "heights among",
+        'member "ele"',
     ),
     "-1, -1 in a table": ("csv", {}, *(CSV + rows("{},{},{},{}", one) for one in (lost(-1, -1), WALK)), "-1, -1"),
     "0, 0 in a table": ("csv", {}, *(CSV + rows("{},{},{},{}", one) for one in (lost(0, 0), WALK)), "are 0, 0"),
@@ -136,16 +136,16 @@ DOUBTS = {
         "t,x,y\n" + rows("{},{},0", [(1714557645 + k, k) for k in range(90)]),
         "a date and a time of day in one number",
     ),
-    "units in a comment": ("kaist", {}, "# t(min) x(ft) y(ft)\n" + TRACK, "# t(s) x(m) y(m)\n" + TRACK, "mentions min"),
-    "an order in a comment": ("mininet-wifi", {"step": 1.0}, "# y x\n1 2\n", "# x y\n1 2\n", "names columns y, x"),
+    "units in a comment": ("kaist", {}, "# t(min) x(ft) y(ft)\n" + TRACK, "# t(s) x(m) y(m)\n" + TRACK, "not read"),
+    "an order in a comment": ("mininet-wifi", {"step": 1.0}, "# y x\n1 2\n", "# x y\n1 2\n", "not read"),
     "another order in a comment": (
         "bonnmotion-interval",
         {},
         "# time node x y\n0 0 5 5\n",
         "# node time x y\n0 0 5 5\n",
-        "names columns time, node",
+        "not read",
     ),
-    "a comment in The ONE": ("one", {}, *(f"# {h} x y\n{ONE}{SAMPLES}" for h in ("id t", "t id")), "names columns"),
+    "a comment in The ONE": ("one", {}, *(f"# {h} x y\n{ONE}{SAMPLES}" for h in ("id t", "t id")), "not read"),
     "floats of 32 bits": ("parquet", {}, parquet("f4"), parquet("f8"), '"time" has floats of 32 bits'),
     "an empty scan": ("sociopatterns", {}, "20 1 -1\n", "20 1 2\n", '"-1" is one host, and relays'),
     "a missing peer": ("contacts", {}, "1 NA 0 5\n", "1 NAT 0 5\n", '"NA" is one host, and relays'),
@@ -168,20 +168,21 @@ DOUBTS = {
     "a unit in a comment of contacts": (
         "conn",
         {},
-        *(f"# time in {unit}\n1 CONN 0 1 up\n" for unit in ("minutes", "s")),
-        "mentions minutes",
+        *(f"# {text}\n1 CONN 0 1 up\n" for text in ("time in minutes", "")),
+        "not read",
     ),
     "a unit in a comment of ns-2": (
         "ns2",
         {},
-        *(f"# in {unit}\n$n0 set X_ 5\n" for unit in ("km", "m")),
-        "mentions km",
+        *(f"# nodes: 1{more}\n$n0 set X_ 5\n" for more in (", in km", ", pause: 2.00")),
+        "not read",
     ),
     "two devices with one name": (
         "geojson",
         {},
-        *(points({"device_id": 1}, {"device_id": other}) for other in (2, 1)),
-        "differ in a device",
+        points({"device_id": 1}, {"device_id": 2}),
+        points({}, {}),
+        'member "device_id"',
     ),
     "two receivers": (
         "nmea",
@@ -191,7 +192,7 @@ DOUBTS = {
     ),
     "dead reckoning": ("gpsd", {}, TPV(5), TPV(2), "estimated"),
     "no fix in GeoJSON": ("geojson", {}, points({}, {"fix": "none"}), points({}, {"fix": "3d"}), "no fix are skipped"),
-    "a height among properties": ("geojson", {}, points({"ele": 211.2}), points({"ele": None}), "heights among"),
+    "a height among properties": ("geojson", {}, points({"ele": 211.2}), points({"ele": None}), 'member "ele"'),
     "points in one placemark": ("kml", {}, kml(2 * POINT), kml(POINT), "only the last"),
     "lines in one placemark": ("kml", {"step": 9.0}, kml(2 * LINE), kml(LINE), "breaks between segments"),
     "nodes that never move": ("ns3", {}, NS3(1) + NS3(3), NS3(0) + NS3(1), "nodes that the file lacks (2,"),
@@ -238,15 +239,15 @@ DOUBTS = {
             "csv",
             {"columns": "time,x,y", "time_unit": "s", "length_unit": "m"},
             *(f"# {header}\n0,5,5\n" for header in (wrong, "time (s), x (m), y (m)")),
-            "names the columns differently",
+            "not read",
         )
         for wrong in ("time (s), y (m), x (m)", "time_ms,x,y", "time lon lat", "columns: time,y,x")
     },
     "a comment in Cabspotting": (
         "cabspotting",
         {},
-        *(f"# {axes} occupied time\n13.1 52.1 0 1213084687\n" for axes in ("lon lat", "lat lon (degrees)")),
-        "names columns lon, lat",
+        *(f"# {axes} occupied time\n13.1 52.1 0 1213084687\n" for axes in ("lon lat", "lat lon")),
+        "not read",
     ),
     "a quality of two digits": (
         "nmea",
@@ -266,8 +267,8 @@ DOUBTS = {
     "a labeled comment of contacts": (
         "contacts",
         {},
-        *(f"# Line format: <a> <b> <start> <{last}>\n5 6 7 40\n" for last in ("duration", "end")),
-        "in the place of END",
+        *(f"# {text}\n5 6 7 40\n" for text in ("Line format: <a> <b> <start> <duration>", "a b start end")),
+        "not read",
     ),
     "a declared duration": ("wiseml", {}, wiseml("<duration>600</duration>"), wiseml(""), '"duration"'),
 }
@@ -397,10 +398,10 @@ TPV = '{"class":"TPV","mode":3,"status":%d,"time":"2020-12-18T10:00:00Z","lat":4
 @pytest.mark.parametrize(
     ("kind", "plain", "doubtful", "options", "note"),
     [
-        ("glomosim", "0 0S (1, 2, 0)\n", "# units: km\n0 0S (1, 2, 0)\n", {}, "mentions km"),
+        ("glomosim", "0 0S (1, 2, 0)\n", "# units: km\n0 0S (1, 2, 0)\n", {}, "not read"),
         ("glomosim", "0 0S (1, 2, 0) 0 0.0\n", "0 0S (1, 2, 0) 90 0\n", {}, "numbers after a position"),
-        ("one-snapshots", "[0]\np0 1 2\n", "# units: km\n[0]\np0 1 2\n", {}, "mentions km"),
-        ("contacts", "# times in ms\n1 2 0 40\n", "# times in minutes\n1 2 0 40\n", {"time_unit": "ms"}, "read in ms"),
+        ("one-snapshots", "[0]\np0 1 2\n", "# units: km\n[0]\np0 1 2\n", {}, "not read"),
+        ("contacts", "1 2 0 40\n", "# times in minutes\n1 2 0 40\n", {"time_unit": "ms"}, "not read"),
         ("gpsd", TPV % 1, TPV % 0, {}, "status 0"),
     ],
 )

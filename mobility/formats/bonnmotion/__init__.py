@@ -31,7 +31,7 @@ FORMAT = Format(
     title="a BonnMotion file",
     endings=(".movements",),
     recognize=_recognize,
-    read=lambda source: movements.read(source.path, source.options),
+    read=lambda source: movements.read(source.path, source.options, source.unread),
     write=writing.write,
     holds=Holds(heights=True, absences="any", commented_3d=True, jumps=True),
     options=("absent",),

@@ -21,9 +21,10 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats import comments, lookalikes, marks
+from mobility.formats import lookalikes, marks
 from mobility.formats.area import outside
 from mobility.formats.bonnmotion import doubts
+from mobility.formats.unread import Unread, heading
 from mobility.formats.values import is_number
 from mobility.movement import Movement
 from mobility.options import Options
@@ -43,8 +44,9 @@ _PRESENT = re.compile(r"\s*#+\s*roamcast[-_\s]+present", re.IGNORECASE)  # howev
 _NOTHING = np.empty(0)
 _AT_ONCE = 1 << 20  # characters of a line that are split at once; more would take memory with their words
 _DIMENSIONS = re.compile(r"\s*#\s*([23])\s*D\b", re.IGNORECASE)
-_SAYING = re.compile(r"\s*#+\s*(duration|nn|J)\s*(?:[=:]|\s\d)", re.IGNORECASE)
 _NAMED = re.compile(r"\s*#+\s*(node|host|id|vehicle|user|person|device)\b\W*(\d{1,9})\b(?!\.\d)", re.IGNORECASE)
+_HEADING = heading("txy", "txyz", ("t", "x", "y", "status"))
+_KEYS = ("duration", "nn", "j", "x", "y", "z")  # that are read of a .params file
 _AFTER = 1.0  # s; GPXImport's tracks end so much after their duration
 _FIRST = 40  # lines by which a table of another format is told
 
@@ -58,12 +60,10 @@ class _Lines:
     first: list[list[str]] = field(default_factory=list)  # the words of the first of them
     singles: array[float] = field(default_factory=lambda: array("d"))  # of a file of one number a line
     at: array[int] = field(default_factory=lambda: array("q"))  # their lines in the file
+    falls: int = 0  # of their times, each of which begins a node
     dimensions: set[int] = field(default_factory=set)  # that comments tell
-    asides: list[str] = field(default_factory=list)  # sentences about comments
     doubts: list[str] = field(default_factory=list)  # sentences of the reader of lines
-    misnamed: list[str] = field(default_factory=list)  # a sentence about a comment that numbers hosts in another way
-    off: list[int] = field(default_factory=list)  # lines of nodes that are comments
-    comments: list[tuple[int, str]] = field(default_factory=list)  # the first of them, with their lines
+    heading: tuple[int, str] | None = None  # the first comment that may name the columns, with its line
     # how many numbers stood alone before a line that may part nodes -> its line
     breaks: dict[int, int] = field(default_factory=dict)
     blank: list[int] = field(default_factory=list)  # lines without a word between those of nodes
@@ -83,12 +83,12 @@ class _Parameters:
     doubts: tuple[str, ...] = ()  # sentences about lines that say nothing
 
 
-def read(path: Path, options: Options) -> Movement:
+def read(path: Path, options: Options, unread: Unread) -> Movement:
     """Nodes are named by their line's number among nodes, from "0". Raises TraceError."""
-    lines, dimensions = _take(path), options.dimensions
-    parameters = _parameters(path)
+    lines, dimensions = _take(path, unread), options.dimensions
+    parameters = _parameters(path, unread)
     told = _told_dimensions(path, lines, parameters, dimensions)
-    notes = [*lines.doubts, *lines.asides[:3], *lines.misnamed]
+    notes = list(lines.doubts)
     if 0 < len(lines.singles) < 4:  # too few for the dialect of one number a line
         _node(path, lines.at[0], np.array(lines.singles[:1]), 3)
     if lines.singles:
@@ -99,6 +99,9 @@ def read(path: Path, options: Options) -> Movement:
             notes += _statuses(trajectories)
     else:
         raise NotUnderstood(path, None, "found no node; expected a line of `t x y ...` for each node")
+    if lines.heading:
+        columns = ("t", "x", "y", "status") if lines.singles else "txyz"[: 1 + trajectories[0].points.shape[1]]
+        unread.comment(path, *lines.heading, heading(columns))
     if parameters.nodes not in (None, len(trajectories)):
         raise TraceError(
             path,
@@ -135,7 +138,7 @@ def _from_singles(
     notes.append(
         "one number per line is read as DisasterArea's dialect, `t x y status`, with a new node wherever t decreases"
     )
-    notes += [*comments.doubts(lines.comments, ("t", "x", "y", "status")), *_there_already(nodes)]
+    notes += _there_already(nodes)
     if parameters.nodes is None:
         notes += [*_unparted(lines, nodes), *doubts.order(trajectories)]
     return trajectories
@@ -146,14 +149,10 @@ def _from_rows(path: Path, lines: _Lines, parameters: _Parameters, width: int, n
     if parameters.nodes is None and all(len(row) % width == 0 for row in lines.rows):
         _refuse_tables(path, lines, parameters)
     trajectories = _nodes(path, lines, width)
-    if not lines.misnamed:
-        notes += comments.labels(lines.comments, lines.numbers)
-    notes += comments.doubts(lines.comments, "txyz"[:width])
     if width == 4:
         notes += [*marks.heights(trajectories), *marks.other_heights(trajectories)]
     if parameters.nodes is None:
         notes += _blank(lines)
-        notes += _off(lines)
         notes += doubts.names(trajectories, lines.numbers[0])
         notes += [
             *doubts.header(trajectories, lines.numbers[0]),
@@ -170,15 +169,6 @@ def _blank(lines: _Lines) -> Iterator[str]:
         yield (
             f"{len(lines.blank)} blank line{'s' if len(lines.blank) > 1 else ''} between those of nodes (line "
             f"{lines.blank[0]}) {'are' if len(lines.blank) > 1 else 'is'} ignored and not counted as a host"
-        )
-
-
-def _off(lines: _Lines) -> Iterator[str]:
-    """Nodes that somebody made comments of: those after them have other numbers now."""
-    if lines.off and lines.off[0] < lines.numbers[-1]:
-        yield (
-            f"{len(lines.off)} comment{'s' if len(lines.off) > 1 else ''} of numbers only (line {lines.off[0]}): "
-            "ignored and not counted as a host, so later hosts are numbered as if it were not there"
         )
 
 
@@ -251,7 +241,7 @@ def _beside(trajectories: list[Trajectory], parameters: _Parameters) -> Iterator
             )
 
 
-def _take(path: Path) -> _Lines:
+def _take(path: Path, unread: Unread) -> _Lines:
     lines = _Lines()
     blank: list[int] = []  # since the last line of a node
     for number, line in enumerate(read_lines(path, lines.doubts), 1):
@@ -265,11 +255,14 @@ def _take(path: Path) -> _Lines:
             lines.lives[number] = _presence(path, number, line[match.end() :])
             continue
         if line.lstrip().startswith("#"):
-            _take_comment(lines, number, line)
+            if not _take_comment(lines, number, line):
+                unread.comment(path, number, line)
             continue
         if not lines.rows and len(line) < 64 and len(line.split(None, 1)) == 1 and is_number(line.strip()):
             value = float(line.strip())
             if abs(value) <= FARTHEST:  # nor nan; else as below, which tells it
+                if lines.singles and len(lines.singles) % 4 == 0:
+                    lines.falls += value < lines.singles[-4]
                 lines.singles.append(value)
                 lines.at.append(number)
                 continue
@@ -303,27 +296,19 @@ def _presence(path: Path, number: int, text: str) -> np.ndarray:
     return times
 
 
-def _take_comment(lines: _Lines, number: int, line: str) -> None:
-    """What a comment says of the nodes, by its words."""
-    if len(lines.comments) < comments.MOST:
-        lines.comments.append((number, line))
+def _take_comment(lines: _Lines, number: int, line: str) -> bool:
+    """Take what a comment says of the nodes. Returns whether that is all it says."""
     if match := _DIMENSIONS.match(line):
         lines.dimensions.add(int(match[1]))
-    elif (match := _NAMED.match(line)) and lines.singles:
-        lines.breaks[len(lines.singles)] = number
-    elif match and int(match[2]) != len(lines.rows) and not lines.misnamed:
-        lines.misnamed.append(
-            f"the comment in line {number} names {match[1].lower()} {match[2]}, but the host after "
-            f"it is {len(lines.rows)}: hosts are "
-            "numbered by their lines, from 0"
-        )
-    # a head may have a date, a size
-    elif len(words := line[:4096].strip("# \t").split()) > (2 if lines.rows else 5) and all(map(is_number, words)):
-        lines.off.append(number)
-    elif match := _SAYING.match(line):
-        lines.asides.append(
-            f"the comment in line {number} about {match[1]} is ignored; put it into the .params next to the trace"
-        )
+    elif match := _NAMED.match(line):
+        if lines.singles:
+            lines.breaks[len(lines.singles)] = number
+        if int(match[2]) != (lines.falls + 1 if lines.singles else len(lines.rows)):
+            return False
+    elif not lines.heading and _HEADING.fullmatch(line.strip("# \t")):
+        lines.heading = number, line
+        return True
+    return bool(match and not line[match.end() :].strip(": \t"))
 
 
 def _told_dimensions(path: Path, lines: _Lines, parameters: _Parameters, option: int | None) -> int | None:
@@ -498,19 +483,27 @@ def _there_already(nodes: list[np.ndarray]) -> Iterator[str]:
         )
 
 
-def _parameters(path: Path) -> _Parameters:
+def _parameters(path: Path, unread: Unread) -> _Parameters:
     """What the key=value lines of the .params file beside the trace say of its length and its nodes."""
     beside = companion(path, ".params", ".movements")
     found: dict[str, str] = {}
     strange: list[int] = []  # lines
+    others: dict[str, int] = {}  # key -> line
     if beside.is_file():
         for number, line in enumerate(read_lines(beside), 1):
             key, equals, value = (part.strip() for part in line.partition("="))
             key = key.lower()
-            if (not equals or re.search(r"[\s:]", key)) and key and not key.startswith("#"):
+            if key.startswith("#"):
+                unread.comment(beside, number, line)
+            elif line.strip() and not (equals and re.fullmatch(r"[^\s:]+", key)):
                 strange.append(number)
-            elif key in ("duration", "nn", "j", "x", "y", "z") and found.setdefault(key, value) != value:
+            elif key in _KEYS and found.setdefault(key, value) != value:
                 raise TraceError(beside, number, f"found {key} a second time, with another value; keep one of them")
+            elif key and key not in _KEYS:
+                others.setdefault(key, number)
+    if found and "model" not in others:  # with it, they are the settings from which BonnMotion made the trace
+        for key, number in others.items():
+            unread.add(beside, number, "key", key)
     idle = beside.is_file() and not found
     doubts = [
         f"{key}={found[key][:40]} in {beside.name} next to it is not a length in m, so places are not compared with it"

@@ -22,7 +22,7 @@ def _read(source: Source, haggle: bool) -> Movement:
             raise found.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
         if len(words) != width or width < 4 or not is_number(words[2]):
             raise found.misfit()
-        if width > (6 if haggle else 4):
+        if width > (6 if haggle else 4) or haggle and not all(map(is_number, words[4:])):
             found.note("further columns are ignored")
         up, down = found.time(words[2]), found.time(words[3])
         if step and up == down:

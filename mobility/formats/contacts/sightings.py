@@ -14,9 +14,10 @@ from collections.abc import Iterator
 import numpy as np
 
 from mobility.contacts import CONTACT
-from mobility.formats import comments, marks
+from mobility.formats import marks
 from mobility.formats.format import Source
 from mobility.formats.samples import in_order
+from mobility.formats.unread import heading
 from mobility.formats.values import is_number, number, quoted
 from mobility.movement import Movement
 from mobility.options import SECONDS
@@ -30,6 +31,21 @@ DECLARES = "# roamcast "
 _DECLARES = re.compile(rf"{DECLARES}|(?i:\s*#+\s*roamcast[\s:-]+(?=(?:duration|host|present)\b))")  # however typed
 _TIMES = {"t", "ts", "time", "timestamp", "start", "starttime", "begin", "up", "end", "endtime", "stop", "down"}
 _LENGTHS = {"duration", "dur", "length"}
+# a word for a unit of time -> its symbol
+_TIME_UNITS = {
+    word: symbol
+    for symbol, names in {
+        "s": "sec second",
+        "ms": "msec milli millisec millisecond",
+        "us": "\u00b5s \u03bcs usec micro microsec microsecond",
+        "ns": "nsec nano nanosec nanosecond",
+        "min": "min minute",
+        "h": "hr hour",
+        "d": "day",
+        "frame": "frame tick",
+    }.items()
+    for word in (symbol, *(name + plural for name in names.split() for plural in ("", "s")))
+}
 _MANY = 20  # contacts, from which on their times should be more varied than their hosts
 
 
@@ -67,10 +83,10 @@ class Sightings:
 
     def __init__(self, source: Source, layout: str) -> None:
         """`layout`: what a line looks like, for messages."""
-        self.notes = comments.of_file(source.path, time_unit=source.options.time_unit or "s")
+        self.notes: list[str] = []
         self.line = 0
         self.duration: float | None = None  # s, if the file declares it
-        self._path, self._layout = source.path, layout
+        self._path, self._layout, self._unread = source.path, layout, source.unread
         self._unit = SECONDS[source.options.time_unit or "s"]
         self._ids: dict[str, int] = {}
         self._declared: dict[str, Trajectory] = {}
@@ -82,6 +98,8 @@ class Sightings:
 
     def rows(self, header: bool = False) -> Iterator[list[str]]:
         """The fields of each record. With `header`, the first line may name the columns."""
+        columns = self._layout.replace("HOST HOST", "{} {}").replace("TIME", "t")
+        usual = heading(*(columns.format(*hosts).split() for hosts in ("ab", "ij"))) if self._unit == 1 else None
         for self.line, text in enumerate(read_lines(self._path, self.notes), 1):
             self._limit(self.line)
             if "#" in text and (match := _DECLARES.match(text)):
@@ -92,14 +110,11 @@ class Sightings:
                     self._check_header(words)
                     self.notes.append(f"line {self.line} is skipped as a header; columns are read as `{self._layout}`")
                 else:
-                    self.notes += comments.numbered(self.line, words) if header else ()
+                    self.notes += marks.numbered(self.line, words) if header else ()
                     yield words
                 header = False
-            elif header and is_header(words := words_of(comments.heading(text))):
-                try:
-                    self._check_header(words)
-                except TraceError as error:  # only a note, because the comment may be prose
-                    self.notes.append(f"if the comment in line {self.line} names the columns: {error.problem}")
+            else:
+                self._unread.comment(self._path, self.line, text, usual)
 
     def error(self, problem: str) -> TraceError:
         return TraceError(self._path, self.line, problem)
@@ -180,11 +195,11 @@ class Sightings:
 
     def _check_header(self, headings: list[str]) -> None:
         """Refuse a header that contradicts how the columns are read."""
-        for heading, role in zip(headings[:4], self._layout.split()):
-            words = [word.lower() for word in re.findall("[A-Z]?[a-z]+|[A-Z]+", heading)]
-            found = f"found the column {quoted(heading)}"
+        for title, role in zip(headings[:4], self._layout.split()):
+            words = [word.lower() for word in re.findall("[A-Z]?[a-z]+|[A-Z]+", title)]
+            found = f"found the column {quoted(title)}"
             unit = _unit(words)
-            if len(words) > 1 and words[-1] in comments.TIME_UNITS:
+            if len(words) > 1 and words[-1] in _TIME_UNITS:
                 words.pop()
             if _TIMES.issuperset(words) if role == "HOST" else _LENGTHS.intersection(words):
                 raise self.error(f"{found} in the place of {role}; give the columns `{self._layout}`")
@@ -221,8 +236,8 @@ def _unit(words: list[str]) -> str | None:
     """The unit among the words of a heading. Short ones count only after a name (not in `min_time`), and the day of
     `time_of_day` is none."""
     for before, word in zip(["", *words], words):
-        if word in comments.TIME_UNITS and before != "of" and (before or word not in ("s", "h", "d", "min")):
-            return comments.TIME_UNITS[word]
+        if word in _TIME_UNITS and before != "of" and (before or word not in ("s", "h", "d", "min")):
+            return _TIME_UNITS[word]
     return None
 
 

@@ -11,21 +11,23 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from mobility.formats import comments
+from mobility.formats import marks
 from mobility.formats.format import Format, Head, Match
 from mobility.formats.gps.reading import Fix, Reading, read_logs
 from mobility.formats.gps.writing import LOGS, Rows, write_logs
 from mobility.formats.samples import RECORDED
+from mobility.formats.unread import heading
 from mobility.formats.values import is_number, number
 from mobility.textfile import NotUnderstood, TraceError, read_lines
 
 
-def _numbers(reading: Reading, columns: str) -> Iterator[tuple[int, list[float]]]:
-    width = len(columns.split())
+def _numbers(reading: Reading, columns: str, short: str) -> Iterator[tuple[int, list[float]]]:
+    width, usual = len(columns.split()), heading(short.split())
     for line, text in enumerate(read_lines(reading.path, reading.notes), 1):
         words = text.split(None, width)
-        reading.notes += comments.numbered(line, words) if line == 1 else ()
+        reading.notes += marks.numbered(line, words) if line == 1 else ()
         if not words or words[0].startswith("#"):
+            reading.unread.comment(reading.path, line, text, usual)
             continue
         if len(words) != width or not all(map(is_number, words)):
             raise NotUnderstood(reading.path, line, f"found a line that is not {width} numbers; expected `{columns}`")
@@ -46,8 +48,7 @@ def _recognize_kaist(head: Head) -> Match:
 
 
 def _parse_kaist(reading: Reading) -> Iterator[Fix]:
-    reading.notes += comments.of_file(reading.path, "txy")
-    for line, (time, x, y) in _numbers(reading, "time x y"):
+    for line, (time, x, y) in _numbers(reading, "time x y", "t x y"):
         yield line, time, x, y, math.nan
 
 
@@ -68,8 +69,7 @@ def _recognize_cabs(head: Head) -> Match:
 
 
 def _parse_cabs(reading: Reading) -> Iterator[Fix]:
-    reading.notes += comments.of_file(reading.path, ("lat", "lon", "occupied", "time"))
-    for line, (lat, lon, occupied, time) in _numbers(reading, "latitude longitude occupied time"):
+    for line, (lat, lon, occupied, time) in _numbers(reading, "latitude longitude occupied time", "lat lon occupied t"):
         if occupied not in (0, 1):
             raise NotUnderstood(reading.path, line, f"found {occupied:g} in the third column; expected 0 or 1")
         yield line, time, lon, lat, math.nan

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
+from collections.abc import Collection
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -17,9 +18,13 @@ from mobility.geo import crs_problem
 from mobility.textfile import NotUnderstood, TraceError, open_bytes
 
 MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
-_OWNERS = ("device", "device_id", "deviceId", "user", "user_id", "userId", "vehicle", "vehicle_id", "track_fid")
-_HEIGHTS = ("ele", "elevation", "alt", "altitude")  # GDAL keeps the first from GPX, as it does "fix"
-_NOT_A_HEIGHT = "heights among the properties are ignored; only a third coordinate is a height"
+_NAMES = ("node", "host", "name", "id")
+# members that say nothing about who is where: of any object, and among properties (from GPX, and simplestyle)
+_FRAME = {"type", "bbox"}
+_LOOKS = {
+    *"desc description cmt sym title type _gpxType speed course sat hdop vdop pdop".split(),
+    *"stroke stroke-width stroke-opacity fill fill-opacity marker-color marker-size marker-symbol".split(),
+}
 _SIGN = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
 
 
@@ -46,56 +51,65 @@ def _load(path: Path) -> Any:
         raise NotUnderstood(path, line, "found malformed JSON; correct it, or export it again") from None
 
 
-def _first(properties: object, *keys: str) -> Any:
-    """The value of the first key that has one, or else an empty text."""
-    known = properties if isinstance(properties, dict) else {}
-    return next((known[key] for key in keys if known.get(key) is not None), "")
+def _take(holder: object, *keys: str) -> Any:
+    """Removes and returns the value of the first key that has one, or else an empty text. What remains is unread."""
+    known = holder if isinstance(holder, dict) else {}
+    return next((known.pop(key) for key in keys if known.get(key) is not None), "")
+
+
+def _rest(reading: Reading, holder: object, harmless: Collection[str]) -> None:
+    for key, value in holder.items() if isinstance(holder, dict) else [(str(holder), holder)]:
+        if key not in harmless and value not in (None, ""):
+            reading.unread.add(reading.path, 0, "member", key)
 
 
 def _parse(reading: Reading) -> None:
     root = _load(reading.path)
-    if problem := crs_problem(_first(root, "crs")):
+    if problem := crs_problem(_take(root, "crs")):
         raise TraceError(reading.path, None, problem)
-    features = _first(root, "features")
-    points: dict[str, tuple[Track, object]] = {}  # by name, each with the properties of its first point
-    for k, feature in enumerate(features if isinstance(features, list) else [root], 1):
+    features = [root]
+    if isinstance(root, dict) and isinstance(root.get("features"), list):
+        features = root.pop("features")
+        _rest(reading, root, {*_FRAME, "name"})
+    points: dict[str, Track] = {}  # by name
+    for k, feature in enumerate(features, 1):
         try:
             _feature(reading, feature, points)
         except TraceError as error:
             raise TraceError(reading.path, None, f"feature {k}: {error.problem}") from None
 
 
-def _feature(reading: Reading, feature: object, points: dict[str, tuple[Track, object]]) -> None:
-    properties = _first(feature, "properties")
-    name = tidy(str(_first(properties, "node", "host", "name", "id")))
-    times = _first(properties, "coordTimes", "times") or _first(_first(properties, "coordinateProperties"), "times")
-    match _first(feature, "geometry") or feature:
-        case {"type": "Point", "coordinates": place} if (time := _first(properties, "time", "timestamp")) != "":
+def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> None:
+    properties, geometry = _take(feature, "properties"), _take(feature, "geometry") or feature
+    name = tidy(str(_take(properties, *_NAMES)))
+    match geometry:
+        case {"type": "Point", "coordinates": place} if (time := _take(properties, "time", "timestamp")) != "":
             if not name:
                 reading.count(0, "points without the property node, host, name or id all belong to one host")
-            elif _first(properties, "node", "host") == "" and tidy(str(_first(properties, "id"))) not in ("", name):
-                reading.count(0, "points with both a name and an id are grouped into hosts by their name")
-            if _first(properties, "fix") == "none" and not reading.accepts_void(0):
+            if not reading.accepts_fix(0, str(_take(properties, "fix"))):
                 return
-            if isinstance(place, list) and len(place) == 2 and _first(properties, *_HEIGHTS) != "":
-                reading.count(0, _NOT_A_HEIGHT)
             if name not in points:
-                points[name] = reading.track(0, "series of points", 1, name), properties
-            track, first = points[name]
-            if name and any(_first(first, key) != _first(properties, key) for key in _OWNERS):
-                reading.count(0, "points that share a host's name but differ in a device, user or track are one host")
-            _line(reading, track, [place], [time])
+                points[name] = reading.track(0, "series of points", 1, name)
+            _line(reading, points[name], [place], [time])
+            labels = {key for key in _NAMES if tidy(str(properties.get(key))) == name}
         case {"type": "LineString" | "MultiLineString" as kind, "coordinates": parts}:
-            track = reading.track(0, "lines without times", 0 if times else 2, name or tidy(str(_first(feature, "id"))))
+            nested = _take(properties, "coordinateProperties")
+            times = _take(properties, "coordTimes", "times") or _take(nested, "times")
+            own_id = tidy(str(_take(feature, "id")))
+            track = reading.track(0, "lines without times", 0 if times else 2, name or own_id)
             for part, own in [(parts, times)] if kind == "LineString" else _paired(reading, parts, times):
                 if track.fixes:
                     reading.count(0, JOINED)
                 _line(reading, track, part, own)
-            heights = _first(properties, *_HEIGHTS) or _first(_first(properties, "coordinateProperties"), *_HEIGHTS)
-            if heights and track.fixes and math.isnan(track.fixes[-1]):
-                reading.count(0, _NOT_A_HEIGHT)
+            _rest(reading, nested, ())
+            labels = {*_NAMES, "time"} if times else {*_NAMES}  # a line is a host by any name; `time` is its first
         case _:
             reading.count(0, "features that are neither lines nor points with a time are skipped")
+            return
+    _rest(reading, properties, _LOOKS | labels)
+    _rest(reading, geometry, {*_FRAME, "coordinates"})
+    if feature is not geometry:
+        _rest(reading, feature, _FRAME)
 
 
 def _paired(reading: Reading, places: object, times: object) -> list[tuple[list[object], object]]:

@@ -19,6 +19,12 @@ from mobility.textfile import TraceError, read_lines
 
 _OTHER = re.compile(r'"class": ?"(VERSION|DEVICES?|WATCH|SKY|PPS|TOFF|GST|ATT)"')
 _FLAT = re.compile(r"\{[^{}\[\]]{1,4096}\}")  # a TPV report has nothing nested in it
+_KNOWN = {
+    *"class device mode status time lat lon alt altMSL altHAE".split(),
+    # errors, velocities, the same position in other terms, and the state of the receiver
+    *"ept epx epy epv eph epd eps epc sep track magtrack magvar speed climb velN velE velD geoidSep".split(),
+    *"ecefx ecefy ecefz ecefvx ecefvy ecefvz ecefpAcc ecefvAcc tag leapseconds dgpsAge dgpsSta ant jam temp".split(),
+}
 
 
 def _recognize(head: Head) -> Match:
@@ -58,6 +64,10 @@ def _parse(reading: Reading) -> Iterator[Fix]:
             reading.count(line, UNMEASURED)
         elif report.get("status") == 0:
             reading.count(line, "positions with status 0 are used; an old gpsd means no fix by it, a new one unknown")
+        elif report.get("status", 1) not in (1, 2, 3, 4, 6, 9):
+            reading.unread.add(reading.path, line, "status", str(report["status"]))
+        for key in sorted(report.keys() - _KNOWN):
+            reading.unread.add(reading.path, line, "member", key)
         device = device or report.get("device")
         if report.get("device", device) != device:
             raise TraceError(reading.path, line, "found a second device; give a folder with a file for each receiver")

@@ -10,7 +10,7 @@ from mobility.formats.values import number, timestamp
 from mobility.movement import Movement
 from mobility.textfile import NotUnderstood, TraceError, read_lines
 
-_ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+)\t(\S+)\t(\S+)\t\d+\t\S+")
+_ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+)\t(\S+)\t(\S+)\t\d+\t[-+.\deE]+")
 
 
 def _read(source: Source) -> Movement:

@@ -10,32 +10,38 @@ from mobility.formats.format import Files, Format, Match, Target
 from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
 from mobility.formats.gps.writing import TRACKS, waypoints
 from mobility.formats.samples import RECORDED
-from mobility.formats.simulators.common import accounted_children
 from mobility.formats.values import iso
-from mobility.formats.xmlfile import Element, elements
+from mobility.formats.xmlfile import Element, Shape, elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError
 
-# The children of these elements in GPX 1.0 and 1.1. Any other may hold a track or a height under a wrong name.
-_ABOUT = "name cmt desc src link url urlname type extensions"
-_POINT = "ele time course speed magvar geoidheight sym fix sat hdop vdop pdop ageofdgpsdata dgpsid"
-_CHILDREN = {
-    parent: {*_ABOUT.split(), *own.split()}
-    for parent, own in {
-        "gpx": "metadata wpt rte trk author email time keywords bounds",
-        "trk": "number trkseg trkpt",
-        "rte": "number rtept",
-        "trkseg": "trkpt",
+# GPX 1.0 and 1.1, and the extensions of Garmin and of sports watches
+_ABOUT = "~cmt ~desc ~src ~link ~url ~urlname ~type extensions"
+_POINT = (
+    f"@lat @lon ele time fix {_ABOUT} ~name ~course ~speed ~magvar ~geoidheight ~sym ~sat ~hdop ~vdop ~pdop "
+    "~ageofdgpsdata ~dgpsid"
+)
+_SENSORS = "~hr ~cad ~atemp ~wtemp ~power ~speed ~course ~bearing"
+_SHAPE = Shape(
+    {
+        "gpx": f"@version @creator trk rte trkpt ~wpt {_ABOUT} ~name ~metadata ~author ~email ~time ~keywords ~bounds",
+        "trk": f"!name trkseg trkpt ~number {_ABOUT}",
+        "rte": f"!name rtept ~number {_ABOUT}",
+        "trkseg": "trkpt extensions",
         "trkpt": _POINT,
         "rtept": _POINT,
-    }.items()
-}
+        "extensions": f"TrackExtension RouteExtension TrackPointExtension ~TrackStatsExtension {_SENSORS}",
+        "TrackExtension": "~DisplayColor",
+        "RouteExtension": "~DisplayColor ~IsAutoNamed",
+        "TrackPointExtension": _SENSORS,
+    }
+)
 
 
 def _parse(reading: Reading) -> None:
     track = None
     details: dict[str, Element] = {}
-    for opens, element in accounted_children(elements(reading.path), _CHILDREN, reading.notes):
+    for opens, element in elements(reading.path, _SHAPE, reading.unread):
         match opens, element.parent and element.parent.tag, element.tag:
             case True, "gpx", "trk":
                 track = reading.track(element.line, "empty tracks", 0)
@@ -60,7 +66,7 @@ def _parse(reading: Reading) -> None:
 def _point(reading: Reading, track: Track | None, point: Element, details: dict[str, Element]) -> None:
     if track is None:
         raise TraceError(reading.path, point.line, "found a point outside a track; put it in <gpx><trk><trkseg>")
-    if "fix" in details and details["fix"].text.lower() == "none" and not reading.accepts_void(point.line):
+    if "fix" in details and not reading.accepts_fix(point.line, details["fix"].text):
         return
     time = reading.time(details["time"].line, details["time"].text) if "time" in details else math.nan
     height = details["ele"].number() if "ele" in details else math.nan

@@ -14,12 +14,34 @@ from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, ti
 from mobility.formats.gps.writing import TRACKS, waypoints
 from mobility.formats.samples import MOST_SAMPLES, RECORDED
 from mobility.formats.values import iso
-from mobility.formats.xmlfile import Element, elements
+from mobility.formats.xmlfile import Element, Shape, elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError
 
 Events = Iterator[tuple[bool, Element]]
 _GROUND = "heights are taken as written, although their altitudeMode is not absolute"
+_LOOKS = (
+    "@id ~description ~snippet ~Snippet ~open ~visibility ~balloonVisibility ~author ~link ~address ~phoneNumber "
+    "~Style ~StyleMap ~CascadingStyle ~styleUrl ~LookAt ~Camera"
+)
+_FOLDER = f"Document Folder Placemark ~NetworkLink !name ~TimeSpan ~Schema {_LOOKS}"  # the span is that of its content
+_GEOMETRIES = "Track MultiTrack LineString Point MultiGeometry"
+_DRAWN = "@id altitudeMode ~extrude ~tessellate"
+_SHAPE = Shape(
+    {
+        "kml": _FOLDER,
+        "Document": _FOLDER,
+        "Folder": _FOLDER,
+        "Placemark": f"!name TimeStamp {_GEOMETRIES} {_LOOKS}",
+        "TimeStamp": "@id when",
+        "MultiGeometry": f"@id {_GEOMETRIES}",
+        "MultiTrack": "@id Track altitudeMode ~interpolate",
+        "Track": f"when coord ~angles {_DRAWN}",
+        "LineString": f"coordinates {_DRAWN}",
+        "Point": f"coordinates {_DRAWN}",
+    },
+    comments=r"(Normal|Highlighted) (route|track|multiTrack|waypoint) style",  # GPSBabel's
+)
 
 
 def _inside(events: Events, outer: Element) -> Iterator[tuple[bool, str, Element]]:
@@ -31,7 +53,7 @@ def _inside(events: Events, outer: Element) -> Iterator[tuple[bool, str, Element
 
 
 def _parse(reading: Reading) -> None:
-    events = elements(reading.path)
+    events = elements(reading.path, _SHAPE, reading.unread)
     for _, root in events:
         _folder(reading, events, root, "")
 
@@ -47,8 +69,6 @@ def _folder(reading: Reading, events: Events, folder: Element, name: str) -> Non
                 _folder(reading, events, element, name)
             case True, _, "NetworkLink":
                 reading.count(element.line, "links to other files are not followed")
-            case True, _, "coord" | "coordinates":
-                reading.count(element.line, "positions outside a <Placemark> are skipped")
             case True, _, "Placemark" if fix := _placemark(reading, events, element):
                 points = points or reading.track(element.line, "folders of points", 1, name)
                 reading.count(element.line, "points with timestamps form one track per <Folder>")
@@ -72,7 +92,7 @@ def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[fl
                 for word in re.finditer(r"\S+", element.text.replace(", ", ",")):
                     place = reading.place(element.line, word[0].split(",", 3))
                     reading.hold(drawn.fixes, (element.line, math.nan, *place))
-            case False, "TimeStamp", "when" if element.parent and element.parent.parent is placemark:
+            case False, "TimeStamp", "when":
                 if when:
                     reading.count(element.line, "of several timestamps in one placemark, only the last is used")
                 when = element
@@ -88,6 +108,8 @@ def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[fl
         return point.line, reading.time(when.line, when.text), *reading.place(point.line, point.text.split(",", 3))
     if not track and not drawn:
         reading.count(placemark.line, "placemarks without a track, a line or a point with a timestamp are skipped")
+    elif alone := when or point:
+        reading.unread.add(reading.path, alone.line, "element", "TimeStamp" if when else "Point")
     return None
 
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial, reduce
+from itertools import filterfalse
 from operator import xor
 from pathlib import Path
 
@@ -27,6 +28,9 @@ _CLOCK = re.compile(r"([01]\d|2[0-3])([0-5]\d)((?:[0-5]\d|60)(?:\.\d*)?)")
 _ANGLE = re.compile(r"(\d{1,3})([0-5]\d(?:\.\d*)?|60\.0*)")
 _FIELDS = {"RMC": (1, 3, 2), "GGA": (1, 2, 6), "GLL": (5, 1, 6)}  # of the time, the latitude and the status
 _MODES = {"RMC": 12, "GGA": 6, "GLL": 7}  # the field that says how the position was found
+_WIDTHS = {"RMC": 14, "GGA": 15, "GLL": 8}  # fields, as of NMEA 4.1
+_FIELD = re.compile(r"[-+\d.]*|[A-Za-z]")  # speed, course, precision and the like, or their units
+_STATES = {"", *"AVNEMSDFRP123456789"}  # of the status and the mode, without leading zeros
 _DAY, _YEAR_2070 = 86400.0, 3155760000.0  # s
 _APART = 3e-4  # degrees, some 30 m: the sentences of one receiver agree better
 _Record = tuple[float, float, float, float, float]  # time of day, its midnight, longitude, latitude, height
@@ -83,6 +87,8 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
         return None
     if mode.lstrip("0") in ("E", "M", "S", "6", "7", "8"):
         reading.count(line, UNMEASURED)
+    for state in sorted({fields[status].lstrip("0"), mode.lstrip("0")} - _STATES):
+        reading.unread.add(reading.path, line, "status", state)
     hours, minutes, seconds = _parts(_CLOCK, fields[clock])
     midnight = height = math.nan
     if kind == "RMC" and (date := fields[9]):
@@ -94,6 +100,9 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
         reading.count(line, "heights in a unit other than meters are read as unknown")
         height = math.nan
     x, y = _degrees(lon, {"E": 1, "W": -1}[east]), _degrees(lat, {"N": 1, "S": -1}[north])
+    width = _WIDTHS[kind]
+    for field in (*filterfalse(_FIELD.fullmatch, fields[1:width]), *filter(None, fields[width:])):
+        reading.unread.add(reading.path, line, "field", field)
     return 3600 * hours + 60 * minutes + seconds, midnight, x, y, height
 
 

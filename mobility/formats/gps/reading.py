@@ -51,7 +51,7 @@ class Reading:
 
     def __init__(self, source: Source) -> None:
         self.path, self.options, self.samples = source.path, source.options, Samples(source)
-        self.notes = self.samples.notes
+        self.notes, self.unread = self.samples.notes, source.unread
         self.folder = source.files != (source.path,)
         self.tracks: list[Track] = []
         self._counts: dict[str, tuple[int, str]] = {}
@@ -92,6 +92,12 @@ class Reading:
         use = self.options.no_fix == "use"
         self.count(line, "positions marked as no fix are " + ("used" if use else 'skipped unless no_fix = "use"'))
         return use
+
+    def accepts_fix(self, line: int, fix: str) -> bool:
+        """Whether to use a position with this kind of fix, as GPX names them; it may be empty."""
+        if fix.lower() not in ("", "none", "2d", "3d", "dgps", "pps"):
+            self.unread.add(self.path, line, "fix", fix)
+        return fix.lower() != "none" or self.accepts_void(line)
 
     def track(self, line: int, kind: str, rank: int, name: str = "") -> Track:
         """A new track of the current file."""

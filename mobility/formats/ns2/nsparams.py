@@ -13,6 +13,7 @@ from pathlib import Path
 
 from mobility.formats.area import outside
 from mobility.formats.ns2 import tcl
+from mobility.formats.unread import Unread
 from mobility.textfile import TraceError, companion, read_lines
 
 _SET = re.compile(r'set\s+(?:(?:\w+\((\w+)\))|(\w+))\s+(?:"([^"]*)"|\{([^{}]*)\}|(\S+))')
@@ -61,7 +62,7 @@ class Parameters:
         return told
 
 
-def read(trace: Path) -> Parameters:
+def read(trace: Path, unread: Unread) -> Parameters:
     """Read the file next to a trace, if there is one. Raises TraceError."""
     beside = companion(trace, ".ns_params", ".ns_movements")
     found = Parameters(beside)
@@ -69,7 +70,7 @@ def read(trace: Path) -> Parameters:
         other = companion(trace, ".params", ".ns_movements")
         found.other = other.name if other.is_file() else ""
         return found
-    for number, line in tcl.joined(beside, enumerate(read_lines(beside), 1)):
+    for number, line in tcl.joined(beside, enumerate(read_lines(beside), 1), unread):
         for command in line.split(";"):
             if not (command := command.strip()):
                 continue

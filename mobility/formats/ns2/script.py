@@ -24,11 +24,11 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats import comments
 from mobility.formats.area import outside
 from mobility.formats.format import Source
 from mobility.formats.ns2 import nsdoubts, nsparams, tcl
 from mobility.formats.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, Bulk, X
+from mobility.formats.unread import Unread
 from mobility.movement import Movement
 from mobility.textfile import (
     FARTHEST,
@@ -96,7 +96,7 @@ def read(source: Source) -> Movement:
     Without a declared duration, the movement ends with its last leg.
     """
     path, zero_speed = source.path, source.options.zero_speed
-    script = _read(path)
+    script = _read(path, source.unread)
     if script.switches and not script.nodes:
         raise TraceError(path, None, "this is SUMO's activity file, which has no movement; give its mobility file")
     if not script.nodes:
@@ -109,19 +109,18 @@ def read(source: Source) -> Movement:
         for node in nodes.values()
     )
     names = sorted(nodes, key=lambda name: (0, int(name), name) if name.isdecimal() else (1, 0, name))
-    lives, activity = _activity(path, script)
+    lives, activity = _activity(path, script, source.unread)
     trajectories = [
         _drive(path, nodes[name], script, 2 if flat else 3, zero_speed == "jump", lives.get(name)) for name in names
     ]
     last = max(0.0, *(float(t.times[-1]) for t in trajectories))
-    beside = nsparams.read(path)
+    beside = nsparams.read(path, source.unread)
     duration, lasts = _duration(path, script, beside, last)
     low = np.min([np.asfortranarray(t.points).min(axis=0) for t in trajectories], axis=0).tolist()
     high = np.max([np.asfortranarray(t.points).max(axis=0) for t in trajectories], axis=0).tolist()
     legs = {name: nodes[name].legs for name in names}
     notes = [
         *script.doubts,
-        *comments.of_file(path),
         *_defaulted(script, source.options.unplaced is not None),
         *_remarks(script, zero_speed, last),
         *nsdoubts.order(legs),
@@ -137,10 +136,10 @@ def read(source: Source) -> Movement:
     )
 
 
-def _read(path: Path) -> _Script:
+def _read(path: Path, unread: Unread) -> _Script:
     script, bulk = _Script(), Bulk()
     comment = 0  # the line before, if it is one
-    for number, line in tcl.joined(path, bulk.sift(read_blocks(path, script.doubts, BLOCK))):
+    for number, line in tcl.joined(path, bulk.sift(read_blocks(path, script.doubts, BLOCK)), unread):
         if comment and number > comment + 1:
             script.asides[_GOES_ON] += 1
             script.first_aside.setdefault(_GOES_ON, comment)
@@ -240,12 +239,12 @@ def _node(path: Path, number: int, word: str, script: _Script) -> _Node:
     return node
 
 
-def _activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[float, float]]], Path | None]:
+def _activity(path: Path, script: _Script, unread: Unread) -> tuple[dict[str, list[tuple[float, float]]], Path | None]:
     """When each host is there, by the file that SUMO writes beside the movement; and which file said so."""
     switches, file = script.switches, path if script.switches else None
     if not switches and os.path.isfile(beside := activity_file(path)):
         file, switches = beside, []
-        for number, line in tcl.joined(beside, enumerate(read_lines(beside), 1)):
+        for number, line in tcl.joined(beside, enumerate(read_lines(beside), 1), unread):
             for said in tcl.understand(beside, number, line):
                 if not isinstance(said, tcl.Switch):
                     raise TraceError(

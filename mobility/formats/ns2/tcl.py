@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from mobility.formats.unread import Unread
 from mobility.textfile import FARTHEST, NotUnderstood, TraceError
 
 MOST_JOINED = 1 << 20  # characters
@@ -132,9 +133,28 @@ class Aside:
 
 
 STATUS = "a node's status"
+_COMMENT = re.compile(r'(?:^|(?<=[\s;}]))#.*|(?<=")#[^"]*$')
+_SETTING = (
+    r"(?:nodes|pause|pause type|speed type|(?:min|max|avg) speed|max time|max [xy]|nominal range|link bw|"
+    r"Destination Unreachables|Route Changes|Link Changes)\s*[:=]?\s*[\d.]+(?:e[-+]?\d+)?"
+)
+# the header and statistics of setdest and CORE, SUMO's ids, and the commands that BonnMotion writes as comments
+_USUAL_COMMENT = re.compile(
+    rf"{_SETTING}(?:[\s,]+{_SETTING})*|Node \| Route Changes \| Link Changes|\d+ \| +\d+ \| +\d+|SUMO-ID: \S+"
+    r'|\$ns_ at [-\d.E]+ "\$node_\(\d+\) setdest(?: [-\d.E]+){3,4}"|\$node_\(\d+\) set Z_ [-\d.E]+',
+    re.IGNORECASE,
+)
 
 
-def joined(path: Path, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, str]]:
+def joined(path: Path, lines: Iterable[tuple[int, str]], unread: Unread) -> Iterator[tuple[int, str]]:
+    """Like `_joined`, and tells `unread` the comments."""
+    for number, line in _joined(path, lines):
+        if "#" in line and (comment := _COMMENT.search(line)):
+            unread.comment(path, number, comment[0], _USUAL_COMMENT)
+        yield number, line
+
+
+def _joined(path: Path, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, str]]:
     """Lines and the numbers at which they begin; one that ends in a backslash continues in the next."""
     begin, parts, length = 0, [], 0
     for number, line in lines:

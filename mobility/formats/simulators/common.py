@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Iterator, Mapping
+import re
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -28,12 +29,24 @@ def sure(found: object) -> Match:
     return Match.SURE if found else Match.NO
 
 
-def lines(path: Path, notes: list[str]) -> Iterator[tuple[int, str]]:
-    """The numbered lines that are neither blank nor `#` comments, stripped. Raises TraceError."""
+def lines(path: Path, samples: Samples, usual: re.Pattern[str] | None = None) -> Iterator[tuple[int, str]]:
+    """The numbered lines that are neither blank nor `#` comments, stripped. Raises TraceError.
+
+    Comments count as unread, unless they are `usual`.
+    """
+    for line, text in all_lines(path, samples.notes):
+        if text[0] == "#":
+            samples.unread.comment(path, line, text, usual)
+        else:
+            yield line, text
+
+
+def all_lines(path: Path, notes: list[str]) -> Iterator[tuple[int, str]]:
+    """Likewise with the comments, for a reader that accounts for them itself."""
     for line, text in enumerate(map(str.strip, read_lines(path, notes)), 1):
-        if text and text[0] != "#":
-            if len(text) > _MOST_LINE:
-                raise NotUnderstood(path, line, f"found a line of more than {_MOST_LINE} characters; split it")
+        if len(text) > _MOST_LINE and text[0] != "#":
+            raise NotUnderstood(path, line, f"found a line of more than {_MOST_LINE} characters; split it")
+        if text:
             yield line, text
 
 
@@ -63,32 +76,6 @@ def until(movement: Movement, end: float) -> Movement:
         notes.append(f"the header ends at {end:.15g} s, but hosts stop at {last:.15g} s; the file may be truncated")
     lasts = "from its header" if end >= last else movement.lasts
     return movement.replace(duration=max(last, end), notes=notes, lasts=lasts)
-
-
-def accounted(events: Iterable[tuple[bool, Element]], known: str, notes: list[str]) -> Iterator[tuple[bool, Element]]:
-    """The same events, and then a note on the elements below the root that are not among the words of `known`."""
-    tags, others = set(known.split()), set[str]()
-    try:
-        for opens, element in events:
-            if opens and element.parent and element.tag not in tags and element.parent.tag not in others:
-                others.add(element.tag)
-            yield opens, element
-    finally:  # also if the file is truncated
-        notes += ignored("other elements", others)
-
-
-def accounted_children(
-    events: Iterable[tuple[bool, Element]], known: Mapping[str, Collection[str]], notes: list[str]
-) -> Iterator[tuple[bool, Element]]:
-    """The same for a format with too many elements to list: only the children of the tags in `known` are looked at."""
-    others = set[str]()
-    try:
-        for opens, element in events:
-            if opens and element.parent and element.tag not in known.get(element.parent.tag, (element.tag,)):
-                others.add(element.tag)
-            yield opens, element
-    finally:
-        notes += ignored("other elements", others)
 
 
 class Record(dict[str, Element]):

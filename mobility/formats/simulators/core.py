@@ -12,22 +12,46 @@ from mobility.formats.samples import Samples
 from mobility.formats.simulators.common import (
     FROM_1,
     SHOWN,
-    accounted_children,
+    all_lines,
     ignored,
-    lines,
     numbers,
     sure,
     unexpected,
 )
 from mobility.formats.values import is_number, number, quoted
-from mobility.formats.xmlfile import elements
+from mobility.formats.xmlfile import Element, Shape, elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError
 
 _NETWORKS = ("wlan", "lanswitch", "hub", "rj45", "tunnel", "ktunnel", "pseudo")  # .imn types that are not hosts
 _HOSTS = ("router", "host", "pc", "docker", "lxc")
-_SETTINGS = ("type", "iconcoords", "scale", "canvas")
-_CHILDREN = {"devices": ("device",), "device": ("position", "services", "configservices")}
+_SAME_HEIGHT = 0.1  # m
+_SETTINGS = {"node": ("type", "iconcoords", "canvas"), "canvas": ("scale",)}
+# the other keys of .imn blocks; nothing in the blocks of _OTHER_BLOCKS says where a host is
+_HARMLESS = {
+    "node": (
+        "model network-config labelcoords interface-peer services custom-config custom-image "
+        "custom-pre-config-commands custom-post-config-commands mobmodel emulation-type hidden"
+    ).split(),
+    "canvas": "name size refpt wallpaper wallpaper-style".split(),
+}
+_OTHER_BLOCKS = ("link", "annotation", "option", "hook", "comments")
+_SHAPE = Shape(
+    {
+        "scenario": (
+            "@name devices networks mobility_configurations session_origin ~links ~emane_global_configuration "
+            "~emane_configurations ~service_configurations ~configservice_configurations ~session_options "
+            "~session_metadata ~session_hooks ~default_services ~servers"
+        ),
+        "devices": "device",
+        "device": "@id @name @icon @canvas @type @class @image @server position ~services ~configservices",
+        "position": "@x @y @z @lat @lon @alt",
+        "networks": "~network",
+        "mobility_configurations": "mobility_configuration",
+        "mobility_configuration": "@node @model ~configuration",
+        "session_origin": "@lat @lon @alt @scale",
+    }
+)
 
 
 def _canvases(canvases: set[str]) -> list[str]:
@@ -47,8 +71,8 @@ def _movement(samples: Samples, networks: set[str], script: str, scale: float | 
 
 def _read_xml(source: Source) -> Movement:
     samples, networks, script, scale = Samples(source), set[str](), "", None
-    canvases, altitudes = set[str](), set[float]()
-    for opens, element in accounted_children(elements(source.path), _CHILDREN, samples.notes):
+    canvases, positions = set[str](), list[Element]()
+    for opens, element in elements(source.path, _SHAPE, samples.unread):
         if not opens or (parent := element.parent) is None:
             continue
         match parent.tag, element.tag:
@@ -56,8 +80,7 @@ def _read_xml(source: Source) -> Movement:
                 samples.declare(element.line, element.need("id"), once=True)
                 canvases.add(element.attributes.get("canvas", ""))
             case "device", "position":
-                if "z" not in element.attributes and is_number(element.attributes.get("alt", "")):
-                    altitudes.add(round(element.number("alt"), 1))
+                positions.append(element)
                 axes = "xyz" if "z" in element.attributes else "xy"
                 samples.add(element.line, parent.need("id"), 0.0, *map(element.number, axes))
             case "networks", "network" if len(networks) <= SHOWN:
@@ -67,20 +90,48 @@ def _read_xml(source: Source) -> Movement:
             case "scenario", "session_origin" if "scale" in element.attributes:
                 scale = element.number("scale")
     samples.notes += _canvases(canvases - {""})
-    if len(altitudes) > 1:
-        samples.notes.append(f"altitudes from {min(altitudes):g} to {max(altitudes):g} m are not read; give z instead")
+    _geographic(samples, positions, scale or 100.0)
     return _movement(samples, networks, script, scale)
 
 
-def _blocks(path: Path, notes: list[str]) -> Iterator[tuple[int, list[str], dict[str, tuple[int, str]]]]:
+def _geographic(samples: Samples, positions: list[Element], scale: float) -> None:
+    """CORE computes lat, lon and alt from x, y and z. They are harmless only as far as they say nothing more."""
+    degrees: dict[tuple[float, float], list[str | None]] = {}
+    altitudes, grounds = list[float](), list[float]()
+    for position in positions:
+        given = [position.attributes.get(key) for key in ("lat", "lon")]
+        if degrees.setdefault((position.number("x"), position.number("y")), given) != given:
+            samples.unread.add(position.path, position.line, "attributes", "lat, lon")
+        if is_number(position.attributes.get("alt", "")):
+            altitudes.append(position.number("alt"))
+            grounds.append(altitudes[-1] - (position.number("z") * scale / 100 if "z" in position.attributes else 0))
+    if len(grounds) < len(positions):
+        for position in positions:
+            if "alt" in position.attributes:
+                samples.unread.add(position.path, position.line, "attribute", "alt")
+    elif grounds and max(grounds) - min(grounds) > _SAME_HEIGHT:
+        samples.notes.append(f"altitudes from {min(altitudes):g} to {max(altitudes):g} m are not read; give z instead")
+
+
+def _blocks(path: Path, samples: Samples) -> Iterator[tuple[int, list[str], dict[str, tuple[int, str]]]]:
     """Each top-level block: its line, the words before its brace, and the settings we need, with their lines."""
     depth, start, title, settings = 0, 0, list[str](), dict[str, tuple[int, str]]()
-    for line, text in lines(path, notes):
+    for line, text in all_lines(path, samples.notes):
         key = text.split(None, 1)[0]
+        ours = len(title) == 2 and title[0] in _HARMLESS
+        if text[0] == "#":
+            if depth == 0 or depth == 1 and ours:  # deeper ones are those of scripts and configurations
+                samples.unread.comment(path, line, text)
+            continue
         if depth == 0:
-            start, title, settings = line, text.partition("{")[0].split(), {}
-        elif depth == 1 and key in _SETTINGS:
+            before, _, rest = text.partition("{")
+            start, title, settings = line, before.split(), {}
+            if key not in _OTHER_BLOCKS and (len(title) != 2 or key not in _HARMLESS or rest.strip("} \t")):
+                samples.unread.add(path, line, "block", text)
+        elif depth == 1 and ours and key in _SETTINGS[title[0]] and key not in settings:
             settings[key] = line, text.removeprefix(key).strip("{} \t")
+        elif ours and text != "}" and (key not in _HARMLESS[title[0]] if depth == 1 else (depth, key) == (2, "}")):
+            samples.unread.add(path, line, "line", text)
         elif text.startswith("file="):
             settings["file"] = line, text.removeprefix("file=")
         unescaped = re.sub(r"\\.", "", text)
@@ -96,7 +147,7 @@ def _blocks(path: Path, notes: list[str]) -> Iterator[tuple[int, list[str], dict
 def _read_imn(source: Source) -> Movement:
     path, samples, networks, script, scale = source.path, Samples(source), set[str](), "", None
     canvases, types = set[str](), set[str]()
-    for start, title, settings in _blocks(path, samples.notes):
+    for start, title, settings in _blocks(path, samples):
         match title:
             case ["canvas", _] if "scale" in settings:
                 scale = number(path, *settings["scale"])

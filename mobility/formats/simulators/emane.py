@@ -20,12 +20,13 @@ _MOST_NEMS = 65534  # ids have 16 bits
 def _read(source: Source) -> Movement:
     path, samples, others, last = source.path, Samples(source), set[str](), -math.inf
     levels = set()
-    for line, text in lines(path, samples.notes):
+    for line, text in lines(path, samples):
         if not (event := _EVENT.match(text)):
             raise unexpected(path, line, "time nem:ID event ...")
         time = 0.0 if event[1].lower() == "-inf" else number(path, line, event[1])  # -Inf marks initial conditions
         host, last = str(int(event[2])), max(last, time)
         samples.declare(line, host)
+        samples.unread.comment(path, line, text[event.end() :])
         if event[3].lower() == "location":
             if not (place := _LOCATION.fullmatch(event[4])):
                 raise unexpected(path, line, "time nem:ID location gps latitude,longitude,altitude")

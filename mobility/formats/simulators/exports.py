@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from mobility.formats import comments
 from mobility.formats.format import Format, Head, Match, Source
 from mobility.formats.samples import OPTIONS, RECORDED, Samples
-from mobility.formats.simulators.common import accounted, ignored, lines, numbers, records, sure, unexpected, until
+from mobility.formats.simulators.common import all_lines, lines, numbers, records, sure, unexpected, until
+from mobility.formats.unread import heading
 from mobility.formats.values import number, quoted
-from mobility.formats.xmlfile import elements
+from mobility.formats.xmlfile import Shape, elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError, base_name, find_beside
 
@@ -18,17 +18,37 @@ _UNITS = {"NS": 1e-9, "US": 1e-6, "MS": 1e-3, "S": 1.0, "M": 60.0, "H": 3600.0, 
 _WAYPOINT = re.compile(rf"([0-9]+)\s+(\S+?)({'|'.join(_UNITS)})\s+\(([^,]+),([^,]+),([^,)]+)\)([-\d.\s]*)")
 _ORIENTATION = "numbers after a position are ignored; in QualNet they turn the antenna"
 _WISEML_UNITS = {"unit": "seconds", "coordinateType": "cartesian"}
-_WISEML_SWITCHES = ("enableLink", "disableLink", "enableNode", "disableNode")
-# elements that only hold others, or say nothing about who is where
-_WISEML_FRAME = (
-    "wiseml setup scenario trace origin timeinfo start end description position x y z phi theta "
-    "gateway nodeType programDetails name datatype default"
+_STEPS = "timestamp node"
+_SETUP = "timeinfo unit coordinateType interpolation ~origin ~description"  # the origin is the same for all hosts
+_WISEML = Shape(
+    {
+        "wiseml": f"@version wiseml setup scenario trace {_STEPS} {_SETUP}",
+        "setup": f"node {_SETUP}",
+        "timeinfo": "unit ~start",
+        "scenario": f"@id {_STEPS}",
+        "trace": f"@id {_STEPS}",
+        "node": "@id position x y z ~gateway ~nodeType ~programDetails ~description",
+        "position": "x y z ~phi ~theta",
+    }
 )
 _ANSIM_AXES = ("xpos", "ypos", "zpos")
-_ANSIM = (
-    "parameter field_shape xmin xmax ymin ymax numberOfNodes mobility_model statistics node_settings node position "
-    "mobility position_change node_id start_time end_time destination xpos ypos zpos"
+_AXES = " ".join(_ANSIM_AXES)
+_ANSIM = Shape(
+    {
+        "simulation": "parameter node_settings mobility statistics",
+        "parameter": "~field_shape ~xmin ~xmax ~ymin ~ymax ~numberOfNodes ~mobility_model",
+        "statistics": "",
+        "node_settings": "node",
+        "node": f"node_id position {_AXES}",
+        "mobility": "position_change",
+        "position_change": f"node_id start_time end_time destination {_AXES}",
+        "position": _AXES,
+        "destination": _AXES,
+    }
 )
+_DECLARED = re.compile(r"#(Nodes|Duration) (.*)")
+_COLUMNS = heading(("id", *"txy"), ("id", *"txyz"))
+_INTERVAL = re.compile(rf"(?:[XYZ]|Waypoints) [\d.E]+|{_COLUMNS.pattern}", re.IGNORECASE)
 
 
 def _placement(path: Path) -> list[Path]:
@@ -43,8 +63,7 @@ def _read_glomosim(source: Source) -> Movement:
     for path in (*_placement(source.path), source.path):
         samples.begin(path)
         before = len(samples)
-        samples.notes += [note for note in comments.of_file(path) if note not in samples.notes]
-        for line, text in lines(path, samples.notes):
+        for line, text in lines(path, samples):
             if not (match := _WAYPOINT.fullmatch(text)):
                 raise unexpected(path, line, "id 10S (x, y, z)")
             time = number(path, line, match[2], _UNITS[match[3]])
@@ -61,22 +80,11 @@ def _read_glomosim(source: Source) -> Movement:
 
 
 def _read_wiseml(source: Source) -> Movement:
-    path, samples, others = source.path, Samples(source), set[str]()
+    path, samples = source.path, Samples(source)
     previous = time = 0.0
     latest: dict[str, tuple[float, list[float]]] = {}
-    tags = (
-        "timestamp",
-        "node",
-        "defaults",
-        "capability",
-        "duration",
-        "factor",
-        "interpolation",
-        *_WISEML_UNITS,
-        *_WISEML_SWITCHES,
-    )
-    events = elements(path, fragment=True, doubts=samples.notes)
-    for record in records(accounted(events, " ".join((*tags, _WISEML_FRAME)), samples.notes), tags, ("x", "y", "z")):
+    events = elements(path, _WISEML, samples.unread, fragment=True, doubts=samples.notes)
+    for record in records(events, ("timestamp", "node", "interpolation", *_WISEML_UNITS), ("x", "y", "z")):
         element, line = record.element, record.line
         if record.tag == "timestamp":
             if (now := element.number()) < time and latest:
@@ -95,11 +103,8 @@ def _read_wiseml(source: Source) -> Movement:
                 samples.notes.append(
                     f"the interpolation {quoted(element.text)} is ignored: hosts move in straight lines"
                 )
-        elif record.tag not in _WISEML_UNITS:
-            others.add(record.tag)
         elif element.text.lower() != _WISEML_UNITS[record.tag]:
             raise TraceError(path, line, f"found {quoted(element.text)}; expected {_WISEML_UNITS[record.tag]}")
-    samples.notes += ignored("these elements", others)
     return samples.movement(stay=True).replace(duration=time)
 
 
@@ -107,7 +112,7 @@ def _read_ansim(source: Source) -> Movement:
     samples, unplaced = Samples(source), 0
     latest: dict[str, tuple[float, list[float]]] = {}
     fields = ("node_id", "start_time", "end_time", *_ANSIM_AXES)
-    events = accounted(elements(source.path), _ANSIM, samples.notes)
+    events = elements(source.path, _ANSIM, samples.unread)
     for record in records(events, ("node", "position_change"), fields):
         line, host, point, end = record.line, record["node_id"].text, record.point(*_ANSIM_AXES), 0.0
         if record.tag == "node":
@@ -141,16 +146,16 @@ def _recognize_interval(head: Head) -> Match:
 
 def _read_interval(source: Source) -> Movement:
     path, samples, header = source.path, Samples(source), dict[str, float]()
-    for line, text in enumerate(Head(path).text.split("\n"), 1):
-        if match := re.fullmatch(r"#(Nodes|Duration) (.*)", text):
+    for line, text in all_lines(path, samples.notes):
+        if (match := _DECLARED.fullmatch(text)) and match[1] not in header:
             header[match[1]] = number(path, line, match[2])
-    words: list[str] = []
-    for line, text in lines(path, samples.notes):
-        if len(words := text.split()) not in (4, 5):
+        elif text[0] == "#":
+            samples.unread.comment(path, line, text, _INTERVAL)
+        elif len(words := text.split()) in (4, 5):
+            samples.add(line, words[0], *numbers(path, line, words[1:]))
+        else:
             raise unexpected(path, line, "node time x y [z]")
-        samples.add(line, words[0], *numbers(path, line, words[1:]))
     samples.notes.append("hosts move in straight lines between samples; the .movements file has their exact paths")
-    samples.notes += comments.of_file(path, ("id", *"txyz")[: len(words)])
     movement = samples.movement(unnamed=True)
     if header.get("Nodes", len(movement)) != len(movement):
         found = f"found {len(movement)} nodes, but the header says {header['Nodes']:g}"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 
-from mobility.formats import comments
 from mobility.formats.format import Files, Format, Holds, Match, Source, Target
 from mobility.formats.samples import Samples
 from mobility.formats.sampling import instants, points_at
 from mobility.formats.simulators.common import FROM_0, ignored, lines, numbers, unexpected
+from mobility.formats.unread import heading
 from mobility.movement import Movement
 from mobility.textfile import TraceError, base_name
 
@@ -33,9 +33,8 @@ def _read(source: Source) -> Movement:
             continue
         host = samples.begin(path)
         samples.declare(1, host, once=True)
-        samples.notes += [note for note in comments.of_file(path, "xy") if note not in samples.notes]
         before = 0
-        for count, (line, text) in enumerate(lines(path, samples.notes)):
+        for count, (line, text) in enumerate(lines(path, samples, heading("xy"))):
             if count and line > before + 1 and _UNCOUNTED not in samples.notes:
                 samples.notes.append(_UNCOUNTED)
             before = line

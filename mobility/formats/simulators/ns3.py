@@ -39,7 +39,7 @@ class _Course(NamedTuple):
 
 def _read(source: Source) -> Movement:
     path, samples, courses, jumps, late = source.path, Samples(source), dict[str, _Course](), 0, 0
-    for line, text in lines(path, samples.notes):
+    for line, text in lines(path, samples):
         if not (match := _LINE.fullmatch(text)):
             raise unexpected(path, line, "now=+0ns node=0 pos=x:y:z vel=x:y:z")
         time, host = round(number(path, line, match[1], _NS), 9), match[2]

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats import comments
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.samples import MOST_NAME, RECORDED, Samples
 from mobility.formats.sampling import extent
 from mobility.formats.simulators.common import Snapshot, collect, lines, numbers, sampled, sure, unexpected, until
+from mobility.formats.unread import heading
 from mobility.formats.values import is_number, number
 from mobility.movement import Movement
 
@@ -30,18 +30,16 @@ def _recognize(head: Head) -> Match:
 
 def _read(source: Source) -> Movement:
     path, samples = source.path, Samples(source)
-    rows = lines(path, samples.notes)
+    rows = lines(path, samples, heading(("t", "id", *"xy"), ("t", "id", *"xyz")))
     line, header = next(rows, (1, ""))
     if len(header.split()) not in (6, 8):
         raise unexpected(path, line, "minTime maxTime minX maxX minY maxY [minZ maxZ]")
     bounds = np.reshape(numbers(path, line, header.split()), (-1, 2))
-    words: list[str] = []
     for line, text in rows:
         words = text.split()
         if len(words) not in (4, 5):
             raise unexpected(path, line, "time id x y [z]")
         samples.add(line, words[1], *numbers(path, line, (words[0], *words[2:])))
-    samples.notes += comments.of_file(path, ("t", "id", *"xyz")[: len(words)])
     movement = until(samples.movement(unnamed=True), bounds[0, 1])
     notes, (low, high) = list(movement.notes), bounds[1:3].T
     if low.any():
@@ -61,9 +59,9 @@ def _write(movement: Movement, target: Target) -> Files:
     return {target.path: "\n".join(rows) + "\n"}
 
 
-def _snapshots(path: Path, notes: list[str]) -> Iterator[Snapshot]:
+def _snapshots(path: Path, samples: Samples) -> Iterator[Snapshot]:
     step = None
-    for line, text in lines(path, notes):
+    for line, text in lines(path, samples):
         if text[0] == "[" and text[-1] == "]":
             if step:
                 yield step
@@ -79,8 +77,7 @@ def _snapshots(path: Path, notes: list[str]) -> Iterator[Snapshot]:
 def _read_snapshots(source: Source) -> Movement:
     samples = Samples(source)
     samples.notes.append("hosts move in straight lines between snapshots; their actual paths are not in the file")
-    samples.notes += comments.of_file(source.path)
-    return samples.movement(span=collect(_snapshots(source.path, samples.notes), samples))
+    return samples.movement(span=collect(_snapshots(source.path, samples), samples))
 
 
 FORMAT = Format(

@@ -16,9 +16,7 @@ from mobility.formats.format import Files, Format, Head, Holds, Source, Target
 from mobility.formats.samples import MOST_NAME, Samples
 from mobility.formats.simulators.common import (
     Snapshot,
-    accounted,
     collect,
-    ignored,
     lines,
     numbers,
     records,
@@ -27,15 +25,46 @@ from mobility.formats.simulators.common import (
     unexpected,
 )
 from mobility.formats.values import number
-from mobility.formats.xmlfile import Element, elements
+from mobility.formats.xmlfile import Element, Shape, elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError, Truncated
 
 _KINDS = ("vehicle", "person")
 _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
 _SHARED_IDS = 'some vehicles and persons share an id: the one that appears later is named like "person:ID"'
-_OMNET = "create waypoint destroy nodeid time type location destination speed xpos ypos zpos"
-Reader = Callable[[Path, list[str]], Iterator[Snapshot]]
+# what is read of a vehicle or person, and what SUMO adds about its motion and its place on the road
+_FIELDS = (
+    "id x y z angle type speed pos lane edge slope signals acceleration accelerationLat distance odometer posLat "
+    "speedLat vehicle leaderID leaderSpeed leaderGap"
+).split()
+_ATTRIBUTES = " ".join(f"@{field}" for field in _FIELDS)
+_GENERATED = r"generated on [^\n]* by (Eclipse SUMO|SUMO|traceExporter\.py)\b.*"
+_FCD = Shape(
+    {
+        "fcd-export": "timestep",
+        "timestep": "@time vehicle person",
+        "vehicle": f"{_ATTRIBUTES} person",
+        "person": _ATTRIBUTES,
+    },
+    comments=rf'{_GENERATED}|<fcd-output\.geo value="(true|false)"/>',
+)
+_SHAWN = Shape(
+    {"scenario": "snapshot", "snapshot": "@id node location", "node": "@id location", "location": "@x @y @z"},
+    comments=_GENERATED,
+)
+_AXES = "xpos ypos zpos"
+_OMNET = Shape(
+    {
+        "mobility_trace": "create waypoint destroy",
+        "create": f"nodeid time location {_AXES} ~type",
+        "waypoint": f"nodeid time destination {_AXES} ~speed",
+        "destroy": "nodeid time",
+        "location": _AXES,
+        "destination": _AXES,
+    },
+    comments=_GENERATED,
+)
+Reader = Callable[[Path, Samples], Iterator[Snapshot]]
 
 
 class _Names:
@@ -57,24 +86,19 @@ def _point(element: Element) -> list[float]:
     return [*point, element.number("z")] if "z" in element.attributes else point
 
 
-def _xml(path: Path, notes: list[str]) -> Iterator[Snapshot]:
-    names, step, others = _Names(notes), None, set[str]()
-    try:
-        for opens, element in elements(path):
-            if element.tag == "timestep":
-                if step:
-                    yield step
-                step = Snapshot(path, element.line, element.number("time")) if opens else None
-            elif opens and step and element.tag in _KINDS:
-                step.add(element.line, names.of(element.tag, element.need("id")), _point(element))
-            elif opens and element.parent:
-                others.add(element.tag)
-    finally:  # also if the file is truncated
-        notes += ignored("elements other than a timestep's vehicles and persons", others)
+def _xml(path: Path, samples: Samples) -> Iterator[Snapshot]:
+    names, step = _Names(samples.notes), None
+    for opens, element in elements(path, _FCD, samples.unread):
+        if element.tag == "timestep":
+            if step:
+                yield step
+            step = Snapshot(path, element.line, element.number("time")) if opens else None
+        elif opens and step:
+            step.add(element.line, names.of(element.tag, element.need("id")), _point(element))
 
 
-def _csv(path: Path, notes: list[str]) -> Iterator[Snapshot]:
-    rows, names, step = lines(path, notes), _Names(notes), None
+def _csv(path: Path, samples: Samples) -> Iterator[Snapshot]:
+    rows, names, step = lines(path, samples), _Names(samples.notes), None
     line, header = next(rows, (1, ""))
     separator = ";" if ";" in header else ","
     columns = header.split(separator)
@@ -83,7 +107,10 @@ def _csv(path: Path, notes: list[str]) -> Iterator[Snapshot]:
         raise unexpected(path, line, _HEADER)
     if len(set(columns)) < len(columns):
         raise TraceError(path, line, "found two columns with the same name; keep one")
-    notes += ignored("the objects in these columns", {c for c in columns if c.endswith("_id") and c[:-3] not in kinds})
+    known = {"timestep_time", *(f"{kind}_{field}" for kind in kinds for field in _FIELDS)}
+    for column in columns:
+        if column not in known:
+            samples.unread.add(path, line, "column", column)
     for line, text in rows:
         cells = text.split(separator)
         if len(cells) != len(columns):
@@ -97,15 +124,15 @@ def _csv(path: Path, notes: list[str]) -> Iterator[Snapshot]:
             step = Snapshot(path, line, time)
         for kind in kinds:
             name, x, y, z = row[f"{kind}_id"], row[f"{kind}_x"], row[f"{kind}_y"], row.get(f"{kind}_z")
-            if name or x or y:
+            if name or x or y or z:
                 step.add(line, names.of(kind, name), numbers(path, line, (x, y, z) if z else (x, y)))
     if step:
         yield step
 
 
-def _shawn(path: Path, notes: list[str]) -> Iterator[Snapshot]:
+def _shawn(path: Path, samples: Samples) -> Iterator[Snapshot]:
     step, placed = None, None
-    for opens, element in accounted(elements(path), "snapshot node location", notes):
+    for opens, element in elements(path, _SHAWN, samples.unread):
         if element.tag == "node" and not opens and element is not placed:
             raise TraceError(path, element.line, "found <node> without <location>; add it")
         if element.tag == "snapshot":
@@ -119,14 +146,16 @@ def _shawn(path: Path, notes: list[str]) -> Iterator[Snapshot]:
             step.add(element.line, placed.need("id"), _point(element))
 
 
-def _complete(reader: Reader, source: Source, notes: list[str]) -> Iterator[Snapshot]:
+def _complete(reader: Reader, source: Source, samples: Samples) -> Iterator[Snapshot]:
     try:
-        yield from reader(source.path, notes)
+        yield from reader(source.path, samples)
     except Truncated as error:
         if not source.options.truncated:
             cure = 'or use truncated = "keep" to read its complete timesteps'
             raise TraceError(error.path, error.line, f"{error.problem}, {cure}") from None
-        notes.append(f'the file breaks off in line {error.line}: its complete timesteps are used (truncated = "keep")')
+        samples.notes.append(
+            f'the file breaks off in line {error.line}: its complete timesteps are used (truncated = "keep")'
+        )
 
 
 def _degrees(source: Source, samples: Samples) -> bool:
@@ -146,14 +175,14 @@ def _degrees(source: Source, samples: Samples) -> bool:
 
 def _read(reader: Reader, source: Source) -> Movement:
     samples = Samples(source)
-    span = collect(_complete(reader, source, samples.notes), samples)
+    span = collect(_complete(reader, source, samples), samples)
     return samples.movement(degrees=_degrees(source, samples), span=span)
 
 
 def _read_omnet(source: Source) -> Movement:
     samples = Samples(source)
-    events = elements(source.path, drop=rb"<xmlns:xsi=[^<>\n]*>")  # traceExporter writes this tag without a name
-    events = accounted(events, _OMNET, samples.notes)
+    nameless = rb"<xmlns:xsi=[^<>\n]*>"  # traceExporter writes this tag
+    events = elements(source.path, _OMNET, samples.unread, drop=nameless)
     for record in records(events, ("create", "waypoint", "destroy"), ("nodeid", "time", "xpos", "ypos", "zpos")):
         host, time = record["nodeid"].text, record["time"].number()
         if record.tag == "destroy":
