@@ -307,7 +307,7 @@ def test_only_units_that_are_assumed_get_a_note(tmp_path, table, notes):
     assert found == [f"numbers without a stated unit are {note}" for note in notes]
 
 
-def test_what_real_tools_write_is_read_or_harmless():
+def test_what_real_tools_write_and_what_we_ship_is_read_or_harmless():
     """Except in these, which have a radio range, a row number, or comments that a person or a logger wrote."""
     besides = {
         "bm_rwp50_ped.xml.xz",
@@ -319,7 +319,8 @@ def test_what_real_tools_write_is_read_or_harmless():
         "static20_offset_names.one",
     }
     noted = set()
-    for path in (Path(__file__).parents[1] / "data" / "traces").glob("*/*"):
+    root = Path(__file__).parents[2]
+    for path in (*root.glob("tests/data/traces/*/*"), *root.glob("topologies/traces/*")):
         if path.parent.name != "reference" and path.stat().st_size < 60_000:
             found = _reading(path, {}) or _reading(path, {"step": 1.0}) or _reading(path, {"duplicates": "first"})
             noted |= {path.name for note in (found or [()])[0] if note.startswith("not read")}

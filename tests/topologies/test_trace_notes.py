@@ -208,7 +208,7 @@ def test_no_note_of_a_trace_is_left_out_for_others(tmp_path):
     found = runner.notes(_scenario(tmp_path, "x.movements", text.removesuffix("\n"), "start = 20"))
     for told in (
         "has no line end",
-        "names node 1",
+        'comment "node 1"',
         "DisasterArea's dialect",
         "had not left",
         "1 of 2 hosts ends before",
