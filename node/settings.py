@@ -49,6 +49,7 @@ OWN = {
 WRITTEN = ("control", "records", "journal", "state")
 PATHS = (*WRITTEN, "keys", "signing_key", "roster")
 RADIO = {"ibss": str, "mesh": str, "channel": int, "addresses": list, "bssid": str, "country": str}
+RATES = ("base_rate", "data_rate")  # of a scenario's [radio]
 _AN = {str: "a text", bool: "true or false", int: "a whole number", float: "a number", list: "a list of texts"}
 
 
@@ -149,9 +150,11 @@ def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) ->
 def _with_rates(path: Path, document: Mapping[str, Any], config: NodeConfig) -> NodeConfig:
     """The settings of a scenario, in which the rates are those of its radio where [node] does not say them."""
     radio, node = _table(path, document, "radio"), _table(path, document, "node")
-    rates: dict[str, Any] = {
-        rate: radio[rate] for rate in ("base_rate", "data_rate") if rate in radio and rate not in node
-    }
+    for key in radio:
+        if key not in RATES and (near := get_close_matches(key.lower(), RATES, 1, 0.8)):
+            raise SettingsError(f"{path}: radio.{key}: no such key; did you mean {near[0]}?")
+    rates = {rate: radio[rate] for rate in RATES if rate in radio and rate not in node}
+    _config(path, rates, "radio")
     return _config(path, {**node, **rates}) if rates else config
 
 
@@ -242,25 +245,25 @@ def _network(path: Path, table: Mapping[str, Any]) -> wireless.Network:
     return network
 
 
-def _config(path: Path, table: Mapping[str, Any]) -> NodeConfig:
+def _config(path: Path, table: Mapping[str, Any], place: str = "node") -> NodeConfig:
     """The NodeConfig of the table [node]; keys that it leaves out keep their defaults."""
     found: dict[str, Any] = {}
     for name, value in table.items():
         key = known_keys().get(name)
         if key is None:
             near = get_close_matches(name, known_keys(), 1)
-            raise SettingsError(f"{path}: node.{name}: no such key{f'; did you mean {near[0]}?' if near else ''}")
+            raise SettingsError(f"{path}: {place}.{name}: no such key{f'; did you mean {near[0]}?' if near else ''}")
         if type(value) is int and abs(value) > MOST:
-            raise SettingsError(f"{path}: node.{name}: found a whole number beyond 2**63; give a smaller one")
+            raise SettingsError(f"{path}: {place}.{name}: found a whole number beyond 2**63; give a smaller one")
         if key.python is float and type(value) is int:
             value = float(value)
         if type(value) is not key.python:
             shown = "another type" if name == "secret" else repr(value)
-            raise SettingsError(f"{path}: node.{name}: found {shown}; it takes {_AN[key.python]}")
+            raise SettingsError(f"{path}: {place}.{name}: found {shown}; it takes {_AN[key.python]}")
         found[name] = value
     config = NodeConfig(**found)
     for name, what, cure in config.faults():
-        raise SettingsError(f"{path}: node.{name}: found {what}; it takes {cure}")
+        raise SettingsError(f"{path}: {place}.{name}: found {what}; it takes {cure}")
     for name, what, cure in config.mismatches():
-        raise SettingsError(f"{path}: node.{name}: found {what}; {cure}")
+        raise SettingsError(f"{path}: {place}.{name}: found {what}; {cure}")
     return config
