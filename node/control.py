@@ -15,7 +15,7 @@ import socket
 import stat
 import struct
 from collections import Counter, deque
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -133,6 +133,14 @@ class Control:
                 await trio.aclose_forcefully(stream)
 
 
+async def _until_gone(work: Callable[[], Awaitable[None]], scope: trio.CancelScope) -> None:
+    """Work until the program is gone, and then cancel the scope. An error that reached the nursery would leave a cycle
+    behind, and in it the whole connection (shell/garbage.py)."""
+    with contextlib.suppress(trio.BrokenResourceError, trio.ClosedResourceError):
+        await work()
+    scope.cancel()
+
+
 class _Connection:
     """One local program: reads its requests, writes answers and events."""
 
@@ -165,11 +173,8 @@ class _Connection:
                 lines.encode({"roamcast": lines.PROTOCOL, "node": me.node, "epoch": me.epoch, "client": self._name})
             )
             async with trio.open_nursery() as nursery:
-                nursery.start_soon(self._write)
-                await self._read()
-                nursery.cancel_scope.cancel()
-        except* (trio.BrokenResourceError, trio.ClosedResourceError):
-            pass  # the program is gone
+                nursery.start_soon(_until_gone, self._write, nursery.cancel_scope)
+                await _until_gone(self._read, nursery.cancel_scope)
         finally:
             self._control.waiting -= self._waiting
             self._left = True

@@ -26,7 +26,7 @@ from node.ids import Epoch
 from node.journal import JournaledBroker
 from node.roaming.device import Device
 from node.settings import MEGABYTE, Settings
-from node.shell import DaemonError, keyfile, roster, say
+from node.shell import DaemonError, garbage, keyfile, roster, say
 from node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
 from node.shell.locks import Held, Lock
 from node.shell.logs import FieldRecords, Journal, Records
@@ -73,6 +73,7 @@ async def _main(settings: Settings) -> None:
             broker,
             control,
             port.watch_clock,
+            garbage.collect,
             lambda: radio.follow(port.tick),
             *([partial(_follow_keys, settings, port, broker)] if settings.key_file or settings.roster else []),
             started=lambda: _announce(settings, port),

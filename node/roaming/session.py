@@ -7,9 +7,11 @@ knows a session as a hop by its name, as it knows a local client; so subscriptio
 from __future__ import annotations
 
 from enum import auto
+from functools import partial
 
 from node import wire
 from node.bucket import Bucket
+from node.environment import Runtime
 from node.event import Held, Version, version_of
 from node.filters import Filter
 from node.ids import PREFIX, Epoch, EventId, LinkId, NodeId
@@ -73,7 +75,7 @@ class Session:
         self.filters: dict[bytes, Filter] = {}
         self.phase = Phase.TELLING
         self.told: set[bytes] = set()  # filters told since ATTACH
-        self.buffer = Buffer(config.client_buffer, config.client_age, self._dropped, pool)
+        self.buffer = Buffer(config.client_buffer, config.client_age, partial(_dropped, self._env, device), pool)
         self._serial = 0  # of the event sent last
         self._recent: Memory[Version, None] = Memory(RECENT)
         self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self.heard_at)  # of filters
@@ -133,5 +135,6 @@ class Session:
         """Whether the device may change so many filters now."""
         return self._changes.take(filters, self._env.now())
 
-    def _dropped(self, event: EventId, reason: str) -> None:
-        self._env.record("buffer_dropped", device=self.device, event=str(event), reason=reason)
+
+def _dropped(env: Runtime, device: NodeId, event: EventId, reason: str) -> None:
+    env.record("buffer_dropped", device=device, event=str(event), reason=reason)

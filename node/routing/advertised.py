@@ -119,8 +119,8 @@ class AdvertisedForwarding(SubscriptionForwarding):
         self._begin(link, state, ("kept", key), Comparing(self, link, state).review(key))
 
     def discard(self) -> None:
-        super().discard()
         self.advertisements.discard()
+        super().discard()
 
     def digests(self) -> list[Digest]:
         if 2 * len(self.links) <= MAX_DIGESTS:

@@ -29,6 +29,7 @@ from node.reconcile import EVERYTHING, Everything
 from node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Spent, Unlimited
 from node.routing.comparing import Comparing, Question
 from node.routing.differences import differences
+from node.routing.discarding import take_apart
 from node.routing.holding import Holding
 from node.routing.merged import MergedTold
 from node.routing.refreshing import Refreshing, Subscriptions
@@ -114,8 +115,9 @@ class SubscriptionForwarding(Replaying):
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         """A link closed: its filters leave the table. With `keep`, what was told to others because
         of them is not withdrawn before `let_go(link)`."""
-        if self.links.pop(link, None) is None:
+        if link not in self.links:
             return
+        self.links.pop(link).drop_jobs()
         self.holding.forget(link)
         self.room.crowded.discard(link)
         self.unsent.pop(link, None)
@@ -565,11 +567,9 @@ class SubscriptionForwarding(Replaying):
         return Spent(self._env) if waits else self.budget
 
     def discard(self) -> None:
-        """The table is no longer in use: drop its unfinished work."""
-        self._behind.clear()
+        """The table is no longer in use: drop its unfinished work, and free it."""
         self._refreshing.discard()
-        self._removals = Backlog()
-        self.table.leaving.clear()
+        take_apart(self._env, self, self._slicing)
 
     # ---- sending the difference -----------------------------------------------------------------------
     def flush(self) -> None:

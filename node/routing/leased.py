@@ -72,7 +72,8 @@ class Leased(Replaying):
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         self.links.pop(link, None)
-        self.renewals.pop(link, None)
+        if link in self.renewals:
+            self.renewals.pop(link).end()
         self.room.crowded.discard(link)
         if self._replay is not None:
             self._replay.forget(link)
@@ -242,6 +243,7 @@ class Leased(Replaying):
             told.shut = False
             self._open(link, told)
         else:
+            self.renewals[link].end()
             self.renewals[link] = Renewals(link, told, self.leases, self._env, self._upkeep)
             self.renewals[link].shut_down()
 

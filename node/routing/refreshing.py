@@ -37,6 +37,9 @@ class Refreshing:
         self._due.pop((client, key), None)
 
     def discard(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = None
         self._due.clear()
 
     def _portion(self, subscriptions: Iterable[tuple[str, Filter]]) -> Subscriptions:

@@ -19,7 +19,7 @@ from node.environment import Runtime
 from node.filters import Filter
 from node.filters.language import MAX_CHOICES
 from node.ids import LinkId
-from node.routing.backlog import Backlog, Budget, Job, sending
+from node.routing.backlog import Budget, Job, sending
 from node.routing.leases import Leases
 from node.routing.summary import Summary
 from node.routing.table import FilterHash
@@ -62,10 +62,15 @@ class Renewals:
     def _enter(self, wanted: Filter) -> None:
         self.settle([wanted.hash])
 
+    def end(self) -> None:
+        """Drop the unfinished jobs (see `Told.drop_jobs`)."""
+        self._told.drop_jobs()
+
     def close(self) -> None:
         """Withdraw everything."""
+        self.end()
         told = self._told
-        told.backlog, told.shut = Backlog(), False
+        told.shut = False
         told.excess.clear()
         told.unshelter()
         for key in list(told.filters):
@@ -186,6 +191,10 @@ class CoveringRenewals(Renewals):
         super().__init__(link, told, leases, env, upkeep)
         self._cautious = config.variant == 1
         self._summary = Summary(config.forwarding == "merging", budget, upkeep)
+
+    def end(self) -> None:
+        super().end()
+        self._summary.drop_jobs()
 
     def _enter(self, wanted: Filter) -> None:
         self._summary.update({wanted.hash: wanted})

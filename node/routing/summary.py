@@ -53,6 +53,9 @@ class Summary:
             if self._unmerged and not self._uncoverings:
                 self._merges.add(None, self._merge(), self._comparisons)
 
+    def drop_jobs(self) -> None:
+        self._placements, self._uncoverings, self._merges = Backlog(), Backlog(), Backlog()
+
     def is_behind(self) -> bool:
         return bool(self._unmerged or self._placements or self._uncoverings or self._merges)
 

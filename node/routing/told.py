@@ -83,6 +83,10 @@ class Told:
         self.shut = False  # the broker has no memory for this link, which is told only the umbrella (room.py)
         self.pace = Pace()
 
+    def drop_jobs(self) -> None:
+        """Call it when the link ends: its jobs refer to this object, so only a full collection would free them."""
+        self.backlog = Backlog()
+
     def whole(self) -> Mapping[FilterHash, Filter]:
         """`filters` and the umbrella."""
         return {UMBRELLA.hash: UMBRELLA} | self.filters if self.sheltered else self.filters
