@@ -131,12 +131,16 @@ class Sessions:
             session = None
         if session is None:
             held = self.handoffs.take_back(sender, message)
-            session = Session(self._station, self._channels, device, sender.epoch, key, self._pool)
-            self.of[device] = self.hops[session.hop] = session
+            session = self._begin(sender, key)
             session.merge(held)
         else:
             self._begin_again(session, message)
         self._open(session, message, tickets)
+
+    def _begin(self, device: Peer, key: bytes) -> Session:
+        session = Session(self._station, self._channels, device.node, device.epoch, key, self._pool)
+        self.of[device.node] = self.hops[session.hop] = session
+        return session
 
     def _answer(self, device: Peer, message: wire.Attach, key: bytes, session: int, refused: str = "") -> None:
         answer = wire.Attached(message.nonce, session, refused, () if refused else self._path(), b"")

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from itertools import count
+from itertools import count, product
+from operator import mul
 
 from node import wire
 from node.filters import parse
@@ -55,3 +56,27 @@ def alike(many: int) -> list[wire.Event]:
         if len(events) == many:
             break
     return events
+
+
+# Steps in (source, epoch, number) that mostly keep a tuple's hash, found by lattice reduction.
+STEPS = (
+    (42629221, -53766239, 77177642),
+    (27286304, -13398730, -74938366),
+    (-98450821, 24865123, -124880495),
+    (105943572, 99286374, -33681336),
+    (-57465546, 18974894, 106346170),
+    (-132902875, -55785034, 114312843),
+    (40711836, 149966983, 30272479),
+)
+
+
+def colliding(many: int, before: tuple[bytes, ...] = ()) -> list[tuple[int, int, int]]:
+    """Event ids that have one hash in CPython, as tuples that begin with `before`. The steps do not depend on that, so
+    its salt does not help: a member who cannot check the hashes only has to send a few times as many."""
+    found: dict[int, list[tuple[int, int, int]]] = {}
+    for times in product((0, 1, -1, 2, -2), repeat=len(STEPS)):
+        name = tuple(2**31 + sum(map(mul, times, lane)) for lane in zip(*STEPS))
+        if len(same := found.setdefault(hash((*before, *name)), [])) == many:
+            return same
+        same.append(name)
+    raise ValueError(f"found fewer than {many} ids")

@@ -1,0 +1,172 @@
+"""A table of bench_members.py: inputs that handle many events, or meet many that are kept.
+
+The broker is that of members_inputs.py. Each row is the longest input or timer until the work is done. Records are
+turned into JSON, as a real node does with those that it keeps.
+"""
+
+from __future__ import annotations
+
+import gc
+import json
+from collections.abc import Callable
+from functools import partial
+
+from node import wire
+from node.filters import parse
+from node.ids import LinkId, Peer
+from node.recovery import lost
+from node.roaming.handoff import PART_EVENTS, Handoff
+from node.roaming.session import Phase, Session
+from node.roaming.sessions import MAX_SESSIONS
+from node.routing.duplicates import MAX_SOURCES
+from tests.bench.members_inputs import Stopwatch, Victim
+from tests.node.crowd import colliding
+
+DEVICE, HOLDERS, BUFFERED = 1000, 8, 6400
+STEP = "timed"
+
+
+def small(source: int, many: int, first: int = 0) -> list[wire.Event]:
+    return [wire.Event(source, 1, first + number, 0.0, 0, {}, b"") for number in range(many)]
+
+
+def broker_for(watch: Stopwatch, **config: str) -> Victim:
+    victim = Victim(watch, **config)
+    victim.broker.env.record = lambda kind, **fields: json.dumps({"kind": kind, **fields})
+    return victim
+
+
+def away(victim: Victim, device: int, events: list[wire.Event]) -> Session:
+    """The session of a device that wants everything, and has missed these."""
+    sessions = victim.broker.sessions
+    session = sessions._begin(Peer(device, 1), b"")
+    session.filters[parse("*").hash] = parse("*")
+    victim.broker.routing.subscribe(session.hop, parse("*"))
+    for event in events:
+        session.deliver(event)
+    return session
+
+
+def returns(watch: Stopwatch, holders: int, late: bool = False) -> None:
+    """The buffer is full, and each former broker hands over as much again. `late`: the device is served by then."""
+    victim = broker_for(watch)
+    broker, session = victim.broker, away(victim, DEVICE, small(9, BUFFERED, BUFFERED))
+    session.link = LinkId.between(0, DEVICE, 9)
+    broker.sessions.links[session.link] = session
+    broker.links.open(session.link, session.acknowledged)
+    session.holders = tuple((20 + number, 1, 0) for number in range(holders))
+    session.tickets = {node: bytes(16) for node, _, _ in session.holders}
+    session.enter(Phase.FETCHING)
+    handoffs = broker.sessions.handoffs
+    handoff = handoffs._open[DEVICE] = Handoff(session, broker.env.now(), 1.0)
+    if late:
+        victim.do(STEP, partial(handoffs._waited, handoff), 0.01)
+    for number, holder in enumerate(handoff.holders.values()):
+        events = small(9 + number, BUFFERED)
+        for at in range(0, BUFFERED, PART_EVENTS):
+            part, last = tuple(events[at : at + PART_EVENTS]), at + PART_EVENTS >= BUFFERED
+            handed = wire.Handed(DEVICE, 1, "events", at, last, part, b"", (holder.broker, 1, 0))
+            victim.world.time += 1e-6
+            victim.do(STEP, partial(handoffs._take, handoff, holder, handed), 0.0)
+    victim.do(STEP, lambda: None, 2.5)
+    assert session.is_served and len(session.buffer) > BUFFERED / 2
+
+
+def turns_back(watch: Stopwatch) -> None:
+    """The device is back before its new broker has fetched a full buffer."""
+    victim = broker_for(watch)
+    sessions, session = victim.broker.sessions, away(victim, DEVICE, small(9, BUFFERED))
+    stop = wire.Stop(DEVICE, 1, 2, 1, (), b"", (), (1,), ())
+    victim.do(STEP, partial(sessions.handoffs._freeze, session, stop, [(session.id, 0)]))
+    attach, device = wire.Attach(7, 3, (), (), b"", b"", b"", b"", b""), Peer(DEVICE, 1)
+    victim.do(STEP, lambda: sessions._begin(device, b"").merge(sessions.handoffs.take_back(device, attach)))
+    assert len(sessions.of[DEVICE].buffer) > BUFFERED / 2
+
+
+def crowded(watch: Stopwatch) -> Victim:
+    """All places for devices are taken, and small events fill the memory for their buffers."""
+    victim, events = broker_for(watch), small(9, 256)
+    sessions = [away(victim, DEVICE + number, []) for number in range(MAX_SESSIONS)]
+    for event in events:
+        for session in sessions:
+            session.deliver(event)
+    victim.do("", lambda: None, 1.0)
+    return victim
+
+
+def evicts(watch: Stopwatch) -> None:
+    victim = crowded(watch)
+    large = [one._replace(payload=bytes(32768)) for one in small(8, 4)]
+    for event in large:
+        victim.receive(STEP, victim.links[0], [event], 1.0)
+    assert victim.broker.sessions.of[DEVICE].buffer.events()[-1].event[:3] == large[-1][:3]
+
+
+def expires(watch: Stopwatch) -> None:
+    victim = crowded(watch)
+    victim.world.time += victim.broker.config.client_age
+    victim.world.heap.clear()
+    victim.do(STEP, victim.broker.sessions._sweep, 4.0)
+    assert not victim.broker.sessions.of
+
+
+def new_sources(watch: Stopwatch) -> None:
+    victim = broker_for(watch)
+    events = [small(source, 1)[0] for source in range(9, 9 + MAX_SOURCES + 128)]
+    for at in range(0, len(events), 64):
+        victim.receive(STEP if at >= MAX_SOURCES else "", victim.links[0], events[at : at + 64], 0.02)
+
+
+def fills_the_cache(watch: Stopwatch) -> None:
+    """With `push`, a round also looks through the cache."""
+    victim = broker_for(watch, recovery="push")
+    victim.receive("", victim.links[1], [wire.Sub((parse("*"),), None)])
+    events = [wire.Event(*name, 0.0, 0, {}, b"") for name in colliding(2048)]
+    for at in range(0, len(events), 64):
+        victim.receive(STEP, victim.links[0], events[at : at + 64], 0.02)
+    victim.do(STEP, lambda: None, 3.0)
+    assert len(victim.broker.recovery.cache) > 1024
+
+
+def fills_the_losses(watch: Stopwatch) -> None:
+    """COUNTERS give each source a baseline, and then show the loss of one event."""
+    victim = broker_for(watch, recovery="subscriber_pull")
+    victim.broker.attach("program", lambda event: None)
+    key = victim.broker.subscribe("program", "*").hash
+    names = colliding(lost.MOST + 1024, (key,))
+    for back in (1, 0):
+        rows = [(source, epoch, number - back) for source, epoch, number in names]
+        messages = [wire.Counters(((key, tuple(rows[at : at + 32])),)) for at in range(0, len(rows), 32)]
+        for at in range(0, len(messages), 32):
+            victim.receive(STEP, victim.links[0], messages[at : at + 32], 0.02)
+        victim.do(STEP, lambda: None, 1.0)
+    assert len(victim.broker.recovery.lost) == lost.MOST
+
+
+ROWS: dict[str, Callable[[Stopwatch], None]] = {
+    "a device returns to a full buffer, and one former broker hands over as much": partial(returns, holders=1),
+    f"the same with {HOLDERS} former brokers": partial(returns, holders=HOLDERS),
+    "the same after the device is served": partial(returns, holders=HOLDERS, late=True),
+    "a device turns back before its full buffer is fetched": turns_back,
+    f"large events push small ones out of {MAX_SESSIONS} buffers": evicts,
+    "the events of as many buffers expire together": expires,
+    "64 events of new sources meet a full duplicate filter": new_sources,
+    "64 events meet a full cache, all with ids of one hash": fills_the_cache,
+    "1,024 losses meet a full list of them, likewise": fills_the_losses,
+}
+
+
+def table() -> str:
+    text = "| events | longest input, ms |\n|---|---|\n"
+    for name, attack in ROWS.items():
+        gc.collect()
+        attack(watch := Stopwatch())
+        line = f"| {name} | {1000 * watch.longest[STEP]:,.1f} |\n"
+        print(line, end="", flush=True)
+        text += line
+    return text
+
+
+if __name__ == "__main__":
+    gc.disable()
+    table()
