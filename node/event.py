@@ -14,7 +14,8 @@ COUNTER = 21  # bytes of a filter's hash and number
 
 AnyEvent: TypeAlias = "wire.Event | wire.TaggedEvent"
 Version: TypeAlias = bytes
-_VERSION = struct.Struct("!IIId")
+Key: TypeAlias = bytes
+_VERSION, _KEY = struct.Struct("!IIId"), struct.Struct("!IIQ")
 
 
 def id_of(event: AnyEvent) -> EventId:
@@ -26,6 +27,11 @@ def version_of(event: AnyEvent) -> Version:
     """Its id and time of publication. A forger can claim an id in advance, but not the time (routing/duplicates.py).
     As bytes, whose hash is salted: a forger could give thousands of tuples one hash, and make a dict quadratic."""
     return _VERSION.pack(*event[:4])
+
+
+def key_of(source: int, epoch: int, number: int) -> Key:
+    """An event's id, or its number for a filter, as the key of a dict. As bytes, for the same reason."""
+    return _KEY.pack(source, epoch, number)
 
 
 def age_of(born: float, now: float) -> int:

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections import deque
 
 from node import wire
-from node.event import AnyEvent, age_of, id_of, size_of
-from node.ids import EventId, NodeId
+from node.event import AnyEvent, Key, age_of, key_of, size_of
+from node.ids import NodeId
 from node.memory import Memory
 from node.seams import Host, OffTree
 
@@ -27,13 +27,13 @@ class Answers:
         self._interval = station.config.gossip_interval  # s
         self._courier = courier
         self._waiting: deque[tuple[tuple[NodeId, ...], AnyEvent, float]] = deque()
-        self._given: Memory[tuple[NodeId, EventId], float] = Memory(REMEMBERED)
+        self._given: Memory[tuple[NodeId, Key], float] = Memory(REMEMBERED)
         self._running = False
 
     def put(self, route: tuple[NodeId, ...], event: AnyEvent, born: float) -> None:
         """Send an event that was published at `born` (s) along the route, this node's id first. What went there less
         than a gossip interval ago, and what finds no room, is not sent."""
-        now, key = self._env.now(), (route[-1], id_of(event))
+        now, key = self._env.now(), (route[-1], key_of(*event[:3]))
         if now - self._given.get(key, -self._interval) < self._interval:
             return
         if len(self._waiting) >= WAITING:

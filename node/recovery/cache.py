@@ -14,7 +14,7 @@ from random import Random
 from typing import NamedTuple
 
 from node import wire
-from node.event import AnyEvent, id_of, size_of
+from node.event import AnyEvent, Key, id_of, key_of, size_of
 from node.filters import Filter
 from node.filters.meter import UNLIMITED, Meter, verdict
 from node.ids import Epoch, EventId, NodeId
@@ -23,6 +23,11 @@ from node.memory import Memory
 SCANS = 1024  # filters whose events are remembered
 
 Number = tuple[bytes, NodeId, Epoch, int]  # filter's hash, source, its epoch, number among its events for the filter
+
+
+def key_of_number(number: Number) -> Key:
+    """The salt of the filter's hash would not keep a tuple's hash from colliding."""
+    return number[0] + key_of(*number[1:])
 
 
 class Entry(NamedTuple):
@@ -40,11 +45,11 @@ class Cache:
         """`most`: bytes; `lifetime`: s; `eviction`: "fifo" or "random"."""
         self._most, self._lifetime = most, lifetime
         self._now = now
-        self._entries: OrderedDict[EventId, Entry] = OrderedDict()
-        self._numbered: dict[Number, EventId] = {}
+        self._entries: OrderedDict[Key, Entry] = OrderedDict()
+        self._numbered: dict[Key, Key] = {}
         self._others = _Pool(eviction, chance)  # neither published nor subscribed here: they go first
         self._ours = _Pool(eviction, chance)
-        self._scans: Memory[bytes, tuple[int, dict[EventId, None]]] = Memory(SCANS)
+        self._scans: Memory[bytes, tuple[int, dict[Key, EventId]]] = Memory(SCANS)
         self._serial = 0
         self.bytes = 0
 
@@ -55,7 +60,7 @@ class Cache:
     def add(self, event: AnyEvent, ours: bool, born: float | None = None) -> None:
         """Keep an event; `ours` when it was published here or a local client wants it. `born`: when it was published
         (s), about; None: just now."""
-        name, size = id_of(event), size_of(event)
+        name, size = key_of(*event[:3]), size_of(event)
         if name in self._entries or size > self._most:
             return
         self._expire()
@@ -73,18 +78,19 @@ class Cache:
 
     def get(self, name: EventId) -> AnyEvent | None:
         self._expire()
-        entry = self._entries.get(name)
+        entry = self._entries.get(key_of(*name))
         return entry.event if entry is not None else None
 
     def born(self, name: EventId) -> float | None:
         """When an event that is kept was published (s), about."""
-        entry = self._entries.get(name)
+        entry = self._entries.get(key_of(*name))
         return entry.born if entry is not None else None
 
     def numbered(self, number: Number) -> AnyEvent | None:
         """The event that carries this number."""
-        name = self._numbered.get(number)
-        return self.get(name) if name is not None else None
+        self._expire()
+        name = self._numbered.get(key_of_number(number))
+        return self._entries[name].event if name is not None else None
 
     def matching(self, wanted: Filter, meter: Meter = UNLIMITED) -> list[EventId]:
         """Of all events that match, the oldest first. Each event is held against each filter once only. If the meter
@@ -92,7 +98,9 @@ class Cache:
         self._expire()
         before, found = self._scans.get(wanted.hash, (0, {}))
         # an event that went and came again since then is among the fresh ones
-        found = {name: None for name in found if (kept := self._entries.get(name)) and kept.serial <= before}
+        found = {
+            name: one for name, one in found.items() if (kept := self._entries.get(name)) and kept.serial <= before
+        }
         fresh = list(takewhile(lambda item: item[1].serial > before, reversed(self._entries.items())))
         scanned = before
         for name, entry in reversed(fresh):
@@ -101,10 +109,10 @@ class Cache:
             if matches is None:
                 break
             if matches:
-                found[name] = None
+                found[name] = id_of(entry.event)
             scanned = entry.serial
         self._scans.remember(wanted.hash, (scanned, found))
-        return list(found)
+        return list(found.values())
 
     def _expire(self) -> None:
         """Entries stand in the order in which they came."""
@@ -115,7 +123,7 @@ class Cache:
                 break
             self._drop(name)
 
-    def _drop(self, name: EventId) -> None:
+    def _drop(self, name: Key) -> None:
         event = self._entries[name].event
         self.bytes -= self._entries.pop(name).size
         (self._ours if name in self._ours else self._others).remove(name)
@@ -124,10 +132,10 @@ class Cache:
                 del self._numbered[number]
 
 
-def _numbers(event: AnyEvent) -> Iterable[Number]:
+def _numbers(event: AnyEvent) -> Iterable[Key]:
     if type(event) is not wire.TaggedEvent:
         return ()
-    return [(key, event.source, event.epoch, number) for key, number in event.counters]
+    return [key_of_number((key, event.source, event.epoch, number)) for key, number in event.counters]
 
 
 class _Pool:
@@ -135,25 +143,25 @@ class _Pool:
 
     def __init__(self, eviction: str, chance: Random) -> None:
         self._chance = chance if eviction == "random" else None
-        self._places: OrderedDict[EventId, int] = OrderedDict()
-        self._list: list[EventId] = []
+        self._places: OrderedDict[Key, int] = OrderedDict()
+        self._list: list[Key] = []
 
     def __len__(self) -> int:
         return len(self._list)
 
-    def __contains__(self, name: EventId) -> bool:
+    def __contains__(self, name: Key) -> bool:
         return name in self._places
 
-    def add(self, name: EventId) -> None:
+    def add(self, name: Key) -> None:
         self._places[name] = len(self._list)
         self._list.append(name)
 
-    def victim(self) -> EventId:
+    def victim(self) -> Key:
         if self._chance is None:
             return next(iter(self._places))
         return self._list[self._chance.randrange(len(self._list))]
 
-    def remove(self, name: EventId) -> None:
+    def remove(self, name: Key) -> None:
         place, last = self._places.pop(name), self._list.pop()
         if last != name:
             self._list[place] = last

@@ -10,8 +10,9 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 
+from node.event import Key
 from node.ids import Epoch, NodeId
-from node.recovery.cache import Number
+from node.recovery.cache import Number, key_of_number
 
 MOST = 4096  # entries
 
@@ -19,9 +20,10 @@ MOST = 4096  # entries
 class Loss:
     """Since when an event is missed, in s, and how many rounds have asked for it."""
 
-    __slots__ = ("rounds", "since")
+    __slots__ = ("number", "rounds", "since")
 
-    def __init__(self, since: float) -> None:
+    def __init__(self, number: Number, since: float) -> None:
+        self.number = number
         self.since = since
         self.rounds = 0
 
@@ -31,7 +33,7 @@ class Lost:
         """`patience`: s that an entry is kept."""
         self._patience, self._now = patience, now
         # oldest first. A plain dict that loses its first entries is slow to find the next one
-        self._entries: OrderedDict[Number, Loss] = OrderedDict()
+        self._entries: OrderedDict[Key, Loss] = OrderedDict()
         self.given_up = 0
 
     def __len__(self) -> int:
@@ -39,19 +41,19 @@ class Lost:
         return len(self._entries)
 
     def __contains__(self, number: Number) -> bool:
-        return number in self._entries
+        return key_of_number(number) in self._entries
 
     def add(self, number: Number) -> None:
         self._expire()  # one whose patience has ended is a new loss when it is noticed again
-        if number not in self._entries:
+        if (key := key_of_number(number)) not in self._entries:
             if len(self._entries) >= MOST:
                 self._give_up(next(iter(self._entries)))
-            self._entries[number] = Loss(self._now())
+            self._entries[key] = Loss(number, self._now())
 
     def found(self, numbers: Iterable[Number]) -> tuple[float, int] | None:
         """The event with these numbers is here: since when it was missed and how many rounds asked for it; None
         if it was not missed."""
-        gone = [loss for number in numbers if (loss := self._entries.pop(number, None)) is not None]
+        gone = [loss for key in map(key_of_number, numbers) if (loss := self._entries.pop(key, None)) is not None]
         if not gone:
             return None
         return min(loss.since for loss in gone), max(loss.rounds for loss in gone)
@@ -59,37 +61,37 @@ class Lost:
     def patterns(self) -> list[bytes]:
         """Hashes of filters with lost events, each once."""
         self._expire()
-        return list(dict.fromkeys(key for key, _, _, _ in self._entries))
+        return list(dict.fromkeys(loss.number[0] for loss in self._entries.values()))
 
     def publishers(self) -> list[tuple[NodeId, Epoch]]:
         """Sources of lost events, each once."""
         self._expire()
-        return list(dict.fromkeys((source, epoch) for _, source, epoch, _ in self._entries))
+        return list(dict.fromkeys(loss.number[1:3] for loss in self._entries.values()))
 
     def of_pattern(self, key: bytes) -> list[Number]:
-        return [number for number in self._entries if number[0] == key]
+        return [loss.number for loss in self._entries.values() if loss.number[0] == key]
 
     def of_publisher(self, source: NodeId, epoch: Epoch) -> list[Number]:
-        return [number for number in self._entries if number[1:3] == (source, epoch)]
+        return [loss.number for loss in self._entries.values() if loss.number[1:3] == (source, epoch)]
 
     def asked(self, numbers: Iterable[Number]) -> None:
         """A gossip round asks for these."""
         for number in numbers:
-            self._entries[number].rounds += 1
+            self._entries[key_of_number(number)].rounds += 1
 
     def forget(self, key: bytes) -> None:
         """Nobody wants this filter any more."""
         for number in self.of_pattern(key):
-            del self._entries[number]
+            del self._entries[key_of_number(number)]
 
     def _expire(self) -> None:
         before = self._now() - self._patience
         while self._entries:
-            number = next(iter(self._entries))
-            if self._entries[number].since >= before:
+            key = next(iter(self._entries))
+            if self._entries[key].since >= before:
                 break
-            self._give_up(number)
+            self._give_up(key)
 
-    def _give_up(self, number: Number) -> None:
-        del self._entries[number]
+    def _give_up(self, key: Key) -> None:
+        del self._entries[key]
         self.given_up += 1

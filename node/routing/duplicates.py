@@ -20,7 +20,6 @@ from __future__ import annotations
 import math
 import struct
 from array import array
-from collections import Counter
 from collections.abc import Callable
 
 from node.ids import Epoch, NodeId
@@ -94,21 +93,57 @@ class _Source:
         return len(self.window.marks) + (0 if self.before is None else len(self.before.marks))
 
 
+class _Lives:
+    """Which life makes room: one of a source with the most lives, so that many epochs evict only each other. Among
+    sources and among their lives, the longest unused goes first."""
+
+    def __init__(self) -> None:
+        self._of: dict[NodeId, list[int]] = {}
+        self._having: dict[int, dict[NodeId, None]] = {}  # the sources with so many lives
+
+    def use(self, source: NodeId, life: int) -> None:
+        lives = self._take(source)
+        if life in lives:
+            lives.remove(life)
+        self._put(source, lives + [life])
+
+    def evict(self) -> int:
+        source = next(iter(self._having[max(self._having)]))
+        lives = self._take(source)
+        life = lives.pop(0)
+        if lives:
+            self._put(source, lives)
+        return life
+
+    def _take(self, source: NodeId) -> list[int]:
+        lives = self._of.pop(source, [])
+        if lives:
+            del self._having[len(lives)][source]
+            if not self._having[len(lives)]:
+                del self._having[len(lives)]
+        return lives
+
+    def _put(self, source: NodeId, lives: list[int]) -> None:
+        self._of[source] = lives
+        self._having.setdefault(len(lives), {})[source] = None
+
+
 class SeenEvents:
     def __init__(self, now: Callable[[], float] = float, signed: bool = False) -> None:
         """`now`: the clock (s). A world without forgers needs none. `signed`: events cannot be forged, so the last rule
         is off; it would only let old ones be played again."""
         self._stale = math.inf if signed else STALE
         self._now = now
-        self._sources: dict[int, _Source] = {}  # oldest use first
+        self._sources: dict[int, _Source] = {}
+        self._lives = _Lives()
         self._rivals: Once[bytes] = Once(MAX_RIVALS)
         self._marks = 0
 
     def first_time(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
         """Remember the event; False if it was seen or is too old to tell. `late`: it comes from a cache or a replay."""
         key = _life(source, epoch)
-        known = self._sources.pop(key, None) or _Source(sequence)
-        self._sources[key] = known
+        known = self._sources[key] = self._sources.get(key) or _Source(sequence)
+        self._lives.use(source, key)
         window = known.window_of(sequence)
         if window is None:
             if self._too_old(known, sequence, late):
@@ -123,7 +158,7 @@ class SeenEvents:
             known.heard = self._now()
         self._marks += more
         while len(self._sources) > MAX_SOURCES or self._marks > MAX_MARKS:
-            self._marks -= self._sources.pop(self._spare()).size()
+            self._marks -= self._sources.pop(self._lives.evict()).size()
         return True
 
     def has(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
@@ -167,12 +202,6 @@ class SeenEvents:
         known.floor = known.window.highest - WINDOW
         self._marks += known.size()
         return new
-
-    def _spare(self) -> int:
-        """The longest unused life of the source with the most lives, so that many epochs evict only each other."""
-        lives = Counter([key >> 32 for key in self._sources])
-        most = max(lives.values())
-        return next(key for key in self._sources if lives[key >> 32] == most)
 
 
 class RecoveredEvents(SeenEvents):

@@ -13,8 +13,8 @@ floods is held until it is one.
 from __future__ import annotations
 
 from node import wire
-from node.event import AnyEvent, Version, id_of, version_of
-from node.ids import PREFIX, EventId, LinkId, NodeId, Peer
+from node.event import AnyEvent, Key, Version, id_of, key_of, version_of
+from node.ids import PREFIX, LinkId, NodeId, Peer
 from node.intake import DELIVERY
 from node.memory import Memory, Once
 from node.quota import Quota
@@ -37,7 +37,7 @@ class Flooding(Strategy):
         self._two_way = around.neighbors.two_way
         self._interval = around.station.config.hello_interval
         self._quota = Quota(self._env, "flooded events from neighbor {}", *OF_NEIGHBOR)
-        self._held: Memory[tuple[NodeId, EventId], tuple[wire.Event, float]] = Memory(HELD)  # and until when
+        self._held: Memory[tuple[NodeId, Key], tuple[wire.Event, float]] = Memory(HELD)  # and until when
         self._taken: Once[Version] = Once(TAKEN)
         self._waiting = 0
         self._budget = Budget(self._env)  # for deliveries to devices
@@ -68,7 +68,8 @@ class Flooding(Strategy):
         elif not self._seen.has(*event[:4]):
             if not self._held:
                 self._env.call_later(self._interval / 4, self._release)
-            if self._held.remember((sender.node, id_of(event)), (event, self._env.now() + HOLD * self._interval)):
+            key = sender.node, key_of(*event[:3])
+            if self._held.remember(key, (event, self._env.now() + HOLD * self._interval)):
                 self._station.dropped("not_neighbor")
 
     def _release(self) -> None:

@@ -140,7 +140,7 @@ MUTANTS = [
     _in(
         "lost",
         "no patience",
-        "if self._entries[number].since >= before:",
+        "if self._entries[key].since >= before:",
         "if True:",
         "losses are asked for without end",
     ),

@@ -14,12 +14,13 @@ from node.allowance import STEPS
 from node.event import version_of
 from node.ids import Peer
 from node.recovery import counters, pull
+from node.recovery.lost import Lost
 from node.roaming.session import Session
 from node.routing.duplicates import STALE, WINDOW, SeenEvents
 from node.shell.logs import FieldRecords, pieces
 from node.shell.rates import BUFFERS, STRANGERS
 from tests.node.attacked_chain import hello
-from tests.node.crowd import Crowd, alike
+from tests.node.crowd import Crowd, alike, colliding
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed import grown, say
 from tests.node.test_aimed_again import hear
@@ -110,6 +111,34 @@ def test_gossip_cannot_fill_a_table_with_ids_of_one_hash():
     say(world, 1, 0, wire.PushGossip((1,), broker.subscribe("c", "*").hash, digest))
     world.run(0.1)
     assert len(set(map(hash, broker.recovery._missed))) == 2
+
+
+def test_a_member_cannot_fill_the_cache_or_the_answers_with_ids_of_one_hash():
+    recovery, key = grown((0, 1), recovery="subscriber_pull").brokers[0].recovery, bytes(16)
+    for before in (), (key,):
+        for name in colliding(50, before):
+            event = wire.TaggedEvent(*name, 0.0, 0, {}, b"", ((key, name[2]),), ())
+            recovery.cache.add(event, False)
+            recovery.answer((0, 1), event)
+    cache = recovery.cache
+    for table in cache._entries, cache._numbered, cache._others._places, recovery._answers._given:
+        assert len(set(map(hash, table))) == len(table) >= 50
+
+
+def test_a_member_cannot_fill_the_losses_with_numbers_of_one_hash():
+    lost, key = Lost(1.0, float), bytes(16)
+    numbers = [(key, *name) for name in colliding(50, (key,))]
+    for number in numbers:
+        lost.add(number)
+    assert len(set(map(hash, numbers))) == 1 and lost.of_pattern(key) == numbers
+    assert len(set(map(hash, lost._entries))) == 50
+
+
+def test_a_stranger_cannot_have_floods_of_one_hash_held():
+    broker = RadioWorld(1, strategy="flood", tree="none").brokers[0]
+    for name in colliding(50):
+        broker.routing.hop_messages[wire.Flood](Peer(7, 1), wire.Flood(wire.Event(*name, 0.0, 0, {}, b"")))
+    assert len(set(map(hash, broker.routing._held))) == 50
 
 
 def test_the_tags_of_events_show_a_limited_number_of_losses_per_input():

@@ -74,6 +74,14 @@ def test_the_numbers_between_events_take_no_marks():
     assert memory.in_use() - before < 2000 * MAX_SOURCES
 
 
+def test_a_full_filter_evicts_the_longest_unused_life_of_a_source_with_the_most(monkeypatch):
+    monkeypatch.setattr("node.routing.duplicates.MAX_SOURCES", 4)
+    seen, lives = SeenEvents(), [(1, 1), (2, 1), (2, 2), (3, 1), (2, 1), (4, 1), (1, 1), (2, 1), (5, 1)]
+    for life in lives:
+        seen.first_time(*life, 1, 0.0)
+    assert {life for life in lives if not seen.contains(*life, 1)} == {(2, 2), (3, 1)}
+
+
 def test_the_marks_of_all_sources_are_bounded(monkeypatch):
     monkeypatch.setattr("node.routing.duplicates.MAX_MARKS", 1000)
     seen = SeenEvents()
