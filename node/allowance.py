@@ -53,6 +53,17 @@ _FILTERS = frozenset(
         wire.Relayed,
     }
 )
+_LISTS = (  # of filters or their hashes
+    wire.Sub,
+    wire.SubFlush,
+    wire.Unsub,
+    wire.Snapshot,
+    wire.Adv,
+    wire.Unadv,
+    wire.AdvSnapshot,
+    wire.Want,
+    wire.Unwant,
+)
 SPREADING = _PASSED_ON | _FILTERS
 CHARGED = SPREADING | {wire.Want, wire.Unwant}  # a device's session keeps its own rate
 
@@ -61,7 +72,11 @@ def work_of(message: wire.Message) -> int:
     """The steps that it takes to change a table as this message says."""
     while isinstance(message, (wire.Owned, wire.ForTable, wire.Relayed)):
         message = message.message
-    filters = (*message.add, *message.remove) if isinstance(message, wire.Rec) else getattr(message, "filters", ())
+    filters: tuple[object, ...] = ()  # an envelope can hold any message
+    if isinstance(message, wire.Rec):
+        filters = (*message.add, *message.remove)
+    elif isinstance(message, _LISTS):
+        filters = message.filters
     return 32 + sum(weight(one) if isinstance(one, Filter) else WITHDRAWAL for one in filters)
 
 
