@@ -18,6 +18,7 @@ LINK_LOST = {
     "left": "the far end reported that it closed the link",
     "overflow": "the channel held more changes of filters than the far end would take soon",
     "no_leader": "the parent forwarded no leader beacon, or no RECOLOR, for too long",
+    "no_channel": "a liar gave the link the channel of a device or of an exchange, which was then closed",
     "far_end": "the far end is already looking for a replacement for this link",
     "replaced": "the tree has already replaced this link",
     "superseded": "a newer link to the same neighbor took its place",

@@ -160,6 +160,9 @@ class Links:
                 channel.add(parcels, size, self._env.now())
             self._wake(channel)
 
+    def is_open(self, link: LinkId) -> bool:
+        return link in self._links
+
     def sent_position(self, link: LinkId) -> int:
         """How many sequence numbers all that was queued so far takes; 0 if the link is not open."""
         channel = self._links.get(link)

@@ -125,6 +125,10 @@ class AcknowledgedChannels(Channels, Protocol):
     def acknowledged_position(self, link: LinkId) -> int: ...
 
 
+class TreeChannels(Channels, Protocol):
+    def is_open(self, link: LinkId) -> bool: ...
+
+
 class OpeningChannels(Channels, Protocol):
     """Adds channels that are not tree links yet, or not any more."""
 

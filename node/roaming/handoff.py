@@ -32,7 +32,7 @@ from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio
 
 PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml
-REMEMBERED = 1024  # STOPs that came before
+REMEMBERED = 1024  # STOPs that came before, and devices that were refused
 STOPS, STOPS_A_SECOND = 64, 16.0  # that a broker takes from one neighbor: at once, and on and on
 SIGNATURES, SIGNATURES_A_SECOND = 4, 4  # that it checks for one neighbor, likewise; each takes milliseconds
 NEIGHBORS = 256
@@ -137,6 +137,7 @@ class Handoffs:
         self._me = station.me.node
         self._open: dict[NodeId, Handoff] = {}
         self._stopped: Memory[NodeId, Stopped] = Memory(STOPPED)
+        self._turned_out: Once[NodeId] = Once(REMEMBERED)  # devices that a former broker has refused
         self._came: Once[wire.Stop] = Once(REMEMBERED)
         # of the latest STOP; drawn at the first, or all that is drawn would be another
         self._request: int | None = None
@@ -257,9 +258,13 @@ class Handoffs:
 
     def _refused(self, handoff: Handoff, holder: Holder | None, broker: NodeId) -> None:
         """A broker has another key for this id, so it can prove nothing. It ends the session only if the device named
-        it as a former broker, and it has neither answered nor shown that it knows the key."""
+        it as a former broker, and it has neither answered nor shown that it knows the key. It does so once: the
+        impostor may be the one there, and the true device would name that broker at every attempt."""
         if holder is not None and not holder.outcome and not holder.serial:
-            self._sessions.refuse(handoff.session)
+            if self._turned_out.first_time(handoff.session.device):
+                self._sessions.refuse(handoff.session)
+            else:
+                self._settle(handoff, holder, "unknown")
             return
         self._station.dropped("unasked")
         if holder is None and not handoff.disputed:  # two devices may share an id by mistake

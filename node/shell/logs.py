@@ -27,7 +27,7 @@ import trio
 
 from node.ids import NodeId
 from node.journal import open_journal
-from node.shell import DaemonError, say
+from node.shell import DaemonError, say, thinning
 from node.shell.rates import PROVOKED, Rates
 from node.shell.thinning import Kept, thin
 
@@ -106,6 +106,7 @@ class Records:
 
     def __init__(self, path: Path | None, node: NodeId) -> None:
         self.lost = 0
+        self._written = 0  # bytes, ever
         self.kept = path is not None  # whether there is a file at all
         self._node = node
         self._waiting: list[str] = []
@@ -189,6 +190,7 @@ class Records:
         """Whether they are written; with an error none of them is."""
         data = ("\n".join(lines) + "\n").encode("utf-8", "replace")
         whole = os.fstat(self._disk.fileno()).st_size
+        self._written += len(data)
         try:
             while data:
                 data = data[self._disk.write(data) :]
@@ -232,6 +234,7 @@ class FieldRecords(Records):
         self._rates = Rates()
         self._thinned: dict[Path, Kept] = {}
         self._room: Generator[None, None, None] | None = None  # being made
+        self._paced = 0  # `_written` at the last step of that
         if self._sync:
             with contextlib.suppress(OSError):
                 sync_folder(self._path.parent)
@@ -316,9 +319,15 @@ class FieldRecords(Records):
                 "the last second"
             )
             self._from_thread.append(self._line("slow_sync", self._now, seconds=round(took, 3)))
-        if self._room is not None and next(self._room, True):
-            self._room = None
+        self._keep_pace()
         return worked
+
+    def _keep_pace(self) -> None:
+        """Make room faster than it is taken, or a flood would fill the disk. Deliveries go only in a second pass."""
+        before, self._paced = self._paced, self._written
+        for _ in range(1 + 2 * (self._paced - before) // thinning.STEP):
+            if self._room is not None and next(self._room, True):
+                self._room = None
 
     def _sync_file(self) -> bool:
         self._synced = True  # what is written meanwhile says otherwise
@@ -361,7 +370,7 @@ class FieldRecords(Records):
             return
         most = self._budget - 2 * self._budget // PIECES  # room for the next piece, and for the copy of one
         try:
-            while self._size() + sum(piece.stat().st_size for piece in pieces(self._path)) > most:
+            while self._taken(self._budget) > most:
                 if not (old := pieces(self._path)):
                     break
                 piece = next((piece for piece in old if piece not in self._thinned), None) or self._flooded(old, most)
@@ -376,6 +385,10 @@ class FieldRecords(Records):
             sync_folder(self._path.parent)
         except OSError as error:
             self._no_more_pieces(error)
+
+    def _taken(self, budget: int) -> int:
+        """Bytes. A flood may have made the file far longer than a piece; it will be thinned, so nothing goes for it."""
+        return min(self._size(), budget // PIECES) + sum(piece.stat().st_size for piece in pieces(self._path))
 
     def _flooded(self, old: list[Path], most: int) -> Path | None:
         """The oldest piece of almost nothing but deliveries, if removing those saves publications. Whoever can publish

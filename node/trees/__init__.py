@@ -14,7 +14,7 @@ from typing import NamedTuple, Protocol
 from node import wire
 from node.ids import LinkId, NodeId, Peer
 from node.routes import Route
-from node.seams import Channels, HopMessages, LinkMessages, Neighborhood, OneHop, Radio, TreeNotices
+from node.seams import HopMessages, LinkMessages, Neighborhood, OneHop, Radio, TreeChannels, TreeNotices
 from node.seams import TreeStatus as TreeStatus
 
 
@@ -24,7 +24,7 @@ class Surroundings(NamedTuple):
     station: Radio
     neighbors: Neighborhood
     relay: OneHop
-    channels: Channels
+    channels: TreeChannels
     notices: TreeNotices
 
 

@@ -238,6 +238,9 @@ class Maodv:
     def _tick(self) -> None:
         interval = self._config.leader_interval
         self._env.call_later(self._rhythm.next(interval * self._env.random.uniform(0.9, 1.1)), self._tick)
+        # A liar can give a link the id of a session's or an exchange's channel, which its owner then closes.
+        for link in [link for link in self.links.values() if not self._channels.is_open(link)]:
+            self.lose(link, "no_channel", tell=True)
         if self.parent is None:
             self._beacon()
         elif self._env.now() - self._news_at > interval * (self._config.leader_losses + self._patience()):

@@ -96,6 +96,9 @@ class Core:
             assert link in self.open, "sent over a link that is not open"
             self.world.channel(self, link, message)
 
+    def is_open(self, link):
+        return link in self.open
+
     # notices
     def gained(self, link):
         assert link not in self.open

@@ -82,6 +82,9 @@ class Broker:
         else:
             self.dropped("dead_link")
 
+    def is_open(self, link: LinkId) -> bool:
+        return link in self.routing.links
+
     def sent_position(self, link: LinkId) -> int:
         """Only replay and digests use positions, and colored routing has neither."""
         return 0

@@ -1,0 +1,110 @@
+"""A stranger without a key, who leaves something behind in the name of a host that is not there yet."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+
+from node import wire
+from node.ids import LinkId
+from node.neighbors import PEERS
+from node.shell import thinning
+from node.shell.logs import FieldRecords, pieces
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld
+from tests.node.roaming_world import DEVICE, begun, published
+from tests.node.test_aimed_tables import arrives
+from tests.node.test_roaming_liars import Liar
+
+
+# ---- tree links without a channel ---------------------------------------------------------------------------
+def by_a_session(intruder: Intruder) -> None:
+    """The link opens after its neighbor has gone. A device then takes the same channel, and closes it."""
+    intruder.meet(0)
+    link = intruder.ask(0)
+    intruder.part(0)
+    intruder.tell(link, wire.Resync(9))
+    intruder.attach(0, link.nonce)
+    intruder.say(0, wire.MoveOut(link.nonce, True))
+
+
+def by_an_exchange(intruder: Intruder) -> None:
+    """The channel is that of an exchange that has fallen back, and runs out."""
+    intruder.meet(0)
+    intruder.meet(9)
+    own, link = intruder.join(9), intruder.ask(0)
+    intruder.tell(own, wire.Lock(link.nonce, (0, 9, 1), 0), wire.Abort(link.nonce, "timeout", True))
+    intruder.activate(link)
+    intruder.say(0, wire.Reset(link.nonce))
+
+
+@pytest.mark.parametrize(("attack", "config"), [(by_a_session, {}), (by_an_exchange, {"make_before_break": "on"})])
+def test_a_tree_link_does_not_outlive_its_channel(attack, config):
+    """Nothing else would end it, and its broker would never merge with the host whose id it has."""
+    world = RadioWorld(2, **config)
+    attack(Intruder(world, 1))
+    assert 0 in world.brokers[1].tree.links
+    world.link(0, 1)
+    assert arrives(world, 0, 1, wait=10)
+
+
+def test_a_join_that_was_not_granted_opens_no_link():
+    """Until it is, its nonce is 0."""
+    world = RadioWorld(2)
+    world.link(0, 1)
+    world.run(5)
+    intruder = Intruder(world, 1)
+    intruder.meet(9)
+    intruder.relay(9, wire.Join(1, None, (), (0, 9, 1), ()))  # refused, because it would close a cycle
+    intruder.activate(LinkId(1, 9, 0))
+    assert 9 not in world.brokers[1].tree.links
+
+
+def test_hosts_that_are_no_neighbors_get_no_more_links_than_neighbors_could():
+    world = RadioWorld(1)
+    intruder = Intruder(world, 0)
+    for name in range(1, PEERS + 10):
+        intruder.meet(name)
+        link = intruder.ask(name)
+        world.brokers[0].neighbors.channel_failed(name)  # quicker than beacons that list nobody
+        intruder.tell(link, wire.Resync(9))
+    assert len(world.brokers[0].tree.links) == PEERS
+
+
+# ---- a device's id at its former broker ---------------------------------------------------------------------
+def test_an_impostor_at_a_former_broker_does_not_keep_the_device_out_of_all_others():
+    """The device names that broker at each attachment, and the broker refuses each STOP in good faith."""
+    world = begun()
+    world.hear(DEVICE, [])
+    world.run(world.sim.brokers[0].config.client_age + 10)
+    liar = Liar(world, 5, 0)
+    liar.host = DEVICE
+    liar.attach(filters=["z = 1"])
+    world.hear(DEVICE, [2])
+    world.run(25.0)
+    events = published(world, 20, 1.0)
+    assert world.got(DEVICE) == events and len(world.kinds("refused")) == 1
+
+
+# ---- records that come faster than a step of thinning -------------------------------------------------------
+@pytest.mark.parametrize("kind", ["event_dropped", "delivered"])
+def test_thinning_keeps_pace_with_a_flood_of_records(tmp_path, monkeypatch, kind):
+    """One event leaves a record for each link. More come while the thread is at work. A step is small here."""
+    monkeypatch.setattr(thinning, "STEP", 5_000)
+    path, budget = tmp_path / "0.jsonl", 40_000
+    records = FieldRecords(path, 0, budget, None)
+    records.append(0.0, "node_started", {"epoch": 1})
+    sync = records._sync_all
+
+    def flooded(full):
+        for number in range(600):
+            records.append(1.0, kind, {"event": f"9.1.{number}", "link": "0-9.00000001"})
+        records.flush()
+        return sync(full)
+
+    records._sync_all = flooded
+    for number in range(20):
+        records.append(1.0, "published", {"event": f"0.1.{number}"})
+        trio.run(records.keep)
+    assert sum(piece.stat().st_size for piece in pieces(path)) <= budget
+    assert sum(piece.read_text().count('"published"') for piece in pieces(path)) == 20
