@@ -76,7 +76,7 @@ WALK = 128  # nodes of a walk; a join that would go further is refused
 PROMPT_HOPS = 10  # that `join_wait` suffices for; longer ways get their share more
 OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
 REMEMBERED = 32  # joins that crossed to this node and may still be granted, or opened
-LINKS = 256  # as many as there can be neighbors; a grant outlasts its neighbor, so their limit is not enough
+LINKS = 256  # beyond these, only a neighbor gets one; a grant outlasts its neighbor
 WALKED = 128  # walks that passed this node since it was last locked for an exchange, and may still be granted
 
 Done = Callable[[str], None]  # outcome: joined, timeout, or why it was refused: busy, met, gone, far
@@ -381,7 +381,8 @@ class Join:
 
     def _crossing(self, link: LinkId) -> tuple[NodeId, int] | None:
         far, now = link.far_end(self._me), self._env.now()
-        if not link.nonce or len(self._tree.links) >= LINKS:  # 0: not granted
+        crowded = len(self._tree.links) >= LINKS and far not in self._neighbors.two_way
+        if crowded or not link.nonce:  # 0: not granted
             return None
         for key, crossing in self._crossings.items():
             if crossing.nonce == link.nonce and crossing.near == far and crossing.expires > now:

@@ -69,6 +69,8 @@ def test_hosts_that_are_no_neighbors_get_no_more_links_than_neighbors_could():
         world.brokers[0].neighbors.channel_failed(name)  # quicker than beacons that list nobody
         intruder.tell(link, wire.Resync(9))
     assert len(world.brokers[0].tree.links) == PEERS
+    intruder.meet(1000)
+    assert intruder.join(1000) in world.brokers[0].routing.links, "they keep no neighbor out"
 
 
 # ---- a device's id at its former broker ---------------------------------------------------------------------
