@@ -33,6 +33,7 @@ PAUSE = 60.0  # s between two records about one neighbor
 STEPS = 4000  # of work on one neighbor's filters per instant; a step takes about a microsecond
 LONG = 2000  # steps of decoding; a message that takes more is handled in an input of its own
 WITHDRAWAL = 48  # steps; a hash does not tell how long its filter is
+COUNTER = 8  # steps for one number of a COUNTERS
 PRUNING = STEPS // 2  # steps; after a REC, a broker looks at all that the link was told
 BREATH = 0.01  # s that its channel then waits
 
@@ -65,11 +66,13 @@ _LISTS = (  # of filters or their hashes
     wire.Unwant,
 )
 SPREADING = _PASSED_ON | _FILTERS
-CHARGED = SPREADING | {wire.Want, wire.Unwant}  # a device's session keeps its own rate
+CHARGED = SPREADING | {wire.Want, wire.Unwant, wire.Counters}  # a device's session and recovery keep their own rates
 
 
 def work_of(message: wire.Message) -> int:
     """The steps that it takes to change a table as this message says."""
+    if isinstance(message, wire.Counters):
+        return 32 + COUNTER * sum([len(rows) for _, rows in message.latest])
     while isinstance(message, (wire.Owned, wire.ForTable, wire.Relayed)):
         message = message.message
     filters: tuple[object, ...] = ()  # an envelope can hold any message
@@ -89,7 +92,8 @@ def seconds_of(message: wire.Message) -> float:
 class Allowance:
     """Of one neighbor, whichever link it uses."""
 
-    def __init__(self, now: float) -> None:
+    def __init__(self, now: float, forwarding: str = "identity") -> None:
+        self._indexes = 2 if forwarding in ("covering", "merging") else 1  # that a filter enters
         self._filters = Bucket(FILTERS, FILTERS_A_SECOND, now)
         self._passed_on = Bucket(PASSED_ON, PASSED_ON_A_SECOND, now)
         self._instant, self._steps = now, 0  # the latest message's time (s), and the work since it began
@@ -103,7 +107,7 @@ class Allowance:
     def charge(self, message: wire.Message, now: float) -> None:
         """A message of CHARGED has come."""
         kind = type(message)
-        self.spend(work_of(message) + PRUNING * (kind is wire.Rec), now)
+        self.spend(self._indexes * work_of(message) + PRUNING * (kind is wire.Rec), now)
         if kind in _PASSED_ON:
             self._passed_on.charge(1, now)
         if kind in _FILTERS:

@@ -223,6 +223,7 @@ class Broker:
 
     def flush_records(self) -> None:
         """The world ends here, in the midst of this life: record what was counted since the last record."""
+        self.sessions.drops.flush()
         self.station.flush_records()
 
     def inject(self, order: Injection) -> None:

@@ -515,7 +515,7 @@ class Links:
         self._pause(channel, allowance)
 
     def _allowance(self, channel: Channel) -> Allowance:
-        allowance = self._allowances.get(channel.far) or Allowance(self._env.now())
+        allowance = self._allowances.get(channel.far) or Allowance(self._env.now(), self._config.forwarding)
         self._allowances.remember(channel.far, allowance)
         return allowance
 

@@ -9,20 +9,23 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
+from itertools import islice
+from operator import attrgetter
 
 from node import wire
-from node.event import Held, id_of, version_of
+from node.event import Held, version_of
 from node.footprint import footprint_of
-from node.ids import EventId
 
 ON_THE_AIR = 16384  # bytes handed to a channel and not acknowledged, before more are
+MANY_ON_THE_AIR = 256  # likewise events, because one input hands them all over
 ROOM = 1024  # bytes that whatever carries an event may add to it
 LARGEST = wire.MAX_MESSAGE - ROOM  # bytes of an event that can be carried
 OWN_FOOTPRINT = 64 << 10  # bytes of memory that a buffer may take, whatever the others do
 FOOTPRINT = 32 << 20  # likewise for the events of all devices, in each of: sessions, handoffs to here, and from here
 
-Dropped = Callable[[EventId, str], object]  # told of each event that is dropped, and why: bytes, age
+Dropped = Callable[[list["Entry"], str], object]  # told of the events that are dropped, and why: bytes, age
+_SIZE, _FOOTPRINT, _VERSION = attrgetter("size"), attrgetter("footprint"), attrgetter("version")
 
 
 def most_footprint(client_buffer: int) -> int:
@@ -35,18 +38,23 @@ class Pool:
 
     def __init__(self, most: float = math.inf) -> None:
         self.most, self.taken = most, 0
+        self.latest: Entry | None = None  # the next buffer may get the same event
 
 
 class Entry:
     """An event that waits; `late`: later ones of its publisher may go before. `serial` and `end` are of its
     transmission: its number, the channel's position behind it."""
 
-    __slots__ = ("end", "footprint", "held", "late", "serial", "since", "size")
+    __slots__ = ("end", "event", "footprint", "held", "late", "serial", "since", "size", "version")
 
-    def __init__(self, held: Held, since: float, late: bool) -> None:
+    def __init__(self, held: Held, since: float = 0.0, late: bool = False, other: Entry | None = None) -> None:
+        """Measuring an event is slow. So entries are handed on whole, and an `other` one of this event is copied."""
         self.held = held
-        self.size = len(wire.encode_message(held.event))  # bytes
-        self.footprint = 200 + footprint_of(held.event)
+        self.event = event = held.event
+        self.version = version_of(event)
+        same = other if other and other.event.attributes is event.attributes and other.event == event else None
+        self.size: int = same.size if same else len(wire.encode_message(event))  # bytes
+        self.footprint: int = same.footprint if same else 200 + footprint_of(event)
         self.since = since  # s
         self.late = late
         self.serial = 0  # 0: not sent so far
@@ -75,34 +83,40 @@ class Buffer:
         return [entry.held for entry in self._entries]
 
     def add(self, held: Held, now: float, late: bool = False) -> None:
-        self._add(Entry(held, now, late))
+        entry = self._pool.latest = Entry(held, now, late, self._pool.latest)
+        self.extend([entry])
 
-    def _add(self, entry: Entry) -> None:
-        room = math.inf
-        if self.footprint + entry.footprint > OWN_FOOTPRINT and self._pool.taken > self._pool.most:
-            room = max(self.footprint, OWN_FOOTPRINT)
-
-        def is_full() -> bool:
-            return self.bytes + entry.size > self._most or self.footprint + entry.footprint > room
-
-        while is_full() and self._sent < len(self._entries):
-            self._drop(self._sent, "bytes")
-        if is_full() or entry.size > LARGEST:
-            self._dropped(id_of(entry.held.event), "bytes")
+    def extend(self, entries: list[Entry]) -> None:
+        """Append them, and drop the oldest that wait until all fit."""
+        if max(map(_SIZE, entries), default=0) > LARGEST:
+            self._dropped([entry for entry in entries if entry.size > LARGEST], "bytes")
+            entries = [entry for entry in entries if entry.size <= LARGEST]
+        if not entries:
             return
-        self._entries.append(entry)
-        self.bytes += entry.size
-        self.footprint += entry.footprint
-        self._pool.taken += entry.footprint
+        free = self._pool.most - self._pool.taken
+        room = max(self.footprint + (free + entries[-1].footprint if free >= 0 else 0), OWN_FOOTPRINT)
+        self._entries.extend(entries)
+        self._count(entries, 1)
+        size, footprint, many = self.bytes, self.footprint, 0
+        for entry in islice(self._entries, self._sent, None):
+            if size <= self._most and footprint <= room:
+                break
+            size, footprint, many = size - entry.size, footprint - entry.footprint, many + 1
+        self._drop(many, "bytes")
 
-    def expire(self, now: float) -> None:
-        """Drop what has waited for too long."""
-        while self._sent < len(self._entries) and now - self._entries[self._sent].since >= self._age:
-            self._drop(self._sent, "age")
+    def expire(self, now: float) -> int:
+        """Drop what has waited for too long; how many."""
+        many = 0
+        for entry in islice(self._entries, self._sent, None):
+            if now - entry.since < self._age:
+                break
+            many += 1
+        self._drop(many, "age")
+        return many
 
     def next(self) -> Entry | None:
         """The first entry that is not on the air, while there is room for it there."""
-        if self._sent == len(self._entries) or self.bytes_on_the_air >= ON_THE_AIR:
+        if self._sent in (len(self._entries), MANY_ON_THE_AIR) or self.bytes_on_the_air >= ON_THE_AIR:
             return None
         return self._entries[self._sent]
 
@@ -118,7 +132,7 @@ class Buffer:
         while self._sent and self._entries[0].end <= position:
             self._sent -= 1
             entry = self._entries.popleft()
-            self._count_out(entry)
+            self._count([entry], -1)
             self.bytes_on_the_air -= entry.size
 
     def rewind(self) -> None:
@@ -131,49 +145,51 @@ class Buffer:
         kept: deque[Entry] = deque()
         for entry in self._entries:
             if 0 < entry.serial <= serial:
-                self._count_out(entry)
+                self._count([entry], -1)
             else:
                 entry.serial = 0
                 kept.append(entry)
         self._entries = kept
 
-    def put_before(self, earlier: Iterable[Held], now: float) -> int:
+    def put_before(self, earlier: Sequence[Entry], now: float) -> int:
         """Merge with what came earlier, each event once, those of one publisher in order; how many were there
         twice. Nothing must be on the air."""
-        here = {version_of(entry.held.event): entry for entry in self._entries}
-        both = [*earlier, *self.events()]
-        events = {version_of(one.event): one for one in both}
-        self.clear()
-        for one in in_order(list(events.values())):
-            entry = here.get(version_of(one.event)) or Entry(one, now, False)
+        for entry in earlier:
+            entry.since, entry.late = now, False
+        both = [*earlier, *self.clear()]
+        merged = in_order(list(dict(zip(map(_VERSION, both), both)).values()))
+        self.extend(merged)
+        for entry in self._entries:
             entry.serial = 0
-            self._add(entry)
-        return len(both) - len(events)
+        return len(both) - len(merged)
 
-    def clear(self) -> list[Held]:
+    def clear(self) -> list[Entry]:
         """Take everything out."""
-        events = self.events()
+        entries = list(self._entries)
         self._entries.clear()
         self._pool.taken -= self.footprint
         self.bytes = self.footprint = self.bytes_on_the_air = self._sent = 0
-        return events
+        return entries
 
-    def _drop(self, place: int, why: str) -> None:
-        entry = self._entries[place]
-        del self._entries[place]
-        self._count_out(entry)
-        self._dropped(id_of(entry.held.event), why)
+    def _drop(self, many: int, why: str) -> None:
+        """The first ones that are not on the air."""
+        if many:
+            self._entries.rotate(-self._sent)
+            gone = [self._entries.popleft() for _ in range(many)]
+            self._entries.rotate(self._sent)
+            self._count(gone, -1)
+            self._dropped(gone, why)
 
-    def _count_out(self, entry: Entry) -> None:
-        self.bytes -= entry.size
-        self.footprint -= entry.footprint
-        self._pool.taken -= entry.footprint
+    def _count(self, entries: list[Entry], sign: int) -> None:
+        footprint = sign * sum(map(_FOOTPRINT, entries))
+        self.bytes += sign * sum(map(_SIZE, entries))
+        self.footprint += footprint
+        self._pool.taken += footprint
 
 
-def in_order(events: list[Held]) -> list[Held]:
+def in_order(entries: list[Entry]) -> list[Entry]:
     """The same events, those of each publisher in the order of their numbers, at the places of that publisher's."""
-    of: dict[int, list[Held]] = {}
-    for one in events:
-        of.setdefault(one.event.source, []).append(one)
-    following = {source: iter(sorted(own, key=lambda one: id_of(one.event))) for source, own in of.items()}
-    return [next(following[one.event.source]) for one in events]
+    sources, ordered = [entry.event[0] for entry in entries], list(entries)
+    for place, entry in zip(sorted(range(len(entries)), key=sources.__getitem__), sorted(entries, key=_VERSION)):
+        ordered[place] = entry
+    return ordered

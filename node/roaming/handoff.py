@@ -19,13 +19,14 @@ from typing import Protocol
 
 from node import wire
 from node.bucket import Bucket
-from node.event import Held, held, id_of, size_of
+from node.event import held, size_of
 from node.footprint import footprint_of
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory, Once
 from node.quota import Quota
 from node.roaming import identity, proofs
-from node.roaming.buffer import OWN_FOOTPRINT, most_footprint
+from node.roaming.buffer import OWN_FOOTPRINT, Entry, most_footprint
+from node.roaming.drops import Drops
 from node.roaming.session import Session
 from node.routes import Route, between, has_come, place
 from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
@@ -51,7 +52,7 @@ class Holder:
         self.broker = broker
         self.ticket = ticket
         self.session = session
-        self.events: list[Held] = []
+        self.events: list[Entry] = []
         self.serial = 0  # of the next event; rejected ones count too
         self.bytes = self.footprint = 0
         self.outcome = ""  # fetched, unknown, abandoned; empty: not known yet
@@ -83,14 +84,14 @@ class Handoff:
         return ways is not None and (not ways or any(way[: len(back)] == back for way in ways))
 
 
-def _effort(events: Sequence[Held]) -> int:
+def _effort(events: Sequence[Entry]) -> int:
     return sum([EVENT + size_of(one.event) for one in events])
 
 
 class Stopped:
     """What a former broker holds for a device, until the new one has taken it."""
 
-    def __init__(self, session: Session, epoch: int, turn: int, events: list[Held], now: float, age: float) -> None:
+    def __init__(self, session: Session, epoch: int, turn: int, events: list[Entry], now: float, age: float) -> None:
         self.key, self.signer = session.key, session.signer
         self.ticket = b""  # of the latest STOP
         self.id = session.id
@@ -107,9 +108,11 @@ class Owner(Protocol):
 
     @property
     def of(self) -> Mapping[NodeId, Session]: ...
+    @property
+    def drops(self) -> Drops: ...
     def serve(self, session: Session, waited: bool) -> None: ...
     def end(self, session: Session, reason: str) -> None: ...
-    def release(self, session: Session, reason: str) -> list[Held]: ...
+    def release(self, session: Session, reason: str) -> list[Entry]: ...
     def refuse(self, session: Session) -> None: ...
 
 
@@ -282,7 +285,7 @@ class Handoffs:
                 for event in message.events
                 if self._verifier is None or self._verifier.admits(event, holder.broker, "handoff")
             ]
-            holder.events += [one for event in valid if (one := held(event, now)) is not None]
+            holder.events += [Entry(one) for event in valid if (one := held(event, now)) is not None]
             holder.serial += len(message.events)
             holder.bytes += sum(len(wire.encode_message(event)) for event in message.events)
             holder.footprint += footprint_of(message.events)
@@ -311,7 +314,7 @@ class Handoffs:
         session, duplicates = handoff.session, 0
         holder.outcome = outcome
         if session.is_served:  # too late to put it before what the new routes brought
-            duplicates = sum(not session.deliver(*one, late=True) for one in holder.events)
+            duplicates = session.deliver_all(holder.events, late=True)
             self._record(handoff, holder, duplicates, late=True)
             holder.events = []
         if session.link is not None:
@@ -469,7 +472,7 @@ class Handoffs:
             self._station.dropped("too_often")
             return
         for one in stopped.events[serial : serial + PART_EVENTS]:
-            event = one.carried(now)
+            event = one.held.carried(now)
             size += len(wire.encode_message(event))
             if events and size > PART_BYTES:
                 break
@@ -511,7 +514,7 @@ class Handoffs:
         stopped = self._stopped.get(device)
         return None if stopped is None else stopped.key
 
-    def take_back(self, sender: Peer, message: wire.Attach) -> list[Held]:
+    def take_back(self, sender: Peer, message: wire.Attach) -> list[Entry]:
         """The device is back before its new broker took what is held here."""
         stopped = self._stopped.pop(sender.node, None)
         if stopped is None:
@@ -532,8 +535,7 @@ class Handoffs:
             self._drop(device, self._stopped.pop(device), "expired")
 
     def _drop(self, device: NodeId, stopped: Stopped, reason: str) -> None:
-        for one in stopped.events:
-            self._env.record("buffer_dropped", device=device, event=str(id_of(one.event)), reason=reason)
+        self._sessions.drops.add(device, stopped.events, reason)
 
     # ---- along a route through the tree -------------------------------------------------------------------
     def _along(self, link: LinkId, message: wire.Handed | wire.Fetch) -> bool:

@@ -11,12 +11,12 @@ from functools import partial
 
 from node import wire
 from node.bucket import Bucket
-from node.environment import Runtime
 from node.event import Held, Version, version_of
 from node.filters import Filter
-from node.ids import PREFIX, Epoch, EventId, LinkId, NodeId
-from node.memory import Memory
-from node.roaming.buffer import Buffer, Pool
+from node.ids import PREFIX, Epoch, LinkId, NodeId
+from node.memory import Once
+from node.roaming.buffer import Buffer, Entry, Pool
+from node.roaming.drops import Drops
 from node.routes import Route
 from node.seams import DeviceChannels, Host
 from node.state import Changes, State, changed
@@ -54,8 +54,9 @@ class Session:
         epoch: Epoch,
         key: bytes,
         pool: Pool | None = None,
+        drops: Drops | None = None,
     ) -> None:
-        """`pool`: the memory of the buffers of all sessions."""
+        """All sessions share `pool`, the memory of their buffers, and `drops`."""
         self._env, config = station.env, station.config
         self._channels = channels
         self.device = device
@@ -75,9 +76,10 @@ class Session:
         self.filters: dict[bytes, Filter] = {}
         self.phase = Phase.TELLING
         self.told: set[bytes] = set()  # filters told since ATTACH
-        self.buffer = Buffer(config.client_buffer, config.client_age, partial(_dropped, self._env, device), pool)
+        dropped = partial((drops or Drops(self._env)).add, device)
+        self.buffer = Buffer(config.client_buffer, config.client_age, dropped, pool)
         self._serial = 0  # of the event sent last
-        self._recent: Memory[Version, None] = Memory(RECENT)
+        self._recent: Once[Version] = Once(RECENT)
         self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self.heard_at)  # of filters
         self.refused_filters = False  # recorded once
 
@@ -106,10 +108,22 @@ class Session:
         self.pump()
         return True
 
-    def merge(self, earlier: list[Held]) -> int:
+    def deliver_all(self, entries: list[Entry], late: bool) -> int:
+        """Like `deliver` for each; how many of them it would have turned away."""
+        now, fresh = self._env.now(), []
+        for entry in entries:
+            if entry.event.source != self.device and self._recent.first_time(entry.version):
+                entry.since, entry.late = now, late or entry.held.born is not None
+                fresh.append(entry)
+        self.buffer.expire(now)
+        self.buffer.extend(fresh)
+        self.pump()
+        return len(entries) - len(fresh)
+
+    def merge(self, earlier: list[Entry]) -> int:
         """Put what the holders had before all that came here; how many of those came here too."""
-        for one in earlier:
-            self._recent.remember(version_of(one.event), None)
+        for one in earlier[-RECENT:]:
+            self._recent.remember(one.version, None)
         return self.buffer.put_before(earlier, self._env.now())
 
     def pump(self) -> None:
@@ -134,7 +148,3 @@ class Session:
     def may_change(self, filters: int) -> bool:
         """Whether the device may change so many filters now."""
         return self._changes.take(filters, self._env.now())
-
-
-def _dropped(env: Runtime, device: NodeId, event: EventId, reason: str) -> None:
-    env.record("buffer_dropped", device=device, event=str(event), reason=reason)

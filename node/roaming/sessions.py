@@ -10,13 +10,13 @@ from __future__ import annotations
 import math
 
 from node import wire
-from node.event import Held, id_of
 from node.filters import Filter
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory
 from node.roaming import proofs
-from node.roaming.buffer import Pool, most_footprint
+from node.roaming.buffer import Entry, Pool, most_footprint
 from node.roaming.door import Door
+from node.roaming.drops import Drops
 from node.roaming.handoff import Handoffs
 from node.roaming.question import ALIVE_BEACONS
 from node.roaming.session import CHANGES_A_SECOND, Phase, Session
@@ -38,7 +38,8 @@ MAX_SESSIONS = 256
 PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
 SILENT_ALIVES = 3.25  # ALIVEs missed, and jitter, until a device is away
 ATTACH_PAUSE = 0.1  # s between two attachments of a device
-SWEPT = 1024  # filters of expired sessions per sweep, about; further sessions expire in the next
+SWEPT = 1024  # filters of expired sessions per sweep, about; further sessions and events expire in the next
+LEAST, EVENTS = 16, 8  # filters that a session counts as at least; expired events that count as one
 BARRED = 10.0  # s that an impostor's or a flood's author is refused
 
 
@@ -71,6 +72,7 @@ class Sessions:
         self._full_recorded = -math.inf
         self._shares = Shares()
         self._pool = Pool(most_footprint(self._config.client_buffer))
+        self.drops = Drops(self._env)
         self._sweeping = False
         self._watcher: Watcher = lambda *_: None
         self._holds = holds
@@ -95,11 +97,9 @@ class Sessions:
         for link, session in self.links.items():
             self._station.unicast(session.device, wire.Reset(link.nonce))
         for session in self.of.values():
-            for held in session.buffer.events():
-                self._env.record(
-                    "buffer_dropped", device=session.device, event=str(id_of(held.event)), reason="broker_stopped"
-                )
+            self.drops.add(session.device, session.buffer.clear(), "broker_stopped")
         self.handoffs.stop()
+        self.drops.flush()
 
     def is_attached(self, device: Peer) -> bool:
         session = self.of.get(device.node)
@@ -138,7 +138,7 @@ class Sessions:
         self._open(session, message, tickets)
 
     def _begin(self, device: Peer, key: bytes) -> Session:
-        session = Session(self._station, self._channels, device.node, device.epoch, key, self._pool)
+        session = Session(self._station, self._channels, device.node, device.epoch, key, self._pool, self.drops)
         self.of[device.node] = self.hops[session.hop] = session
         return session
 
@@ -349,11 +349,12 @@ class Sessions:
         silent = SILENT_ALIVES * ALIVE_BEACONS * config.hello_interval
         swept = 0
         for session in list(self.of.values()):
-            session.buffer.expire(now)
+            if swept < SWEPT:
+                swept += session.buffer.expire(now) // EVENTS
             if session.link is not None and now - session.heard_at > silent:
                 self._away(session, "silent")
             elif session.link is None and now - session.away_since >= config.client_age and swept < SWEPT:
-                swept += len(session.filters)
+                swept += max(len(session.filters), LEAST)
                 self.end(session, "expired")
         self._sweeping = bool(self.of)
         if self._sweeping:
@@ -362,10 +363,9 @@ class Sessions:
     # ---- the end of a session -------------------------------------------------------------------------
     def end(self, session: Session, reason: str) -> None:
         """Forget a device; what waited for it is dropped."""
-        for held in self.release(session, reason):
-            self._env.record("buffer_dropped", device=session.device, event=str(id_of(held.event)), reason=reason)
+        self.drops.add(session.device, self.release(session, reason), reason)
 
-    def release(self, session: Session, reason: str) -> list[Held]:
+    def release(self, session: Session, reason: str) -> list[Entry]:
         """End a session and give out what waited for the device."""
         linked = session.link
         self._close_channel(session)

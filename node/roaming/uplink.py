@@ -12,8 +12,8 @@ from typing import Protocol
 from node import wire
 from node.event import Held, id_of
 from node.filters import Attributes, Filter
-from node.ids import EventId, LinkId
-from node.roaming.buffer import Buffer
+from node.ids import LinkId
+from node.roaming.buffer import Buffer, Entry
 from node.routing.duplicates import SeenEvents
 from node.routing.table import SubscriptionTable, parts
 from node.seams import DeviceChannels, Host
@@ -81,8 +81,7 @@ class Uplink:
 
     def stop(self) -> None:
         """The device ends its life."""
-        for one in self._outbox.clear():
-            self._unpublished(id_of(one.event), "stopped")
+        self._unpublished(self._outbox.clear(), "stopped")
 
     # ---- what clients do ------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
@@ -127,5 +126,6 @@ class Uplink:
             self._channels.send([self._link], wire.Publish(entry.held.event))
             self._outbox.sent(1, self._channels.sent_position(self._link))
 
-    def _unpublished(self, event: EventId, reason: str) -> None:
-        self._env.record("publication_dropped", event=str(event), reason=reason)
+    def _unpublished(self, entries: list[Entry], reason: str) -> None:
+        for entry in entries:
+            self._env.record("publication_dropped", event=str(id_of(entry.event)), reason=reason)

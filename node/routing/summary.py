@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from node.filters import Filter, cost
+from node.filters import Filter, cost, weight
 from node.filters.candidates import Candidates
 from node.filters.merging import Group, Known, merging
 from node.routing.backlog import Backlog, Budget, Job, sending
@@ -123,7 +123,7 @@ class Summary:
         self._drop(head)
         self._groups[widest.hash] |= joining
         self.widest |= dict.fromkeys(joining, widest)
-        return sending(head) + len(joining) // 8
+        return weight(head) + len(joining) // 8
 
     def _drop(self, head: Filter) -> None:
         del self._heads[head.hash], self._groups[head.hash]

@@ -106,7 +106,7 @@ def expires(watch: Stopwatch) -> None:
     victim = crowded(watch)
     victim.world.time += victim.broker.config.client_age
     victim.world.heap.clear()
-    victim.do(STEP, victim.broker.sessions._sweep, 4.0)
+    victim.do(STEP, victim.broker.sessions._sweep, 8.0)
     assert not victim.broker.sessions.of
 
 

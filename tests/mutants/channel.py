@@ -288,8 +288,8 @@ MUTANTS = [
     _in(
         "links",
         "a new allowance each time",
-        "self._allowances.get(channel.far) or Allowance(self._env.now())",
-        "Allowance(self._env.now())",
+        "self._allowances.get(channel.far) or Allowance(self._env.now(), self._config.forwarding)",
+        "Allowance(self._env.now(), self._config.forwarding)",
         "what was said before does not count",
     ),
     _in(

@@ -112,7 +112,7 @@ MUTANTS = [
     _in(
         "session",
         "merged events not remembered",
-        "for one in earlier:\n            self._recent.remember(version_of(one.event), None)",
+        "for one in earlier[-RECENT:]:\n            self._recent.remember(one.version, None)",
         "for one in ():\n            pass",
         "what was merged is delivered again when the tree brings it",
     ),
@@ -192,8 +192,8 @@ MUTANTS = [
     _in(
         "handoff",
         "late is not late",
-        "late=True) for one in holder.events)",
-        "late=False) for one in holder.events)",
+        "holder.events, late=True)",
+        "holder.events, late=False)",
         "what comes after the wait seems in order",
     ),
     _in(
@@ -293,15 +293,15 @@ MUTANTS = [
     _in(
         "buffer",
         "the newest dropped",
-        'self._drop(self._sent, "bytes")',
-        'self._drop(len(self._entries) - 1, "bytes")',
+        "[self._entries.popleft() for _ in range(many)]",
+        "[self._entries.pop() for _ in range(many)]",
         "what does not fit drops the latest event",
     ),
     _in(
         "buffer",
         "no age",
-        "now - self._entries[self._sent].since >= self._age:",
-        "False:",
+        "now - entry.since < self._age:",
+        "True:",
         "nothing is too old to wait",
     ),
     _in(
@@ -321,8 +321,8 @@ MUTANTS = [
     _in(
         "buffer",
         "order of places",
-        "iter(sorted(own, key=lambda one: id_of(one.event)))",
-        "iter(own)",
+        "ordered[place] = entry",
+        "pass",
         "events of one publisher are out of order after a merge",
     ),
     _in(

@@ -103,7 +103,12 @@ class World:
                     )
                     return deliver(session, event, born, late)
 
-                session.deliver = noting
+                def noting_all(entries, late: bool) -> int:
+                    now = world.clock.now()
+                    world.taken += [(now, host, session.device, EventId(*one.event[:3])) for one in entries]
+                    return Session.deliver_all(session, entries, late)
+
+                session.deliver, session.deliver_all = noting, noting_all
                 super().__setitem__(hop, session)
 
         sessions.hops = Watched()
@@ -197,10 +202,10 @@ def in_memory(broker: Broker) -> Iterable[tuple[int, EventId]]:
     for device, session in broker.sessions.of.items():
         yield from ((device, EventId(*held.event[:3])) for held in session.buffer.events())
     for device, stopped in broker.sessions.handoffs._stopped.items():
-        yield from ((device, EventId(*event[:3])) for event in stopped.events)
+        yield from ((device, EventId(*one.event[:3])) for one in stopped.events)
     for device, handoff in broker.sessions.handoffs._open.items():
         for holder in handoff.holders.values():
-            yield from ((device, EventId(*event[:3])) for event in holder.events)
+            yield from ((device, EventId(*one.event[:3])) for one in holder.events)
 
 
 # ---- a row of four brokers and one device, for tests of single cases

@@ -89,7 +89,7 @@ def test_an_activate_holds_no_more_hashes_than_a_link():
 
 def test_a_buffer_among_crowded_ones_keeps_its_share_and_the_newest_events():
     dropped, pool = [], Pool(0)
-    buffer = Buffer(1 << 20, 60.0, lambda event, why: dropped.append(event.sequence), pool)
+    buffer = Buffer(1 << 20, 60.0, lambda gone, why: dropped.extend(one.event.sequence for one in gone), pool)
     for sequence in range(100):
         buffer.add(Held(MESSAGES["event"]._replace(sequence=sequence)), 0.0)
     assert 0.9 * OWN_FOOTPRINT < buffer.footprint <= OWN_FOOTPRINT

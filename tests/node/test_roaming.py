@@ -241,7 +241,7 @@ def remembers_no_event(monkeypatch):
     """The device does not know what it has had."""
     monkeypatch.setattr(SeenEvents, "first_time", lambda *_: True)
     monkeypatch.setattr(
-        Buffer, "put_before", lambda self, earlier, now: [self.add(event, now) for event in earlier] and 0
+        Buffer, "put_before", lambda self, earlier, now: [self.add(event.held, now) for event in earlier] and 0
     )
 
 
@@ -250,7 +250,7 @@ def appends_what_it_fetched(monkeypatch):
 
     def put_behind(self, earlier, now):
         for event in earlier:
-            self.add(event, now)
+            self.add(event.held, now)
         return 0
 
     monkeypatch.setattr(Buffer, "put_before", put_behind)

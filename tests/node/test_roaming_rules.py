@@ -7,7 +7,7 @@ from node.event import Held, id_of
 from node.ids import LinkId, Peer
 from node.roaming import proofs
 from node.roaming.beacons import BARRED_FIRST, BARRED_LAST
-from node.roaming.buffer import ON_THE_AIR, Buffer
+from node.roaming.buffer import MANY_ON_THE_AIR, ON_THE_AIR, Buffer, Entry
 from node.roaming.device import HOLDERS, Attachment, Holding
 from node.roaming.handoff import PART_EVENTS, Handoff, Stopped
 from node.roaming.session import Phase
@@ -38,7 +38,7 @@ def test_the_present_broker_stays_a_holder_whatever_is_settled():
 
 def test_what_was_merged_is_known_when_the_tree_brings_it():
     session = begun().sim.brokers[0].sessions.of[DEVICE]
-    session.merge([Held(EVENT)])
+    session.merge([Entry(Held(EVENT))])
     assert not session.deliver(EVENT)
 
 
@@ -134,7 +134,7 @@ def test_what_is_acknowledged_and_what_the_far_end_has_had_waits_no_more():
 
 def test_events_of_one_publisher_are_merged_in_their_order():
     buffer = waiting(held(1), held(4))
-    buffer.put_before([held(2), held(3)], 0.0)
+    buffer.put_before([Entry(held(2)), Entry(held(3))], 0.0)
     assert numbers(buffer) == [1, 2, 3, 4]
 
 
@@ -143,6 +143,13 @@ def test_so_much_is_on_the_air_and_the_rest_waits():
     while buffer.next() is not None:
         buffer.sent(1, 1)
     assert ON_THE_AIR <= buffer.bytes_on_the_air < ON_THE_AIR * 5 / 4
+
+
+def test_so_many_small_events_are_on_the_air():
+    buffer = waiting(*map(held, range(2 * MANY_ON_THE_AIR)))
+    while buffer.next() is not None:
+        buffer.sent(1, 1)
+    assert buffer.bytes_on_the_air < ON_THE_AIR and buffer._sent == MANY_ON_THE_AIR
 
 
 # ---- the handoff
@@ -162,7 +169,7 @@ def test_a_holder_keeps_all_until_the_last_part_is_fetched():
     broker = begun().sim.brokers[0]
     handoffs, session = broker.sessions.handoffs, broker.sessions.of[DEVICE]
     (link,) = broker.routing.links
-    events = [held(number) for number in range(PART_EVENTS + 1)]
+    events = [Entry(held(number)) for number in range(PART_EVENTS + 1)]
     handoffs._stopped.remember(DEVICE, Stopped(session, 1, 2, events, 0.0, 99.0))
     for serial in (PART_EVENTS, PART_EVENTS + 1):
         assert DEVICE in handoffs._stopped
@@ -175,8 +182,9 @@ def test_who_is_back_before_its_new_broker_fetched_finds_what_was_held():
     world = begun()
     handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].me
     session, message = handoffs._sessions.of[DEVICE], wire.Attach(7, 9, (), (), b"", b"", b"", b"", b"")
-    for epoch, found in ((device.epoch, [held(1)]), (device.epoch + 1, [])):
-        handoffs._stopped.remember(DEVICE, Stopped(session, device.epoch, 2, [held(1)], 0.0, 99.0))
+    events = [Entry(held(1))]
+    for epoch, found in ((device.epoch, events), (device.epoch + 1, [])):
+        handoffs._stopped.remember(DEVICE, Stopped(session, device.epoch, 2, list(events), 0.0, 99.0))
         assert handoffs.take_back(device._replace(epoch=epoch), message) == found and DEVICE not in handoffs._stopped
 
 

@@ -1,0 +1,105 @@
+"""Inputs that handle many events of devices, or many held messages: bounded work, and nothing lost in silence."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from node import wire
+from node.allowance import COUNTER, STEPS
+from node.filters import weight
+from node.roaming import drops, sessions
+from node.routing.table import parts
+from tests.bench import members_events
+from tests.bench.members_events import DEVICE, away, small
+from tests.bench.members_inputs import Stopwatch, Victim
+from tests.node.test_slices import MANY
+
+EVENTS = small(9, 3 * drops.AT_ONCE)
+
+
+def dropped(victim: Victim) -> list[tuple[float, int]]:
+    return [(one["t"], int(one["event"].split(".")[2])) for one in victim.world.of_kind("buffer_dropped")]
+
+
+@pytest.mark.parametrize("way", ["bytes", "age", "left"])
+def test_many_dropped_events_are_all_recorded_in_order_and_in_slices(way):
+    victim = Victim(Stopwatch(), client_buffer=16384)
+    session = away(victim, DEVICE, EVENTS)
+    if way == "bytes":
+        session.deliver(EVENTS[0]._replace(source=8, payload=bytes(16360)))
+    elif way == "age":
+        session.buffer.expire(victim.broker.env.now() + victim.broker.config.client_age)
+    else:
+        victim.broker.sessions.end(session, way)
+    assert len(session.buffer) == (way == "bytes")
+    victim.world.run(0.1)
+    times, numbers = zip(*dropped(victim))
+    assert numbers == tuple(range(len(EVENTS))) and max(Counter(times).values()) == drops.AT_ONCE
+
+
+@pytest.mark.parametrize("end", ["stop", "flush_records"])
+def test_the_records_that_wait_are_written_before_the_end(end):
+    victim = Victim(Stopwatch())
+    victim.broker.sessions.end(away(victim, DEVICE, EVENTS), "left")
+    getattr(victim.broker, end)()
+    assert len(dropped(victim)) == len(EVENTS)
+
+
+def test_the_records_that_wait_are_bounded(monkeypatch):
+    monkeypatch.setattr(drops, "WAITING", 10)
+    victim = Victim(Stopwatch())
+    victim.broker.sessions.end(away(victim, DEVICE, EVENTS), "left")
+    assert len(dropped(victim)) == len(EVENTS) - 10
+
+
+def test_a_sweep_expires_only_so_many_events(monkeypatch):
+    monkeypatch.setattr(sessions, "SWEPT", len(EVENTS) // sessions.EVENTS)
+    victim = Victim(Stopwatch())
+    both = [away(victim, DEVICE + number, EVENTS) for number in range(2)]
+    victim.world.time += victim.broker.config.client_age
+    for left in ([0, len(EVENTS)], [0, 0]):
+        victim.broker.sessions._sweep()
+        assert [len(one.buffer) for one in both] == left
+
+
+def test_an_event_is_encoded_once_for_all_buffers(monkeypatch):
+    victim, encoded, encode = Victim(Stopwatch()), [], wire.encode_message
+    monkeypatch.setattr(wire, "encode_message", lambda message: encoded.append(message) or encode(message))
+    sizes = {away(victim, DEVICE + number, EVENTS[:1]).buffer.bytes for number in range(3)}
+    assert encoded.count(EVENTS[0]) == 1 and sizes == {len(encode(EVENTS[0]))}
+
+
+@pytest.mark.parametrize("late", [False, True])
+def test_the_input_that_ends_a_handoff_does_not_encode_all_events(late, monkeypatch):
+    monkeypatch.setattr(members_events, "BUFFERED", 1024)
+    calls, most, encode = [], [], wire.encode_message
+    monkeypatch.setattr(wire, "encode_message", lambda message: calls.append(1) or encode(message))
+
+    class Counting(Stopwatch):
+        def timed(self, step, action):
+            calls.clear()
+            action()
+            most.append(len(calls))
+
+    members_events.returns(Counting(), 1, late)
+    assert max(most) < 512
+
+
+def test_covering_halves_the_filters_that_one_input_takes_from_a_channel():
+    def entered(forwarding: str) -> int:
+        victim = Victim(Stopwatch(), forwarding=forwarding)
+        victim.receive("", victim.links[0], [wire.Sub(part[:8], None) for part in parts(MANY[:4096])][:64], 0.0)
+        return sum(map(weight, victim.broker.routing.table.distinct()))
+
+    assert entered("covering") <= STEPS / 2 < entered("identity")
+
+
+def test_counters_behind_a_gap_are_taken_in_slices():
+    victim, key = Victim(Stopwatch(), recovery="subscriber_pull"), bytes(16)
+    rows = [tuple((9 + 64 * at + number, 1, 1) for number in range(64)) for at in range(32)]
+    victim.receive("", victim.links[0], [wire.Counters(((key, some),)) for some in rows], 0.0)
+    assert len(victim.broker.recovery._latest.of(key)) <= STEPS // COUNTER + 64
+    victim.do("", lambda: None)
+    assert len(victim.broker.recovery._latest.of(key)) == 32 * 64
