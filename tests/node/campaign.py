@@ -2,7 +2,8 @@
 
 The attacker knows the schema and remembers the air. It replays datagrams, damages them, changes single fields of real
 messages, and makes up messages of every type from values that it has overheard. It puts link messages into the right
-channel at the right position, and sends in the name and from the address of members. It never has the key.
+channel at the right position, also inside envelopes, and sends in the name and from the address of members. It never
+has the key.
 """
 
 from __future__ import annotations
@@ -43,6 +44,7 @@ TYPES = list(schema.messages().values())
 BY_NAME = schema.messages()
 HOP = [one for one in TYPES if one.scope == "hop"]
 INSIDE = [one for one in TYPES if one.inside and not any(field.type.contains("message") for field in one.fields)]
+ENVELOPES = [one for one in TYPES if one.inside and one not in INSIDE]
 TAG = schema.header().tag_bytes
 GUESSED = wire.Seal(Key(0, bytes(32)), b"stranger", None)
 
@@ -214,6 +216,8 @@ class Attacker:
             message = self._changed(chance.choice(messages))
         elif how < 0.6:
             message = self._one_of("hop", HOP)
+        elif how < 0.7:
+            message = self._in_channel(self._one_of("envelope", ENVELOPES), sender, target)
         else:
             message = self._in_channel(self._one_of("inside", INSIDE), sender, target)
         if chance.random() < 0.1:
@@ -286,7 +290,9 @@ class Attacker:
         if kind.kind == "optional":
             return None if chance.random() < 0.3 else self._value(kind.items[0], name)
         if kind.kind == "message":
-            return self._made(chance.choice(INSIDE))
+            if name in ("event", "events") and chance.random() < 0.8:
+                return self._made(BY_NAME["EVENT"])
+            return self._made(chance.choice(ENVELOPES if chance.random() < 0.15 else INSIDE))
         if kind.kind == "bytes":
             return chance.randbytes(min(kind.bound, chance.choice((0, 1, 8, 16, self._field.config.optimize_filter))))
         if kind.kind == "f64":
