@@ -136,7 +136,12 @@ def _inspect(args: Arguments) -> None:
 
 
 def _convert(args: Arguments) -> None:
-    _write(args, _resolved(args), keep=args.source)
+    from mobility.geo import axes_doubt
+
+    movement = _resolved(args)
+    if movement.origin and not movement.projected:
+        movement = movement.replace(notes=(*movement.notes, axes_doubt(movement.origin)))
+    _write(args, movement, keep=args.source)
 
 
 def _generate(args: Arguments) -> None:

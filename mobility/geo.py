@@ -7,6 +7,7 @@ Projections: A Working Manual, 1987, chapter 25).
 
 from __future__ import annotations
 
+import math
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -35,6 +36,15 @@ class Origin(NamedTuple):
         from pyproj import Proj  # most scenarios do not need it
 
         return Proj(proj="aeqd", ellps="WGS84", lat_0=self.latitude, lon_0=self.longitude)
+
+
+def axes_doubt(origin: Origin) -> str:
+    """A note on a trace in meters that is placed on Earth. Few tools count as the plane does."""
+    turn = math.radians(origin.longitude % 6 - 3) * math.sin(math.radians(origin.latitude))  # UTM's north against true
+    return (
+        f"x and y are read as meters due east and north of the origin. UTM, which SUMO uses, is off by "
+        f"{abs(turn) * 1000:.0f} m per km here, and y points south in CORE and The ONE; give such a trace in degrees"
+    )
 
 
 def crs_problem(crs: object) -> str | None:

@@ -40,6 +40,7 @@ class Movement:
     notes: what the reader of a trace assumed or ignored, one sentence each.
     lasts: where the duration comes from, and how to declare a longer one; "" without a trace.
     origin: where x = y = 0 is on Earth, if that is known.
+    projected: the trace was in degrees, so its axes are known to fit the origin.
     unplaced: hosts that a trace names without a starting position; they need not be among `names`.
     trouble: what a trace leaves open and no option resolved; a run refuses it.
     links: for a contact trace, its contacts in the form of `contacts.find_contacts`. Its trajectories then say only
@@ -55,6 +56,7 @@ class Movement:
         lasts: str = "",
         *,
         origin: Origin | None = None,
+        projected: bool = False,
         links: np.recarray | None = None,
         unplaced: Sequence[str] = (),
         trouble: Sequence[Trouble] = (),
@@ -68,7 +70,7 @@ class Movement:
         self.duration = float(duration)
         self.notes = tuple(notes)
         self.lasts = lasts
-        self.origin = origin
+        self.origin, self.projected = origin, projected
         self.unplaced = tuple(unplaced)
         self.trouble = tuple(trouble)
         self.links = None if links is None else _checked(links, len(names))
@@ -164,7 +166,7 @@ class Movement:
 
     def replace(self, **changes: Any) -> Movement:
         """A copy with some of the constructor's arguments changed."""
-        kept = ("names", "trajectories", "duration", "notes", "lasts", "origin", "links", "unplaced", "trouble")
+        kept = "names trajectories duration notes lasts origin projected links unplaced trouble".split()
         return Movement(**{name: getattr(self, name) for name in kept} | changes)
 
     def _seek(self, t: float) -> None:

@@ -47,6 +47,7 @@ _KNOWN = {  # (parent, element) -> its attributes; None where neither they nor a
     for tag in tags.split()
 }
 _STATES = {"action": ("modify", "delete"), "visible": ("true", "false")}
+_BARE = {"type", "name", "note", "source", "created_by"}  # keys that do not say what a multipolygon is
 
 Point = tuple[float, float]  # longitude, latitude
 
@@ -83,6 +84,9 @@ def read(path: Path, unread: Unread) -> Iterator[Feature]:
         outer = {at for shape in shapes for at in shape.exterior.coords}
         for what in _unused_members(item, lines, shapes, outer):
             unread.add(what, name)
+        if tags := _tags_of_outline(item, [ways[way] for way in item.members if outer.issuperset(lines[way])]):
+            item.tags |= tags
+            parts.update(way for way in item.members if ways[way].tags == tags)
         # older data tags the outer ways too
         own = {way: ways[way] for way in item.members if _alike(ways[way], item) and outer.issuperset(lines[way])}
         _refuse_own_losses(path, number, item, own)
@@ -110,6 +114,13 @@ def _unused_members(
             yield "a way that adds nothing to an outline"
         elif role not in ("", "outer" if outer.issuperset(lines[way]) else "inner"):
             yield f"the role {quoted(role)}, which does not fit the rings"
+
+
+def _tags_of_outline(relation: _Item, outline: list[_Item]) -> dict[str, str]:
+    """The tags of an area that stand only on the outer ways of its relation, as was usual until 2017."""
+    tagged = [way.tags for way in outline if way.tags]
+    same = tagged and all(tags == tagged[0] for tags in tagged)
+    return tagged[0] if same and relation.tags.keys() <= _BARE and is_area(tagged[0]) else {}
 
 
 def _alike(way: _Item, relation: _Item) -> bool:
@@ -156,6 +167,7 @@ def _parse(path: Path, unread: Unread) -> tuple[dict[int, Point], dict[str, dict
     nodes: dict[int, Point] = {}
     items: dict[str, dict[int, _Item]] = {"node": {}, "way": {}, "relation": {}}
     item, node = _Item(), None
+    exists: dict[str, dict[int, bool]] = {tag: {} for tag in items}  # a history has an object both ways
     for element in _known(path, unread):
         tag, attributes = element.tag, element.attributes
         if tag == "tag":
@@ -171,11 +183,13 @@ def _parse(path: Path, unread: Unread) -> tuple[dict[int, Point], dict[str, dict
             item.others += 1
         else:
             item, node = _Item(), None
-        if tag in items and attributes.get("action") != "delete" and attributes.get("visible") != "false":
+        if tag in items:
             number = _id(element, "id")
-            if tag == "node":  # Overpass lists some nodes twice, once without their tags
+            there = attributes.get("action") != "delete" and attributes.get("visible") != "false"
+            same = exists[tag].setdefault(number, there) == there
+            if same and there and tag == "node":  # Overpass lists some nodes twice, once without their tags
                 node, same = number, nodes.setdefault(number, point := _point(element)) == point
-            else:
+            elif same and there:
                 same = items[tag].setdefault(number, item) is item
             if not same:
                 raise TraceError(path, element.line, f"found {tag} {number} twice; export each object once")

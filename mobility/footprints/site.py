@@ -23,6 +23,9 @@ from mobility.textfile import TraceError, open_bytes
 
 FARTHEST = 1e6  # m from the origin; the plane distorts shapes beyond
 MOST_LOSS = 1000.0  # dB, or dB/m
+WIDEST = 0.03  # degrees of latitude, over 3 km: no building is that large
+SLIVER = 1e-10  # square degrees, about 1 m²
+MOST_NEAR = 2_000_000  # pairs of footprints that are checked for overlap; a town has far fewer
 OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
 _OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys that say nothing of what it encloses
 _REPEATED = "features that repeat an earlier outline count only once"
@@ -81,7 +84,7 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
         else:
             wall, depth = _own_loss(path, feature, loss or (0.0, 0.0))
             own = {(shape.normalize().wkb, wall, depth): Footprint(shape, wall, depth, not built) for shape in shapes}
-            remarks = list(_doubts(feature.tags, own.values()))
+            remarks = [*_doubts(feature.tags, own.values()), *_doubts_of_kind(feature.tags, tag, own.values())]
             unread.tags(feature, asked)
             if len(own) < len(shapes) or any(key in found for key in own):
                 remarks.append(_REPEATED)
@@ -93,6 +96,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
         noted[remark].append(owners[key].name)
         if remark == _REPEATED:
             del found[key]
+    for name in dict.fromkeys(owners[key].name for key in _overlapping(found)):
+        noted["where features overlap, their losses add up"].append(name)
     notes = [f"{remark}: {_some(names)}" for remark, names in noted.items()] + list(unread.notes())
     if not found:
         details = "".join(f" ({note})" for note in notes)
@@ -114,6 +119,39 @@ def _lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> I
             yield key, "closed lines are only walls, and need to be polygons for a depth_loss"
         elif not one.solid and all(key[1:]) and ("depth_loss" in tags or has(tags, "building")):
             yield key, "lines have no inside, so these get no depth_loss"
+
+
+def _overlapping(found: Mapping[_Key, Footprint]) -> Iterator[_Key]:
+    """Buildings that cover the middle of another, as in merged maps and 3D models, and likewise terrain."""
+    left = MOST_NEAR
+    for terrain in (False, True):
+        keys = [
+            key for key, one in found.items() if one.terrain == terrain and one.shape.area > SLIVER and any(key[1:])
+        ]
+        middles = shapely.STRtree(shapely.point_on_surface([found[key].shape for key in keys]))
+        for number, key in enumerate(keys):
+            near = middles.query(shape := found[key].shape)
+            if (left := left - len(near)) < 0:
+                return
+            if len(near) > 1:
+                shapely.prepare(shape)
+                if shapely.contains(shape, middles.geometries[near[near != number]]).any():
+                    yield key
+
+
+def _doubts_of_kind(tags: Mapping[str, object], kind: str, footprints: Collection[Footprint]) -> Iterator[str]:
+    """kind: the tag that gave the feature its loss, if any."""
+    by_default = not kind and tags.keys().isdisjoint(LOSSES)
+    if by_default and any(one.solid and _is_wide(one.shape) for one in footprints):
+        yield "features more than 3 km wide count as buildings, so check that the map is in degrees"
+    of_ground = kind and kind.partition("=")[0] not in _OF_A_BARRIER and "wall_loss" not in tags
+    if of_ground and has(tags, "barrier") and _built(tags) and not any(one.wall_loss for one in footprints):
+        yield "walled areas lose nothing at their walls, because their kind has no wall_loss"
+
+
+def _is_wide(shape: shapely.Geometry) -> bool:
+    west, south, east, north = shape.bounds
+    return bool(max(north - south, (east - west) * math.cos(math.radians(south))) > WIDEST)
 
 
 def _doubts(tags: Mapping[str, object], footprints: Collection[Footprint]) -> Iterator[str]:

@@ -125,7 +125,8 @@ class Samples:
         names = in_order(list(ways))
         unplaced = [name for name in known if name not in ways]
         lasts = "from the file" if span else "from its last record"
-        return Movement(names, [ways[n] for n in names], last, self.notes, lasts, origin=origin, unplaced=unplaced)
+        paths = [ways[name] for name in names]
+        return Movement(names, paths, last, self.notes, lasts, origin=origin, projected=degrees, unplaced=unplaced)
 
     def _error(self, row: int, found: str, cure: str) -> TraceError:
         path = self._files[bisect_right(self._starts, row) - 1]

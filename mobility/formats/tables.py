@@ -110,6 +110,10 @@ class _Layout:
                 f"the column {quoted(first[self.z])} is read as z; if it is the size of a body or a box, skip it with "
                 "columns"
             )
+        if self.degrees and not geographic and _heading(first[self.x])[0] not in _AXES:
+            self.notes.append("x is read as longitude and y as latitude; name them lon and lat to state their order")
+        if self.z is not None and options.length_unit == "km" and _heading(headings[self.z])[1] is None:
+            self.notes.append("length_unit makes heights km, too; if they are m, state the units in the headings")
 
     def _overruled(self, first: Sequence[str]) -> Iterator[str]:
         """Notes on columns that the option names differently from their headings."""

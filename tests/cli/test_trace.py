@@ -98,6 +98,11 @@ def test_positions_become_a_contact_trace_with_the_same_statistics(trace):
     assert "needs positions" in trace("convert", "x.txt", "x.movements").stderr
 
 
+def test_convert_says_how_it_puts_meters_on_earth(trace):
+    assert "due east and north" in trace("convert", DRONES, "x.csv", "--origin", 51.5, 0).stdout
+    assert "due east and north" not in trace("convert", "x.csv", "y.csv", "--gaps", "line").stdout
+
+
 def test_convert_prints_every_loss(trace, tmp_path):
     done = trace("convert", DRONES, "x.txt.gz", "--to", "scen")
     assert re.findall(r"(?m)^loss: (\w+)", done.stdout) == ["names", "heights"]

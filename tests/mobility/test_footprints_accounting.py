@@ -97,7 +97,7 @@ def test_no_change_goes_unnoticed(tmp_path, sound, changed):
 
 
 def test_one_note_has_the_count_and_the_first_place_of_each(tmp_path):
-    houses = [feature("Polygon", [square(k)], building="yes", db=3) for k in (2, 3)]
+    houses = [feature("Polygon", [square(k + 1), square(k)], building="yes", db=3) for k in (2, 4)]
     assert read(tmp_path, collection(HUT, *houses, units="ft")).notes == [
         'ignored the member "units" (the collection), the tag "db" (2 times, first in feature 2)'
     ]

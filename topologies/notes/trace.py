@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from mobility import Movement, TraceError, Trajectory
+from mobility.geo import Origin, axes_doubt
 from topologies import publications
 from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
 from topologies.problems import one_line, show
@@ -37,6 +38,9 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     except TraceError:  # it was there when the scenario was checked; who starts the run will be told
         return
     yield from (f"mobility.trace: {one_line(note)}" for note in whole.notes)
+    if scenario.obstacles and not whole.projected and not _is_copy(scenario.mobility):
+        if origin := scenario.obstacles.origin or whole.origin:
+            yield f"mobility.trace: {axes_doubt(Origin(*origin))}"
     yield from _hosts(scenario, whole)
     start = scenario.mobility.start
     if not scenario.run.is_short:
@@ -46,6 +50,11 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
     yield from (f"mobility.trace: {note}" for note in _ways(moved))
     yield from (f"mobility.trace: {note}" for note in _twins(moved))
+
+
+def _is_copy(motion: Trace) -> bool:
+    """Whether this is a run directory's copy of a movement."""
+    return Path(motion.trace).name in (MOVEMENTS, CONTACTS)
 
 
 def _modelled(scenario: Scenario) -> Iterator[str]:
@@ -77,7 +86,7 @@ def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
         )
     assert isinstance(scenario.mobility, Trace)
     # a run directory's copy numbers the hosts, whatever their names are
-    taken = set() if Path(scenario.mobility.trace).name in (MOVEMENTS, CONTACTS) else set(whole.names)
+    taken = set() if _is_copy(scenario.mobility) else set(whole.names)
     pairs = zip(names, whole.names)
     renamed = [(name, own) for name, own in pairs if name != own and (name in taken or not own.isdecimal())]
     if renamed and scenario.hosts.names is not None:

@@ -31,6 +31,8 @@ DECLARES = "# roamcast "
 _DECLARES = re.compile(rf"{DECLARES}|(?i:\s*#+\s*roamcast[\s:-]+(?=(?:duration|host|present)\b))")  # however typed
 _TIMES = {"t", "ts", "time", "timestamp", "start", "starttime", "begin", "up", "end", "endtime", "stop", "down"}
 _LENGTHS = {"duration", "dur", "length"}
+_HOSTS = {"id", "node", "host", "user", "device", "peer", "source", "src", "target", "dst"}
+_ENDS = {"START": {"start", "starttime", "begin", "up"}, "END": {"end", "endtime", "stop", "down"}}
 # a word for a unit of time -> its symbol
 _TIME_UNITS = {
     word: symbol
@@ -201,7 +203,7 @@ class Sightings:
             unit = _unit(words)
             if len(words) > 1 and words[-1] in _TIME_UNITS:
                 words.pop()
-            if _TIMES.issuperset(words) if role == "HOST" else _LENGTHS.intersection(words):
+            if not _fits(words, role):
                 raise self.error(f"{found} in the place of {role}; give the columns `{self._layout}`")
             if role != "HOST" and unit and SECONDS.get(unit) != self._unit:
                 cure = f'use time_unit = "{unit}"' if unit in SECONDS else "convert its times to s"
@@ -230,6 +232,15 @@ class Sightings:
 def is_header(words: list[str]) -> bool:
     """Whether fields are the names of columns."""
     return len(words) >= 3 and all(re.match(r'"?[A-Za-z]', word) for word in words)
+
+
+def _fits(words: list[str], role: str) -> bool:
+    """Whether the words of a heading may stand for the role of its column."""
+    if role == "HOST":
+        return not _TIMES.issuperset(words)
+    named = {end for end, own in _ENDS.items() if own.intersection(words)}
+    contrary = role in _ENDS and named and role not in named
+    return _LENGTHS.isdisjoint(words) and not contrary and not (words and _HOSTS.issuperset(words))
 
 
 def _unit(words: list[str]) -> str | None:

@@ -183,12 +183,19 @@ def _read_omnet(source: Source) -> Movement:
     samples = Samples(source)
     nameless = rb"<xmlns:xsi=[^<>\n]*>"  # traceExporter writes this tag
     events = elements(source.path, _OMNET, samples.unread, drop=nameless)
+    latest: dict[str, tuple[float, int, list[float]]] = {}  # time, line, and the place unless it was destroyed
     for record in records(events, ("create", "waypoint", "destroy"), ("nodeid", "time", "xpos", "ypos", "zpos")):
         host, time = record["nodeid"].text, record["time"].number()
-        if record.tag == "destroy":
-            samples.leave(record.line, host, time)
+        if point := [] if record.tag == "destroy" else record.point("xpos", "ypos", "zpos"):
+            samples.add(record.line, host, time, *point)
         else:
-            samples.add(record.line, host, time, *record.point("xpos", "ypos", "zpos"))
+            samples.leave(record.line, host, time)
+        if host not in latest or time >= latest[host][0]:
+            latest[host] = time, record.line, point
+    end = max((time for time, _, _ in latest.values()), default=0.0)
+    for host, (time, line, point) in latest.items():
+        if point and time < end:
+            samples.add(line, host, end, *point)
     samples.notes.append("a host reaches each waypoint at the waypoint's time, as in SUMO; speeds are ignored")
     return samples.movement(degrees=_degrees(source, samples))
 
