@@ -6,12 +6,14 @@ things row by row.
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from itertools import islice
 
 from emulation import timing
 from node.filters import Filter, parse
+from node.filters.language import ORDERINGS
 from topologies import Scenario, publications
 from topologies.churn import Spans
 from topologies.notes.words import named
@@ -111,6 +113,17 @@ def texts_of_filters(scenario: Scenario) -> set[str]:
     """The texts that the filters of the tables compare with."""
     filters = (parse(text) for row in scenario.workload.subscribe for text in row.all_filters)
     return {value for found in filters for part in found for value in part.values if isinstance(value, str)}
+
+
+def of_bounds(scenario: Scenario) -> Iterator[str]:
+    """Bounds that look like numbers, but are texts."""
+    for k, row in enumerate(scenario.workload.subscribe):
+        for part in (part for text in row.all_filters for part in parse(text) if part.op in ORDERINGS):
+            if isinstance(bound := part.values[0], str) and re.fullmatch(r"-?[0-9]+(\.[0-9]+)?", bound):
+                yield (
+                    f'workload.subscribe[{k}]: {part} compares texts letter by letter, so "100" comes before "30"; '
+                    "write numbers without quotes, here and in the events"
+                )
 
 
 def of_generator(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:

@@ -8,7 +8,20 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from topologies.draws import Amount, Choice, Draw, Exponential, Normal, Uniform, Value, Walk, Zipf, bounds, mean
+from topologies.draws import (
+    Amount,
+    Choice,
+    Draw,
+    Exponential,
+    Normal,
+    Uniform,
+    Value,
+    Walk,
+    Zipf,
+    bounds,
+    mean,
+    numeric,
+)
 from topologies.problems import show
 from topologies.workload import MOST_PAYLOAD, Publish, Subscribe, Workload
 
@@ -59,12 +72,22 @@ def _values(key: str, event: dict[str, Value]) -> Iterator[str]:
                 some = ", ".join(f"{word} such as {show(one)}" for word, one in found.items())
                 yield f"{key}.{name}: {some}: a filter for one kind never finds the other"
         yield from _coin(f"{key}.{name}", value)
+        yield from _pair(f"{key}.{name}", value)
 
 
 def _coin(key: str, value: Value) -> Iterator[str]:
     if isinstance(value, Uniform) and value.uniform == (0, 1) and all(isinstance(end, int) for end in value.uniform):
         yield (
             f"{key}: uniform = [0, 1] draws 0 or 1, as both are whole numbers; write [0.0, 1.0] for all numbers between"
+        )
+
+
+def _pair(key: str, value: Value) -> Iterator[str]:
+    """The other distributions take their parameters as a pair."""
+    if isinstance(value, Zipf) and isinstance(value.zipf, tuple) and len(value.zipf) == 2 and numeric(value):
+        yield (
+            f"{key}: zipf = {list(value.zipf)} draws only these two values; write zipf = 100, exponent = 1.2 for ranks "
+            "from 1 to 100, or use choice"
         )
 
 
@@ -75,6 +98,7 @@ def _cut(key: str, row: Publish) -> Iterator[str]:
         if isinstance(amount, float) and amount % 1:
             yield f"{key}.{name}: {amount:g} is rounded to {round(amount)}; expected whole {instead.split()[1]}"
         yield from _negative(f"{key}.{name}", amount, instead)
+        yield from _pair(f"{key}.{name}", amount)
     yield from _cut_spans(key, row)
     if not isinstance(row.payload, Walk) and (share := 1.0 - below(row.payload, MOST_PAYLOAD + 0.5)) > MUCH:
         yield (
@@ -88,6 +112,7 @@ def _cut_spans(key: str, row: Publish | Subscribe) -> Iterator[str]:
         if span is not None:
             yield from _negative(f"{key}.{name}", span, "1 ms")
             yield from _coin(f"{key}.{name}", span)
+            yield from _pair(f"{key}.{name}", span)
 
 
 def _negative(key: str, amount: Amount, instead: str) -> Iterator[str]:

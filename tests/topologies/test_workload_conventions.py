@@ -1,0 +1,27 @@
+"""Valid workloads whose authors more likely meant something else."""
+
+from __future__ import annotations
+
+import pytest
+
+import topologies
+from emulation import runner
+
+
+def notes(wanted="*", **publish):
+    workload = {"subscribe": [{"filter": wanted}], "publish": [{"every": 2, "event": {"v": "40"}} | publish]}
+    tables = {"run": {"duration": 60}, "mobility": {"positions": [[0, 0], [50, 0]]}, "workload": workload}
+    return "\n".join(runner.notes(topologies.build(tables)))
+
+
+@pytest.mark.parametrize(("values", "doubted"), [([100, 1.2], True), ([1, 100], True), ([1, 2, 3], False)])
+def test_two_numbers_for_zipf_are_no_parameters(values, doubted):
+    draw = {"zipf": values}
+    for publish in ({"event": {"v": draw}}, {"payload": draw}, {"on": draw, "off": 5}):
+        assert ("draws only these two" in notes(**publish)) == doubted
+    assert not notes(event={"v": {"zipf": ["a", "b"]}})
+
+
+@pytest.mark.parametrize(("wanted", "doubted"), [('v > "30"', True), ('v = "40"', False), ('v < "a"', False)])
+def test_a_bound_in_quotes_is_no_number(wanted, doubted):
+    assert ("letter by letter" in notes(wanted)) == doubted
