@@ -143,3 +143,12 @@ def test_a_multipolygon_of_the_old_style_keeps_its_courtyard(tmp_path, inner):
 def test_a_history_with_a_deleted_version_is_refused(tmp_path):
     with pytest.raises(TraceError, match="way 1 twice"):
         read(tmp_path, osm(way(1, OUTER, HOUSE), '<way id="1" version="2" visible="false"/>'))
+
+
+@pytest.mark.parametrize(
+    ("crs", "options", "doubted"), [(3857, {}, True), (3857, {"coordinates": "meters"}, False), (32633, {}, False)]
+)
+def test_web_mercator_gets_a_note_on_its_scale(tmp_path, crs, options, doubted):
+    x, y = Proj(f"EPSG:{crs}")(13.4, 52.5)
+    found = trace(tmp_path, "t.csv", f"time_s,x_m,y_m\n0,{x},{y}\n", **options)
+    assert noted(found, "Web Mercator, distances are 1.64 times") == doubted
