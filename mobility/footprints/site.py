@@ -31,6 +31,7 @@ _OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys 
 _REPEATED = "features that repeat an earlier outline count only once"
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
 _MAYBE_NO_WALLS = ("parking=underground", "wall=no", "amenity=shelter", "building=canopy", "building=underground")
+_OFF_THE_GROUND = ("building:levels=0", "building:min_level", "min_height", "building=bridge")
 _NOT_STANDING = ("proposed", "planned", "construction", "demolished", "destroyed", "collapsed", "razed", "ruins")
 
 Loss = tuple[float, float]  # dB per wall, dB per meter inside
@@ -155,7 +156,8 @@ def _is_wide(shape: shapely.Geometry) -> bool:
 
 
 def _doubts(tags: Mapping[str, object], footprints: Collection[Footprint]) -> Iterator[str]:
-    if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in (*_NO_WALLS, *_MAYBE_NO_WALLS)):
+    signs = (*_NO_WALLS, *_MAYBE_NO_WALLS, *_OFF_THE_GROUND)
+    if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in signs):
         yield "features that may be underground or have no walls count as obstacles"
     if any(has(tags, f"building={state}") for state in _NOT_STANDING):
         yield "buildings that are planned, unfinished or gone count as obstacles"

@@ -152,3 +152,17 @@ def test_web_mercator_gets_a_note_on_its_scale(tmp_path, crs, options, doubted):
     x, y = Proj(f"EPSG:{crs}")(13.4, 52.5)
     found = trace(tmp_path, "t.csv", f"time_s,x_m,y_m\n0,{x},{y}\n", **options)
     assert noted(found, "Web Mercator, distances are 1.64 times") == doubted
+
+
+@pytest.mark.parametrize(
+    ("tags", "doubted"),
+    [
+        ({"building:levels": "0", "building:levels:underground": "2"}, True),
+        ({"building:min_level": "2"}, True),
+        ({"min_height": 6.5}, True),
+        ({"building": "bridge"}, True),
+        ({"building:levels": "2", "min_height": 0.0}, False),
+    ],
+)
+def test_buildings_below_and_above_the_ground_get_a_note(tmp_path, tags, doubted):
+    assert noted(read(tmp_path, collection(feature(**{"building": "yes"} | tags))), "have no walls") == doubted
