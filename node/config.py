@@ -12,6 +12,7 @@ from importlib import import_module
 from typing import Any
 
 from node.schema import config, doubts, stabilization
+from node.schema.air import SLOW_RATE
 from node.schema.config import Finding
 from node.schema.keys import Keys
 
@@ -40,6 +41,8 @@ class NodeConfig(Keys):
         if (self.tree == "none" or not self.multicast) and self.optimize == "none":  # a scenario's radio uses them
             rates = (key for key in ("base_rate", "data_rate") if values[key] != defaults[key])
             yield from ((key, "has no effect without multicast in a tree, or node.optimize") for key in rates)
+        for key in (key for key in ("base_rate", "data_rate") if values[key] < SLOW_RATE):
+            yield key, f"{values[key]:g} bit/s; expected a rate in bit/s, not kbit/s"
         for key in (key for key in ("roam_margin", "roam_dwell") if values[key] != defaults[key]):
             yield key, "has no effect on a broker; give it to each RoamingClient, which decides when it moves"
         yield from doubts.doubts(values, roaming=True)

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import re
+
 STAND_IN = "emulated"  # a public passphrase: experiments cost and behave the same with it, and real nodes refuse it
 SHORTEST = 16  # characters, below which there is a warning
+# a path, a shell's variable or its command; random base64 has no dot and is rarely all lower case
+_REFERENCE = re.compile(r"(~|\.\.?)?(/[a-z0-9_.-]+)+|[\w./-]+\.(key|txt|toml)|\$([A-Z_]+|\{\w+\}|\(.+\))")
 
 
 def is_private(secret: object) -> bool:
@@ -15,6 +19,8 @@ def stored(secret: str) -> str:
 
 
 def doubt(secret: str) -> str | None:
+    if _REFERENCE.fullmatch(secret):
+        return "looks like a path or a variable, but this very text is the passphrase; give a key file as `keys`"
     if is_private(secret) and len(secret) < SHORTEST:
         return f"has fewer than {SHORTEST} characters, so a stranger may guess it from one datagram; use a longer one"
     return None

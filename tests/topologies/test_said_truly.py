@@ -256,3 +256,19 @@ def test_the_overlay_counts_all_of_each_reconfiguration_or_says_so():
         Parameters(first=3.06)
     assert "rounds to no reconfiguration" in "".join(Parameters(rate=0.1).notes())
     assert "replaced at 8.66667 s, but the run ends at 8 s" in "".join(Parameters(repair=2.0).notes())
+
+
+@pytest.mark.parametrize(
+    ("text", "doubted"),
+    [
+        *((text, True) for text in ("/etc/roamcast/group.key", "${ROAMCAST_SECRET}", "$(cat /etc/group.key)")),
+        *((text, False) for text in ("/9j4AAQSkZJRgABAQ/EASABIAAD2wBDA", "$2b$12$R9h/cIPz0gi.URNNX3kh2O")),
+    ],
+)
+def test_a_secret_is_no_reference_to_one(text, doubted):
+    told = dict(NodeConfig(secret=text).doubts()).get("secret", "")
+    assert bool(told) == doubted and text not in told
+
+
+def test_a_real_node_doubts_a_rate_in_kbit():
+    assert "expected a rate in bit/s" in dict(NodeConfig(data_rate=54000.0).doubts())["data_rate"]

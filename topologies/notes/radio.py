@@ -7,13 +7,12 @@ from collections.abc import Iterator
 
 from mobility import TraceError
 from mobility.models import Model
-from node.schema.air import DSSS, OFDM
+from node.schema.air import DSSS, OFDM, SLOW_RATE
 from topologies.notes import trace
 from topologies.radio import LINK_EXISTS, TAIL, LogDistanceRadio, UnitDiskRadio, link_exists
 from topologies.scenario import Scenario
 
 MOST_APART = 0.1  # share of the base rate's range by which the data rate's may be shorter without a word
-SLOW_RATE = 1e5  # bit/s; less is more likely kbit/s, as no radio for such a network is so slow
 WIDE = 5.0  # times the diagonal of all places: then the range is no m, or the places are none
 FAR_REFERENCE = 10.0  # m
 MOST_MARGIN = 15.0  # dB above the sensitivity; if a link is weak even there, most are
