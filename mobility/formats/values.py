@@ -13,7 +13,7 @@ from mobility.textfile import FARTHEST, TraceError
 NO_ZONE = "timestamps without a time zone are read as UTC"
 # Python takes more: it reads 10:30.5, which may be mm:ss.f, as 10:30:00.5, and the zone +05.5 likewise, and
 # it skips a letter before the zone. It reads :37 after the seconds as 0.37, but that may be 37 ms or a frame
-_ISO = re.compile(r"[\dW-]{7,10}(.\d\d(:?\d\d(:?\d\d([.,]\d+|:\d{3})?)?)? ?(Z|[-+][\d:]+)?)?")
+_ISO = re.compile(r"[\dW-]{7,10}(.\d\d(:?\d\d(:?\d\d([.,]\d+|:(\d{3}){1,3})?)?)? ?(Z|[-+][\d:]+)?)?")
 _ZONED_DAY = re.compile(r"\d{4}-?\d\d-?\d\d[-+]\d\d(:?\d\d)?")  # Python takes the zone for the time of day
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

@@ -83,9 +83,10 @@ def test_heights_in_km_by_the_option_get_a_note(tmp_path, heading, unit, doubted
     assert noted(trace(tmp_path, "t.csv", f"t,x,y,{heading}\n0,1,2,30\n", length_unit=unit), "heights") == doubted
 
 
-def test_only_three_digits_after_a_colon_are_a_fraction(tmp_path):
+def test_only_groups_of_three_digits_after_a_colon_are_a_fraction(tmp_path):
     text = "t,x,y\n1970-01-01 00:00:01:{}Z,0,0\n"
     assert trace(tmp_path, "t.csv", text.format("037")).duration == 1.037
+    assert trace(tmp_path, "t.csv", text.format("000037")).duration == 1.000037
     with pytest.raises(TraceError, match="expected a time"):  # 37 ms, or the frame of a video
         trace(tmp_path, "t.csv", text.format("37"))
 
