@@ -259,6 +259,11 @@ class Broker:
                 handler(sender, message)
         return True
 
+    def relies_on(self, node: NodeId) -> bool:
+        """Whether it is a two-way neighbor or an attached device. Asking changes nothing."""
+        session = self.sessions.of.get(node)
+        return node in self.neighbors.two_way or session is not None and session.link is not None
+
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Bring a local client in; see `Clients` for these seven and what they raise."""
         self.clients.attach(client, deliver, recovered)

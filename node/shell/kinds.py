@@ -18,7 +18,8 @@ OF_THE_SHELL = {
     "slow_sync",
 }
 # ... and so do `refused` of what begins with these
-OF_THE_SOCKET = ("control connections", "events waiting for client")
+CROWDED = "datagrams waiting for their turn"
+OF_THE_SOCKET = ("control connections", "events waiting for client", CROWDED)
 
 
 def of_the_shell(record: Mapping[str, object]) -> bool:

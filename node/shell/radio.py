@@ -6,16 +6,17 @@ returns, the radio follows it by name.
 The radio learns a node's address only from a datagram that the core has accepted. While the core handles a datagram,
 an answer to its sender goes to where it came from, so that a challenge needs no address to be learned.
 
-Senders take turns, and so do timers and programs. One sender's costly datagrams would otherwise hold up beacons and
-acknowledgements, and so end the links to everybody else.
+Senders take turns (`turns`), and so do timers and programs. One sender's costly datagrams would otherwise hold up
+beacons and acknowledgements, and so end the links to everybody else. The kernel's buffer knows no turns, so the radio
+keeps emptying it, and chooses itself what to drop.
 """
 
 from __future__ import annotations
 
 import errno
+import math
 import socket
 import struct
-from collections import deque
 from collections.abc import Callable
 from typing import Protocol
 
@@ -27,12 +28,15 @@ from node.memory import Memory
 from node.settings import Settings
 from node.shell import DaemonError, say
 from node.shell.interface import Bell, Look, look, managed, named
+from node.shell.kinds import CROWDED
 from node.shell.room import Room, look_up
 from node.shell.signals import Signals, stations
+from node.shell.turns import OF_ONE, Turns
 
-MAX_ADDRESSES = 1024  # nodes whose address is remembered
+MAX_ADDRESSES = 1024  # nodes whose address is remembered; more than a node has partners
 RECEIVE = 2048  # bytes; longer than any datagram of ours, so that an oversized one is seen to be one
-WAITING = 256  # datagrams that were read and wait for their turn; more stay with the kernel
+FETCHED = 256  # datagrams that are taken from the kernel before each turn
+PAUSE = 60.0  # s between two records that some found no room
 TURN = 0.003  # s of handling datagrams, or timers, before the others and programs have their turn
 ECHOES = 64  # broadcasts of ours of which the kernel may still bring us the echo
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
@@ -50,6 +54,11 @@ def _packed(address: str) -> bytes:
     return socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address.partition("%")[0])
 
 
+def _named(datagram: bytes) -> tuple[int, ...]:
+    """The id, epoch and counter that any bytes claim."""
+    return _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]
+
+
 class Ticking(Protocol):
     def tick(self) -> float:
         """Advance time, as before each input."""
@@ -59,6 +68,9 @@ class Receiver(Protocol):
     def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
         """Handle a datagram that the radio received, with its signal (dBm) if that is known. Returns whether it was
         accepted."""
+
+    def relies_on(self, node: NodeId, /) -> bool:
+        """Whether that node is a partner, which keeps its address and has its own share of the turns."""
 
 
 class Radio:
@@ -76,7 +88,8 @@ class Radio:
         self._from = ""  # the address of the datagram being handled
         self._asker: NodeId | None = None  # the sender that it names
         self._known: Memory[NodeId, str] = Memory(MAX_ADDRESSES)
-        self._waiting: dict[tuple[str, int], deque[bytes]] = {}  # by address and port, whose turn is next first
+        self._waiting = Turns()
+        self._crowded_at = -math.inf  # when that was last recorded
         self._echoes: dict[bytes, None] = {}
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
         self._room = Room()
@@ -147,21 +160,19 @@ class Radio:
     def read(self, port: Ticking, broker: Receiver) -> bool:
         """Pass received datagrams to the broker, for one turn. Returns False after an error of an earlier datagram, or
         if the interface went down."""
-        worked, end = self._fetch(), port.tick() + TURN
-        while self._waiting:
-            sender = self._from, source_port = next(iter(self._waiting))
-            queue = self._waiting.pop(sender)
-            datagram = queue.popleft()
-            if queue:
-                self._waiting[sender] = queue
+        worked = self._fetch(port, broker)
+        now = port.tick()
+        end = now + TURN
+        while self._waiting and now <= end:
+            (self._from, source_port), datagram = self._waiting.take()
             self._hand(broker, datagram, source(self._from, source_port, self._port))
-            if self._waiting and port.tick() > end:
-                break
+            began, now = now, port.tick()
+            self._waiting.charge(now - began)
         return worked
 
-    def _fetch(self) -> bool:
+    def _fetch(self, port: Ticking, broker: Receiver) -> bool:
         """Take what the kernel holds, except echoes of our own broadcasts. Returns False after an error."""
-        for _ in range(WAITING - sum(map(len, self._waiting.values()))):
+        for _ in range(FETCHED):
             try:
                 datagram, (address, source_port, *_) = self._socket.recvfrom(RECEIVE)
             except BlockingIOError:
@@ -172,18 +183,28 @@ class Radio:
             if address == self.address and source_port == self._port and datagram in self._echoes:
                 continue
             self.heard += 1
-            self._waiting.setdefault((address, source_port), deque()).append(datagram)
+            node = _named(datagram)[0]
+            partner = self._known.get(node) == address and broker.relies_on(node)
+            if not self._waiting.put((address, source_port), datagram, partner):
+                self._crowded(port.tick())
         return True
 
+    def _crowded(self, now: float) -> None:
+        if self.record is not None and now - self._crowded_at >= PAUSE:
+            self._crowded_at = now
+            self.record("refused", what=f"{CROWDED}, so the busiest senders lose some", limit=OF_ONE)
+
     def _hand(self, broker: Receiver, datagram: bytes, came_from: bytes) -> None:
-        node, epoch, counter = _HEADER.unpack_from(datagram.ljust(_HEADER.size))[-3:]
+        node, epoch, counter = _named(datagram)
         self._asker = node
         try:
             accepted = broker.datagram_received(datagram, self._signal(), came_from)
         finally:
             self._asker = None
         if accepted:
-            self._known.remember(node, self._from)
+            forgotten = self._known.remember(node, self._from)
+            while forgotten is not None and broker.relies_on(forgotten[0]):
+                forgotten = self._known.remember(*forgotten)
             if self.record is not None and counter % SAMPLE == 0:
                 self.record("datagram_heard", other=node, epoch=epoch, counter=counter)
 

@@ -245,7 +245,8 @@ def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
         radio._socket.settimeout(10.0)
         radio._socket.recv(1, socket.MSG_PEEK)
         radio._socket.setblocking(False)
-        radio.read(SimpleNamespace(tick=lambda: 0.0), SimpleNamespace(datagram_received=received))
+        core = SimpleNamespace(datagram_received=received, relies_on=lambda node: False)
+        radio.read(SimpleNamespace(tick=lambda: 0.0), core)
         radio.unicast(7, b"")
         return sent
 
