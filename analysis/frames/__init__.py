@@ -1,10 +1,10 @@
 """Captures as tables: one row per frame of any pcap or pcapng file, with our datagrams decoded using node/schema/.
 
-`capture` finds the packets in a file, `layers` decodes their radio and network headers, `datagrams` decodes our
-messages, and `table` puts them into columns. `source` is the Spark data source `pcap`; `store` holds the output of
-`roamcast ingest`. One Spark job, `job`, analyses the frames in three steps: `flat` (per frame; `air` computes airtime),
-`senders` and `reached` (per event). `walk` collects the findings from frames alone, `agree` finds conflicts between
-frames and a run's records, and `show` prints the results.
+`capture` finds the packets in a file, `layers` and `modulation` decode their radio and network headers, `datagrams`
+decodes our messages, and `table` puts them into columns. `source` is the Spark data source `pcap`; `store` holds the
+output of `roamcast ingest`. One Spark job, `job`, analyses the frames in three steps: `flat` (per frame; `air` computes
+airtime), `senders` and `reached` (per event). `walk` collects the findings from frames alone, `agree` finds conflicts
+between frames and a run's records, and `show` prints the results.
 """
 
 from __future__ import annotations

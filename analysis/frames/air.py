@@ -1,7 +1,7 @@
 """How long frames take on the air, from their sizes and rates.
 
-IEEE 802.11-2020: clause 17 (OFDM), 15 and 16 (DSSS, the long preamble), 19 (HT, mixed format, one stream); as in
-emulation/airtime.py.
+Where a capture tells the rate, the table of frames has the time (modulation.py). For other frames it is that of
+IEEE 802.11-2020, clause 17 (OFDM), as in emulation/airtime.py; with HT's preamble at a rate that OFDM does not have.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from node.schema.air import AROUND, DSSS, DSSS_PREAMBLE, HT_PREAMBLE, OFDM, PREAMBLE, SERVICE_AND_TAIL, SYMBOL
+from node.schema.air import AROUND, HT_PREAMBLE, OFDM, PREAMBLE, SERVICE_AND_TAIL, SYMBOL
 
 BASE_RATE, DATA_RATE = 6e6, 24e6  # bit/s, of broadcasts and unicasts where neither the capture nor a scenario tells
 
@@ -25,11 +25,10 @@ def to_all(frames: pa.RecordBatch) -> np.ndarray:
 def airtimes(frames: pa.RecordBatch, rates: tuple[float, float]) -> np.ndarray:
     """s of each frame. `rates` (bit/s): of broadcasts and of unicasts, for frames whose capture tells none."""
     size = _numbers(pc.coalesce(frames["air"], pc.add(frames["length"], AROUND)))
-    told = _numbers(frames["rate"])
-    rate = np.where(np.isnan(told), np.where(to_all(frames), *rates), told)
+    told, rate = _numbers(frames["airtime"]), np.where(to_all(frames), *rates)
     symbols = np.ceil((SERVICE_AND_TAIL + 8 * size) / (rate * SYMBOL) - 1e-9)
     preamble = np.where(np.isin(rate, OFDM), PREAMBLE, HT_PREAMBLE)
-    return np.where(np.isin(told, DSSS), DSSS_PREAMBLE + 8 * size / rate, preamble + symbols * SYMBOL)
+    return np.where(np.isnan(told), preamble + symbols * SYMBOL, told)
 
 
 def _numbers(column: pa.Array) -> np.ndarray:

@@ -36,6 +36,7 @@ STEP = 1 << 14  # bytes searched at once for where packets begin again
 CHAIN = {"pcap": 4, "pcapng": 2}  # headers in a row that show where packets begin again
 CLOSE = 86_400  # s between a packet and the next; headers further apart show nothing
 NAME = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.gz)?", re.IGNORECASE)  # of captures in a folder
+_LIKE_ONE = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.?\d+(\.gz)?|\d*\.(xz|zst|lz4|bz2|zip))", re.IGNORECASE)
 _ENDINGS = re.compile(r"(\.air)?(\.(pcap|pcapng|cap))?(\.gz)?$", re.IGNORECASE)
 GZIP = b"\x1f\x8b"
 HEAD, RECORD = 24, 16  # bytes in front of a pcap file and of each of its packets
@@ -107,8 +108,10 @@ def covered(folder: Path) -> set[str]:
 
 def files(path: Path) -> list[Path]:
     """The capture at a path, or those in a folder by their names. Raises FileNotFoundError where there is none, and
-    FileExistsError for one that is there both packed and unpacked."""
+    FileExistsError for one that is there both packed and unpacked, or under a name that would be skipped."""
     if path.is_dir():
+        for file in sorted(file for file in path.iterdir() if _LIKE_ONE.fullmatch(file.name)):
+            raise FileExistsError(f"{file}: would be skipped; unpack or rename it to end in .pcap, or move it")
         skipped = covered(path)
         if found := sorted(file for file in path.iterdir() if NAME.fullmatch(file.name) and file.name not in skipped):
             for packed in (file for file in found if file.suffix == ".gz" and file.with_suffix("") in found):

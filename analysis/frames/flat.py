@@ -33,6 +33,7 @@ COLUMNS = (
     "rate",
     "frequency",
     "air",
+    "airtime",
     "retry",
     "retries",
     "failed",
@@ -74,7 +75,7 @@ FLAT = {
             ("received", _FLAG),
         ]
     ),
-    "beacons": pa.schema([("frame", _WHOLE), ("sender", _WHOLE), ("number", _WHOLE)]),
+    "beacons": pa.schema([("frame", _WHOLE), ("sender", _WHOLE), ("number", _WHOLE), ("lists", _FLAG)]),
     "named": pa.schema([("frame", _WHOLE), ("sender", _WHOLE), ("named", _WHOLE)]),
     "addressed": pa.schema(
         [
@@ -233,7 +234,8 @@ def _others(frames: pa.RecordBatch, air: np.ndarray, capture: int) -> pa.Table:
         pc.fill_null(pc.equal(frames["kind"], "data"), False), "other data", pc.fill_null(frames["kind"], "not read")
     )
     times = 1 + pc.fill_null(frames["retries"], 0).to_numpy()
-    rows = pa.table({"type": kind, "times": times, "length": pc.multiply(frames["length"], times), "air": air * times})
+    size = pc.coalesce(frames["air"], frames["length"])  # radiotap's header was never on the air
+    rows = pa.table({"type": kind, "times": times, "length": pc.multiply(size, times), "air": air * times})
     found = rows.group_by("type", use_threads=False).aggregate([("times", "sum"), ("length", "sum"), ("air", "sum")])
     return _table(
         SUMS["others"],
@@ -375,7 +377,8 @@ def _beacons(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Itera
     told = [json.loads(fields) for fields in found.of("fields").take(pa.array(rows)).to_pylist()]
     frame = found.frame[rows]
     sequence = [fields.get(SEQUENCE) for fields in told] if has(BEACON, SEQUENCE) else [None] * len(told)
-    yield "beacons", _table(FLAT["beacons"], frame=numbers[frame], sender=sender[frame], number=sequence)
+    lists = [fields.get(HEARD) is not None for fields in told]
+    yield "beacons", _table(FLAT["beacons"], frame=numbers[frame], sender=sender[frame], number=sequence, lists=lists)
     node = _named()
     if node is None:
         return

@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from ipaddress import IPv6Address
 
+from analysis.frames import modulation
+
 ETHERNET, IEEE802_11, RADIOTAP = 1, 105, 127
 LINKS = {ETHERNET: "ethernet", IEEE802_11: "802.11", RADIOTAP: "radiotap"}
 IPV4, IPV6, VLANS, UDP = 0x0800, 0x86DD, (0x8100, 0x88A8), 17
@@ -52,10 +54,10 @@ FIELDS = (
     (1, 1),
     (4, 2),
 )
-FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, TX_FLAGS, RETRIES, MCS = 1, 2, 3, 5, 14, 15, 17, 19
+FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, TX_FLAGS, RETRIES, XCHANNEL, MCS, AMPDU = 1, 2, 3, 5, 14, 15, 17, 18, 19, 20
 RESTART, VENDOR, MORE = 1 << 29, 1 << 30, 1 << 31  # the next bitmap starts again at field 0, is a vendor's, exists
 FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
-HT_RATES = (6.5e6, 13e6, 19.5e6, 26e6, 39e6, 52e6, 58.5e6, 65e6)  # bit/s, one stream, 20 MHz, long guard interval
+LAST = 0x0C  # flags of an A-MPDU: it is known which frame is its last, and this one is
 FCS_BYTES = 4
 MANAGEMENT = {
     0: "association",
@@ -80,7 +82,9 @@ class Layers:
 
     fault: str | None = None
     signal: int | None = None  # dBm
-    rate: float | None = None  # bit/s
+    sent: modulation.Modulation | None = None
+    aggregate: int | None = None  # the capture's number for the A-MPDU that it is in
+    last: bool = False  # of that A-MPDU
     frequency: int | None = None  # MHz
     air: int | None = None  # bytes of the 802.11 frame, its check sequence included
     kind: str | None = None  # data, 802.11 beacon, 802.11 ack, ...
@@ -94,6 +98,11 @@ class Layers:
     ports: tuple[int, int] | None = None
     payload: bytes | None = None  # of UDP
     unread: bytes = b""  # what may hold UDP in a form that is not read: aggregated frames, fragments, tunnels
+
+    @property
+    def rate(self) -> float | None:
+        """bit/s."""
+        return self.sent.rate if self.sent else None
 
 
 class _Short(Exception):
@@ -137,16 +146,19 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int, bool]:
     (size,) = struct.unpack_from("<H", data, 2)
     if data[0] != 0 or not 8 <= size <= len(data):
         raise _Short("radiotap: invalid version or length")
-    flags, antennas = 0, []
+    flags, rate, channel, mcs, antennas = 0, 0, 0, b"", []
     for bit, at, first in _fields(data, size):
         if not first and bit != SIGNAL:
             continue
         if bit == FLAGS:
             flags = data[at]
         elif bit == RATE:
-            found.rate = data[at] * 500_000.0 or None
+            rate = data[at]
         elif bit == CHANNEL:
-            (found.frequency,) = struct.unpack_from("<H", data, at)
+            found.frequency, channel = struct.unpack_from("<HH", data, at)
+        elif bit == XCHANNEL:
+            channel, frequency = struct.unpack_from("<IH", data, at)
+            found.frequency = found.frequency or frequency
         elif bit == SIGNAL and first:
             (found.signal,) = struct.unpack_from("<b", data, at)
         elif bit == SIGNAL:
@@ -157,9 +169,12 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int, bool]:
             found.retries = data[at]
         elif bit == RX_FLAGS and data[at] & 2:
             found.fault = "802.11: the check sequence of its PLCP header is wrong"
-        elif bit == MCS and data[at] & 2:
-            known = (3 if data[at] & 1 else 0) | data[at] & 4  # width, guard interval
-            found.rate = _ht_rate(data[at + 1] & known, data[at + 2])
+        elif bit == MCS:
+            mcs = data[at : at + 3]
+        elif bit == AMPDU:
+            found.aggregate, status = struct.unpack_from("<IH", data, at)
+            found.last = status & LAST == LAST
+    found.sent = modulation.of(flags, rate, channel, mcs)
     if found.signal is None:  # some drivers report each antenna, but no combined signal
         found.signal = max(antennas, default=None)
     frame = data[size:-FCS_BYTES] if flags & FCS_INCLUDED and len(data) >= size + FCS_BYTES else data[size:]
@@ -202,13 +217,6 @@ def _within(end: int, size: int) -> int:
     if end > size:
         raise _Short("radiotap: its fields extend past its end")
     return end
-
-
-def _ht_rate(flags: int, index: int) -> float | None:
-    if index > 31:
-        return None
-    wide, short = (108 / 52 if flags & 3 == 1 else 1.0), (10 / 9 if flags & 4 else 1.0)
-    return HT_RATES[index % 8] * (index // 8 + 1) * wide * short
 
 
 def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -> None:

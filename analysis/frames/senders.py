@@ -28,7 +28,7 @@ SUMS = {
     "missed": pa.schema([("capture", _WHOLE), ("sender", _WHOLE), ("beacons", _WHOLE), ("beacons_missed", _WHOLE)]),
     "lost": pa.schema([("capture", _WHOLE), ("sender", _WHOLE), ("datagrams", _WHOLE), ("datagrams_missed", _WHOLE)]),
     "said": pa.schema([("receiver", _WHOLE), ("sender", _WHOLE), ("said", _WHOLE)]),
-    "telling": pa.schema([("node", _WHOLE)]),  # who sent beacons
+    "telling": pa.schema([("node", _WHOLE), ("lists", pa.bool_())]),  # who sent beacons; one lists its neighbors
     "airtime": pa.schema([("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE), ("airtime", _REAL)]),
     "channels": pa.schema([("sender", _WHOLE), ("receiver", _WHOLE), ("messages", _WHOLE), ("transmissions", _WHOLE)]),
     "retries": pa.schema([("sender", _WHOLE), ("radio_retries", _WHOLE)]),
@@ -50,7 +50,7 @@ def told(tables: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, pa
     yield "missed", _beacons_lost(beacons)
     yield "lost", _lost(datagrams.filter(pc.and_(datagrams["heard"], datagrams["whole"])))
     yield "said", _grouped("said", _distinct(named, [*LIFE, "named"]), ["sender", "named"], ([], "count_all"))
-    yield "telling", _distinct(beacons, ["sender"]).rename_columns(SUMS["telling"].names)
+    yield "telling", _grouped("telling", beacons, ["sender"], ("lists", "any"))
     yield "airtime", _airtime(datagrams, messages)
     yield "channels", _channels(addressed)
     yield "retries", _retries(datagrams)

@@ -7,7 +7,7 @@
     frames = spark.read.format("pcap").load("captures")  # a file, or all captures in a folder
 
 What is wrong with a file is in the column `malformed` of its rows; only a path where nothing is, or a folder
-with a capture both packed and unpacked, raises an error.
+with a capture that would count twice or not at all, raises an error.
 """
 
 from __future__ import annotations

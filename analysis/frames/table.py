@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import pyarrow as pa
 
-from analysis.frames import datagrams, layers
+from analysis.frames import datagrams, layers, modulation
 from analysis.frames.capture import Packet, Part, packets
 
 BATCH = 5000  # rows
@@ -75,6 +75,7 @@ COLUMNS = (
     Column("rate", pa.float64(), "bit/s", "data rate; null if not recorded"),
     Column("frequency", pa.int64(), "MHz", "channel frequency; null if not recorded"),
     Column("air", pa.int64(), "B", "size of the 802.11 frame, including its check sequence; null for Ethernet"),
+    Column("airtime", pa.float64(), "s", "how long the frame took on the air; null if its rate is not recorded"),
     Column("retry", pa.bool_(), "", "the frame is a retransmission; null for Ethernet"),
     Column("retries", pa.int64(), "", "how often the capturing radio repeated this frame of its own; otherwise null"),
     Column("failed", pa.bool_(), "", "this frame of the capturing radio was never acknowledged; null for other frames"),
@@ -100,7 +101,7 @@ SCHEMA = pa.schema([(column.name, column.type) for column in COLUMNS])
 
 def batches(part: Part, capture: str) -> Iterator[pa.RecordBatch]:
     """The rows of a part, some thousands at a time. Raises OSError."""
-    found = (_row(capture, packet) for packet in packets(part))
+    found = _rows(part, capture)
     while rows := list(islice(found, BATCH)):
         columns = zip(*rows, strict=True)
         yield pa.record_batch(
@@ -108,12 +109,32 @@ def batches(part: Part, capture: str) -> Iterator[pa.RecordBatch]:
         )
 
 
-def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
-    head = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
-    if packet.link is None:
-        return (*head, *[None] * (len(COLUMNS) - len(head) - 1), packet.fault)
-    check = layers.FCS_BYTES if packet.checked and packet.link == layers.IEEE802_11 else 0  # radiotap says it itself
-    found = layers.read(packet.link, (packet.length or 0) - check, packet.data)
+def _rows(part: Part, capture: str) -> Iterator[tuple[Any, ...]]:
+    before = layers.Layers()
+    for packet in packets(part):
+        head = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
+        if packet.link is None:
+            yield (*head, *[None] * (len(COLUMNS) - len(head) - 1), packet.fault)
+            continue
+        check = layers.FCS_BYTES if packet.checked and packet.link == layers.IEEE802_11 else 0  # radiotap says it
+        found = layers.read(packet.link, (packet.length or 0) - check, packet.data)
+        yield (*head, layers.LINKS.get(packet.link, str(packet.link)), *_contents(packet, found, before))
+        before = found
+
+
+def _airtime(found: layers.Layers, before: layers.Layers) -> float | None:
+    """s. Of the frames in an aggregate, only the first has a preamble."""
+    if found.sent is None or found.air is None:
+        return None
+    if found.aggregate is None or not found.sent.aggregates:
+        return found.sent.seconds(found.air)
+    size = modulation.DELIMITER + found.air + -found.air % 4
+    follows = (found.aggregate, found.station) == (before.aggregate, before.station) and not before.last
+    return 8 * size / found.sent.rate if follows else found.sent.seconds(size)
+
+
+def _contents(packet: Packet, found: layers.Layers, before: layers.Layers) -> tuple[Any, ...]:
+    """The columns from `kind` on. `before`: the capture's previous frame."""
     datagram, unread = datagram_of(found, packet.fault)
     fault = packet.fault or found.fault or unread
     ours: tuple[Any, ...] = (None,) * 6
@@ -127,13 +148,12 @@ def _row(capture: str, packet: Packet) -> tuple[Any, ...]:
             [message._asdict() for message in datagram.messages],
         )
     return (
-        *head,
-        layers.LINKS.get(packet.link, str(packet.link)),
         found.kind,
         found.signal,
         found.rate,
         found.frequency,
         found.air,
+        _airtime(found, before),
         found.retry,
         found.retries,
         found.failed,

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
-from itertools import combinations
+from itertools import combinations, pairwise
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -23,6 +23,7 @@ from analysis.frames import job
 from analysis.frames.flat import BEACON, HEARD, SEQUENCE, Asked, has
 from analysis.frames.layers import ENCRYPTED, PLACEHOLDER, RELAYED, is_placeholder
 from analysis.frames.reached import seconds
+from analysis.run import some
 
 HOST = re.compile("0|[1-9][0-9]*")  # a capture so named is of that host of the run; 03 is a sniffer's
 UNSEEN = {"cut", "dropped", "unread"}  # words of `malformed` for frames that were sound on the air
@@ -180,6 +181,22 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"the datagrams of node {sender} came from {radios} addresses: they count as one node's, but two "
                 "devices may share this id"
             )
+    if unknown := sorted(set(told["telling"]["node"].to_pylist()) - _known(told, asked)):
+        yield (
+            f"of some nodes ({some(unknown)}) only short beacons were captured, which list no neighbors: these nodes "
+            "are left out of the hidden terminals; capture for longer"
+        )
+    spans = sorted(
+        (min(row["first"] for row in timed), max(row["last"] for row in timed), asked.captures[capture])
+        for capture, rows in signals.items()
+        if (timed := [row for row in rows if row["first"] is not None]) and asked.hosts[capture] is None
+    )
+    for (_, end, early), (begin, _, late) in pairwise(spans):
+        if end < begin:
+            yield (
+                f"{early} ends before {late} begins: they count as two receivers, and of foreign frames only the "
+                "fuller one's count; if they are pieces of one capture, join them with `mergecap -a`"
+            )
 
 
 def _airtime(told: Mapping[str, pa.Table]) -> pa.Table:
@@ -208,16 +225,17 @@ def _channels(told: Mapping[str, pa.Table]) -> pa.Table:
     )
 
 
+def _known(told: Mapping[str, pa.Table], asked: Asked) -> set[int]:
+    """The nodes of which it is known whom they heard: by a beacon that lists them, or by their own capture."""
+    known = {row["node"] for row in told["telling"].to_pylist() if row["lists"]}
+    names = (asked.captures[capture] for capture in told["captures"]["capture"].to_pylist())
+    return known | {int(name) for name in names if asked.of_hosts and HOST.fullmatch(name)}
+
+
 def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa.Table:
     """Pairs a < b of whom it is known that neither heard the other, though one receiver or more heard both."""
     links = set(zip(hearing["receiver"].to_pylist(), hearing["sender"].to_pylist(), strict=True))
-    known = set(told["telling"]["node"].to_pylist())
-    if asked.of_hosts:  # captures tell whom a host heard, too
-        known |= {
-            int(name)
-            for capture in told["captures"]["capture"].to_pylist()
-            if HOST.fullmatch(name := asked.captures[capture])
-        }
+    known = _known(told, asked)
     heard: dict[str, list[int]] = defaultdict(list)
     for receiver, sender in links:
         if sender in known:

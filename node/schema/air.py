@@ -2,7 +2,7 @@
 
 node/airtime.py weighs broadcasts against unicasts by it, emulation/airtime.py times the frames of the medium, and
 analysis/frames/ the frames of captures. OFDM is clause 17 (20 MHz, 5 GHz timing), what the nodes' radios are taken to
-use; DSSS, clauses 15 and 16 with the long preamble, and HT, clause 19, occur in captures.
+use; DSSS, clauses 15 and 16, and HT, clause 19, occur in captures.
 """
 
 from __future__ import annotations
@@ -19,7 +19,9 @@ SERVICE_AND_TAIL = 16 + 6  # bits added to every frame
 OFDM = (6e6, 9e6, 12e6, 18e6, 24e6, 36e6, 48e6, 54e6)  # bit/s
 SLOW_RATE = 1e5  # bit/s; less is more likely kbit/s, as no radio for such a network is so slow
 DSSS, DSSS_PREAMBLE = (1e6, 2e6, 5.5e6, 11e6), 192e-6  # bit/s, s
-HT_PREAMBLE = 36e-6  # s: mixed format, one stream
+SHORT_PREAMBLE = 96e-6  # s, of DSSS above 1 Mbit/s
+HT_PREAMBLE, GREENFIELD_PREAMBLE = 36e-6, 24e-6  # s, for one stream; each further training field adds a symbol
+SHORT_SYMBOL = 3.6e-6  # s, with HT's short guard interval
 FRAME = 2e-4  # s, about, of a frame on the air, whatever it carries
 
 MAC_BYTES = 24 + 4  # header and frame check sequence

@@ -7,8 +7,9 @@ import struct
 import pytest
 
 from analysis import signals
-from analysis.frames import air, capture, table
-from tests.analysis.captures import SECOND, ethernet, hello, ieee802_11, mac, pcap, pcapng, radiotap
+from analysis.frames import air, capture, show, table
+from analysis.local import Local
+from tests.analysis.captures import SECOND, datagram, ethernet, hello, ieee802_11, mac, message, pcap, pcapng, radiotap
 
 PLAIN, WIRED = ieee802_11(1, hello(1, 1)), ethernet(1, hello(1, 1))
 QOS, BODY = b"\x88" + PLAIN[1:24], PLAIN[24:]
@@ -67,3 +68,98 @@ def test_a_frame_beyond_the_snap_length_has_its_signal(tmp_path):
     cut = struct.pack("<IIII", SECOND, 0, 200, len(long)) + long[:200]
     (tmp_path / "0.pcap").write_bytes(pcap([radiotap(1, hello(1, 1))], 127) + cut)
     assert [row[3] for row in signals.heard(0, tmp_path / "0.pcap", 0)[0]] == [-60, -80]
+
+
+def legacy(rate, flags=0, channel=0x140):
+    """Flags, rate (Mbit/s) and channel."""
+    return 14, struct.pack("<BBHH", flags, round(2 * rate), 5180, channel)
+
+
+def ht(index, flags=0, *aggregate):
+    """MCS, and the reference and the flags of an aggregate."""
+    more = struct.pack("<xIH2x", *aggregate) if aggregate else b""
+    return 1 << 19 | bool(aggregate) << 20, bytes([0x3F, flags, index]) + more
+
+
+def of_100_bytes(folder, *headers):
+    frame = PLAIN[:24] + bytes(72)
+    return frames(folder, behind(*headers[0], frame) + b"".join(behind(*one, frame)[24:] for one in headers[1:]))
+
+
+TIMES = {  # us of 100 bytes, which are 822 bits with OFDM
+    "long preamble": (legacy(2), 192 + 400),
+    "short preamble": (legacy(2, 2), 96 + 400),
+    "1 Mbit/s has no short preamble": (legacy(1, 2), 192 + 800),
+    "nor has OFDM": (legacy(6, 2), 20 + 35 * 4),
+    "half rate": (legacy(6, 0, 0x4140), 40 + 18 * 8),
+    "quarter rate": (legacy(1.5, 0, 0x8140), 80 + 35 * 16),
+    "2.25 Mbit/s, rounded": (legacy(2, 0, 0x8140), 80 + 23 * 16),
+    "half rate in XChannel": ((4 | 1 << 18, struct.pack("<B3xIH2x", 6, 0x4140, 5900)), 40 + 35 * 8),
+    "one stream": (ht(0), 36 + 32 * 4),
+    "two streams": (ht(8), 40 + 16 * 4),
+    "three streams": (ht(16), 48 + 11 * 4),
+    "HT at a rate that OFDM has too": (ht(3, 1), 36 + 4 * 4),
+    "short guard interval": (ht(0, 4), 36 + 32 * 3.6),
+    "greenfield": (ht(0, 8), 24 + 32 * 4),
+    "STBC": (ht(2, 0x20), 40 + 12 * 4),
+    "FreeBSD's MCS in the place of the rate": ((4, b"\x80"), 36 + 32 * 4),
+}
+
+
+@pytest.mark.parametrize("form", TIMES)
+def test_a_frame_takes_as_long_as_its_radiotap_header_says(tmp_path, form):
+    header, expected = TIMES[form]
+    assert 1e6 * air.airtimes(of_100_bytes(tmp_path, header), (6e6, 24e6)) == pytest.approx([expected])
+
+
+def test_the_frames_of_an_aggregate_share_one_preamble(tmp_path):
+    first, later = 36 + 4 * 4, 8 * 104 / 65
+    found = of_100_bytes(tmp_path, *(ht(7, 0, *one) for one in ((1, 0), (1, 0), (2, 4), (2, 12), (2, 4))))
+    assert 1e6 * air.airtimes(found, (6e6, 24e6)) == pytest.approx([first, later, first, later, first])
+
+
+def test_a_channel_is_read_from_xchannel(tmp_path):
+    assert frames(tmp_path, behind(1 << 18, struct.pack("<IH2x", 0x140, 5900)))["frequency"].to_pylist() == [5900]
+
+
+def told(*paths):
+    return show.of_captures(Local(), paths, (6e6, 24e6), None)
+
+
+def saved(path, found, start=0.0):
+    path.write_bytes(pcap(found, 127, start=start))
+    return path
+
+
+def test_the_bytes_of_a_foreign_frame_are_those_on_the_air(tmp_path):
+    (tmp_path / "x.pcap").write_bytes(behind(*legacy(6), b"\xd4\0\0\0" + mac(1)))
+    [row] = told(tmp_path / "x.pcap")[0]["airtime"].to_pylist()
+    assert (row["type"], row["bytes"]) == ("802.11 ack", 14)
+
+
+@pytest.mark.parametrize("short", [message("BEAT"), message("NEWS")])
+def test_nodes_whose_captured_beacons_list_nobody_are_not_taken_for_hidden_terminals(tmp_path, short):
+    silent = [radiotap(node, datagram(node, 1, short)) for node in (1, 2)]
+    tables, _, [note] = told(saved(tmp_path / "x.pcap", silent))
+    assert not len(tables["hidden"]) and "(1, 2)" in note and "hidden terminals" in note
+    alone = [radiotap(node, hello(node, 2)) for node in (1, 2)]
+    tables, _, notes = told(saved(tmp_path / "x.pcap", silent + alone))
+    assert len(tables["hidden"]) == 1 and not notes
+
+
+def test_captures_that_follow_each_other_get_a_note_and_those_of_one_time_do_not(tmp_path):
+    early, late = ([radiotap(1, hello(1, count)) for count in counts] for counts in ((1, 2, 3), (4, 5, 6)))
+    first = saved(tmp_path / "walk_00001.pcap", early)
+    [note] = told(first, saved(tmp_path / "walk_00002.pcap", late, 3))[2]
+    assert note.startswith("walk_00001 ends before walk_00002 begins") and "mergecap" in note
+    assert not told(first, saved(tmp_path / "other.pcap", early[1:], 1))[2]
+
+
+@pytest.mark.parametrize("name", ["walk.pcap1", "walk.pcap.2", "other.pcapng.zst", "other.pcap.xz"])
+def test_a_folder_with_a_capture_that_would_be_skipped_is_refused(tmp_path, name):
+    for one in ("walk.pcap", "notes.capitals", "walk.pcap.sha256"):
+        saved(tmp_path / one, [])
+    assert capture.files(tmp_path) == [tmp_path / "walk.pcap"]
+    saved(tmp_path / name, [])
+    with pytest.raises(FileExistsError, match=name):
+        capture.files(tmp_path)
