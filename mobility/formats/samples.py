@@ -24,6 +24,7 @@ MOST_SAMPLES, MOST_NAME = 10_000_000, 256
 _STRETCH = 1e-4  # the relative error of the projection that is worth a note
 _RADIUS, _TROPICAL = 6378137.0, 0.15  # of Web Mercator (m), and the y in radii at which it stretches by 1 %
 _UTM = 1e5, 9e5  # m: its x is within these
+_DETOUR, _SERIES = 3.0, 20  # times as long that sorting may make a path of at least so many records
 _LINE, _HOST, _KIND, _TIME, _X, _Y, _Z = range(7)
 _GONE, _FLAT, _HIGH = 0.0, 2.0, 3.0  # kinds of rows
 
@@ -110,6 +111,8 @@ class Samples:
         if not jumps:
             order = self._distinct(table, order)
         origin = self._project(table) if degrees else None
+        if self._source.options.unsorted:
+            self.notes += self._mixed(table, order)
         if not degrees and not self._source.options.coordinates:
             self.notes += _not_meters(table)
         high = bool(table[:, _Z].any())
@@ -155,6 +158,21 @@ class Samples:
             found = f"time {times[back[0] + 1]:.15g} after {times[back[0]]:.15g}"
             raise self._error(order[back[0] + 1], found, 'correct it, or use unsorted = "sort"')
         return order
+
+    def _mixed(self, table: np.ndarray, order: np.ndarray) -> list[str]:
+        """A note if sorting makes a host go back and forth between two series of records."""
+        order = order[table[order, _KIND] != _GONE]
+        for rows in np.split(order, np.flatnonzero(np.diff(table[order, _HOST])) + 1):
+            if len(rows) < _SERIES:
+                continue
+            now, before = (np.hypot(*np.diff(table[at, _X:_Z], axis=0).T).sum() for at in (rows, np.sort(rows)))
+            if now > _DETOUR * before:
+                host = quoted(list(self._hosts)[int(table[rows[0], _HOST])])
+                return [
+                    f"sorting makes the path of host {host} {now / before:.0f} times as long as in the file's order; "
+                    "if its records are of several devices or runs, give each its own name"
+                ]
+        return []
 
     def _distinct(self, table: np.ndarray, order: np.ndarray) -> np.ndarray:
         """`order` with one position per host and time."""

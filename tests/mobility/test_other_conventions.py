@@ -167,3 +167,35 @@ def test_web_mercator_gets_a_note_on_its_scale(tmp_path, crs, options, doubted):
 )
 def test_buildings_below_and_above_the_ground_get_a_note(tmp_path, tags, doubted):
     assert noted(read(tmp_path, collection(feature(**{"building": "yes"} | tags))), "have no walls") == doubted
+
+
+@pytest.mark.parametrize(
+    ("start", "times", "told"),
+    [
+        ("2020-12-18T06:30:00Z", [0, 9], True),
+        (5, [5, 9], False),
+        ("2020-12-18T06:30:00Z", ["2020-12-18T06:30:00Z", "2020-12-18T06:30:09Z"], False),
+    ],
+)
+def test_the_start_from_which_the_times_of_a_line_may_count_gets_a_note(tmp_path, start, times, told):
+    line = {"type": "LineString", "coordinates": [[7, 50], [7.001, 50]]}
+    path = tmp_path / "a.geojson"
+    path.write_text(json.dumps({"type": "Feature", "geometry": line, "properties": {"time": start, "times": times}}))
+    assert any('member "time"' in note for note in mobility.read(path).notes) == told
+
+
+@pytest.mark.parametrize(
+    ("rows", "told"),
+    [
+        ([(30 * k, 9 * k) for k in range(20)] + [(30 * k + 11, 9 * k + 200) for k in range(20)], True),
+        ([(30 * k, 9 * k) for k in (*range(0, 40, 2), *range(1, 40, 2))], False),
+        ([(30 * k, 9 * k) for k in (*range(20, 40), *range(20))], False),
+        ([(30 * k, 200 * (k % 2)) for k in reversed(range(40))], False),
+    ],
+)
+def test_sorting_that_mixes_two_trips_gets_a_note(tmp_path, rows, told):
+    path = tmp_path / "a.csv"
+    path.write_text("time_s,node,x_m,y_m\n0,ben,0,0\n" + "".join(f"{t},ann,{x},5\n" for t, x in rows))
+    assert (
+        any('host "ann"' in note and "sorting" in note for note in mobility.read(path, unsorted="sort").notes) == told
+    )

@@ -13,7 +13,7 @@ from typing import Any
 from mobility.formats.format import Format, Head, Match
 from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
 from mobility.formats.samples import RECORDED
-from mobility.formats.values import members, quoted
+from mobility.formats.values import is_number, members, quoted
 from mobility.geo import crs_problem
 from mobility.textfile import NotUnderstood, TraceError, open_bytes
 
@@ -102,7 +102,7 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
                     reading.count(0, JOINED)
                 _line(reading, track, part, own)
             _rest(reading, nested, ())
-            labels = {*_NAMES, "time"} if times else {*_NAMES}  # a line is a host by any name; `time` is its first
+            labels = {*_NAMES, *["time"] * _repeats(properties, times)}  # a line is a host by any name
         case _:
             reading.count(0, "features that are neither lines nor points with a time are skipped")
             return
@@ -110,6 +110,14 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
     _rest(reading, geometry, {*_FRAME, "coordinates"})
     if feature is not geometry:
         _rest(reading, feature, _FRAME)
+
+
+def _repeats(properties: object, times: object) -> bool:
+    """Whether the property `time` adds nothing to the times of a line. Plain numbers may count from it."""
+    while isinstance(times, list) and times:
+        times = times[0]
+    start = properties.get("time") if isinstance(properties, dict) else None
+    return times == start or isinstance(times, str) and bool(times) and not is_number(times)
 
 
 def _paired(reading: Reading, places: object, times: object) -> list[tuple[list[object], object]]:
