@@ -22,6 +22,7 @@ from typing import Any, AnyStr, NamedTuple
 
 from node.filters.caching import cached
 from node.filters.language import MAX_CHOICES, Constraint, Filter, FilterError, Value, type_of
+from node.filters.meter import searching
 
 _TYPES = ("text", "number", "bool", "bytes")
 _LARGEST = sys.float_info.max
@@ -38,8 +39,10 @@ def covers(f: Filter, g: Filter) -> bool:
 
 
 def cost(f: Filter, g: Filter) -> int:
-    """What it takes to compare two filters, in steps of about a microsecond."""
-    return 4 + 2 * len(f.constraints) * len(g.constraints) + (len(f.key) + len(g.key)) // 16
+    """What it takes to compare two filters, in steps of about a microsecond. Each pattern may be searched for in all
+    their values."""
+    size = len(f.key) + len(g.key)
+    return 4 + 2 * len(f.constraints) * len(g.constraints) + size // 16 + searching(f.scan + g.scan, size)
 
 
 def weight(f: Filter) -> int:

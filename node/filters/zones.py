@@ -21,6 +21,7 @@ from itertools import pairwise
 from node.filters.caching import Cached
 from node.filters.covering import cost, overlaps
 from node.filters.language import Constraint, Filter, Value
+from node.filters.meter import searching
 
 Zone = frozenset[Filter]
 Shares = dict[int, float]  # of the event space, by a set of filters as bits
@@ -127,12 +128,15 @@ def _slices(constraints: dict[Constraint, int], steps: int) -> Generator[int, No
         named.update(constraint.values)
         _spend(steps, len(named) * len(constraints))
     pieces = list(_pieces(constraints))
-    steps = _spend(steps, len(pieces) * len(constraints))
+    sizes = [len(value) if isinstance(value, (str, bytes)) else 0 for value, _ in pieces]
+    steps = _spend(steps, len(pieces) * len(constraints) + searching(sum(one.scan for one in constraints), sum(sizes)))
     slices: Shares = defaultdict(float)
-    for value, length in pieces:
+    for (value, length), size in zip(pieces, sizes):
         yield 1 + len(constraints) // 2
         failed = 0
         for constraint, filters in constraints.items():
+            if constraint.scan and (search := searching(constraint.scan, size)):
+                yield search
             if not constraint.test(value):
                 failed |= filters
         slices[failed] += length / AXIS

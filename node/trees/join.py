@@ -54,7 +54,8 @@ repeated. That is why the depth rule may be relaxed on later attempts.
 
 Liveness. The leader that comes first in a connected part never asks to join another, so it is pending
 never, or only to a walk that it is about to refuse; whoever borders on its tree is granted. Two that wait
-for each other both get "busy" at once, and try again after random pauses.
+for each other both get "busy" at once, and try again after random pauses. A liar can claim a long way, and so a long
+wait. A leader's JOIN therefore times out early if it has been out for `join_wait` when a walk comes.
 """
 
 from __future__ import annotations
@@ -90,6 +91,7 @@ class _Pending(NamedTuple):
     path: tuple[NodeId, ...] | None
     route: tuple[NodeId, ...]
     done: Done
+    began: float  # s
 
 
 class _Crossing(NamedTuple):
@@ -164,7 +166,7 @@ class Join:
         That is always later. `hops`: how many there are to the other root, as far as is known.
         """
         self._request = (self._request + 1) & 0xFFFFFFFF
-        pending = self._pending = _Pending(self._request, rid, path, route, done)
+        pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now())
         wait = self._config.join_wait * max(1.0, hops / PROMPT_HOPS)
         self._timer = self._env.call_later(wait, lambda: self._end("timeout"))
         if self._next_hop(route, 0) is None:
@@ -239,6 +241,8 @@ class Join:
             self._walked.first_time((message.route[0], message.request))
         if parent is None:
             seeking = self._tree.standing is Standing.ORPHAN
+            if not seeking and self._pending and self._env.now() - self._pending.began > self._config.join_wait:
+                self._end("timeout")
             if self.pending or (seeking and message.route[0] < self._me):
                 self._refuse(message, sender, "busy")
                 return
