@@ -11,7 +11,7 @@ from collections import deque
 
 from node.memory import Memory
 
-OF_ONE, WAITING = 256, 1024  # datagrams that wait: of one sender, and of all
+OF_ONE, WAITING = 512, 1024  # datagrams that wait: of one sender, and of all
 
 Sender = tuple[str, int]  # address and port
 
