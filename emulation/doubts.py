@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
 
 from emulation import timing
 from node.filters import Filter, parse
-from node.filters.language import ORDERINGS
+from node.filters.language import ORDERINGS, Value, value_text
 from topologies import Scenario, publications
 from topologies.churn import Spans
+from topologies.draws import Choice, Draw, Zipf
 from topologies.notes.words import named
 from topologies.notes.workload import MANY_AT_ONCE, down, why_down
 from topologies.publications import Publication
@@ -124,6 +125,43 @@ def of_bounds(scenario: Scenario) -> Iterator[str]:
                     f'workload.subscribe[{k}]: {part} compares texts letter by letter, so "100" comes before "30"; '
                     "write numbers without quotes, here and in the events"
                 )
+
+
+def of_values(scenario: Scenario, kinds: Sequence[str]) -> Iterator[str]:
+    """Values of `in` and `!=` that no event has, in a constraint that still matches. `kinds`: the generator's."""
+    if scenario.hosts.commands(len(scenario.names)) or scenario.hosts.each:  # own programs may publish, too
+        return
+    known: dict[str, set[tuple[bool, Value]]] = {}
+    for k, row in enumerate(scenario.workload.subscribe):
+        for part in (part for text in row.all_filters for part in parse(text) if part.op in ("in", "!=")):
+            if part.name not in known:
+                known[part.name] = _published(scenario, kinds, part.name)
+            absent = [value for _, value in _told_apart(part.values) - known[part.name]]
+            if absent and known[part.name] and (part.op == "!=" or len(absent) < len(part.values)):
+                yield (
+                    f"workload.subscribe[{k}]: no event has {part.name} = {min(map(value_text, absent))}, so "
+                    f"it has no effect in {part}; check its spelling and type"
+                )
+
+
+def _published(scenario: Scenario, kinds: Sequence[str], name: str) -> set[tuple[bool, Value]]:
+    """All values of an attribute; none if some are drawn from a range."""
+    workload = scenario.workload
+    events = [row.event for row in workload.publish] + [row.event for row in publications.of(scenario)]
+    found = set()
+    if kinds and workload.publish_interval:
+        events.append(workload.event)
+        found = _told_apart(kinds if name == "kind" else ())
+    for value in (event[name] for event in events if name in event):
+        if isinstance(value, Draw) and not isinstance(value, Choice | Zipf):
+            return set()
+        found |= _told_apart(value.values if isinstance(value, Choice | Zipf) else (value,))
+    return found
+
+
+def _told_apart(values: Iterable[Value]) -> set[tuple[bool, Value]]:
+    """As filters do: 1 is 1.0, but not true."""
+    return {(isinstance(value, bool), value) for value in values}
 
 
 def of_generator(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:

@@ -25,3 +25,22 @@ def test_two_numbers_for_zipf_are_no_parameters(values, doubted):
 @pytest.mark.parametrize(("wanted", "doubted"), [('v > "30"', True), ('v = "40"', False), ('v < "a"', False)])
 def test_a_bound_in_quotes_is_no_number(wanted, doubted):
     assert ("letter by letter" in notes(wanted)) == doubted
+
+
+@pytest.mark.parametrize(
+    ("wanted", "values", "absent"),
+    [
+        ('v in ["tmep", "wind"]', {"choice": ["temp", "wind"]}, '"tmep"'),
+        ('v in ["1", 2]', {"zipf": 3}, '"1"'),
+        ("v in [1,500]", {"choice": [1, 1500]}, "500"),
+        ("v in [true, 2]", {"choice": [1, 2]}, "true"),
+        ('v != "Temp"', {"choice": ["temp", "wind"]}, '"Temp"'),
+        ('v in ["temp", "wind"]', {"choice": ["temp", "wind", "rain"]}, None),
+        ("v in [1, 2]", {"choice": [1.0, 2.0]}, None),
+        ("v in [1, 2]", {"uniform": [0, 5]}, None),
+        ('v in ["a", "b"]', "c", None),  # which has a note of its own
+    ],
+)
+def test_a_listed_value_that_no_event_has_gets_a_note(wanted, values, absent):
+    told = notes(wanted, event={"v": values})
+    assert f"no event has v = {absent}," in told if absent else "no event has" not in told
