@@ -54,7 +54,8 @@ FIELDS = (
     (1, 1),
     (4, 2),
 )
-FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, TX_FLAGS, RETRIES, XCHANNEL, MCS, AMPDU = 1, 2, 3, 5, 14, 15, 17, 18, 19, 20
+TSFT, FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, TX_FLAGS, RETRIES = 0, 1, 2, 3, 5, 14, 15, 17
+XCHANNEL, MCS, AMPDU = 18, 19, 20
 RESTART, VENDOR, MORE = 1 << 29, 1 << 30, 1 << 31  # the next bitmap starts again at field 0, is a vendor's, exists
 FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 LAST = 0x0C  # flags of an A-MPDU: it is known which frame is its last, and this one is
@@ -85,6 +86,7 @@ class Layers:
     sent: modulation.Modulation | None = None
     aggregate: int | None = None  # the capture's number for the A-MPDU that it is in
     last: bool = False  # of that A-MPDU
+    stamp: int = 0  # us by the radio's clock; 0 if unknown
     frequency: int | None = None  # MHz
     air: int | None = None  # bytes of the 802.11 frame, its check sequence included
     kind: str | None = None  # data, 802.11 beacon, 802.11 ack, ...
@@ -150,7 +152,9 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int, bool]:
     for bit, at, first in _fields(data, size):
         if not first and bit != SIGNAL:
             continue
-        if bit == FLAGS:
+        if bit == TSFT:
+            (found.stamp,) = struct.unpack_from("<Q", data, at)
+        elif bit == FLAGS:
             flags = data[at]
         elif bit == RATE:
             rate = data[at]

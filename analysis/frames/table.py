@@ -126,10 +126,14 @@ def _airtime(found: layers.Layers, before: layers.Layers) -> float | None:
     """s. Of the frames in an aggregate, only the first has a preamble."""
     if found.sent is None or found.air is None:
         return None
-    if found.aggregate is None or not found.sent.aggregates:
+    if found.aggregate is None:  # some drivers show an aggregate only by giving all its frames one stamp
+        follows = 0 != found.stamp == before.stamp
+    else:
+        follows = found.aggregate == before.aggregate and not before.last
+    follows &= found.station == before.station
+    if not found.sent.aggregates or found.aggregate is None and not follows:
         return found.sent.seconds(found.air)
     size = modulation.DELIMITER + found.air + -found.air % 4
-    follows = (found.aggregate, found.station) == (before.aggregate, before.station) and not before.last
     return 8 * size / found.sent.rate if follows else found.sent.seconds(size)
 
 

@@ -118,6 +118,12 @@ def test_the_frames_of_an_aggregate_share_one_preamble(tmp_path):
     assert 1e6 * air.airtimes(found, (6e6, 24e6)) == pytest.approx([first, later, first, later, first])
 
 
+def test_frames_with_one_time_of_the_radio_are_an_aggregate_too(tmp_path):
+    first, later, (present, fields) = 36 + 4 * 4, 8 * 104 / 65, ht(7)
+    found = of_100_bytes(tmp_path, *((present | 1, struct.pack("<Q", time) + fields) for time in (0, 0, 7, 7, 90)))
+    assert 1e6 * air.airtimes(found, (6e6, 24e6)) == pytest.approx([first, first, first, later, first])
+
+
 def test_a_channel_is_read_from_xchannel(tmp_path):
     assert frames(tmp_path, behind(1 << 18, struct.pack("<IH2x", 0x140, 5900)))["frequency"].to_pylist() == [5900]
 
