@@ -146,8 +146,12 @@ def _doubts_of_kind(tags: Mapping[str, object], kind: str, footprints: Collectio
     if by_default and any(one.solid and _is_wide(one.shape) for one in footprints):
         yield "features more than 3 km wide count as buildings, so check that the map is in degrees"
     of_ground = kind and kind.partition("=")[0] not in _OF_A_BARRIER and "wall_loss" not in tags
-    if of_ground and has(tags, "barrier") and _built(tags) and not any(one.wall_loss for one in footprints):
+    if not of_ground or not _built(tags) or any(one.wall_loss for one in footprints):
+        return
+    if has(tags, "barrier"):
         yield "walled areas lose nothing at their walls, because their kind has no wall_loss"
+    elif not kind.startswith("building") and any(one.depth_loss for one in footprints):
+        yield 'buildings count as terrain, because their kind has no wall_loss, unless a kind "building" comes first'
 
 
 def _is_wide(shape: shapely.Geometry) -> bool:

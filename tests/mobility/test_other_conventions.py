@@ -199,3 +199,19 @@ def test_sorting_that_mixes_two_trips_gets_a_note(tmp_path, rows, told):
     assert (
         any('host "ann"' in note and "sorting" in note for note in mobility.read(path, unsorted="sort").notes) == told
     )
+
+
+@pytest.mark.parametrize(
+    ("tags", "kind", "told"),
+    [
+        ({"building": "yes", "leisure": "sports_centre"}, ("leisure", (0, 0.1)), True),
+        ({"leisure": "park"}, ("leisure", (0, 0.1)), False),
+        ({"building": "yes", "leisure": "sports_centre"}, ("leisure", (5, 0.1)), False),
+        ({"building": "yes", "amenity": "shelter"}, ("amenity=shelter", (0, 0)), False),
+        ({"building": "tent"}, ("building=tent", (0, 0.1)), False),
+        ({"building": "yes", "building:material": "glass"}, ("building:material=glass", (0, 0.1)), False),
+    ],
+)
+def test_a_building_that_a_kind_of_terrain_takes_gets_a_note(tmp_path, tags, kind, told):
+    notes = read(tmp_path, collection(feature(**tags)), [kind]).notes
+    assert any("count as terrain" in note for note in notes) == told
