@@ -123,7 +123,8 @@ def _interfaces(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
 def _unwritten(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return (
         f"{table['records'].sum():,} records could not be written at {_names(table['node'], hosts)}, and are missing; "
-        "the disk was full, or deliveries gave way to publications within `disk`"
+        "the disk was full, or deliveries, past changes of the tree or samples for the clocks gave way to publications "
+        "within `disk`"
     )
 
 

@@ -25,7 +25,7 @@ from node import schema
 from node.ids import NodeId
 from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, bounds
 from node.schema.once import once
-from node.shell.logs import pieces
+from node.shell.logs import distinct_pieces
 
 LONGEST_LINE = 1 << 20  # bytes
 PAUSE = 3600.0  # s between two records of a life at most: it looks at its clock each minute
@@ -68,7 +68,7 @@ def read(path: Path) -> Iterator[Line]:
     """The lines of a rotated file, oldest first; what a piece carries over from the one before is left out where that
     one is there. The number of a line is its place here."""
     before, last = None, math.inf  # the number of the piece before, and the time of the last record
-    for piece in [*pieces(path), path]:
+    for piece in [*distinct_pieces(path), path]:
         carried, doubled = 0, False
         for raw in _raw(piece):
             if not raw.endswith(b"\n"):
@@ -79,6 +79,8 @@ def read(path: Path) -> Iterator[Line]:
                 carried -= 1
                 if not doubled:
                     yield line._replace(carried=True)
+            elif line.record is not None and line.record["kind"] == "joined":
+                continue
             elif line.record is not None and line.record["kind"] == "continued":
                 carried = line.record["carried"]
                 doubled = before is not None and before == line.record["piece"] - 1
@@ -304,9 +306,10 @@ def survey(path: Path, node: NodeId) -> Survey:
     for number, line in enumerate(read(path)):
         found.note(number, line)
     found.finish()
-    numbers = [int(piece.suffix[1:]) for piece in pieces(path)]
-    found.begun_late = bool(numbers) and numbers[0] > 1
-    found.missing = [k for a, b in pairwise(numbers) for k in range(a + 1, b)[:MOST_MISSING]]
+    held = list(distinct_pieces(path).values())
+    numbers = [one[-1] for one in held]
+    found.begun_late = bool(held) and held[0].start > 1
+    found.missing = [k for a, b in pairwise(held) for k in range(a.stop, b.start)[:MOST_MISSING]]
     last = range(max(numbers, default=0) + 1, _piece_before(path) + 1)
     found.missing += last if numbers and len(last) <= MOST_MISSING else last[-1:]  # the oldest may have been removed
     return found

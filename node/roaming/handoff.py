@@ -34,9 +34,9 @@ from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio
 PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml
 REMEMBERED = 1024  # STOPs that came before, and devices that were refused
-STOPS, STOPS_A_SECOND = 64, 16.0  # that a broker takes from one neighbor: at once, and on and on
+STOPS, STOPS_A_SECOND = 64, 16.0  # that a broker takes over any route, at least: at once, and on and on
 SIGNATURES, SIGNATURES_A_SECOND = 4, 4  # that it checks for one neighbor, likewise; each takes milliseconds
-NEIGHBORS = 256
+ROUTES = 1024  # whose rates are remembered
 STOPPED = 256  # devices for which events are held that the new broker has not taken
 HANDINGS, HANDED_A_SECOND = 4, 8192  # times that held events may be handed over; then bytes, as in `_effort`
 EVENT = 256  # bytes that each counts more, for the work
@@ -144,7 +144,7 @@ class Handoffs:
         self._came: Once[wire.Stop] = Once(REMEMBERED)
         # of the latest STOP; drawn at the first, or all that is drawn would be another
         self._request: int | None = None
-        self._passes: Memory[NodeId, Bucket] = Memory(NEIGHBORS)  # of STOPs, by the tree neighbor that brings them
+        self._passes: Memory[Route, Bucket] = Memory(ROUTES)  # of STOPs, by the last brokers that they have passed
         self._checking = Quota(self._env, "signatures of devices from neighbor {}", SIGNATURES, SIGNATURES_A_SECOND)
         self.link_messages: LinkMessages = {wire.Stop: self._stop, wire.Handed: self._handed, wire.Fetch: self._fetch}
 
@@ -368,7 +368,7 @@ class Handoffs:
         question = message._replace(route=route[:1], way=way[-1:])
         if question in self._came:
             return
-        if not self._may_bring(link.far_end(self._me)):
+        if not self._may_bring(route):
             self._station.dropped("too_often")
             return
         self._came.first_time(question)
@@ -383,11 +383,20 @@ class Handoffs:
             self._channels.send(onward, message._replace(route=here))
         self._asked(message)
 
-    def _may_bring(self, neighbor: NodeId) -> bool:
-        """Whether this neighbor keeps to the rate of STOPs."""
-        bucket = self._passes.get(neighbor) or Bucket(STOPS, STOPS_A_SECOND, self._env.now())
-        self._passes.remember(neighbor, bucket)
-        return bucket.take(1, self._env.now())
+    def _may_bring(self, route: Route) -> bool:
+        """Whether the route keeps to the rate of STOPs. Its last broker has a rate, its last two have a lower one, and
+        so on. A member can make up only what lies behind itself, so each broker that passes on its STOPs has some of
+        its own rate left for others."""
+        now, buckets = self._env.now(), {}
+        for hops in range(1, len(route) + 1):
+            end, share = route[-hops:], 1 + 0.5 / hops
+            bucket = buckets[end] = self._passes.get(end) or Bucket(int(share * STOPS), share * STOPS_A_SECOND, now)
+            if not bucket.holds(1, now):
+                return False
+        for end, bucket in buckets.items():
+            bucket.charge(1, now)
+            self._passes.remember(end, bucket)
+        return True
 
     # ---- the former broker --------------------------------------------------------------------------
     def _asked(self, message: wire.Stop) -> None:

@@ -85,6 +85,10 @@ class Backlog:
     def __len__(self) -> int:
         return len(self._waiting) + (self._running is not None)
 
+    def __contains__(self, subject: Hashable) -> bool:
+        """Whether a job of this subject waits, and has not begun."""
+        return subject in self._waiting
+
     def add(self, subject: Hashable, job: Job, budget: Budget) -> bool:
         """Run the job now if it is first in line; returns whether it has finished."""
         self.queue(subject, job)

@@ -24,6 +24,7 @@ class Forwarding(Protocol):
 
     table: SubscriptionTable
     holding: Holding
+    links: dict[LinkId, Told]
 
     def is_wanted(self, link: LinkId, key: FilterHash) -> bool: ...
     def is_held(self, link: LinkId, key: FilterHash) -> bool: ...
@@ -67,6 +68,18 @@ class Comparing:
     def offer_all(self) -> Job:
         for wanted in self._routing.table.distinct():
             yield from self.offer(wanted, self._state.missed_since)
+
+    def follow(self) -> Job:
+        """Make up for changes of the table that have passed the link over (crowd.py)."""
+        state = self._state
+        for wanted in self._routing.table.distinct():
+            yield 1
+            if wanted.hash not in state.filters:
+                yield from self.offer(wanted, None)
+        for key in [*state.filters, *state.excess]:
+            yield 1
+            if not self._routing.is_wanted(self._link, key):
+                yield from self.review(key)
 
     def review(self, key: FilterHash) -> Job:
         """Withdraw the filter unless it is needed. It stays until all that it stood for has been told."""

@@ -28,6 +28,7 @@ from node.ids import LinkId, NodeId
 from node.reconcile import EVERYTHING, Everything
 from node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Spent, Unlimited
 from node.routing.comparing import Comparing, Question
+from node.routing.crowd import Crowd
 from node.routing.differences import differences
 from node.routing.discarding import take_apart
 from node.routing.holding import Holding
@@ -63,6 +64,7 @@ class SubscriptionForwarding(Replaying):
             self.table.cover = Candidates()
         self._slices_links = around.slices_links
         self.budget = Budget(self._env)
+        self._crowd = Crowd(self._env, around.slices_links)
         self._behind: dict[LinkId, Told] = {}  # the links that wait for a slice, in turn
         self._removals = Backlog()  # of the entries of lost links
         self.at_once = Budget(self._env)  # for entries that are withdrawn; the rest are retired
@@ -182,7 +184,7 @@ class SubscriptionForwarding(Replaying):
 
     def _withdraw_unwanted(self, subject: Hashable, links: Sequence[LinkId], keys: Sequence[FilterHash]) -> None:
         """Withdraw those of these filters that the links were told and no longer need, in slices if they are many."""
-        if self._slices_links and len(keys) > MANY_TO_REMOVE:
+        if self._slices_links and len(keys) > MANY_TO_REMOVE or self._crowd.is_much(len(links), len(keys)):
             self._removals.add(subject, self._reviewing(links, keys), self.budget)
         else:
             Unlimited(self._env).run(self._reviewing(links, keys))
@@ -401,7 +403,7 @@ class SubscriptionForwarding(Replaying):
         if self._recovery is not None and type(hop) is LinkId:
             self._recovery.told(hop, key)
         if before == 0:  # figure 2: the first subscriber
-            for link, state in self.links.items():
+            for link, state in self._crowd.to_tell(self, hop, since):
                 if link != hop:
                     self.more_wanted(link, state, key, wanted, since)
         elif before == 1 and only in self.links:  # figure 2: the second
@@ -416,9 +418,8 @@ class SubscriptionForwarding(Replaying):
             self.more_wanted(link, self.links[link], key, wanted, since)
 
     def _ask(self, hop: Hop, key: FilterHash, wanted: Filter, since: float) -> None:
-        """Where others were told of the filter lately, or of one that stands for it, they are asked for what was
-        before."""
-        for link, state in self.links.items():
+        """Ask for earlier events where the filter, or one that stands for it, was told lately."""
+        for link, state in self._crowd.to_tell(self, hop, since):
             if link == hop:
                 continue
             if key in state.filters:
@@ -442,7 +443,7 @@ class SubscriptionForwarding(Replaying):
             self._recovery.unsubscribed(key)
         hops = self.table.hops_of(key)
         if not hops:
-            for link, state in self.links.items():
+            for link, state in self._crowd.to_withdraw(self, hop, key):
                 if link != hop:
                     self.less_wanted(link, state, key)
         elif len(hops) == 1:
@@ -533,10 +534,7 @@ class SubscriptionForwarding(Replaying):
                 self._begin(link, state, key, Comparing(self, link, state).review(key))
             else:
                 state.backlog.drop(key)
-        elif key in state.filters and not self.holding.keeps(key):
-            state.withdraw(key)
-            self.unsent[link] = state
-        elif key in state.excess:
+        elif key in state.filters and not self.holding.keeps(key) or key in state.excess:
             state.withdraw(key)
             self.unsent[link] = state
 
@@ -574,6 +572,7 @@ class SubscriptionForwarding(Replaying):
     # ---- sending the difference -----------------------------------------------------------------------
     def flush(self) -> None:
         """Send every link its difference: SUB before UNSUB, and equal ones as one message to several."""
+        self.unsent.update(self._crowd.settle(self))
         for link in self.room.turning(self.links, self.links, lambda: any(one.backlog for one in self.links.values())):
             state = self.unsent[link] = self.links[link]
             if state.shut:

@@ -14,6 +14,7 @@ from node.event import AnyEvent
 from node.filters import Filter, parse
 from node.ids import LinkId
 from node.reconcile import Everything
+from node.routing.crowd import Crowd
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.strategy import Surroundings
 from node.routing.table import FilterHash
@@ -28,6 +29,7 @@ class HierarchicalForwarding(SubscriptionForwarding):
     def __init__(self, around: Surroundings) -> None:
         super().__init__(around)
         self._tree = around.tree
+        self._crowd = Crowd(self._env, False)  # only the parent is told
         self._parent: int | None = None
 
     def tree_changed(self) -> None:

@@ -12,6 +12,7 @@ OF_THE_SHELL = {
     "datagram_sent",
     "datagram_heard",
     "continued",
+    "joined",
     "records_lost",
     "records_limited",
     "records_thinned",

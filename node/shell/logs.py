@@ -8,8 +8,9 @@ a slow card delays nobody. If the disk is full, lines are lost; the node says so
 
 A full file of records becomes a piece `NAME.1`, `NAME.2`, ... and a new file begins, with a record `continued` and the
 current state (this life, its subscriptions, links, neighbors), so that the oldest pieces can be deleted. Before that,
-all pieces lose their cheap records (`thinning`), and a flood of deliveries gives way to publications. A journal cannot
-be cut within a life, or it would not replay: pieces of earlier lives are deleted first, and then it ends.
+all pieces lose their cheap records (`thinning`), small ones are joined, and a flood of what others can cause gives way
+to publications. A journal cannot be cut within a life, or it would not replay: pieces of earlier lives are deleted
+first, and then it ends.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ import os
 import time
 from collections.abc import Generator
 from io import FileIO
+from itertools import pairwise
 from pathlib import Path
 from typing import BinaryIO, TextIO
 
@@ -29,10 +31,10 @@ from node.ids import NodeId
 from node.journal import open_journal
 from node.shell import DaemonError, say, thinning
 from node.shell.rates import PROVOKED, Rates
-from node.shell.thinning import Kept, thin
+from node.shell.thinning import Kept, first_number, give_way, join, thin
 
 PIECES = 8  # in a budget, the one being written included
-FLOODED = 0.75  # the share of deliveries in a piece from which they give way to publications
+FLOODED = 0.75  # the share of a piece from which the records that others can cause give way to publications
 SLOW = 0.5  # s; a disk that takes longer to sync is told of
 # what a record begins, and which fields it is known by; the record that ends it; a later one takes its place
 STANDING = {
@@ -58,6 +60,17 @@ def pieces(path: Path) -> list[Path]:
     """The full pieces of a rotated file, oldest first."""
     found = [p for p in path.parent.glob(f"{_escaped(path.name)}.*") if p.name[len(path.name) + 1 :].isdecimal()]
     return sorted(found, key=lambda p: int(p.suffix[1:]))
+
+
+def distinct_pieces(path: Path) -> dict[Path, range]:
+    """The pieces with the numbers that each holds, oldest first. A power cut or a second copy of the card can leave a
+    piece that has been joined to a later one; that is left out."""
+    found: dict[Path, range] = {}
+    held = range(0)
+    for piece in reversed(pieces(path)):
+        if (number := int(piece.suffix[1:])) not in held[:-1]:
+            held = found[piece] = range(first_number(piece), number + 1)
+    return dict(reversed(found.items()))
 
 
 def _escaped(name: str) -> str:
@@ -323,9 +336,9 @@ class FieldRecords(Records):
         return worked
 
     def _keep_pace(self) -> None:
-        """Make room faster than it is taken, or a flood would fill the disk. Deliveries go only in a second pass."""
+        """Make room faster than it is taken, or a flood would fill the disk. A piece is read up to four times."""
         before, self._paced = self._paced, self._written
-        for _ in range(1 + 2 * (self._paced - before) // thinning.STEP):
+        for _ in range(1 + 4 * (self._paced - before) // thinning.STEP):
             if self._room is not None and next(self._room, True):
                 self._room = None
 
@@ -365,39 +378,66 @@ class FieldRecords(Records):
         return full
 
     def _make_room(self) -> Generator[None, None, None]:
-        """Thin the pieces, oldest first, until there is room; if that is not enough, remove the oldest."""
-        if self._budget is None:
+        """Thin and join the pieces, oldest first, until there is room; if that is not enough, remove the oldest."""
+        if (budget := self._budget) is None:
             return
-        most = self._budget - 2 * self._budget // PIECES  # room for the next piece, and for the copy of one
+        most = budget - 2 * budget // PIECES  # room for the next piece, and for the copy of one
+        scratch = self._path.with_name(f".{self._path.name}.thinned")
         try:
-            while self._taken(self._budget) > most:
-                if not (old := pieces(self._path)):
-                    break
-                piece = next((piece for piece in old if piece not in self._thinned), None) or self._flooded(old, most)
-                if piece is None:
-                    old[0].unlink()
-                    del self._thinned[old[0]]
-                    continue
-                again, scratch = piece in self._thinned, self._path.with_name(f".{self._path.name}.thinned")
-                self._thinned[piece] = Kept()
-                with contextlib.suppress(OSError):  # a disk without room for the copy
-                    self._thinned[piece] = yield from thin(piece, scratch, deliveries=again)
+            for piece in set(pieces(self._path)).difference(distinct_pieces(self._path)):
+                piece.unlink()
+            while self._taken(budget) > most and (old := pieces(self._path)):
+                if pair := self._small(old, budget // PIECES):
+                    if (yield from self._rewrite(pair[1], join(*pair, scratch))):
+                        sync_folder(self._path.parent)  # first, or a power cut could take both
+                        self._remove(pair[0])
+                elif fresh := [piece for piece in old if piece not in self._thinned]:
+                    yield from self._rewrite(fresh[0], thin(fresh[0], scratch))
+                elif flooded := self._flooded(old, most):
+                    yield from self._rewrite(flooded, give_way(flooded, scratch, self._thinned[flooded]))
+                else:
+                    self._remove(old[0])
             sync_folder(self._path.parent)
         except OSError as error:
             self._no_more_pieces(error)
+
+    def _rewrite(self, piece: Path, steps: Generator[None, None, Kept]) -> Generator[None, None, bool]:
+        """Returns whether it worked. A piece for whose copy the disk has no room stays as it is from now on."""
+        self._thinned[piece] = Kept()
+        with contextlib.suppress(OSError):
+            self._thinned[piece] = yield from steps
+            return True
+        return False
+
+    def _remove(self, piece: Path) -> None:
+        piece.unlink()
+        del self._thinned[piece]
+
+    def _small(self, old: list[Path], most: int) -> tuple[Path, Path] | None:
+        """Two thinned pieces in a row that take at most so many bytes besides the state. Whoever floods the node
+        decides how often that is written, and with its links how long it is."""
+        own = {
+            piece: piece.stat().st_size - self._thinned[piece].state_bytes for piece in old if piece in self._thinned
+        }
+        for earlier, piece in pairwise(old):
+            if earlier in own and piece in own and own[earlier] + own[piece] <= most:
+                if self._thinned[piece].head_bytes and first_number(piece) == int(earlier.suffix[1:]) + 1:
+                    return earlier, piece
+        return None
 
     def _taken(self, budget: int) -> int:
         """Bytes. A flood may have made the file far longer than a piece; it will be thinned, so nothing goes for it."""
         return min(self._size(), budget // PIECES) + sum(piece.stat().st_size for piece in pieces(self._path))
 
     def _flooded(self, old: list[Path], most: int) -> Path | None:
-        """The oldest piece of almost nothing but deliveries, if removing those saves publications. Whoever can publish
-        can cause deliveries, so they must not push out what lies before them, up to half the room."""
+        """The oldest piece that is mostly what others can cause, if removing that saves publications. It must
+        not push out what lies before it, up to half the room."""
         before = publications = 0
         for piece in old:
             size, kept = piece.stat().st_size, self._thinned[piece]
             publications += kept.publications
-            if kept.delivery_bytes > FLOODED * size:
+            own = max(size - kept.state_bytes, 0)
+            if kept.delivery_bytes + kept.passing_bytes > FLOODED * own or kept.passing_bytes > own / 2:
                 return piece if publications and before <= most // 2 else None
             before += size
         return None

@@ -63,8 +63,8 @@ NOTES = [
     "node.diameter",
     "the tree gave up replacing a lost link once at host h0",
     "interfaces changed: gone once at host h2",
-    "1,200 records could not be written at host h3, and are missing; the disk was full, or deliveries gave way to "
-    "publications within `disk`",
+    "1,200 records could not be written at host h3, and are missing; the disk was full, or deliveries, past changes "
+    "of the tree or samples for the clocks gave way to publications within `disk`",
     "host h2 left out records that came too fast, as in an attack: refused (60,000)",
     "host h2 removed 900 cheap records from before 16 s to stay within `disk`: deliveries are kept, but the overhead "
     "is too low, and the reasons for losses are unreliable; repairs, moves, exchanges and warnings of that time are "

@@ -235,7 +235,7 @@ MUTANTS = [
     _in(
         "handoff",
         "STOPs without limit",
-        "if not self._may_bring(link.far_end(self._me)):",
+        "if not self._may_bring(route):",
         "if False:",
         "a broker passes on any number of STOPs",
     ),
@@ -270,8 +270,8 @@ MUTANTS = [
     _in(
         "handoff",
         "one bucket for all",
-        "self._passes.get(neighbor) or Bucket(STOPS",
-        "self._passes.get(0) or Bucket(STOPS",
+        "end, share = route[-hops:],",
+        "end, share = (0,) * hops,",
         "what one neighbor brings does not count",
     ),
     _in(

@@ -28,8 +28,8 @@ MUTANTS = [
     _in(
         "forwarding",
         "kept is withdrawn",
-        " and not self.holding.keeps(key):",
-        ":",
+        " and not self.holding.keeps(key) or",
+        " or",
         "what a reconciler keeps is withdrawn at once",
     ),
     _in(
