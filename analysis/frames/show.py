@@ -37,7 +37,7 @@ TITLES = {
     "airtime": "Airtime by message",
     "channels": "Retransmissions over channels",
     "rates": "Rates and retries of the capturing radios",
-    "hidden": "Hidden terminals: never heard each other, shared receivers",
+    "hidden": "Hidden terminals: never heard each other, shared receivers (as far as the captures show)",
     "events": "Events on the air",
     "malformed": "Malformed",
     "disagreements": "Frames against records",

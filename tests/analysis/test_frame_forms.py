@@ -169,3 +169,9 @@ def test_a_folder_with_a_capture_that_would_be_skipped_is_refused(tmp_path, name
     saved(tmp_path / name, [])
     with pytest.raises(FileExistsError, match=name):
         capture.files(tmp_path)
+
+
+def test_hidden_terminals_claim_nothing_about_the_time_outside_the_captures(tmp_path):
+    path = saved(tmp_path / "x.pcap", [radiotap(node, hello(node, 1)) for node in (1, 2)])
+    [shown] = [text for text in show.texts(Local(), None, [path], None) if "Hidden terminals" in text]
+    assert "as far as the captures show" in shown
