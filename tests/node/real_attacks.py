@@ -35,6 +35,7 @@ from node.roaming.client import RoamingClient
 from node.routing.table import MAX_FILTERS_PER_LINK, parts
 from node.settings import Settings
 from node.shell import keyfile
+from node.shell.kinds import CROWDED
 from node.shell.radio import Radio
 from tests.node import real_chain
 from tests.node.attacked_chain import hello
@@ -391,6 +392,7 @@ def _common(chain: Chain) -> Numbers:
         "dropped": chain.dropped(),
         "links_lost": sum(lost["t"] < chain.stopped for node in NODES for lost in chain.records(node, "link_lost")),
         "late": chain.late,
+        "crowded": any(one["what"].startswith(CROWDED) for node in NODES for one in chain.records(node, "refused")),
     } | {
         kind: sum(len(chain.records(node, kind)) for node in NODES)
         for kind in ("acknowledgement_forged", "identity_conflict", "refused", "unicasts_missing")

@@ -54,7 +54,9 @@ def judge(results):
     def judged(attack, keyed, holds):
         trial = TRIALS[attack, keyed]
         numbers = results[trial]
-        if ("failed" in numbers or not holds(numbers)) and numbers["late"] > BUSY / 4:
+        # A sleeper is woken in time even while a busy node gets too small a share to keep up with a flood.
+        starved = numbers["late"] > BUSY / 4 or numbers.get("crowded")
+        if ("failed" in numbers or not holds(numbers)) and starved:
             numbers = measure([trial], 1)[trial]
         assert "failed" not in numbers, numbers["failed"]
         assert holds(numbers), numbers
