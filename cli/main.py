@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Protocol, cast
 
+from cli import interrupts
 from cli.arguments import Parser
 from cli.errors import FAILED, INTERRUPTED, USAGE_ERROR, UserError
 from cli.output import OutputError, checked, complain
@@ -113,6 +114,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         complain(f"roamcast: {error}")
         return USAGE_ERROR
     except KeyboardInterrupt:
+        interrupts.settle()
         complain("roamcast: interrupted")
         return INTERRUPTED
     except MemoryError:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from cli import interrupts
 from cli.arguments import whole
 from cli.errors import UserError
 
@@ -53,7 +54,7 @@ def run(args: Arguments) -> int:
             )
             serving.serve_forever()
         except KeyboardInterrupt:
-            pass
+            interrupts.settle()
         except OSError as error:
             raise UserError(f"{args.folder}: cannot be read: {error.strerror}") from None
     return 0

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from cli import interrupts
 from cli.arguments import number, whole
 from cli.hosts import AtNode, add_node, control_of, unreachable
 from cli.progress import say
@@ -83,6 +84,7 @@ def run(args: Arguments) -> int:
     except ClientError as error:
         raise UserError(unreachable(args, error)) from None
     except KeyboardInterrupt:
+        interrupts.settle()
         return 0
     finally:
         if lost:

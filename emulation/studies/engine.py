@@ -7,6 +7,7 @@ code and the traces under the same path, and no common folder.
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, as_completed
 from typing import TYPE_CHECKING, Any
@@ -42,7 +43,10 @@ def work(
 
     # a Spark that runs in this process already is of others, too, and stays
     embedded = at_once and master is None and not session.runs()
+    handler = signal.getsignal(signal.SIGINT)
     context = session.context(f"local[{at_once}]" if embedded else master)
+    if signal.getsignal(signal.SIGINT) is not handler:  # PySpark has taken Ctrl-C, but we cancel our jobs ourselves
+        signal.signal(signal.SIGINT, handler)
     local = str(context.master).startswith("local") and (embedded or not at_once)
     pool = ThreadPoolExecutor(min(len(todo), AHEAD * context.defaultParallelism if local else at_once or MOST))
     waiting: dict[Future[Result], Given] = {}
