@@ -28,7 +28,10 @@ from node.schema.bounds import FORMS, HOSTS, LIFE, bounds
 WORLD = "world.jsonl"
 # ways in which the fields of a kind are not its own, in a block of lines; characters of a name
 MOST_ODD, LONGEST_NAME = 20, 40
-MOST_NODES = 100_000  # ids of a run's hosts beyond it are no record's: tables by id stay small
+# The highest id of a run's own hosts, so that tables by id stay small. Those write the files, and only the world's
+# records name nobody else: a node names whoever a datagram claims to be.
+MOST_NODES = 100_000
+_OF_THE_WORLD = ("radio_", "host_")  # how these kinds begin
 # where a line stands, to order the records of one instant: start of the piece of the file, then the row in it
 LINE = pa.struct([pa.field("block", pa.int64(), False), pa.field("row", pa.int64(), False)])
 _VALUE = parse_record_type("value")  # has one part
@@ -127,6 +130,8 @@ def _records(
         sound = pa.array(np.ones(len(at), dtype=bool))
         for name, of in fields:
             sound = pc.and_(sound, pc.fill_null(_good(name, of, table[name].combine_chunks()), of.nullable))
+            if name in HOSTS and kind.startswith(_OF_THE_WORLD):
+                sound = pc.and_(sound, pc.fill_null(pc.less_equal(table[name].combine_chunks(), MOST_NODES), False))
         found.append(table.filter(sound))
         kept.append(at[sound.to_numpy(zero_copy_only=False)])
         if whole is None or _lacking(kind, table, text):
@@ -169,11 +174,10 @@ def _not_as_known(kind: str, record: dict[str, Any]) -> str | None:
 
 
 def _good(name: str, of: RecordType, values: pa.Array) -> pa.Array:
-    """Whether values are complete, an id can be one of a host, and other numbers and names can be what a field of
-    this name holds (node/schema/bounds.py); null for null."""
+    """Whether values are complete, and numbers and names can be what a field of this name holds
+    (node/schema/bounds.py); null for null."""
     if of.kind in ("int", "float"):
         least, most = bounds(name, of.kind == "int")
-        most = min(most, MOST_NODES) if name in HOSTS else most
         return pc.and_(pc.greater_equal(values, least), pc.less_equal(values, most))  # false for NaN
     if of.kind == "text" and name in FORMS:
         return pc.match_substring_regex(values, f"^{FORMS[name]}$")

@@ -28,6 +28,7 @@ from emulation.sleep import STEP, Jump, Sleeps
 from mobility.stages import stage
 from node.config import NodeConfig
 from node.ids import NodeId
+from node.schema.bounds import LIFE
 from node.schema.secret import STAND_IN
 from node.shell.locks import LOCK
 from node.shell.logs import pieces
@@ -281,7 +282,7 @@ class _Gathered:
                 self.published[record["event"]] = name, t
             case "delivered":
                 other = publisher(record["event"])
-                if other != name:
+                if other != name and abs(record["published"]) <= LIFE:  # a forged event may claim any time
                     life.followed[other].append((record["published"], t))
 
 
@@ -325,7 +326,7 @@ class _Writer:
             self.untold += 1
             return
         began = max(round(self._clocks[by].run_time(self._sleeps.time(by, at)), 6), 0.0)
-        if record["t"] < began:
+        if record["t"] < began and record["event"] in self._published:  # otherwise the time may be forged
             self.moved += 1
             self.furthest = max(self.furthest, began - record["t"])
             record["t"] = began

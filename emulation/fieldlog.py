@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 
 from node import schema
 from node.ids import NodeId
-from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, bounds
+from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, TOLD, bounds
 from node.schema.once import once
 from node.shell.logs import distinct_pieces
 
@@ -157,7 +157,10 @@ def _possible_text(name: str, text: str) -> bool:
     if name not in _FORMS:
         return True
     found = _FORMS[name].fullmatch(text)
-    return found is not None and (FORMS[name] != LINK or int(found[1]) < int(found[2]) <= ID[1])
+    if found is None or FORMS[name] != LINK:
+        return found is not None
+    low, high = int(found[1]), int(found[2])
+    return max(low, high) <= ID[1] and (low < high or name in TOLD)
 
 
 def event_of(text: str) -> EventId | None:

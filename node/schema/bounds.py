@@ -2,6 +2,7 @@
 
 records.toml has the types. Who reads logs that may be damaged or mixed up checks them by this: emulation/fieldlog.py
 line by line, as they came off a card, and analysis/records.py column by column. Both may know more, and refuse more.
+No range may be narrower than what a hostile datagram can make a node write.
 """
 
 from __future__ import annotations
@@ -25,17 +26,19 @@ RANGES: dict[str, tuple[float, float]] = {
     "hops": (0, 255),
     "depth": (0, 2**16),
     "wall": (0, 1e10),  # s of unix time: the year 2286
-    "published": (-LIFE, LIFE),
     **dict.fromkeys(("seconds", "away", "airtime"), (0, LIFE)),  # s
-    "n": (-sys.float_info.max, sys.float_info.max),
-}  # of an attribute: what programs publish has no other bounds
+    # what others state: an attribute's number, an event's time, the estimates for a cycle
+    **dict.fromkeys(("n", "published", "cost", "expected"), (-sys.float_info.max, sys.float_info.max)),
+}
 
-# The text forms of node/ids.py, as far as a pattern tells; whole texts match. Of a link the ids are in order besides.
+# The text forms of node/ids.py, as far as a pattern tells; whole texts match. Of a node's own link the ids are in order
+# besides; the links of TOLD are as a message named them.
 _ID = r"(0|[1-9][0-9]{0,9})"
 EVENT = rf"{_ID}\.([1-9][0-9]{{0,9}})\.(0|[1-9][0-9]{{0,15}})"
 LINK = rf"{_ID}-{_ID}\.[0-9a-f]{{8}}"
 HEX = r"([0-9a-f]{2})*"
-FORMS = {"event": EVENT, "x": HEX, **dict.fromkeys(("link", "rid", "lost", "new", "from", "to"), LINK)}
+TOLD = ("rid", "lost", "new")
+FORMS = {"event": EVENT, "x": HEX, **dict.fromkeys(("link", "from", "to", *TOLD), LINK)}
 
 
 def bounds(name: str, whole: bool) -> tuple[float, float]:

@@ -54,7 +54,7 @@ NO_RECORDS = [
             (b'"epoch":2', b'"epoch":null'),
             (b',"epoch":2', b""),
             (b'"neighbor":1', b'"neighbor":-1'),
-            (b'"neighbor":1', b'"neighbor":100001'),
+            (b'"neighbor":1', b'"neighbor":4294967296'),
             (b'"epoch":2', b'"epoch":[2]'),
         ]
     ),

@@ -127,7 +127,7 @@ def test_fields_that_are_not_those_of_their_kind_are_counted(spark, tmp_path):
             '{"t":6.0,"node":0,"kind":"published","client":"a","client":"b","event":"0.1.2","bytes":0,"attributes":[]}',
             '{"t":6.0,"node":0,"kind":"node_stopped","epoch":0}',
             '{"t":6.0,"node":0,"kind":"node_stopped","epoch":4294967296}',
-            '{"t":6.0,"node":0,"kind":"delivered","client":"a","event":"0.1.1","hops":1,"published":1e300,"recovered":false}',
+            '{"t":6.0,"node":0,"kind":"delivered","client":"a","event":"0.1.1","hops":1,"published":1e999,"recovered":false}',
             '{"t":6.0,"node":0,"kind":"duplicate","event":"00.1.1","link":null}',
             '{"t":6.0,"node":0,"kind":"duplicate","event":"0.0.1","link":null}',
             '{"t":6.0,"node":0,"kind":"duplicate","event":"0.1.01","link":null}',
@@ -158,7 +158,7 @@ DELIVERED = {"kind": "delivered", **EVENT, "hops": 1, "published": 1.0, "recover
             ["0-4294967295.ffffffff"],
             ["1-2.a", "1-2.00000000a", "1-2.0000000A", "01-2.0000000a", "1.0000000a", ""],
         ),
-        ({"kind": "link_gained", **LINK}, "neighbor", [0, 100_000], [-1, 2**32]),
+        ({"kind": "link_gained", **LINK}, "neighbor", [0, 2**32 - 1], [-1, 2**32]),
         (
             DELIVERED,
             "event",
@@ -166,7 +166,7 @@ DELIVERED = {"kind": "delivered", **EVENT, "hops": 1, "published": 1.0, "recover
             ["0.0.1", "0.1", "00.1.1", "0.1.01", "0.1.1.", ""],
         ),
         (DELIVERED, "hops", [0, 255], [-1, 256]),
-        (DELIVERED, "published", [-1e8, 1e8], [-1.1e8, 1.1e8]),
+        (DELIVERED, "published", [-1.7e308, 1.7e308], [float("-inf"), float("inf"), float("nan")]),
         (
             {"kind": "tree_state", "leader": 0, "depth": 1, "parent": None, "seeking": False},
             "depth",

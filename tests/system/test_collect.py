@@ -191,7 +191,7 @@ def test_a_host_without_a_clock_that_heard_nobody_is_named_and_left_out(tmp_path
         lambda r: r | {"bytes": 1e300},
         lambda r: r | {"hops": "1"},
         lambda r: r | {"kind": "delivered", "hops": 10**6, "published": 1.0, "recovered": False},
-        lambda r: r | {"kind": "delivered", "hops": 1, "published": 1e308, "recovered": False},
+        lambda r: r | {"kind": "delivered", "hops": 1, "published": float("inf"), "recovered": False},
         lambda r: r | {"kind": "link_gained", "link": "7-3.00000001", "neighbor": 1},
     ],
 )
@@ -202,6 +202,19 @@ def test_one_record_that_cannot_be_is_left_out_and_moves_nothing(tmp_path, spoil
     found = collect([write(tmp_path / "bad", n0=bad, n1=a_life(1, 0))], tmp_path / "b", NodeConfig())
     assert written(tmp_path / "b") == written(tmp_path / "a") and found.left_out == 1
     assert sum("left out" in note for note in found.notes) == 1
+
+
+@pytest.mark.parametrize("event", ["1.100.20", "1.100.4294967295", "4294967295.4294967295.1"])
+@pytest.mark.parametrize("claimed", [-1.7e308, -1e7, 3000.0, 1e7, 1.7e308])
+def test_the_time_that_a_forged_event_claims_moves_nothing(tmp_path, event, claimed):
+    bad = a_life(0, 1)
+    bad.insert(43, bad[42] | {"event": event, "published": claimed})
+    collect([write(tmp_path / "sound", n0=a_life(0, 1), n1=a_life(1, 0))], tmp_path / "a", NodeConfig())
+    found = collect([write(tmp_path / "bad", n0=bad, n1=a_life(1, 0))], tmp_path / "b", NodeConfig())
+    kept = written(tmp_path / "b")
+    forged = kept[0].pop(43)
+    assert found.left_out == 0 and (forged["event"], forged["t"]) == (event, kept[0][42]["t"])
+    assert kept == written(tmp_path / "a")
 
 
 def test_every_number_that_a_program_may_publish_is_kept(tmp_path):
