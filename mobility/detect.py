@@ -6,6 +6,7 @@ The name only decides between formats that the content allows. A table that coul
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterable
 from contextlib import suppress
 from itertools import islice
@@ -18,6 +19,7 @@ from mobility.textfile import MOST_NODES, TraceError, base_name, natural
 
 _VAGUE = (".txt", ".dat", ".log", ".xml", ".json")  # endings that say nothing unless the content fits
 _PROBED = 20  # files of a folder that decide its format
+_LITTER = re.compile(r"\._.*|\.(DS_Store|directory|git(attributes|ignore|keep)?)")  # of file managers and Git
 
 
 def format_of(path: Path | str) -> str:
@@ -73,6 +75,11 @@ def members(folder: Path, format: Format) -> tuple[list[Path], list[Path]]:
     return own, others
 
 
+def hidden(folder: Path) -> list[str]:
+    """The names of a folder's hidden entries, but for those that are known to hold no trace. Raises TraceError."""
+    return sorted(name for name in _entries(folder) if name.startswith(".") and not _LITTER.fullmatch(name))
+
+
 def side_files(path: Path) -> list[Path]:
     """The files next to a trace that a reader may take with it. Raises TraceError."""
     names = (name for format in FORMATS.values() if format.side_files for name in format.side_files(path))
@@ -107,14 +114,17 @@ def _of_folder(folder: Path) -> str:
 
 def _listing(folder: Path, subfolders: bool = False) -> list[Path]:
     """The visible files of a folder, or else its subfolders, with node2 before node10."""
+    names = sorted(name for name, inner in _entries(folder).items() if name[0] != "." and inner == subfolders)
+    return [folder / name for name in sorted(names, key=natural)]
+
+
+def _entries(folder: Path) -> dict[str, bool]:
+    """Each name in a folder, and whether it is a folder itself."""
     try:
         with os.scandir(folder) as scan:
-            entries = list(islice(scan, MOST_NODES + 1))
-        names = sorted(
-            entry.name for entry in entries if not entry.name.startswith(".") and entry.is_dir() == subfolders
-        )
+            entries = {entry.name: entry.is_dir() for entry in islice(scan, MOST_NODES + 1)}
     except OSError as error:
         raise TraceError(folder, None, f"cannot be read: {error.strerror}; give a trace file") from None
     if len(entries) > MOST_NODES:
         raise TraceError(folder, None, f"found more than {MOST_NODES} files; give at most that many")
-    return [folder / name for name in sorted(names, key=natural)]
+    return entries

@@ -36,7 +36,8 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     checked = _options(path, options)
     for name, cure in misplaced(chosen.name, checked):
         raise TraceError(path, None, f"found {name} for a trace in {chosen.name}; {cure}")
-    files, skipped = detect.members(path, chosen) if chosen.folder and os.path.isdir(path) else ([path], [])
+    folder = chosen.folder and os.path.isdir(path)
+    files, skipped = detect.members(path, chosen) if folder else ([path], [])
     source = Source(path, tuple(files), checked)
     try:
         movement = chosen.read(source)
@@ -50,6 +51,10 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
         notes.append(
             f"subfolders and files that are not {chosen.name} are skipped ({len(skipped)}, the first: {first})"
         )
+    if folder and (hidden := detect.hidden(path)):
+        notes.append(f"hidden files and folders are skipped ({len(hidden)}, the first: {quoted(hidden[0])})")
+    if movement.trajectories and not (movement.projected or checked.coordinates):
+        notes += marks.mercator(movement.trajectories, chosen.takes("coordinates"))
     movement = _heights(movement.replace(notes=notes), path, checked.dimensions)
     if checked.origin:
         movement = movement.replace(origin=Origin(*checked.origin))

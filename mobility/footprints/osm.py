@@ -215,7 +215,7 @@ def _known(path: Path, unread: Unread) -> Iterator[Element]:
     skipped, count = None, 0  # the element whose inside is being passed over
     for opens, element in elements(path):
         if not opens:
-            if skipped is None and element.text:
+            if skipped is None and element.has_text:
                 unread.add(f"text in the element {quoted(element.tag)}", f"line {element.line}")
             skipped = None if element is skipped else skipped
             continue

@@ -3,10 +3,12 @@ clock."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import math
+from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 
+from mobility.formats.values import quoted
 from mobility.trajectory import Trajectory
 
 _ENOUGH = 5  # legs whose height is their speed
@@ -17,6 +19,10 @@ _READINGS = 12  # of a clock; that so many times have no second above 59 by chan
 _SECONDS = 5  # different ones among them
 _DATED = 1e9  # from here on, a number has enough digits for a date and a time
 _SEVERAL = 3  # cells, from which on counting is no accident
+_RADIUS, _TROPICAL = 6378137.0, 0.15  # of Web Mercator (m), and the y in radii at which it stretches by 1 %
+_UTM = (1e5, 0.0), (9e5, 1e7)  # m: its x and y are within these
+_APART, _SOON = 10.0, 30.0  # a change of receivers is a step of at least so many m, in at most so many s
+_RETURNS, _UNDONE = 12, 0.5  # such steps in a row, each of which undoes the one before but for this share
 DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 
 
@@ -155,3 +161,50 @@ def numbered(line: int, cells: Sequence[str]) -> Iterator[str]:
     given = list(filter(None, map(str.strip, cells)))
     if len(given) >= _SEVERAL and given == list(map(str, range(len(given)))):
         yield f"line {line} counts 0, 1, 2, .., as names of columns do: it is read as data; delete it if it is a header"
+
+
+def mercator(trajectories: Sequence[Trajectory], confirmable: bool) -> Iterator[str]:
+    """Lengths that may be a web map's coordinates. From 1 to 8 degrees east, the same numbers are places in UTM too, so
+    the note says where on Earth they would be. confirmable: the format takes `coordinates`."""
+    if not _TROPICAL < abs(trajectories[0].points[0, 1]) / _RADIUS:  # most traces
+        return
+    points = np.concatenate([way.points[:, :2] for way in trajectories])
+    x, y = points[np.abs(points[:, 1]).argmin()] / _RADIUS
+    if _TROPICAL < abs(y) < math.pi and abs(x) <= math.pi:
+        utm = ((_UTM[0] < points) & (points < _UTM[1])).all()
+        place = f"latitude {math.degrees(math.atan(math.sinh(y))):.1f}, longitude {math.degrees(x):.1f}"
+        found = "which is right for UTM" if utm else "but look like a map's and not like UTM"
+        yield (
+            f"x and y are read as lengths, {found}; if they are Web Mercator, distances are {math.cosh(y):.2f} times "
+            f"too long (at {place}), so give degrees instead" + '; otherwise set coordinates = "meters"' * confirmable
+        )
+
+
+def two_receivers(ways: Mapping[str, Trajectory]) -> Iterator[str]:
+    """The first host whose fixes alternate between two paths."""
+    for name, way in ways.items():
+        if len(way.times) > _RETURNS and (found := _alternation(way)):
+            yield (
+                f"host {quoted(name)} jumps back and forth between places about {found[1]:.0f} m apart, from "
+                f"{found[0]:.15g} s on; if its records are of two receivers, give each its own file or name"
+            )
+            return
+
+
+def _alternation(way: Trajectory) -> tuple[float, float] | None:
+    """When (s) a series of jumps there and back begins, and the length (m) of the first.
+
+    The receivers may move, and each may give several fixes in a row. So ever longer steps are left out as movement.
+    """
+    steps = np.diff(way.points[:, :2], axis=0)
+    lengths, least = np.hypot(*steps.T), _APART
+    jumps = np.flatnonzero(np.diff(way.times) <= _SOON)
+    while len(jumps := jumps[lengths[jumps] >= least]) > _RETURNS:
+        there, back = jumps[:-1], jumps[1:]
+        undone = np.hypot(*(steps[there] + steps[back]).T) < _UNDONE * lengths[there]
+        undone &= way.times[back] - way.times[there] <= _SOON
+        if len(series := np.flatnonzero(np.convolve(undone, np.ones(_RETURNS), "valid") == _RETURNS)):
+            first = jumps[series[0]]
+            return float(way.times[first]), float(lengths[first])
+        least *= 1.5
+    return None

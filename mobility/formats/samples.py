@@ -22,8 +22,6 @@ OPTIONS = ("unsorted", "duplicates", "absent", "unplaced")  # of every format th
 RECORDED = (*OPTIONS, "gaps", "max_gap")  # of those in which a long time between records is a gap, not a leg
 MOST_SAMPLES, MOST_NAME = 10_000_000, 256
 _STRETCH = 1e-4  # the relative error of the projection that is worth a note
-_RADIUS, _TROPICAL = 6378137.0, 0.15  # of Web Mercator (m), and the y in radii at which it stretches by 1 %
-_UTM = 1e5, 9e5  # m: its x is within these
 _DETOUR, _SERIES = 3.0, 20  # times as long that sorting may make a path of at least so many records
 _LINE, _HOST, _KIND, _TIME, _X, _Y, _Z = range(7)
 _GONE, _FLAT, _HIGH = 0.0, 2.0, 3.0  # kinds of rows
@@ -111,8 +109,7 @@ class Samples:
         if not jumps:
             order = self._distinct(table, order)
         origin = self._project(table) if degrees else None
-        if self._source.options.unsorted:
-            self.notes += self._mixed(table, order)
+        mixed = self._mixed(table, order) if self._source.options.unsorted else []
         if not degrees and not self._source.options.coordinates:
             self.notes += _not_meters(table)
         high = bool(table[:, _Z].any())
@@ -128,6 +125,7 @@ class Samples:
             if own[:, _KIND].any():
                 ways[known[int(own[0, _HOST])]] = Trajectory(*_path(own, high, hold), _lives(own, first, last, stay))
         self.notes += _marks(list(ways.values()), degrees, unnamed and high)
+        self.notes += mixed or (marks.two_receivers(ways) if degrees else ())
         names = in_order(list(ways))
         unplaced = [name for name in known if name not in ways]
         lasts = "from the file" if span else "from its last record"
@@ -230,17 +228,11 @@ def _marks(ways: list[Trajectory], degrees: bool, unnamed: bool) -> list[str]:
 
 
 def _not_meters(table: np.ndarray) -> Iterator[str]:
-    """Notes on x and y that look like the degrees of one region, in either order, or like a web map's coordinates."""
+    """Notes on x and y that look like the degrees of one region, in either order."""
     there = table[:, _KIND] != _GONE
     bounds = np.array([(axis.min(), axis.max()) for axis in (table[there, column] for column in (_X, _Y))])
     if 0 < np.diff(bounds).max() < 1 < np.abs(bounds).max() <= 180:
         yield "x and y are read as lengths, but vary by less than 1 m; check that they are not degrees"
-    north = float(np.abs(bounds[1]).min()) / _RADIUS
-    if _TROPICAL < north < math.pi and not _UTM[0] < bounds[0, 0] < _UTM[1]:
-        yield (
-            f"x and y are read as lengths, but look like a map's and not like UTM; if they are Web Mercator, distances "
-            f"are {math.cosh(north):.2f} times too long, so give degrees instead"
-        )
 
 
 def _path(rows: np.ndarray, high: bool, hold: bool) -> tuple[np.ndarray, np.ndarray]:

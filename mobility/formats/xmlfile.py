@@ -52,7 +52,8 @@ class Shape:
 
 @dataclass(slots=True)
 class Element:
-    """`text` is complete once the element has closed, and empty if it has children."""
+    """`text` is complete once the element has closed, and empty if it has children. `has_text` also holds for text
+    between those."""
 
     path: Path
     line: int
@@ -60,6 +61,7 @@ class Element:
     attributes: dict[str, str]
     parent: Element | None
     text: str = ""
+    has_text: bool = False
 
     def need(self, attribute: str) -> str:
         """The value of an attribute. Raises TraceError if it is missing."""
@@ -169,6 +171,8 @@ class _Parser:
     def _text(self, text: str) -> None:
         if len(self._open) == 1 and self._open[0].tag == "fragment" and text.strip():
             raise NotUnderstood(self._path, self._expat.CurrentLineNumber, "found text outside any element; remove it")
+        if not text.isspace():
+            self._open[-1].has_text = True
         if self._parts is not None:
             self._parts.append(text)
             self._length += len(text)

@@ -85,6 +85,10 @@ def changed_xml():
             else:
                 element.set(*edit)
             yield (number, found.tag, edit), ElementTree.tostring(root)
+        for side in ("text", "tail") if number else ("text",):  # before its children, and behind its end
+            root = ElementTree.fromstring(OSM)
+            setattr(list(root.iter())[number], side, "in feet")
+            yield (number, found.tag, side), ElementTree.tostring(root)
 
 
 @pytest.mark.parametrize(

@@ -146,6 +146,8 @@ def _of_xml(data: bytes) -> Changes:
         for name, value in one.attributes.items():
             yield f"change @{name}", lambda one, name=name, value=value: one.setAttribute(name, _other(value))
         yield "add text", lambda one: one.appendChild(document.createTextNode("77"))
+        for at in range(min(len(one.childNodes), 3)):
+            yield f"add text before {at}", lambda one, at=at: one.insertBefore(_words(document), one.childNodes[at])
         yield "add comment", lambda one: one.appendChild(document.createComment("zork"))
         yield "add instruction", lambda one: one.appendChild(document.createProcessingInstruction("zork", "77"))
         if one.parentNode is not document:
@@ -156,6 +158,10 @@ def _of_xml(data: bytes) -> Changes:
             changed = minidom.parseString(data)
             change(changed.getElementsByTagName("*")[at])
             yield f"{place} :: {what}", changed.toxml().encode()
+
+
+def _words(document: minidom.Document) -> minidom.Text:
+    return document.createTextNode("in feet")
 
 
 def _leaf(document: minidom.Document, tag: str) -> minidom.Element:

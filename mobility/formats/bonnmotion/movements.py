@@ -23,7 +23,7 @@ import numpy as np
 
 from mobility.formats import lookalikes, marks
 from mobility.formats.area import outside
-from mobility.formats.bonnmotion import doubts
+from mobility.formats.bonnmotion import doubts, keys
 from mobility.formats.unread import Unread, heading
 from mobility.formats.values import is_number
 from mobility.movement import Movement
@@ -489,6 +489,7 @@ def _parameters(path: Path, unread: Unread) -> _Parameters:
     found: dict[str, str] = {}
     strange: list[int] = []  # lines
     others: dict[str, int] = {}  # key -> line
+    settings: dict[str, str] = {}  # the same keys -> value
     if beside.is_file():
         for number, line in enumerate(read_lines(beside), 1):
             key, equals, value = (part.strip() for part in line.partition("="))
@@ -501,8 +502,9 @@ def _parameters(path: Path, unread: Unread) -> _Parameters:
                 raise TraceError(beside, number, f"found {key} a second time, with another value; keep one of them")
             elif key and key not in _KEYS:
                 others.setdefault(key, number)
-    if found and "model" not in others:  # with it, they are the settings from which BonnMotion made the trace
-        for key, number in others.items():
+                settings[key] = value
+    for key, number in others.items() if found else ():
+        if key != "crs" and not ("model" in others and keys.SETTING.fullmatch(key)):
             unread.add(beside, number, "key", key)
     idle = beside.is_file() and not found
     doubts = [
@@ -510,6 +512,7 @@ def _parameters(path: Path, unread: Unread) -> _Parameters:
         for key in "xyz"
         if key in found and _side(found[key]) is None and not (key == "z" and found[key] in ("0", "0.0"))
     ]
+    doubts += keys.doubts(beside.name, settings)
     if strange and not idle:
         doubts.append(
             f"{len(strange)} {'lines' if len(strange) > 1 else 'line'} of {beside.name} next to it (line "

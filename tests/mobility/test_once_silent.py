@@ -1,0 +1,124 @@
+"""Inputs that were misread or passed over without a word, each beside sound ones that must stay without a note."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+from pyproj import Proj
+
+import mobility
+from mobility import Movement, Trajectory
+from mobility.geo import Origin
+
+TIMES = np.arange(120.0)
+EAST = np.column_stack((TIMES, 0 * TIMES))  # at 1 m/s
+
+
+def _noted(path: Path, words: str, **options: object) -> list[str]:
+    return [note for note in mobility.read(path, **options).notes if words in note]
+
+
+def _log(path: Path, points: np.ndarray, times: np.ndarray = TIMES) -> Path:
+    """The writer of a log samples at a fixed step."""
+    movement = Movement(["a"], [Trajectory(times, points)], times[-1], origin=Origin(50, 7))
+    mobility.write(movement, path, step=times[1] if path.suffix == ".nmea" else None)
+    return path
+
+
+@pytest.mark.parametrize("name", ["x.nmea", "x.gpx", "x.csv"])
+@pytest.mark.parametrize(
+    ("turns", "speed", "apart"),
+    [("01", 0, 15), ("01", 1.5, 40), ("0011", 15, 80), ("000001", 1.5, 30), ("01", 1.5, 5000)],
+)
+def test_two_receivers_in_one_log_get_a_note(tmp_path, name, turns, speed, apart):
+    second = np.resize([int(turn) for turn in turns], len(TIMES))
+    path = _log(tmp_path / name, speed * EAST + np.outer(second, (0, apart)))
+    [note] = _noted(path, "back and forth")
+    assert f"about {apart} m apart" in note or speed
+
+
+def test_a_second_receiver_that_joins_late_gets_a_note(tmp_path):
+    path = _log(tmp_path / "x.nmea", 15 * EAST + np.outer((TIMES > 100) * (TIMES % 2), (0, 70)))
+    assert "from 100 s on" in _noted(path, "back and forth")[0]
+
+
+@pytest.mark.parametrize(
+    ("points", "step"),
+    [
+        (30 * EAST, 1),
+        (np.random.default_rng(1).normal(0, 15, EAST.shape), 1),  # a receiver indoors
+        (EAST + np.outer(TIMES % 40 == 20, (0, 60)), 1),  # spikes
+        (np.outer(abs(TIMES % 10 - 5), (12, 0)), 1),  # to and fro
+        (np.outer(TIMES % 2, (300, 0)), 120),  # the waypoints of a shuttle
+    ],
+)
+def test_one_receiver_gets_none(tmp_path, points, step):
+    assert not _noted(_log(tmp_path / "x.nmea", points, step * TIMES), "back and forth")
+
+
+def _params(folder: Path, lines: str) -> tuple[str, ...]:
+    (folder / "x.params").write_text(f"{lines}\nnn=1\n")
+    (folder / "x.movements").write_text("0 5 5 10 9 8 20 14 13\n")
+    return mobility.read(folder / "x.movements").notes
+
+
+@pytest.mark.parametrize("key", ["durtion", "duration_s", "nodes", "n", "JJ", "xx", "unit", "timeScale", "zork"])
+def test_a_key_that_no_model_has_gets_a_note(tmp_path, key):
+    assert _params(tmp_path, f"model=RPGM\n{key}=3") == (
+        f'not read (1, the first: "x.params", line 2): key "{key.lower()}"',
+    )
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        "model=SLAW\nhurst=0.75\nnoOfWaypoints=500\ncluster_range=50.0\ncircular=true",
+        "model=DisasterArea\ncatatastropheArea12=1,2\nobstacleForOnlyOneGroup0=1,2",
+        *(f"model=GPXImport v2.0\ncrs={crs}" for crs in ("epsg:32632", "EPSG:31467", "epsg:2154", "epsg:28992")),
+    ],
+)
+def test_the_settings_of_a_model_get_none(tmp_path, lines):
+    assert not _params(tmp_path, lines)
+
+
+@pytest.mark.parametrize(
+    ("lines", "found"),
+    [
+        ("model=GPXImport v2.0\ncrs=epsg:3857", "Pseudo-Mercator"),
+        ("crs=epsg:3395", "World Mercator"),
+        ("crs=epsg:4326", "degree"),
+        ("crs=epsg:2263", "foot"),
+        ("crs=epsg:1", "unknown"),
+        ("crs=+init=/dev/zero", "unknown"),
+        ("model=RandomStreet", "Web Mercator"),
+        ("model=MSLAW", "Web Mercator"),
+    ],
+)
+def test_a_key_that_changes_what_x_and_y_mean_gets_a_note(tmp_path, lines, found):
+    [note] = _params(tmp_path, lines)
+    assert found in note and "read as meters" in note
+
+
+@pytest.mark.parametrize(("name", "noted"), [(".b.txt", True), (".old/b.txt", True), (".DS_Store", False),
+    ("._a.txt", False), (".git/HEAD", False), (".gitkeep", False)])  # fmt: skip
+def test_hidden_entries_of_a_folder_get_a_note_unless_a_system_left_them(tmp_path, name, noted):
+    for file in (tmp_path / "a.txt", tmp_path / name):
+        file.parent.mkdir(exist_ok=True)
+        file.write_text("0 5 5\n")
+    found = mobility.read(tmp_path, "kaist")
+    note = f'hidden files and folders are skipped (1, the first: "{name.split("/")[0]}")'
+    assert (list(found.names), list(found.notes)) == (["a"], [note] * noted)
+
+
+@pytest.mark.parametrize("name", ["x.csv", "x.movements", "x.ns_movements"])
+@pytest.mark.parametrize("place", [(7.1, 50.7), (2.3, 48.9), (0.5, 51.0), (13.4, 52.5), (-74.0, 40.7), (5.0, -30.0)])
+def test_web_mercator_gets_a_note_at_every_longitude(tmp_path, name, place):
+    points = EAST[:20] + Proj("EPSG:3857")(*place)
+    mobility.write(Movement(["0"], [Trajectory(TIMES[:20], points)], 19.0), tmp_path / name)
+    [note] = _noted(tmp_path / name, "Web Mercator")
+    assert f"{1 / np.cos(np.radians(place[1])):.2f} times" in note
+    assert f"latitude {place[1]:.1f}, longitude {place[0]:.1f}" in note
+    assert ("right for UTM" in note) == (1 < place[0] < 8 and place[1] > 0)
+    assert ('coordinates = "meters"' in note) == (name == "x.csv")
