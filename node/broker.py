@@ -95,7 +95,7 @@ class Broker:
             trees.Surroundings(self.station, self.neighbors, self.relay, self.links, self)
         )
         self.relay.begin({**self.tree.relayed_messages, **self.courier.relayed_messages})
-        table, seen = SubscriptionTable(), SeenEvents(env.now, config.signatures)
+        table, seen, intake = SubscriptionTable(), SeenEvents(env.now, config.signatures), self.links.intake
         self.recovery: Recovery | None = None
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](
@@ -118,7 +118,7 @@ class Broker:
         router: FencedRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
         self.clients = Clients(self.station, router, self.routing if advertised else None, self.signatures)
         self.sessions = Sessions(
-            self.station, self.neighbors, self.links, router, self.tree, entropy, self._holds, self.signatures
+            self.station, self.neighbors, self.links, intake, router, self.tree, entropy, self._holds, self.signatures
         )
         self._agreement = Agreement(self.station, self.links)
         self.fading = self._fading()

@@ -1,7 +1,8 @@
-"""The pace at which a node takes events in, if each goes to many devices (docs/security.md).
+"""The pace at which a node takes messages in, if each causes much work for devices (docs/security.md).
 
-Anyone can attach under 256 ids, and one datagram can bring dozens of events. So deliveries to devices share a budget
-per instant. Once it is spent, a channel pauses (links.py), and what comes beside the channels waits here.
+Anyone can attach under 256 ids, and one datagram can bring dozens of events, or of requests for a device's buffer. So
+deliveries to devices and handoffs share a budget per instant. Once it is spent, a channel pauses (links.py), and what
+comes beside the channels waits here.
 """
 
 from __future__ import annotations
@@ -24,8 +25,11 @@ class Intake:
 
     def delivered(self) -> None:
         """An event went to a device."""
+        self.spend(DELIVERY)
+
+    def spend(self, steps: int) -> None:
         now = self._env.now()
-        self._instant, self._steps = now, DELIVERY + (self._steps if now == self._instant else 0)
+        self._instant, self._steps = now, steps + (self._steps if now == self._instant else 0)
 
     @property
     def is_spent(self) -> bool:

@@ -8,9 +8,10 @@ that is not on the air, and what has waited longer than `age` is dropped. Whoeve
 from __future__ import annotations
 
 import math
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable, Sequence
-from itertools import islice
+from itertools import accumulate, islice
 from operator import attrgetter
 
 from node import wire
@@ -154,6 +155,10 @@ class Buffer:
     def put_before(self, earlier: Sequence[Entry], now: float) -> int:
         """Merge with what came earlier, each event once, those of one publisher in order; how many were there
         twice. Nothing must be on the air."""
+        excess = len(earlier) - bisect_right(list(accumulate(map(_SIZE, reversed(earlier)))), self._most)
+        if excess:  # these would not stay anyway, and sorting takes long
+            self._dropped(list(earlier[:excess]), "bytes")
+            earlier = earlier[excess:]
         for entry in earlier:
             entry.since, entry.late = now, False
         both = [*earlier, *self.clear()]

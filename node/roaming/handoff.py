@@ -18,10 +18,12 @@ from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from node import wire
+from node.allowance import BREATH
 from node.bucket import Bucket
 from node.event import held, size_of
 from node.footprint import footprint_of
 from node.ids import LinkId, NodeId, Peer
+from node.intake import Intake
 from node.memory import Memory, Once
 from node.quota import Quota
 from node.roaming import identity, proofs
@@ -40,6 +42,7 @@ ROUTES = 1024  # whose rates are remembered
 STOPPED = 256  # devices for which events are held that the new broker has not taken
 HANDINGS, HANDED_A_SECOND = 4, 8192  # times that held events may be handed over; then bytes, as in `_effort`
 EVENT = 256  # bytes that each counts more, for the work
+STEP = 12  # such bytes that make one step of the intake when events are handed over; moving a whole event takes one
 AGAIN_LAST = 16.0  # s between two STOPs of one handoff, at most
 
 
@@ -123,6 +126,7 @@ class Handoffs:
         self,
         station: Radio,
         channels: DeviceChannels,
+        intake: Intake,
         routing: FencedRouter,
         tree: Placed,
         sessions: Owner,
@@ -131,7 +135,7 @@ class Handoffs:
     ) -> None:
         self._station = station
         self._env, self._config = station.env, station.config
-        self._channels = channels
+        self._channels, self._intake = channels, intake
         self._routing = routing
         self._tree = tree
         self._sessions = sessions
@@ -216,11 +220,18 @@ class Handoffs:
             self._ask(handoff)
             return
         for holder in handoff.open:
+            if self._intake.is_spent:
+                self._env.call_later(BREATH, lambda: self._again(handoff))
+                return
             self._settle(handoff, holder, "abandoned")
 
     def _waited(self, handoff: Handoff) -> None:
-        if self._open.get(handoff.session.device) is handoff and not handoff.session.is_served:
-            self._finish(handoff, True)
+        if self._is_waiting(handoff):
+            self._merge(handoff.session, [])  # a replay may have brought events out of order
+            self._finish(handoff, bool(handoff.open))
+
+    def _is_waiting(self, handoff: Handoff) -> bool:
+        return self._open.get(handoff.session.device) is handoff and not handoff.session.is_served
 
     def _handed(self, link: LinkId, message: wire.Handed) -> None:
         if any(held(one, 0.0) is None for one in message.events):  # it may be nested too deep for the next link
@@ -285,7 +296,9 @@ class Handoffs:
                 for event in message.events
                 if self._verifier is None or self._verifier.admits(event, holder.broker, "handoff")
             ]
-            holder.events += [Entry(one) for event in valid if (one := held(event, now)) is not None]
+            entries = [Entry(one) for event in valid if (one := held(event, now)) is not None]
+            self._intake.spend(_effort(entries) // STEP)
+            holder.events += entries
             holder.serial += len(message.events)
             holder.bytes += sum(len(wire.encode_message(event)) for event in message.events)
             holder.footprint += footprint_of(message.events)
@@ -310,26 +323,34 @@ class Handoffs:
         return taken(handoff) > OWN_FOOTPRINT and sum(map(taken, self._open.values())) > most
 
     def _settle(self, handoff: Handoff, holder: Holder, outcome: str) -> None:
-        """Nothing more will come of this holder."""
-        session, duplicates = handoff.session, 0
+        """Nothing more will come of this holder. It discards its events now, so they enter the session at once: the
+        handoff may be forgotten before the other holders have answered."""
+        session = handoff.session
         holder.outcome = outcome
         if session.is_served:  # too late to put it before what the new routes brought
+            self._intake.spend(len(holder.events))
             duplicates = session.deliver_all(holder.events, late=True)
-            self._record(handoff, holder, duplicates, late=True)
-            holder.events = []
+        else:
+            duplicates = self._merge(session, holder.events)
+        self._record(handoff, holder, duplicates, late=session.is_served)
+        holder.events = []
         if session.link is not None:
             self._channels.send([session.link], wire.Settled(holder.broker, holder.session))
-        if not handoff.open and not session.is_served:
+        if not handoff.open:
             self._finish(handoff, False)
 
+    def _merge(self, session: Session, earlier: list[Entry]) -> int:
+        self._intake.spend(len(earlier) + len(session.buffer))
+        return session.merge(earlier)
+
     def _finish(self, handoff: Handoff, waited: bool) -> None:
-        """Merge what has come and serve the device."""
+        """Serve the device. That sends many events, so after a long merge it gets an input of its own."""
         session = handoff.session
-        done = [holder for holder in handoff.holders.values() if holder.outcome]
-        duplicates = session.merge([one for holder in done for one in holder.events])
-        for holder in done:  # of several, the first tells the duplicates of all
-            self._record(handoff, holder, duplicates, late=False)
-            holder.events, duplicates = [], 0
+        if not self._is_waiting(handoff):
+            return
+        if self._intake.is_spent:
+            self._env.call_later(BREATH, lambda: self._finish(handoff, waited))
+            return
         self._env.record(
             "handoff_waited",
             device=session.device,
@@ -456,6 +477,7 @@ class Handoffs:
         events = self._sessions.release(session, "stopped")
         stopped = Stopped(session, message.epoch, message.turn, events, self._env.now(), self._config.client_age)
         stopped.footprint = footprint
+        self._intake.spend(len(events))
         while sum(one.footprint for one in self._stopped.values()) > most_footprint(self._config.client_buffer):
             self._drop(*self._stopped.popitem(last=False), "room")
         forgotten = self._stopped.remember(session.device, stopped)
@@ -486,7 +508,9 @@ class Handoffs:
             if events and size > PART_BYTES:
                 break
             events.append(event)
-        stopped.allowed.charge(_effort(stopped.events[serial : serial + len(events)]), now)
+        effort = _effort(stopped.events[serial : serial + len(events)])
+        stopped.allowed.charge(effort, now)
+        self._intake.spend(effort // STEP)
         last = serial + len(events) >= len(stopped.events)
         proof = proofs.of_handed(stopped.ticket, device, request, serial, last, tuple(events), self._me, route[0])
         self._pass_on(

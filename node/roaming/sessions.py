@@ -12,6 +12,7 @@ import math
 from node import wire
 from node.filters import Filter
 from node.ids import LinkId, NodeId, Peer
+from node.intake import Intake
 from node.memory import Memory
 from node.roaming import proofs
 from node.roaming.buffer import Entry, Pool, most_footprint
@@ -51,6 +52,7 @@ class Sessions:
         station: Radio,
         neighbors: Neighborhood,
         channels: DeviceChannels,
+        intake: Intake,
         routing: FencedRouter,
         tree: Placed,
         secret: bytes,
@@ -77,7 +79,7 @@ class Sessions:
         self._watcher: Watcher = lambda *_: None
         self._holds = holds
         self._door = Door(station, secret, holds)
-        self.handoffs = Handoffs(station, channels, routing, tree, self, holds, verifier)
+        self.handoffs = Handoffs(station, channels, intake, routing, tree, self, holds, verifier)
         self.hop_messages: HopMessages = {
             wire.Knock: self._door.knock,
             wire.Attach: self._attach,

@@ -10,11 +10,13 @@ import gc
 import json
 from collections.abc import Callable
 from functools import partial
+from random import Random
 
 from node import wire
 from node.filters import parse
 from node.ids import LinkId, Peer
 from node.recovery import lost
+from node.roaming import proofs
 from node.roaming.handoff import PART_EVENTS, Handoff
 from node.roaming.session import Phase, Session
 from node.roaming.sessions import MAX_SESSIONS
@@ -47,8 +49,8 @@ def away(victim: Victim, device: int, events: list[wire.Event]) -> Session:
     return session
 
 
-def returns(watch: Stopwatch, holders: int, late: bool = False) -> None:
-    """The buffer is full, and each former broker hands over as much again. `late`: the device is served by then."""
+def fetching(watch: Stopwatch, holders: int) -> tuple[Victim, Handoff]:
+    """A device with a full buffer has returned, and its former brokers are asked."""
     victim = broker_for(watch)
     broker, session = victim.broker, away(victim, DEVICE, small(9, BUFFERED, BUFFERED))
     session.link = LinkId.between(0, DEVICE, 9)
@@ -57,17 +59,29 @@ def returns(watch: Stopwatch, holders: int, late: bool = False) -> None:
     session.holders = tuple((20 + number, 1, 0) for number in range(holders))
     session.tickets = {node: bytes(16) for node, _, _ in session.holders}
     session.enter(Phase.FETCHING)
-    handoffs = broker.sessions.handoffs
-    handoff = handoffs._open[DEVICE] = Handoff(session, broker.env.now(), 1.0)
+    handoff = broker.sessions.handoffs._open[DEVICE] = Handoff(session, broker.env.now(), 1.0)
+    return victim, handoff
+
+
+def returns(watch: Stopwatch, holders: int, late: bool = False, mixed: bool = False) -> None:
+    """Each former broker hands over another full buffer. `late`: the device is served by then. `mixed`: they hand over
+    nearly twice as much, which is the most they may, from many sources and in no order."""
+    victim, handoff = fetching(watch, holders)
+    handoffs, session = victim.broker.sessions.handoffs, handoff.session
     if late:
         victim.do(STEP, partial(handoffs._waited, handoff), 0.01)
     for number, holder in enumerate(handoff.holders.values()):
         events = small(9 + number, BUFFERED)
-        for at in range(0, BUFFERED, PART_EVENTS):
-            part, last = tuple(events[at : at + PART_EVENTS]), at + PART_EVENTS >= BUFFERED
+        if mixed:
+            events = [one for source in range(24) for one in small(source, BUFFERED // 13, number * BUFFERED // 13)]
+            Random(number).shuffle(events)
+            events = [one._replace(attributes={}) for one in events]  # in memory, they lie in the order of arrival
+        for at in range(0, len(events), PART_EVENTS):
+            part, last = tuple(events[at : at + PART_EVENTS]), at + PART_EVENTS >= len(events)
             handed = wire.Handed(DEVICE, 1, "events", at, last, part, b"", (holder.broker, 1, 0))
             victim.world.time += 1e-6
             victim.do(STEP, partial(handoffs._take, handoff, holder, handed), 0.0)
+        victim.do(STEP, lambda: None, 0.5)  # less than the channel would pause for the next one's parts
     victim.do(STEP, lambda: None, 2.5)
     assert session.is_served and len(session.buffer) > BUFFERED / 2
 
@@ -81,6 +95,17 @@ def turns_back(watch: Stopwatch) -> None:
     attach, device = wire.Attach(7, 3, (), (), b"", b"", b"", b"", b""), Peer(DEVICE, 1)
     victim.do(STEP, lambda: sessions._begin(device, b"").merge(sessions.handoffs.take_back(device, attach)))
     assert len(sessions.of[DEVICE].buffer) > BUFFERED / 2
+
+
+def fetches(watch: Stopwatch) -> None:
+    """The new broker asks for 64 parts of a full buffer at once."""
+    victim = broker_for(watch)
+    handoffs, session = victim.broker.sessions.handoffs, away(victim, DEVICE, small(9, BUFFERED))
+    handoffs._freeze(session, wire.Stop(DEVICE, 1, 2, 1, (), b"", (), (1,), ()), [(session.id, 0)])
+    proved = [(at, proofs.of_fetch(b"", DEVICE, 1, at, 1, 0)) for at in range(64)]
+    victim.do("", lambda: None)
+    victim.receive(STEP, victim.links[0], [wire.Fetch(DEVICE, 1, at, proof, (1, 0)) for at, proof in proved], 1.0)
+    assert victim.broker.links.sent_position(victim.links[0]) >= len(proved)
 
 
 def crowded(watch: Stopwatch) -> Victim:
@@ -146,8 +171,10 @@ def fills_the_losses(watch: Stopwatch) -> None:
 ROWS: dict[str, Callable[[Stopwatch], None]] = {
     "a device returns to a full buffer, and one former broker hands over as much": partial(returns, holders=1),
     f"the same with {HOLDERS} former brokers": partial(returns, holders=HOLDERS),
+    "the same with twice as much from each, in no order": partial(returns, holders=HOLDERS, mixed=True),
     "the same after the device is served": partial(returns, holders=HOLDERS, late=True),
     "a device turns back before its full buffer is fetched": turns_back,
+    "64 requests for parts of a full buffer come at once": fetches,
     f"large events push small ones out of {MAX_SESSIONS} buffers": evicts,
     "the events of as many buffers expire together": expires,
     "64 events of new sources meet a full duplicate filter": new_sources,

@@ -213,8 +213,7 @@ MUTANTS = [
     _in(
         "handoff",
         "not waited for",
-        "if self._open.get(handoff.session.device) is handoff and not "
-        "handoff.session.is_served:\n            self._finish(handoff, True)",
+        "self._finish(handoff, bool(handoff.open))",
         "pass",
         "a device waits for a holder out of reach until it is given up",
     ),

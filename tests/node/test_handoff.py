@@ -518,3 +518,27 @@ def test_a_device_that_leaves_is_not_attached_again_by_an_answer_that_was_late()
     assert device.broker is None and len(world.kinds("moved_in")) == 1
     world.run(2.0)
     assert device.broker is None and device._at is None
+
+
+@pytest.mark.parametrize("then", ["moves on", "comes back", "leaves"])
+def test_what_one_former_broker_has_handed_over_is_kept_while_another_is_waited_for(then):
+    """That one has discarded it, and the device no longer names it."""
+    world = begun(handoff_wait=20.0)
+    world.crash(0)
+    world.hear(DEVICE, [1])
+    world.run(8.0)
+    kept = published(world, 5)
+    world.hear(DEVICE, [2])
+    world.run(8.0)
+    assert one(world, "handed_over", to=2)["events"] == len(kept) and not world.got(DEVICE)
+    if then == "leaves":
+        world.sim.brokers[DEVICE].stop()
+        world.run(1.0)
+        assert [record[3]["event"] for record in world.kinds("buffer_dropped")] == list(map(str, kept))
+        return
+    world.sim.brokers[DEVICE].move_out()
+    world.hear(DEVICE, [3 if then == "moves on" else 2])
+    world.run(1.0)
+    world.sim.brokers[DEVICE].move_in()
+    world.run(25.0)
+    assert world.got(DEVICE) == kept

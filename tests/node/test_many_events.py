@@ -6,10 +6,12 @@ from collections import Counter
 
 import pytest
 
-from node import wire
-from node.allowance import COUNTER, STEPS
+from node import intake, wire
+from node.allowance import BREATH, COUNTER, STEPS
+from node.event import Held
 from node.filters import weight
-from node.roaming import drops, sessions
+from node.roaming import buffer, drops, proofs, sessions
+from node.roaming.buffer import Entry
 from node.routing.table import parts
 from tests.bench import members_events
 from tests.bench.members_events import DEVICE, away, small
@@ -85,6 +87,72 @@ def test_the_input_that_ends_a_handoff_does_not_encode_all_events(late, monkeypa
 
     members_events.returns(Counting(), 1, late)
     assert max(most) < 512
+
+
+class Most(Stopwatch):
+    """The most that one input adds to `work`."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.work: list[object] = []
+        self.most = 0
+
+    def timed(self, step, action):
+        self.work.clear()
+        action()
+        self.most = max(self.most, len(self.work))
+
+
+@pytest.mark.parametrize("mixed", [False, True])
+def test_one_input_sorts_two_buffers_at_most_however_many_former_brokers_hand_over(mixed, monkeypatch):
+    monkeypatch.setattr(members_events, "BUFFERED", 208)
+    monkeypatch.setattr(members_events, "broker_for", lambda watch: Victim(watch, client_buffer=4096))
+    watch, in_order = Most(), buffer.in_order
+    monkeypatch.setattr(buffer, "in_order", lambda entries: watch.work.extend(entries) or in_order(entries))
+    members_events.returns(watch, 8, mixed=mixed)
+    assert 208 < watch.most <= 2 * 4096 // len(wire.encode_message(EVENTS[0]))
+
+
+def test_what_a_merge_has_no_room_for_is_the_oldest_and_is_recorded():
+    victim = Victim(Stopwatch(), client_buffer=4096)
+    session = away(victim, DEVICE, EVENTS[-10:])
+    session.merge([Entry(Held(one)) for one in EVENTS[:-5]])
+    victim.world.run(0.1)
+    kept = [one.event.sequence for one in session.buffer.events()]
+    assert [number for _, number in dropped(victim)] + kept == list(range(len(EVENTS)))
+    assert 4096 - 32 < session.buffer.bytes <= 4096
+
+
+def test_a_device_is_served_a_moment_after_a_long_merge(monkeypatch):
+    monkeypatch.setattr(members_events, "broker_for", Victim)
+    victim, handoff = members_events.fetching(Stopwatch(), 1)
+    victim.broker.sessions.handoffs._settle(handoff, handoff.open[0], "fetched")
+    assert not handoff.session.is_served
+    victim.world.run(2 * BREATH)
+    assert handoff.session.is_served and [one["waited"] for one in victim.world.of_kind("handoff_waited")] == [False]
+
+
+def test_former_brokers_that_have_handed_over_much_are_given_up_one_at_a_time(monkeypatch):
+    monkeypatch.setattr(members_events, "BUFFERED", 8)
+    monkeypatch.setattr(members_events, "broker_for", Victim)
+    monkeypatch.setattr(intake, "STEPS", 4)
+    victim, handoff = members_events.fetching(Stopwatch(), 3)
+    handoffs = victim.broker.sessions.handoffs
+    handoffs._finish(handoff, True)
+    for holder in handoff.open:
+        holder.events = [Entry(Held(one)) for one in small(holder.broker, 8)]
+    handoff.began -= victim.broker.config.client_age
+    handoffs._again(handoff)
+    victim.world.run(0.1)
+    assert len({one["t"] for one in victim.world.of_kind("handoff")}) == 3 and len(handoff.session.buffer) == 32
+
+
+def test_requests_for_parts_of_a_buffer_are_answered_a_few_at_a_time(monkeypatch):
+    monkeypatch.setattr(members_events, "BUFFERED", 1024)
+    watch, of_handed = Most(), proofs.of_handed
+    monkeypatch.setattr(proofs, "of_handed", lambda *given: watch.work.append(1) or of_handed(*given))
+    members_events.fetches(watch)
+    assert watch.most == 2
 
 
 def test_covering_halves_the_filters_that_one_input_takes_from_a_channel():

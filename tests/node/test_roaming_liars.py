@@ -419,6 +419,7 @@ def test_an_answer_with_a_wrong_proof_or_a_wrong_way_is_refused(monkeypatch):
             proof=proofs.of_handed(broker.sessions.of[5].tickets[1], 5, asked, serial, False, events, 1, 0)
         )
         broker.link_message(link, part)
+    world.run(0.02)  # after a long input, the device is served a moment later
     assert world.drops()["too_much"] == 1 and one(world, "handoff_waited")["holders"] == 1
     assert broker.sessions.of[5].buffer.bytes <= broker.config.client_buffer
 
@@ -475,5 +476,5 @@ def test_where_no_device_comes_nothing_is_drawn_for_one():
     """Or runs of a seed would differ from those of a node that knew no devices."""
     station = SimpleNamespace(me=Peer(0, 1), config=NodeConfig(), env=SimpleNamespace(random=Random(1)))
     before = station.env.random.getstate()
-    sessions.Sessions(station, None, None, None, None, b"", proofs.holds)
+    sessions.Sessions(station, None, None, None, None, None, b"", proofs.holds)
     assert station.env.random.getstate() == before
