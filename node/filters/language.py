@@ -242,6 +242,8 @@ class Filter:
         """The filter of a wire form as read from the air; FilterError unless to_wire makes exactly that."""
         if not isinstance(wire, (tuple, list)) or len(wire) > MAX_CONSTRAINTS:
             raise FilterError(f"a filter is an array of at most {MAX_CONSTRAINTS} constraints")
+        if not wire:  # it takes one byte, so a datagram can hold a thousand
+            return _EVERYTHING
         constraints = []
         for item in wire:
             if not isinstance(item, (tuple, list)) or not 2 <= len(item) <= 2 + MAX_CHOICES:
@@ -331,6 +333,9 @@ def _footprint(constraints: tuple[Constraint, ...], size: int) -> int:
     An index finds a filter by the values of one constraint, which therefore cost more."""
     values = [len(one.values) for one in constraints]
     return 1200 + 900 * len(values) + 700 * sum(values) + 650 * max(values, default=0) + 6 * size
+
+
+_EVERYTHING = Filter()
 
 
 def _utf8_size(text: str) -> int:

@@ -9,7 +9,8 @@ import pytest
 from node import intake, wire
 from node.allowance import BREATH, COUNTER, STEPS
 from node.event import Held
-from node.filters import weight
+from node.filters import Filter, weight
+from node.ids import Peer
 from node.roaming import buffer, drops, proofs, sessions
 from node.roaming.buffer import Entry
 from node.routing.table import parts
@@ -162,6 +163,13 @@ def test_covering_halves_the_filters_that_one_input_takes_from_a_channel():
         return sum(map(weight, victim.broker.routing.table.distinct()))
 
     assert entered("covering") <= STEPS / 2 < entered("identity")
+
+
+def test_a_datagram_of_the_shortest_filters_builds_none(monkeypatch):
+    subs = [wire.Data(((0, 1, number),), wire.Sub((Filter(),) * 64, None)) for number in range(15)]
+    datagram = wire.encode(Peer(1, 1), 1, subs)
+    monkeypatch.setattr(Filter, "__init__", lambda *given: pytest.fail("a filter was built"))
+    assert wire.decode(datagram).messages == tuple(subs)
 
 
 def test_counters_behind_a_gap_are_taken_in_slices():
