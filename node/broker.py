@@ -106,11 +106,8 @@ class Broker:
             AdvertisedForwarding if advertised and config.strategy == "subscription" else STRATEGIES[config.strategy]
         )
         gate = Gate(self.links) if "exchanges" in supplied(asdict(config)) else None
-        self.routing = strategy(
-            Surroundings(
-                self.station, gate or self.links, self.tree, self, table, seen, self.recovery, False, self.neighbors
-            )
-        )
+        around = Surroundings(self.station, gate or self.links, self.tree, self, table, seen, self.recovery)
+        self.routing = strategy(around._replace(neighbors=self.neighbors, intake=intake))
         self.exchange = None if gate is None else self._exchange(gate)
         self.reconciler = self._reconciler()
         self.qualities = Qualities(self.station, self.neighbors, self.links)
@@ -165,7 +162,8 @@ class Broker:
     def _exchange(self, gate: Gate) -> Exchange:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""
         tree, routing = cast(trees.Exchanging, self.tree), cast(exchange.Routing, self.routing)
-        return Exchange(exchange.Surroundings(self.station, self.links, gate, tree, routing, self.routing.table, self))
+        table, intake = self.routing.table, self.links.intake
+        return Exchange(exchange.Surroundings(self.station, self.links, gate, tree, routing, table, self, intake))
 
     def _optimizer(self) -> Optimizer | None:
         if self.exchange is None or self.config.optimize == "none":

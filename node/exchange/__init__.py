@@ -17,6 +17,7 @@ from typing import NamedTuple, Protocol
 from node import wire
 from node.exchange.gate import Gate
 from node.ids import LinkId
+from node.intake import Intake
 from node.routing.table import FilterHash, SubscriptionTable
 from node.seams import ExchangeNotices, Host, LinkMessages, OpeningChannels
 from node.trees import Exchanging
@@ -51,3 +52,4 @@ class Surroundings(NamedTuple):
     routing: Routing
     table: SubscriptionTable
     notices: ExchangeNotices
+    intake: Intake | None = None  # in a world with devices

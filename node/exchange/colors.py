@@ -20,8 +20,7 @@ from node import wire
 from node.event import size_of
 from node.exchange import Surroundings
 from node.ids import LinkId
-from node.routing.backlog import PAUSE
-from node.routing.waiting import AT_ONCE
+from node.routing.backlog import PAUSE, one_slice
 
 
 class Place(NamedTuple):
@@ -38,7 +37,7 @@ class Colors:
     def __init__(self, around: Surroundings, place: Place) -> None:
         self._env, self._config = around.station.env, around.station.config
         self._channels, self._routing = around.channels, around.routing
-        self._place = place
+        self._place, self._intake = place, around.intake
         self.gray = False  # this side's SEPARATOR has passed on its way to the old link
         self.returned = False  # it has come back from there, behind this side's last black event
         self.crossed = False  # the other side's SEPARATOR has come, behind that side's last black event
@@ -125,8 +124,7 @@ class Colors:
         self._slice()
 
     def _slice(self) -> None:
-        for _ in range(min(len(self._queue), AT_ONCE)):
-            self._route_first()
+        one_slice(self._queue, self._route_first, self._intake)
         self.is_releasing = bool(self._queue)
         if self.is_releasing:
             self._env.call_later(PAUSE, self._slice)

@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import math
 from collections import OrderedDict
-from collections.abc import Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Sized
 
 from node.environment import Runtime
 from node.filters import Filter
+from node.intake import Intake
 
 STEPS = 4000  # per instant; a step takes about a microsecond
 PAUSE = 0.01  # s from one slice to the next
 LARGE = 8192  # bytes of a link's filters; a larger snapshot gets an input of its own
+RELEASED = 128  # events that have waited, per input
 
 Job = Iterator[int]
 
@@ -23,6 +25,14 @@ Job = Iterator[int]
 def sending(one: Filter) -> int:
     """The steps that it takes to send a filter over one link. Entering or removing it takes about twice as many."""
     return 6 + min(len(one.key), 256) // 4
+
+
+def one_slice(queue: Sized, release_first: Callable[[], object], intake: Intake | None) -> None:
+    """Of events that have waited, release at least one, and no more than this input has time for."""
+    for _ in range(min(len(queue), RELEASED)):
+        release_first()
+        if intake is not None and intake.is_spent:
+            return
 
 
 class Budget:

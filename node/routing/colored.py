@@ -80,7 +80,7 @@ class ColoredRouting(Strategy):
         self._tree = cast(Colored, around.tree)  # config.toml refuses any other tree
         self._empty = partial(Table, around, replace(config, replay_window=0.0), Budget(self._env))
         self.old, self.current, self.new = self._empty(), self._empty(), self._empty()
-        self._turn = 0
+        self._turn, self._intake = 0, around.intake
         self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
         self._early: list[tuple[LinkId, wire.ForTable]] = []
         self._due: deque[tuple[LinkId, wire.ForTable]] = deque()  # those whose RECOLOR has come, and what follows them
@@ -140,13 +140,14 @@ class ColoredRouting(Strategy):
     def _begin_waiting(self, exchanged: bool) -> None:
         """The thesis waits for a whole period. Then an event that crosses two new links outlives its color."""
         for waiting in self._waiting.values():
-            waiting.release()  # over by now, unless RECOLOR came early
+            waiting.hurry()  # over by now, unless RECOLOR came early
         places: Iterable[LinkId | None] = ()
         if self._config.order == "causal" and exchanged:
             places = [None]
         elif self._config.order == "fifo":
             places = [link for link in self.current.inner.links if link not in self.old.inner.links]
-        self._waiting = {place: Waiting(self._env, self.drain, self._config.channel_queue) for place in places}
+        most = self._config.channel_queue
+        self._waiting = {place: Waiting(self._env, self.drain, most, self._intake) for place in places}
 
     # ---- subscriptions --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:

@@ -14,6 +14,7 @@ from node import wire
 from node.event import AnyEvent, age_of, id_of
 from node.filters import Filter
 from node.ids import LinkId, NodeId
+from node.intake import Intake
 from node.reconcile import Everything
 from node.recovery import Recovery
 from node.routing.damage import Damage, Entries
@@ -42,6 +43,7 @@ class Surroundings(NamedTuple):
     neighbors: Neighborhood | None = None  # in a world with a radio
     # the papers' dispatchers handle a new or lost link in one step, however many filters it has
     slices_links: bool = True
+    intake: Intake | None = None  # in a world with devices
 
 
 class Strategy:

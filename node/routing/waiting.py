@@ -9,17 +9,16 @@ from collections import deque
 from collections.abc import Callable
 
 from node.environment import Runtime
-from node.routing.backlog import PAUSE
-
-AT_ONCE = 128  # events that are released in one input
+from node.intake import Intake
+from node.routing.backlog import PAUSE, one_slice
 
 
 class Waiting:
     """A queue that exists for a limited time. If it overflows, it opens early: order is lost, but no event."""
 
-    def __init__(self, env: Runtime, seconds: float, most: int) -> None:
+    def __init__(self, env: Runtime, seconds: float, most: int, intake: Intake | None) -> None:
         """`most`: bytes."""
-        self._env, self._most = env, most
+        self._env, self._most, self._intake = env, most, intake
         self._steps: deque[Callable[[], None]] = deque()
         self._bytes = 0
         self._open = False
@@ -35,7 +34,7 @@ class Waiting:
         self._steps.append(step)
         self._bytes += size
         if self._open:  # one out for one in, so that the queue cannot grow
-            self._steps.popleft()()
+            self._release_first()
         elif self._bytes > self._most:
             self._env.record("refused", what="bytes of events that wait for their order", limit=self._most)
             self.release()
@@ -46,8 +45,15 @@ class Waiting:
             self._open = True
             self._slice()
 
+    def hurry(self) -> None:
+        """The events would soon outlive their color, so they leave however many devices want them."""
+        self._intake = None
+        self.release()
+
+    def _release_first(self) -> None:
+        self._steps.popleft()()
+
     def _slice(self) -> None:
-        for _ in range(min(len(self._steps), AT_ONCE)):
-            self._steps.popleft()()
+        one_slice(self._steps, self._release_first, self._intake)
         if self._steps:
             self._env.call_later(PAUSE, self._slice)

@@ -13,6 +13,7 @@ from functools import partial
 from random import Random
 
 from node import wire
+from node.exchange.colors import Colors, Place
 from node.filters import parse
 from node.ids import LinkId, Peer
 from node.recovery import lost
@@ -21,10 +22,11 @@ from node.roaming.handoff import PART_EVENTS, Handoff
 from node.roaming.session import Phase, Session
 from node.roaming.sessions import MAX_SESSIONS
 from node.routing.duplicates import MAX_SOURCES
-from tests.bench.members_inputs import Stopwatch, Victim
+from tests.bench.members_inputs import SETTINGS, Stopwatch, Victim
 from tests.node.crowd import colliding
 
 DEVICE, HOLDERS, BUFFERED = 1000, 8, 6400
+WAITED = 128
 STEP = "timed"
 
 
@@ -135,6 +137,28 @@ def expires(watch: Stopwatch) -> None:
     assert not victim.broker.sessions.of
 
 
+def released(watch: Stopwatch, exchange: bool, devices: int = MAX_SESSIONS) -> None:
+    """Events that all devices want have waited for their order: in an exchange, or else in the colored tree."""
+    events = small(9, WAITED)
+    if exchange:
+        victim = broker_for(watch, make_before_break="on", order="fifo")
+        link, other, _ = victim.links
+        colors = Colors(victim.broker.exchange._around, Place(link, other, link, False, True))
+        wait, end = partial(colors.received, link, marked=False), partial(colors.give_up, "timeout")
+    else:
+        victim = broker_for(watch, order="causal", **SETTINGS["colored, covering"])
+        victim.broker.routing._begin_waiting(exchanged=True)
+        wait, end = victim.broker.routing.publish, victim.broker.routing._waiting[None].release
+    sessions = [away(victim, DEVICE + number, []) for number in range(devices)]
+    for event in events:
+        wait(event)
+    assert not sessions[0].buffer
+    victim.do(STEP, end, 0.01 * WAITED)
+    assert all(
+        [one.event[:3] for one in session.buffer.events()] == [one[:3] for one in events] for session in sessions
+    )
+
+
 def new_sources(watch: Stopwatch) -> None:
     victim = broker_for(watch)
     events = [small(source, 1)[0] for source in range(9, 9 + MAX_SOURCES + 128)]
@@ -177,6 +201,10 @@ ROWS: dict[str, Callable[[Stopwatch], None]] = {
     "64 requests for parts of a full buffer come at once": fetches,
     f"large events push small ones out of {MAX_SESSIONS} buffers": evicts,
     "the events of as many buffers expire together": expires,
+    f"{WAITED} events have waited in an exchange, and {MAX_SESSIONS} devices want them": partial(
+        released, exchange=True
+    ),
+    "the same in the colored tree": partial(released, exchange=False),
     "64 events of new sources meet a full duplicate filter": new_sources,
     "64 events meet a full cache, all with ids of one hash": fills_the_cache,
     "1,024 losses meet a full list of them, likewise": fills_the_losses,

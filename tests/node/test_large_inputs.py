@@ -197,19 +197,19 @@ def test_a_full_queue_of_an_exchange_arrives_whole_and_in_order(aborted):
     world = members_large.wait_in_exchange(Stopwatch(), aborted)
     due = [one["event"] for one in world.of_kind("delivered", 2)]
     assert [int(name.rpartition(".")[2]) for name in due] == list(range(1, len(due) + 1))
-    assert len(due) == len(members_large.full_queue(world.config.channel_queue)) > waiting.AT_ONCE
+    assert len(due) == len(members_large.full_queue(world.config.channel_queue)) > backlog.RELEASED
     assert [one["event"] for one in world.of_kind("delivered", 1)] == due
 
 
 @pytest.mark.parametrize("faults", ["", "links"])
 def test_exchanges_that_release_one_event_at_a_time_keep_every_promise(faults, monkeypatch):
-    monkeypatch.setattr("node.exchange.colors.AT_ONCE", 1)
+    monkeypatch.setattr(backlog, "RELEASED", 1)
     assert sweep(range(18), faults)["done"] > 5
 
 
 @pytest.mark.parametrize("order", ["fifo", "causal"])
 def test_the_colored_tree_keeps_the_order_when_it_releases_one_event_at_a_time(order, monkeypatch):
-    monkeypatch.setattr(waiting, "AT_ONCE", 1)
+    monkeypatch.setattr(backlog, "RELEASED", 1)
     monkeypatch.setattr(waiting, "PAUSE", 0.001)
     assert sum(test_colored_histories.exchange(seed, order)["exchanges"] for seed in range(5))
 

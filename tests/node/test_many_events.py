@@ -13,10 +13,11 @@ from node.filters import Filter, weight
 from node.ids import Peer
 from node.roaming import buffer, drops, proofs, sessions
 from node.roaming.buffer import Entry
+from node.roaming.session import Session
 from node.routing.table import parts
 from tests.bench import members_events
 from tests.bench.members_events import DEVICE, away, small
-from tests.bench.members_inputs import Stopwatch, Victim
+from tests.bench.members_inputs import SETTINGS, Stopwatch, Victim
 from tests.node.test_slices import MANY
 
 EVENTS = small(9, 3 * drops.AT_ONCE)
@@ -154,6 +155,28 @@ def test_requests_for_parts_of_a_buffer_are_answered_a_few_at_a_time(monkeypatch
     monkeypatch.setattr(proofs, "of_handed", lambda *given: watch.work.append(1) or of_handed(*given))
     members_events.fetches(watch)
     assert watch.most == 2
+
+
+@pytest.mark.parametrize("exchange", [False, True])
+def test_events_that_have_waited_leave_slowly_if_many_devices_want_them(exchange, monkeypatch):
+    monkeypatch.setattr(members_events, "WAITED", 24)
+    watch, deliver = Most(), Session.deliver
+    monkeypatch.setattr(Session, "deliver", lambda *given: watch.work.append(1) or deliver(*given))
+    members_events.released(watch, exchange, devices=32)
+    assert watch.most <= STEPS // intake.DELIVERY + 32
+
+
+def test_events_that_have_waited_hurry_before_they_outlive_their_color():
+    victim = Victim(Stopwatch(), order="causal", **SETTINGS["colored, covering"])
+    routing, crowd = victim.broker.routing, [away(victim, DEVICE + number, []) for number in range(32)]
+    routing._begin_waiting(exchanged=True)
+    for event in EVENTS[:24]:
+        routing.publish(event)
+    routing._waiting[None].release()
+    routing._begin_waiting(exchanged=False)
+    assert len(crowd[0].buffer) < 24
+    victim.world.run(1.5 * BREATH)
+    assert len(crowd[0].buffer) == 24
 
 
 def test_covering_halves_the_filters_that_one_input_takes_from_a_channel():
