@@ -61,7 +61,10 @@ def charts(paths: Sequence[Path], over: str, keys: Sequence[str]) -> list[plot.C
         )
     found = {label: {run.seed: numbers(run, over) for run in runs} for label, runs in lines.items()}
     names = _ordered([list(of) for by_seed in found.values() for of in by_seed.values()])
-    notes = _notes(paths, [run for runs in lines.values() for run in runs]) + _legend(lines)
+    drawn = [run for runs in lines.values() for run in runs]
+    notes = _notes(paths, drawn) + _legend(lines)
+    if over == "speed" and any(way.only_jumps for run in drawn for way in _ways(run)):
+        notes += (f"hosts that move only by jumps, as in a trace of steps, count as {UNKNOWN}",)
     return [_chart(found, names, over, key)._replace(notes=notes) for key in keys]
 
 
@@ -196,17 +199,21 @@ def _time(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
 
 def _speed(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
     """Of the subscriber's host at publication."""
-    if run.contacts_only:
-        raise AnalysisError(f"{run.path}: a contact trace has no speeds; choose another --over")
-    try:
-        ways = mobility.read(run.path / "trace.movements.gz", "bonnmotion").trajectories
-    except (OSError, mobility.TraceError) as error:
-        raise AnalysisError(f"{run.path}: host speeds are unknown: {error}; choose another --over") from None
+    ways = _ways(run)
     speeds = [
-        float(np.linalg.norm(ways[node].velocity(t))) if node < len(ways) else math.nan
+        ways[node].speed(t) if node < len(ways) else math.nan
         for node, t in zip(pairs["node"], pairs["published"], strict=True)
     ]
     return _cut(pd.Series(speeds, dtype=float), SPEEDS, UNKNOWN)
+
+
+def _ways(run: Run) -> list[mobility.Trajectory]:
+    if run.contacts_only:
+        raise AnalysisError(f"{run.path}: a contact trace has no speeds; choose another --over")
+    try:
+        return mobility.read(run.path / "trace.movements.gz", "bonnmotion").trajectories
+    except (OSError, mobility.TraceError) as error:
+        raise AnalysisError(f"{run.path}: host speeds are unknown: {error}; choose another --over") from None
 
 
 def _distance(run: Run, pairs: pd.DataFrame) -> pd.Categorical:

@@ -10,7 +10,6 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-import numpy as np
 import pandas as pd
 
 import mobility
@@ -189,4 +188,4 @@ def _ways(run: Run) -> mobility.Movement | None:
 def _speed(ways: mobility.Movement | None, device: int, at: float) -> float:
     if ways is None or device >= len(ways):
         return math.nan
-    return float(np.linalg.norm(ways.trajectories[device].velocity(at)))
+    return ways.trajectories[device].speed(at)

@@ -82,6 +82,12 @@ def listed(folder: Path) -> tuple[list[Listed], int]:
     )
 
 
+def nested(folder: Path) -> list[str]:
+    """The names of its subfolders that are no runs but hold some, as `run --seeds --out` makes them."""
+    holders = {path.parent.parent for path in folder.glob("*/*/scenario.toml")}
+    return sorted(one.name for one in holders if not one.is_symlink() and not os.path.isfile(one / "scenario.toml"))
+
+
 class Server(ThreadingMixIn, TCPServer):
     """HTTPServer would ask the network for the name of 127.0.0.1."""
 
@@ -284,7 +290,7 @@ def _date(started: object) -> str:
 def _page(folder: Path) -> str:
     try:
         runs, links = listed(folder)
-        trouble = ""
+        inner, trouble = nested(folder), ""
     except OSError as error:
-        runs, links, trouble = [], 0, f"The folder cannot be read: {error.strerror}."
-    return page.text("runs.html", (), folder=str(folder), runs=runs, links=links, trouble=trouble)
+        runs, links, inner, trouble = [], 0, [], f"The folder cannot be read: {error.strerror}."
+    return page.text("runs.html", (), folder=str(folder), runs=runs, links=links, nested=inner, trouble=trouble)

@@ -12,16 +12,16 @@ import hashlib
 import json
 import math
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from analysis import RULES, metrics
 from analysis.errors import AnalysisError
 from analysis.facts import Families, Sent
 from analysis.metrics import FAMILIES
-from analysis.run import Run, read, table_bytes, version_notes
+from analysis.run import Run, read, some, table_bytes, version_notes
 from analysis.summary import SAFETY, UNSAFE
 from mobility import outside
 from mobility.models import MODELS
@@ -30,11 +30,14 @@ from topologies.mininet import TOPOLOGY
 from topologies.motion import CONTACTS
 from topologies.obstacles import FOOTPRINTS
 
+if TYPE_CHECKING:
+    from analysis.table import Table
+
 SETTINGS = ("run.world", "node.", "netns.")  # keys that a comparison may be about
 # Keys by which runs of one setting may differ: they say what is drawn, what is kept or when a run is valid, and change
 # no number.
 FREE = ("run.seed", "run.journal", "run.capture", "run.capture_most", "run.fidelity.")
-COMPARED = (*SETTINGS, *FREE, "run.name")  # keys by which the sides may differ
+COMPARED = (*SETTINGS, *FREE, "run.name", "parts.")  # keys by which the sides may differ; [parts] follows from [node]
 TRACE, LOG = "trace.movements.gz", "publications.csv"
 REPLAYED = {
     TRACE: "the hosts move differently from those in",  # file of a run -> what to say of two that differ
@@ -154,6 +157,7 @@ def _of_study(folder: Path) -> list[Side]:
             tuple(members),
             (
                 *([f"{folder}: {table.EDITED}"] if found.edited else []),
+                *(() if at else _unread(folder, found)),
                 *(
                     [f"{setting}: {failed[setting]} of {failed[setting] + len(members)} runs failed and are left out"]
                     if failed[setting]
@@ -166,8 +170,19 @@ def _of_study(folder: Path) -> list[Side]:
                 ),
             ),
         )
-        for setting, members in parted.items()
+        for at, (setting, members) in enumerate(parted.items())
     ]
+
+
+def _unread(folder: Path, found: Table) -> Iterator[str]:
+    """Metrics that are not compared, because only the study has them, or only this command."""
+    if found.unknown:
+        yield (
+            f"{folder}: unknown columns are left out: {some(found.unknown)}; for metrics from outside, set "
+            "ROAMCAST_METRICS as for the sweep"
+        )
+    if lacking := [one.key for one in metrics.METRICS if one.compared and one.key not in found.rows[0].numbers]:
+        yield f"{folder}: has no column for {some(lacking)}; let `roamcast sweep` run the study again"
 
 
 def differing(left: dict[str, object], right: dict[str, object]) -> list[str]:
@@ -241,7 +256,12 @@ def moves_by_seed(run: Run) -> bool:
 def _model(run: Run) -> dict[str, object] | None:
     """The model from outside that made the movement, by the manifest, with code and parameters; None for any other."""
     found = [part for part in _parts(run) if part.get("key") == "mobility.name"]
-    return {key: found[0].get(key) for key in ("name", "sha256", "parameters")} if found else None
+    return {"code": _code(found[0]), **{key: found[0].get(key) for key in ("name", "parameters")}} if found else None
+
+
+def _code(part: dict[str, Any]) -> str:
+    """The digest of a part with its other modules, if it has some."""
+    return str(part.get("code", part.get("sha256")))
 
 
 def _parts(run: Run) -> list[dict[str, Any]]:
@@ -254,7 +274,7 @@ def unlike_parts(runs: Sequence[Run]) -> list[str]:
     codes: dict[str, dict[str, Run]] = {}
     for run in runs:
         for part in _parts(run):
-            codes.setdefault(f"{part.get('key')} = {part.get('name')}", {}).setdefault(str(part.get("sha256")), run)
+            codes.setdefault(f"{part.get('key')} = {part.get('name')}", {}).setdefault(_code(part), run)
     return [
         f"the runs have different code for {what}: "
         + ", ".join(f"{code[:8]} ({run.path.name})" for code, run in found.items())
@@ -266,7 +286,7 @@ def unlike_parts(runs: Sequence[Run]) -> list[str]:
 def _of_model(model: dict[str, object] | None) -> str:
     if model is None:
         return "no model"
-    return f"{model['name']} with {json.dumps(model['parameters'])[:60]}, code {str(model['sha256'])[:8]}"
+    return f"{model['name']} with {json.dumps(model['parameters'])[:60]}, code {str(model['code'])[:8]}"
 
 
 def _must_agree(first: Run, run: Run) -> None:
@@ -324,9 +344,9 @@ def settings_of(keys: dict[str, object]) -> dict[str, object]:
 def _one_kind(runs: Sequence[Run]) -> None:
     """A mean over runs of one side is over seeds and over nothing else."""
     seen: dict[int, Run] = {}
-    first = settings_of(flat(runs[0].scenario))
+    first = _kind(runs[0])
     for run in runs:
-        settings = settings_of(flat(run.scenario))
+        settings = _kind(run)
         if run.seed in seen:
             raise AnalysisError(
                 f"{run.path}: run.seed: found {run.seed}, as in {seen[run.seed].path} on the "
@@ -340,14 +360,20 @@ def _one_kind(runs: Sequence[Run]) -> None:
             )
 
 
+def _kind(run: Run) -> dict[str, object]:
+    """What all runs of one side share: the settings, and the files of parts from outside."""
+    keys = flat(run.scenario)
+    return settings_of(keys) | {k: v for k, v in keys.items() if k.startswith("parts.")}
+
+
 def _same_window(windows: dict[Path, Sequence[float]]) -> None:
     """A run that was cut short measured less."""
     (first, wanted), *others = windows.items()
     for path, window in others:
         if (window[0], window[1]) != (wanted[0], wanted[1]):
-            some = [f"{low:g}-{high:g} s" for low, high in (window, wanted)]
+            spans = [f"{low:g}-{high:g} s" for low, high in (window, wanted)]
             raise AnalysisError(
-                f"{path}: measured {some[0]}, and {first} {some[1]}: one of "
+                f"{path}: measured {spans[0]}, and {first} {spans[1]}: one of "
                 "them was cut short; leave it out, or run it again"
             )
 
@@ -434,7 +460,7 @@ def inputs(run: Run) -> str:
     """A digest of what decides a run's numbers besides its scenario: its records, its manifest, its movement, and the
     code of metrics from outside. The tables cannot vouch for a summary, because `ingest` renews them without it."""
     logs = [(log.name, fingerprint(log)) for log in (*run.logs, run.path / TRACE)]
-    code = sorted(part.sha256 for part in outside.parts(outside.METRICS))
+    code = sorted(map(outside.code, outside.parts(outside.METRICS)))
     during = run.manifest.get("fidelity", {}).get("notes")
     manifest = [*map(run.manifest.get, DECIDING), during, run.invalid_because, run.links_unknown, run.began]
     return hashlib.sha256(json.dumps([logs, manifest, code]).encode()).hexdigest()

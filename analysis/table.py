@@ -53,6 +53,7 @@ class Table(NamedTuple):
     keys: list[Column]  # of the scenario, those that settings give
     rows: list[Row]
     edited: bool = False  # runs.csv beside it is not as it was written
+    unknown: tuple[str, ...] = ()  # columns that are not read
 
     @property
     def settings(self) -> list[str]:
@@ -193,7 +194,9 @@ def read(folder: Path) -> Table:
             f"{path}: cannot be read ({' '.join(str(error).split())[:200]}); let `roamcast sweep` write it again"
         ) from None
     written = _csv(found.column_names, zip(*columns.values(), strict=True))
-    return Table(keys, rows, _edited(folder / "runs.csv", written))
+    known = {SETTING, SEED, FAILED, NOTES, *(key.name for key in keys), *(metric.key for metric in METRICS)}
+    unknown = tuple(name for name in found.column_names if name not in known)
+    return Table(keys, rows, _edited(folder / "runs.csv", written), unknown)
 
 
 def _check(rows: Sequence[Row]) -> None:

@@ -186,13 +186,11 @@ def _chosen(args: Arguments) -> list[Found]:
             ) from None
         looked = {path: look(path) for path in sorted(paths)}
         found = [one for one in looked.values() if one is not None]
-        for path, one in looked.items():
-            if (
-                one is None
-                and not path.is_symlink()
-                and all(map(os.path.exists, (path / "scenario.toml", path / "nodes")))
-            ):
+        for path in (path for path, one in looked.items() if one is None and not path.is_symlink()):
+            if all(map(os.path.exists, (path / "scenario.toml", path / "nodes"))):
                 say(f"{path}: left out, because its manifest.json is missing or damaged")
+            elif any(look(manifest.parent) for manifest in path.glob("*/manifest.json")):
+                say(f"{path}: the runs in it are left out; give --folder {path} for them")
     now = datetime.now(UTC)
     return sorted(
         (

@@ -15,6 +15,7 @@ NAMES_SHOWN = 5
 BRIEF = 0.001  # s; hosts with a shorter contact only touched the edge of the range
 SPIKE = 20  # a top speed of this many times the 90th percentile is suspicious ...
 FAST = 50.0  # m/s; ... if it also exceeds this
+JUMPED = 0.05  # of the distance on legs; if jumps cover more, the speeds mislead
 _OUTPUT_FLAGS = {  # in the errors of `mobility.write`
     "a radio range": "--range",
     "found a step": "found --sample",
@@ -112,6 +113,21 @@ def remarks(movement: Movement) -> list[str]:
     """A line for each note and each trouble."""
     lines = (*(f"note: {note}" for note in movement.notes), *(f"trouble: {one}" for one in movement.trouble))
     return [with_flags(line) for line in lines]
+
+
+def uncounted(movement: Movement, legs: Legs | None = None) -> list[str]:
+    """Notes on what statistics and contacts leave out: the time before 0, and with `legs`, jumps."""
+    from mobility.statistics import before_zero, jumped, period
+
+    lines = []
+    if early := before_zero(movement):
+        lines.append(f"note: the first {early:.15g} s are before 0 and are left out; use --time-zero first for all")
+    if legs and (far := jumped(movement, *period(movement))) > JUMPED * (walked := float(legs.speed @ legs.seconds)):
+        lines.append(
+            f"note: jumps cover {_number(far)} m, which speeds and pauses leave out; with them, the mean speed is "
+            f"{_number((far + walked) / legs.seconds.sum())} m/s"
+        )
+    return lines
 
 
 def outliers(legs: Legs | None, network: Network | None) -> list[str]:

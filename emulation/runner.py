@@ -142,6 +142,9 @@ def _keep_parts(scenario: Scenario, directory: RunDirectory) -> None:
         found["mobility.name"] = outside.models()[scenario.mobility.name]
         parameters = json.loads(json.dumps(scenario.mobility.parameters, default=str))  # a date of TOML is none of JSON
         given["mobility.name"] = {"parameters": parameters}
+    for key, part in found.items():
+        if (code := outside.code(part)) != part.sha256:
+            given.setdefault(key, {})["code"] = code
     if found:
         directory.manifest["parts"] = [{"key": key, **given.get(key, {}), **part.told()} for key, part in found.items()]
     for part in found.values():

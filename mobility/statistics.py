@@ -35,6 +35,23 @@ def period(movement: Movement) -> tuple[float, float]:
     return start, movement.duration if movement.duration > start else start + 1.0
 
 
+def before_zero(movement: Movement) -> float:
+    """How long (s) the trace goes on before 0, where `period` begins at the earliest."""
+    if movement.links is not None:
+        return -float(movement.links.up.min(initial=0.0))
+    return -min(0.0, *(float(way.times[0]) for way in movement.trajectories))
+
+
+def jumped(movement: Movement, start: float, end: float) -> float:
+    """The distance (m) that hosts with positions cover by jumps in (start, end], which no leg has."""
+    total = 0.0
+    for way in movement.trajectories:
+        times = way.times[1:]
+        at = np.flatnonzero((times == way.times[:-1]) & (times > start) & (times <= end))
+        total += float(np.linalg.norm(way.points[at + 1] - way.points[at], axis=1).sum())
+    return total
+
+
 class Spread(NamedTuple):
     """A distribution in six numbers. Quantiles are values that occur; they are not interpolated."""
 

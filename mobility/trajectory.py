@@ -7,6 +7,7 @@ at its last one afterwards, as in BonnMotion and ns-2. `lives` has the spans in 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Literal
 
 import numpy as np
@@ -51,6 +52,12 @@ class Trajectory:
     def always_present(self) -> bool:
         return self.lives is _ALWAYS or len(self.lives) == 1 and tuple(self.lives[0]) == ALWAYS[0]
 
+    @cached_property
+    def only_jumps(self) -> bool:
+        """Whether the host moves, but only by jumps, as where each position of a trace holds until the next."""
+        moves = (self.points[1:] != self.points[:-1]).any(axis=1)
+        return bool(moves.any() and not np.diff(self.times)[moves].any())
+
     def present(self, t: float) -> bool:
         return bool(((self.lives[:, 0] <= t) & (t < self.lives[:, 1])).any())
 
@@ -69,6 +76,10 @@ class Trajectory:
         if leg < 0 or leg + 1 >= len(self.times):
             return np.zeros(d)
         return np.asarray((self.points[leg + 1] - self.points[leg]) / (self.times[leg + 1] - self.times[leg]))
+
+    def speed(self, t: float) -> float:
+        """In m/s; NaN where absent, and for a host that only jumps, which would pass for one that stands."""
+        return np.nan if self.only_jumps else float(np.linalg.norm(self.velocity(t)))
 
     def window(self, start: float, duration: float) -> Trajectory:
         """`duration` seconds from `start`, with times relative to `start`."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 import difflib
 import hashlib
 import math
+import os
 import tomllib
 from collections.abc import Iterator, Sequence
 from functools import cache
@@ -28,6 +29,7 @@ from mobility import outside
 from mobility.detect import files_of
 from mobility.stages import stage
 from mobility.wholefile import check_place
+from node.schema import config
 from topologies.file import names_of
 from topologies.problems import about, one_line, show
 from topologies.scenario import Scenario
@@ -257,11 +259,24 @@ def _key(scenario: dict[str, Any]) -> str:
     if any(names != sorted(names) for names in drawn):  # attributes are drawn in their order, which a key would lose
         workload["order"] = drawn
     if motion.get("model") == "outside":
-        motion["sha256"] = outside.models()[motion["name"]].sha256
-    metrics = sorted(part.sha256 for part in outside.parts(outside.METRICS))
+        motion["sha256"] = outside.code(outside.models()[motion["name"]])
+        if files := list(_files_in(motion.get("parameters"))):
+            motion["files"] = list(map(_digest, files))
+    if parts := config.from_outside(scenario["node"]):
+        scenario = scenario | {"parts": {part.name: outside.code(part) for part in parts.values()}}
+    metrics = sorted(map(outside.code, outside.parts(outside.METRICS)))
     return results.key(
         scenario | {"mobility": motion, "workload": workload} | ({"metrics": metrics} if metrics else {})
     )
+
+
+def _files_in(value: object) -> Iterator[str]:
+    """The parameters of a model from outside that name a file, which it may read."""
+    if isinstance(value, dict | list):
+        for inner in value.values() if isinstance(value, dict) else value:
+            yield from _files_in(inner)
+    elif isinstance(value, str) and os.path.isfile(value):
+        yield value
 
 
 @cache

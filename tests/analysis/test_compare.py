@@ -529,3 +529,28 @@ def test_a_short_time_beside_a_long_one_is_not_rounded_away():
     between = difference({1: 1.51}, {1: 0.0018}, paired=True)
     row = comparing.Row(metric, estimate([1.51]), estimate([0.0018]), between, math.nan, "-", 1)
     assert {"1,510 ms", "2 ms"} <= set(comparing._cells(row, 1))
+
+
+def test_metrics_that_only_the_study_or_only_this_command_has_are_named(tmp_path):
+    """As when ROAMCAST_METRICS is set for only one of the two."""
+    rows = [study_table.Row(setting, {}, seed, NUMBERS) for setting in "ab" for seed in (1, 2)]
+    study_table.write(tmp_path, study_table.Table([], rows))
+    (tmp_path / "runs.csv").unlink()
+    assert comparing.compare([tmp_path])[0].notes == []
+    found = parquet.read_table(tmp_path / "runs.parquet")
+    names = ["latency_max" if name == "latency_p99" else name for name in found.column_names]
+    parquet.write_table(found.rename_columns(names), tmp_path / "runs.parquet")
+    unknown, lacking = comparing.compare([tmp_path])[0].notes
+    assert "latency_max" in unknown and "ROAMCAST_METRICS" in unknown and "latency_p99" in lacking
+
+
+def test_a_strategy_from_outside_can_be_compared_with_one_of_ours(tmp_path):
+    ours, theirs = made(tmp_path / "a", 1), made(tmp_path / "b", 1, node__reconcile="hasty")
+    with (theirs / "scenario.toml").open("a") as file:
+        file.write('[parts]\nhasty = "abc"\n')
+    assert list(comparing.compare([ours, theirs])[0].settings) == ["node.reconcile"]
+    edited = made(tmp_path / "c", 2, node__reconcile="hasty")
+    with (edited / "scenario.toml").open("a") as file:
+        file.write('[parts]\nhasty = "def"\n')
+    with pytest.raises(AnalysisError, match="parts.hasty: .* on the same side"):
+        comparing.compare([ours], [theirs, edited])

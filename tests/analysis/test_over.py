@@ -6,13 +6,14 @@ from __future__ import annotations
 import csv
 import json
 import math
+import shutil
 
 import numpy as np
 import pytest
 from scipy import stats
 
 import mobility
-from analysis import analyse, over
+from analysis import analyse, over, roaming
 from analysis.run import read
 from tests.analysis.rundirs import Log
 from tests.cli.command import here
@@ -172,3 +173,19 @@ def test_a_field_run_has_no_distance_and_says_so(runs, tmp_path):
             over.numbers(read(runs[0]), "distance")
     finally:
         (runs[0] / "world.jsonl").write_bytes(world)
+
+
+def test_a_host_that_moves_only_by_jumps_has_no_known_speed(runs, tmp_path):
+    """As in EMANE's logs and Mininet-WiFi's replays, where each position holds until the next."""
+    path = shutil.copytree(runs[0], tmp_path / "run")
+    moved = mobility.read(path / "trace.movements.gz", "bonnmotion")
+    seconds = np.repeat(np.arange(61.0), 2)
+    steps = mobility.Trajectory(seconds[1:], np.column_stack((400.0 + 4 * seconds[:-1], 0 * seconds[1:])))
+    mobility.write(moved.replace(trajectories=[*moved.trajectories[:4], steps]), path / "trace.movements.gz")
+    before, now = (over.numbers(read(one), "speed") for one in (runs[0], path))
+    assert now[over.UNKNOWN]["expected"] == before["3 to 7"]["expected"] == 30
+    assert now["0 to 0.5"]["expected"] == before["0 to 0.5"]["expected"]
+    assert math.isnan(roaming._speed(roaming._ways(read(path)), 4, 20.5))
+    [chart] = over.charts([path], "speed", ["ratio"])
+    assert any("move only by jumps" in note for note in chart.notes)
+    assert not any("jumps" in note for note in over.charts(runs, "speed", ["ratio"])[0].notes)

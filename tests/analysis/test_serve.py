@@ -251,3 +251,10 @@ def test_the_command_serves_on_loopback_and_ends_with_ctrl_c(folder, number):
     process.send_signal(number)
     out, err = process.communicate(timeout=600)
     assert (process.returncode, out, err) == (0, "", "")
+
+
+def test_runs_in_a_subfolder_are_not_passed_over_in_silence(folder):
+    assert "subfolders" not in serve._page(folder)
+    made(folder / "five", "s1")  # as `run --seeds --out runs/five` leaves them
+    made(folder / "away", "inner")
+    assert "Runs in subfolders are not listed: five." in serve._page(folder)

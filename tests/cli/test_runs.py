@@ -178,3 +178,10 @@ def test_every_word_that_is_meant_leads_to_a_command(capsys):
         main.main(["help", "runs"])
     assert ended.value.code == 0 and capsys.readouterr().out.startswith("usage: roamcast runs")
     assert main.main(["help", "frobnicate"]) == 2
+
+
+def test_runs_in_a_subfolder_are_not_passed_over_in_silence(folder, capsys):
+    made(folder / "five" / "s1", 1, "complete")  # as `run --seeds --out runs/five` leaves them
+    assert main.main(["runs"]) == 0
+    [told] = capsys.readouterr().err.splitlines()
+    assert told.endswith("runs/five: the runs in it are left out; give --folder runs/five for them")

@@ -186,3 +186,26 @@ def test_contacts_that_only_touch_the_range_are_noted(trace, tmp_path, radius):
     (tmp_path / "x.movements").write_text("0 0 0 40 40 0\n0 40 100 40 0 100\n")
     printed = trace("inspect", "x.movements", "--range", radius).stdout
     assert ("shorter than 1 ms (1 of 1)" in printed) == (radius == 100)
+
+
+@pytest.mark.parametrize("action", ["inspect", "contacts"])
+@pytest.mark.parametrize(
+    ("name", "text", "words"),
+    [
+        ("early.csv", "time_s,node,x_m,y_m\n-60,a,0,0\n-60,b,0,9\n30,a,0,0\n30,b,0,500\n", ("--range", "100")),
+        ("early.contacts", "1 2 -60 -50\n1 2 10 20\n", ()),
+    ],
+)
+def test_what_happens_before_0_is_not_left_out_in_silence(trace, tmp_path, action, name, text, words):
+    (tmp_path / name).write_text(text)
+    done = trace(action, name, *words)
+    assert "note: the first 60 s are before 0 and are left out; use --time-zero first" in done.stdout + done.stderr
+    done = trace(action, name, *words, "--time-zero", "first")
+    assert "before 0" not in done.stdout + done.stderr
+
+
+def test_hosts_that_move_in_steps_do_not_pass_for_standing(trace, tmp_path):
+    (tmp_path / "a.dat").write_text("".join(f"{2 * k} 0\n" for k in range(11)))
+    steps = trace("inspect", "a.dat", "--step", "1").stdout
+    assert "note: jumps cover 20 m, which speeds and pauses leave out; with them, the mean speed is 2 m/s" in steps
+    assert "jumps" not in trace("inspect", "late.csv", *ANSWERS).stdout

@@ -4,6 +4,7 @@ told."""
 from __future__ import annotations
 
 import hashlib
+import importlib
 import json
 import os
 import re
@@ -15,11 +16,16 @@ import pytest
 
 import mobility
 import topologies
+from analysis import AnalysisError, sides
+from analysis.run import read
+from analysis.seeds import samples
 from emulation import runner
+from emulation.studies import study
 from mobility import outside
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "docs" / "extending.md").read_text(encoding="utf-8")
+SHORT = {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "run.capture": False}
 
 
 def example(name: str) -> str:
@@ -169,3 +175,96 @@ def test_a_metric_from_a_file_is_measured_and_a_bad_one_is_refused(parts):
     ):
         done = measure(name)
         assert done.returncode == 2 and told in done.stderr and done.stderr.count("\n") == 1, done.stderr
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    """A folder on Python's path. Calling it writes files there and forgets all that was loaded, as a new command
+    would."""
+
+    def forget() -> None:
+        for name in [name for name in sys.modules if name.startswith("my_")]:
+            del sys.modules[name]
+        importlib.invalidate_caches()
+        for cached in (outside.loaded, outside._imported, study._digest):
+            cached.cache_clear()
+
+    def write(files: dict[str, str]) -> Path:
+        for name, text in files.items():
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text(text)
+        forget()
+        return tmp_path
+
+    monkeypatch.syspath_prepend(str(tmp_path))
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    monkeypatch.setenv("ROAMCAST_MOBILITY", "")
+    yield write
+    forget()
+
+
+PACKAGE = {
+    "circle.toml": example("circle.toml"),
+    "my_walks-1.0.dist-info/METADATA": "Name: my_walks\nVersion: 1.0\n",
+    "my_walks-1.0.dist-info/entry_points.txt": "[roamcast.mobility]\ncircle = my_walks:circle\n",
+    "my_walks/__init__.py": "from .models import circle\n",
+    "my_walks/models.py": example("circle.py") + "def later():\n    from my_walks.deep import sizes\n",
+    "my_walks/deep/sizes.py": "import my_helper\nfrom .. import models\n",
+    "my_walks/unused.py": "",
+    "my_helper.py": "",
+}
+
+
+def key_of(folder: Path) -> str:
+    return study._key(study._tables(topologies.load(folder / "circle.toml")))
+
+
+@pytest.mark.parametrize("installed", [False, True])
+@pytest.mark.parametrize(
+    ("file", "more"),
+    [
+        ("my_walks/models.py", "CORNERS = 4\n"),
+        ("my_walks/deep/sizes.py", "A = 1\n"),
+        ("my_walks/unused.py", "A = 1\n"),
+        ("my_helper.py", "A = 1\n"),
+    ],
+)
+def test_a_sweep_reuses_no_run_of_a_part_whose_other_modules_have_changed(site, monkeypatch, file, more, installed):
+    """Of an installed package its own modules count, and no others."""
+    folder = site(PACKAGE)
+    if installed:
+        monkeypatch.setattr(outside, "_LIBRARIES", (*outside._LIBRARIES, folder))
+    before = key_of(folder)
+    site({file: PACKAGE[file] + more})
+    assert (key_of(folder) == before) == ("unused" in file or installed and "helper" in file)
+
+
+def test_nor_of_another_version_or_of_another_file_among_its_parameters(site):
+    folder = site(PACKAGE | {"ways.csv": "1"})
+    tables = study._tables(topologies.load(folder / "circle.toml"))
+    tables["mobility"]["parameters"] = {"files": [str(folder / "ways.csv")]}
+    keys = {study._key(tables)}
+    for files in ({"ways.csv": "2"}, {"my_walks-1.0.dist-info/METADATA": "Name: my_walks\nVersion: 1.1\n"}):
+        site(files)
+        keys.add(study._key(tables))
+    assert len(keys) == 3
+
+
+def test_nor_of_a_metric_whose_helper_has_changed_and_neither_is_a_summary_reused(site, monkeypatch):
+    folder = site(PACKAGE | {"mine.py": "import my_helper\nMETRICS = []\n"})
+    run = read(runner.run(topologies.load(folder / "circle.toml", SHORT), folder / "run"))
+    monkeypatch.setenv("ROAMCAST_METRICS", str(folder / "mine.py"))
+    key, inputs = key_of(folder), sides.inputs(run)
+    site({"my_helper.py": "A = 1\n"})
+    assert key_of(folder) != key and sides.inputs(run) != inputs
+
+
+def test_runs_of_a_part_whose_other_modules_differ_are_not_taken_for_seeds_of_one(site):
+    runs = []
+    for seed in (1, 2):
+        folder = site(PACKAGE | {"my_helper.py": f"A = {seed}\n"})
+        scenario = topologies.load(folder / "circle.toml", SHORT | {"run.seed": seed})
+        runs.append(read(runner.run(scenario, folder / f"s{seed}")))
+    assert sides.unlike_parts(runs)
+    with pytest.raises(AnalysisError, match="mobility.name: found circle"):
+        samples(runs)
