@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 import pyarrow as pa
 
 from analysis.frames.flat import Asked
+from analysis.frames.walk import hiding
 from analysis.run import Run, some
 
 SCHEMA = pa.schema([("node", pa.int64()), ("what", pa.string()), ("records", pa.int64()), ("frames", pa.int64())])
@@ -27,10 +28,10 @@ def disagreements(told: Mapping[str, pa.Table], run: Run, asked: Asked) -> pa.Ta
     nodes = set(asked.hosts) - {None}  # also those whose capture holds nothing of ours
     frames, records = _counts(told["sent"]), _counts(told["recorded"])
     rows = [(node, what, records[node, what], frames[node, what]) for node, what in sorted({*frames, *records})]
-    rows += sorted(
-        (node, "events delivered from other hosts", by_records, by_frames)
-        for node, by_records, by_frames in _unseen(told["unseen"])
-    )
+    events = "events delivered from other hosts"
+    if set(hiding(told)) - {"HANDED"}:  # what is handed over comes to its client in another message
+        events += " (frames do not show those sent in pieces)"
+    rows += sorted((node, events, by_records, by_frames) for node, by_records, by_frames in _unseen(told["unseen"]))
     rows = [row for row in rows if row[0] in nodes and row[2] != row[3]]
     rows += [
         (sender, "datagrams of a node without records", 0, count) for sender, count in _strangers(told["seen"], run)

@@ -21,6 +21,7 @@ from analysis.frames.air import airtimes, to_all
 
 BEACON, HEARD, SEQUENCE, ACK, EXPECTED = "HELLO", "heard", "sequence", "ACK", "expected"
 BEACONS = (BEACON, "NEWS", "BEAT")  # the two last are short: what they leave out is as in the one before
+REPLY = "REPLY"  # to a challenge; a beacon behind it is the latest one again
 # of the table of frames, what is read
 COLUMNS = (
     "offset",
@@ -42,6 +43,7 @@ COLUMNS = (
     "sender",
     "epoch",
     "counter",
+    "authenticated",
     "bytes",
     "messages",
     "malformed",
@@ -56,6 +58,7 @@ FLAT = {
             ("sender", _WHOLE),
             ("epoch", _WHOLE),
             ("counter", _WHOLE),
+            ("copy", _FLAG),  # a keyed broadcast: it may be the copy of a unicast, and have the same counter
             ("retry", _WHOLE),
             ("retries", _WHOLE),  # that the capturing radio reports for a frame of its own
             ("time", _WHOLE),
@@ -312,6 +315,7 @@ def _ours(
             sender=sender,
             epoch=frames["epoch"],
             counter=frames["counter"],
+            copy=pc.and_(frames["authenticated"], pa.array(to_all(frames))),
             retry=pc.and_(frames["retry"], pc.is_null(frames["retries"])),  # a report stands for the first try
             retries=pc.fill_null(frames["retries"], 0),
             time=frames["time"],
@@ -374,6 +378,9 @@ def _signals(heard: pa.RecordBatch, capture: int) -> pa.Table:
 
 def _beacons(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Iterator[tuple[str, pa.Table]]:
     rows = np.flatnonzero(pc.is_in(found.of("type"), pa.array(BEACONS)).to_numpy(zero_copy_only=False))
+    replies = np.flatnonzero(pc.equal(found.of("type"), REPLY).to_numpy(zero_copy_only=False))
+    behind = np.isin(rows - 1, replies) & (found.frame[rows - 1] == found.frame[rows]) & (rows > 0)
+    rows = rows[~behind]
     told = [json.loads(fields) for fields in found.of("fields").take(pa.array(rows)).to_pylist()]
     frame = found.frame[rows]
     sequence = [fields.get(SEQUENCE) for fields in told] if has(BEACON, SEQUENCE) else [None] * len(told)

@@ -17,6 +17,8 @@ from analysis.frames.flat import Asked
 
 TURN = 16  # beacons after which a short one's number begins again
 LIFE = ["sender", "epoch", "counter"]
+SENT = [*LIFE, "copy"]  # one transmission, with the radio's retries
+APART = 10**9  # ns between two stamps of one datagram beyond which the clocks of the captures differ
 _TEXT, _WHOLE, _REAL = pa.string(), pa.int64(), pa.float64()
 EVENTS = {
     "carried": pa.schema([("event", _TEXT), ("first", _WHOLE), ("last", _WHOLE), ("transmissions", _WHOLE)]),
@@ -34,6 +36,8 @@ SUMS = {
     "retries": pa.schema([("sender", _WHOLE), ("radio_retries", _WHOLE)]),
     # of sniffers' captures: datagrams, and how many of them stand there again that no radio sent again
     "doubled": pa.schema([("capture", _WHOLE), ("datagrams", _WHOLE), ("again", _WHOLE)]),
+    # datagrams that a capture stamped much later than another did, and by how much at most (ns)
+    "later": pa.schema([("capture", _WHOLE), ("datagrams", _WHOLE), ("most", _WHOLE)]),
     # against records: by its own captures what a host sent (type null: datagrams), and by those of all hosts who is on
     # the air
     "sent": pa.schema([("node", _WHOLE), ("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE)]),
@@ -55,9 +59,10 @@ def told(tables: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, pa
     yield "channels", _channels(addressed)
     yield "retries", _retries(datagrams)
     yield "doubled", _doubled(datagrams.filter(pc.invert(_in(datagrams["capture"], _of_hosts(asked)))))
+    yield "later", _later(datagrams)
     yield "sent", _sent(datagrams, messages, asked)
     ours = datagrams.filter(_in(datagrams["capture"], _of_hosts(asked)))
-    yield "seen", _grouped("seen", _distinct(ours, LIFE), ["sender"], ([], "count_all"))
+    yield "seen", _grouped("seen", _distinct(ours, SENT), ["sender"], ([], "count_all"))
     yield "carried", _carried(messages.filter(pc.is_valid(messages["event"])))
     yield (
         "shown",
@@ -148,10 +153,10 @@ def _airtime(datagrams: pa.Table, messages: pa.Table) -> pa.Table:
     for name in ("first", "again"):
         tries = tries.append_column(f"{name}_air", pc.multiply(tries[name], tries["air"]))
     sums = ("first", "again", "first_air", "again_air")
-    sent = tries.group_by(["capture", *LIFE], use_threads=False).aggregate(
+    sent = tries.group_by(["capture", *SENT], use_threads=False).aggregate(
         [*((name, "sum") for name in sums), ("frame", "min")]
     )
-    once = sent.group_by(LIFE, use_threads=False).aggregate(
+    once = sent.group_by(SENT, use_threads=False).aggregate(
         [*((f"{name}_sum", "max") for name in sums), ("frame_min", "min")]
     )
     rows = pc.index_in(messages["frame"], once["frame_min_min"].combine_chunks())
@@ -179,9 +184,16 @@ def _retries(datagrams: pa.Table) -> pa.Table:
 
 def _doubled(datagrams: pa.Table) -> pa.Table:
     once = datagrams.filter(pc.equal(pc.fill_null(datagrams["retry"], 0), 0))
-    each = once.group_by(["capture", *LIFE], use_threads=False).aggregate([([], "count_all")])
+    each = once.group_by(["capture", *SENT], use_threads=False).aggregate([([], "count_all")])
     again = each.append_column("again", pc.subtract(each["count_all"], 1))
     return _grouped("doubled", again, ["capture"], ([], "count_all"), ("again", "sum"))
+
+
+def _later(datagrams: pa.Table) -> pa.Table:
+    each = datagrams.group_by(["capture", *SENT], use_threads=False).aggregate([("time", "min")])
+    both = each.join(each.group_by(SENT, use_threads=False).aggregate([("time_min", "min")]), SENT, use_threads=False)
+    late = both.append_column("by", pc.subtract(both["time_min"], both["time_min_min"]))
+    return _grouped("later", late.filter(pc.greater(late["by"], APART)), ["capture"], ([], "count_all"), ("by", "max"))
 
 
 def _sent(datagrams: pa.Table, messages: pa.Table, asked: Asked) -> pa.Table:
@@ -198,7 +210,7 @@ def _sent(datagrams: pa.Table, messages: pa.Table, asked: Asked) -> pa.Table:
     ]
     if not own:
         return SUMS["sent"].empty_table()
-    once = pa.concat_tables(own).group_by(LIFE, use_threads=False).aggregate([("frame", "min")])
+    once = pa.concat_tables(own).group_by(SENT, use_threads=False).aggregate([("frame", "min")])
     sent = messages.filter(pc.is_in(messages["frame"], once["frame_min"].combine_chunks()))
     each = _grouped("sent", sent, ["sender", "type"], ([], "count_all"), ("bytes", "sum"))
     whole = once.group_by("sender", use_threads=False).aggregate([([], "count_all")])
@@ -214,7 +226,7 @@ def _of_hosts(asked: Asked) -> list[int]:
 
 def _carried(messages: pa.Table) -> pa.Table:
     times = messages.group_by("event", use_threads=False).aggregate([("time", "min"), ("time", "max")])
-    sent = _distinct(messages, ["event", *LIFE]).group_by("event", use_threads=False).aggregate([([], "count_all")])
+    sent = _distinct(messages, ["event", *SENT]).group_by("event", use_threads=False).aggregate([([], "count_all")])
     return (
         times.join(sent, "event")
         .select(["event", "time_min", "time_max", "count_all"])

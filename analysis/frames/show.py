@@ -217,6 +217,8 @@ def of_run(
     store.bring(context, run)
     ask = store.asked(run, rates)
     told = job.told(context, store.pieces(run, ask), ask, _events(out))
+    if run.world != "field":  # one clock stamped all, and a late frame has waited in a queue
+        told["later"] = told["later"][:0]
     tables = {**walk(told, ask)._asdict(), "disagreements": store.compare(run, told, ask)}
     _write(tables, out)
     return tables, _counts(told), _capture_notes(told, ask)

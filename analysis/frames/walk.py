@@ -27,6 +27,8 @@ from analysis.run import some
 
 HOST = re.compile("0|[1-9][0-9]*")  # a capture so named is of that host of the run; 03 is a sniffer's
 UNSEEN = {"cut", "dropped", "unread"}  # words of `malformed` for frames that were sound on the air
+HIDING = ("FRAGMENT", "PART", "HANDED")  # messages that may hold events, which are not read
+FEW = 10  # datagrams with a late stamp that say nothing of a clock: somebody may have replayed them
 PAIR = ["receiver", "sender"]
 
 
@@ -181,10 +183,12 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"the datagrams of node {sender} came from {radios} addresses: they count as one node's, but two "
                 "devices may share this id"
             )
-    if unknown := sorted(set(told["telling"]["node"].to_pylist()) - _known(told, asked)):
+    yield from _left_out(told, asked)
+    late = _grouped(told["later"], ["capture"], {"datagrams": "sum", "most": "max"}).sort_by("capture")
+    for row in late.filter(pc.greater(late["datagrams"], FEW)).to_pylist():
         yield (
-            f"of some nodes ({some(unknown)}) only short beacons were captured, which list no neighbors: these nodes "
-            "are left out of the hidden terminals; capture for longer"
+            f"{asked.captures[row['capture']]} stamped {row['datagrams']:,} datagrams up to {row['most'] / 1e9:,.1f} s "
+            "later than another capture: their clocks differ, and so the times `first` and `last` are off by as much"
         )
     spans = sorted(
         (min(row["first"] for row in timed), max(row["last"] for row in timed), asked.captures[capture])
@@ -197,6 +201,28 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"{early} ends before {late} begins: they count as two receivers, and of foreign frames only the "
                 "fuller one's count; if they are pieces of one capture, join them with `mergecap -a`"
             )
+
+
+def _left_out(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
+    """Notes on nodes and events that were on the air, and that the tables lack."""
+    beaconing, known = set(told["telling"]["node"].to_pylist()), _known(told, asked)
+    if unknown := sorted(beaconing - known):
+        yield (
+            f"of some nodes ({some(unknown)}) only short beacons were captured, which list no neighbors: these nodes "
+            "are left out of the hidden terminals; capture for longer"
+        )
+    if mute := sorted(set(told["signals"]["sender"].to_pylist()) - beaconing - known):
+        yield f"of some nodes ({some(mute)}) no beacon was captured: they are left out of the hidden terminals"
+    if types := hiding(told):
+        yield (
+            f"events inside {' and '.join(types)} messages are not read: the table of events lacks large events, and "
+            "what brokers handed over for roaming clients"
+        )
+
+
+def hiding(told: Mapping[str, pa.Table]) -> list[str]:
+    """Those of HIDING that were on the air."""
+    return sorted(set(told["airtime"]["type"].to_pylist()) & set(HIDING))
 
 
 def _airtime(told: Mapping[str, pa.Table]) -> pa.Table:

@@ -258,7 +258,9 @@ def test_a_merge_of_several_captures_is_told(spark, tmp_path):
         sent = [
             (made.radiotap(0, made.hello(0, k)), made.radiotap(0, made.hello(0, k), retry=retry)) for k in range(1, 31)
         ]
-        (tmp_path / name).write_bytes(made.pcap([frame for both in sent for frame in both[:times]], 127))
+        (tmp_path / name).write_bytes(
+            made.pcap([frame for both in sent for frame in both[:times]], 127, step=1 / times)
+        )
         return tmp_path / name
 
     found = show.of_captures(

@@ -4,9 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from analysis.frames import datagrams
+import topologies
+from analysis import run as runs
+from analysis.frames import datagrams, show, walk
+from analysis.local import Local
+from emulation import runner
 from node import wire
 from node.ids import Peer
+from tests.analysis import captures as made
+from tests.analysis.test_sniffed import ASKED, told
 from tests.node.sealed import SEAL
 
 
@@ -17,3 +23,42 @@ def test_a_keyed_datagram_is_read(to, marks):
     found = datagrams.read(payload)
     assert found[:4] == (17, 3, 12, True) and [one.type for one in found.messages] == ["CHALLENGE", "REPLY"]
     assert sum(one.bytes for one in found.messages) == len(payload)
+
+
+def keyed(counter: int, messages: list, to: int | None = None, marks: int = 0) -> bytes:
+    payload = wire.encode(Peer(1, 1), counter, messages, SEAL._replace(to=to, marks=marks))
+    return made.radiotap(1, payload, None if marks & wire.COPY else to)
+
+
+def test_a_beacon_that_a_reply_repeats_is_neither_heard_nor_missed(tmp_path):
+    reply = wire.Reply(bytes(8))
+    frames = [
+        keyed(1, [wire.Beat(1, 0), reply]),  # a reply that rides on a new beacon
+        keyed(2, [wire.Beat(2, 0)]),
+        keyed(3, [reply, wire.Beat(2, 0)], to=5),
+        keyed(4, [reply], to=5),
+        keyed(5, [wire.Beat(3, 0)]),
+        keyed(7, [reply, wire.Beat(4, 0)], to=5),
+        keyed(8, [wire.Beat(5, 0)]),
+    ]
+    [row] = walk.walk(told(tmp_path, made.pcap(frames, 127)), ASKED).hearing.to_pylist()
+    assert (row["beacons"], row["beacons_missed"]) == (4, 1)
+
+
+def test_a_unicast_and_its_copy_are_two_transmissions_and_no_merge(tmp_path):
+    data = wire.Data(((5, 9, 0),), wire.Event(1, 1, 1, 0.0, 0, {}, b""))
+    found = told(tmp_path, made.pcap([keyed(1, [data], 5), keyed(1, [data], 5, wire.COPY)], 127))
+    tables = walk.walk(found, ASKED)
+    assert tables.events["transmissions"].to_pylist() == tables.airtime["messages"].to_pylist() == [2]
+    assert list(walk.doubled(found, ASKED)) == [("a", 2, 0)] and tables.channels["again"].to_pylist() == [0]
+
+
+def test_frames_and_records_of_a_keyed_simulation_agree(tmp_path):
+    (tmp_path / "a.toml").write_text(
+        "[run]\nduration = 6\nwarm_up = 1\ndeadline = 1\ngrace = 0\n[hosts]\ncount = 3\n[mobility]\nmodel = 'static'\n"
+        "positions = [[0, 0], [100, 0], [200, 0]]\n[radio]\nrange = 150\n[node]\nsecret = 'emulated'\n"
+    )
+    run = runs.read(runner.run(topologies.load(tmp_path / "a.toml"), tmp_path / "run", lambda *_: None))
+    tables, _, notes = show.of_run(Local(), run, ASKED.rates, None)
+    assert not notes and not tables["disagreements"].to_pylist()
+    assert set(tables["hearing"]["beacons_missed"].to_pylist()) == {0}

@@ -12,6 +12,7 @@ from scapy.layers.inet6 import IPv6
 from analysis import signals
 from analysis.frames import capture, job, show, walk
 from analysis.frames.flat import Asked
+from analysis.local import Local
 from tests.analysis import captures as made
 
 ASKED = Asked(("a",), (None,), False, (6e6, 24e6), 0)
@@ -101,3 +102,18 @@ def test_a_bit_that_flipped_on_the_air_is_found_by_the_checksum(tmp_path, ip, co
     found = told(tmp_path, made.pcap([AIR[:45] + packet, AIR[:45] + damaged], 127))
     assert found["counts"]["ours"].to_pylist() == [1]
     assert found["malformed"]["example"].to_pylist() == ["udp: its checksum is wrong"]
+
+
+def test_events_in_pieces_and_nodes_without_beacons_are_not_left_out_in_silence(tmp_path):
+    piece = made.datagram(2, 1, made.message("FRAGMENT", addressees=[[1, 9, 0]], piece=b"a"))
+    mute, pieces = walk.doubts(told(tmp_path, made.pcap([AIR, made.radiotap(2, piece)], 127)), ASKED)
+    assert "nodes (2) no beacon was captured" in mute and "events inside FRAGMENT messages are not read" in pieces
+
+
+@pytest.mark.parametrize("ahead", [0.01, 30.0])
+def test_sniffers_whose_clocks_differ_are_named(tmp_path, ahead):
+    frames = [made.radiotap(1, made.hello(1, k)) for k in range(60)]
+    for name, start in (("a", 0.0), ("b", ahead)):
+        (tmp_path / f"{name}.pcap").write_bytes(made.pcap(frames, 127, start=start))
+    notes = show.of_captures(Local(), sorted(tmp_path.iterdir()), ASKED.rates, None)[2]
+    assert [note.partition(" later")[0] for note in notes] == ["b stamped 60 datagrams up to 30.0 s"] * (ahead > 1)
