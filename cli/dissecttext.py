@@ -43,7 +43,7 @@ def lines(path: Path) -> Iterator[str]:
 
 
 def _line(packet: Packet, link: int) -> str:
-    from analysis.frames import layers
+    from analysis.frames import datagrams, layers
     from analysis.frames.table import datagram_of
     from emulation import dissect
     from topologies.problems import one_line
@@ -51,8 +51,11 @@ def _line(packet: Packet, link: int) -> str:
     when = "(no time)"
     if packet.time is not None:
         when = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")
-    line = f"{when} {dissect.summary(link, packet.data)}"
     found = layers.read(link, packet.length or 0, packet.data)
+    # scapy misses datagrams behind some headers of 802.11, and takes one that ICMP quotes for a frame's own
+    ours = found.payload and datagrams.PORT in (found.ports or ()) and dissect.datagram_summary(found.payload)
+    what = f"{found.source} > {found.destination} {ours}" if ours else dissect.summary(link, packet.data)
+    line = f"{when} {what}"
     if found.signal is not None:
         line += f" {found.signal} dBm"
     if found.retries:

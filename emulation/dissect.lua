@@ -149,7 +149,7 @@ local function plain(item)
     for i, one in ipairs(item.value) do parts[i] = plain(one) end
     return "[" .. table.concat(parts, ", ") .. "]"
   end
-  return number_text(item.value)
+  return item.major == 0 and tostring(item.wide) or number_text(item.value) -- a number of Lua has 53 bits
 end
 
 local function constraint_text(item)
@@ -236,13 +236,16 @@ local function add_message(tree, tvb, item, names)
     if not value then error(message.name .. " has too few fields") end
     if field.type.kind == "message" then
       inside = add_message(branch, tvb, value, {})
+    elseif field.type.kind == "list" and field.type[1].kind == "message" and value.major == 4 then
+      branch:add(fields[message.name .. "." .. field.name], tvb(value.from, value.size), #value.value .. " messages")
+      for _, one in ipairs(value.value) do add_message(branch, tvb, one, {}) end
     else
       add_field(branch, tvb, field, fields[message.name .. "." .. field.name], value)
     end
   end
   if #item.value > #message.fields + 1 then error(message.name .. " has too many fields") end
   names[#names + 1] = inside and message.name .. "(" .. inside .. ")" or message.name
-  return message.name
+  return names[#names]
 end
 
 local function add_body(tree, tvb, stop, names)

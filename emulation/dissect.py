@@ -33,7 +33,7 @@ from scapy.fields import (
     XStrFixedLenField,
 )
 from scapy.layers import dot11  # noqa: F401  # registers the link types of 802.11
-from scapy.layers.inet import IP, UDP
+from scapy.layers.inet import UDP
 from scapy.packet import Packet, bind_layers
 
 from node import schema
@@ -244,14 +244,21 @@ bind_layers(UDP, Roamcast, sport=_HEADER.port)
 
 
 def summary(link: int, data: bytes) -> str:
-    """A frame of this pcap link type in one line: its addresses and messages, or else scapy's summary."""
+    """A frame of this pcap link type in one line, as scapy names its layers."""
     try:
         frame = conf.l2types.num2layer[link](data)
     except Exception:  # an unknown link type, or whatever a layer of scapy raises for bytes that it cannot read
         frame = conf.raw_layer(data)
-    if Roamcast in frame and IP in frame:
-        return f"{frame[IP].src} > {frame[IP].dst} {frame[Roamcast].mysummary()}"
     return str(frame.summary())
+
+
+def datagram_summary(payload: bytes) -> str | None:
+    """A payload of UDP in one line; None for what is no datagram of ours, or cannot be read."""
+    try:
+        found = Roamcast(payload)
+    except Exception:  # as in `summary`
+        return None
+    return found.mysummary() if isinstance(found, Roamcast) else None
 
 
 # ---- Wireshark -----------------------------------------------------------------------------------------

@@ -374,3 +374,45 @@ def test_scapy_shows_no_text_that_a_terminal_would_obey(capture):
 def test_tshark_shows_no_text_that_a_terminal_would_obey(capture, how):
     shown = tshark(capture(evil_datagram()), *how)
     assert all(c.isprintable() or c in "\n\t" for c in shown) and (SHOWN in shown or not how)
+
+
+# ---- nothing passes for something else ---------------------------------------------------------------
+
+_PACKET = captures.udp(1, captures.hello(1, 1))
+_QOS = bytes.fromhex("0000") + captures.mac(None) + captures.mac(1) * 2 + bytes(2)  # behind the frame control
+_SNAP = bytes.fromhex("aaaa030000000800")
+
+
+def line_of(tmp_path: Path, link: int, data: bytes) -> str:
+    (tmp_path / "a.pcap").write_bytes(captures.pcap([data], link))
+    [line] = dissecttext.lines(tmp_path / "a.pcap")
+    return line.partition(" ")[2]
+
+
+@pytest.mark.parametrize(
+    ("flags", "head"),
+    [
+        (0, b"\x88\2" + _QOS + b"\0\1" + bytes([0, 31, 1, 0, 0, 0])),
+        (0x20, b"\x88\0" + _QOS + bytes(4)),
+        (0, b"\x88\x80" + _QOS + bytes(6)),
+    ],
+    ids=["mesh", "padded", "HT control"],
+)
+def test_a_datagram_is_shown_behind_every_header_that_frames_reads(tmp_path, flags, head):
+    data = struct.pack("<BBHIB", 0, 0, 9, 2, flags) + head + _SNAP + _PACKET
+    assert line_of(tmp_path, 127, data) == "10.0.0.2 > 10.255.255.255 Roamcast 1.1 #1 HELLO"
+
+
+def test_an_error_that_quotes_a_datagram_does_not_pass_for_it(tmp_path):
+    error = frame(b"")[Ether].copy()
+    error.payload = IP(src="10.0.0.9", dst="10.0.0.2", proto=1) / (b"\3\3" + bytes(6) + _PACKET)
+    assert "ICMP" in line_of(tmp_path, 1, bytes(error))
+
+
+@pytest.mark.needs("tshark")
+def test_tshark_finds_events_that_are_handed_over_and_rounds_no_number(capture):
+    handed = wire.Data((), wire.Handed(1, 2, "events", 3, True, (wire.Late(1, EVENT),), b"", (1, 2)))
+    attach = wire.Attach(1, 1, ((1, 2, 2**53 + 1),), (), b"", b"", b"", b"", b"")
+    files = capture(wire.encode(ME, 1, [handed, attach, wire.Data((), wire.Owned((), SUB))]))
+    shown = tshark(files, "-Y", "roamcast.event.sequence == 9", "-O", "roamcast")
+    assert "(1, 2, 9007199254740993)" in shown and "DATA(HANDED), ATTACH, DATA(OWNED(SUB))" in shown
