@@ -16,6 +16,7 @@ from analysis import breakdown
 from analysis.event import TOLD, events, named
 from analysis.judge import Found, Judge, Known
 from analysis.local import Context
+from analysis.unrecorded import Numbered
 
 TOGETHER = 200_000  # records that name events, for a task that judges; it holds them in memory
 ROWS = 50_000  # of a table that are read at once
@@ -95,16 +96,15 @@ def _task(event: str, tasks: int) -> int:
 
 def added(
     found: Sequence[Found],
-) -> tuple[Counter[str], dict[tuple[int, int], tuple[int, int, int]], dict[int, tuple[float, int]]]:
+) -> tuple[Counter[str], dict[tuple[int, int], Numbered], dict[int, tuple[float, int]]]:
     """`sums`, `lives` and `came` of all tasks together."""
     sums: Counter[str] = Counter()
-    lives: dict[tuple[int, int], tuple[int, int, int]] = {}
+    lives: dict[tuple[int, int], Numbered] = {}
     came: dict[int, tuple[float, int]] = {}
     for one in found:
         sums.update(one.sums)
-        for life, (highest, published, delivered) in one.lives.items():
-            known = lives.get(life, (0, 0, 0))
-            lives[life] = (max(known[0], highest), known[1] + published, known[2] + delivered)
+        for life, numbered in one.lives.items():
+            lives[life] = lives.get(life, Numbered()).plus(numbered)
         for row, (first, again) in one.came.items():
             before = came.get(row, (np.inf, 0))
             came[row] = (min(before[0], first), before[1] + again)

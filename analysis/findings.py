@@ -170,7 +170,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         moves=moves,
         recoveries=recovery.recoveries(tables),
         heard=heard,
-        unrecorded=unrecorded.unrecorded(named),
+        unrecorded=unrecorded.unrecorded(named, known.ends.numbers),
         odd=_odd(tables, sums),
         episodes=episodes,
         healed=healing.facts(episodes, audit),

@@ -25,6 +25,7 @@ from analysis.fragments import Forest, Hop, Pieces, Standings
 from analysis.losses import Evidence, Loss, Losses, Signs, blamed
 from analysis.routes import Routes
 from analysis.run import Rules
+from analysis.unrecorded import Numbered
 
 _TEXT, _WHOLE, _REAL, _FLAG = pa.string(), pa.int64(), pa.float64(), pa.bool_()
 OUTCOMES = pa.schema(
@@ -86,8 +87,7 @@ class Found(NamedTuple):
     breaches: dict[str, tuple[int, list[Breach]]]  # Safety.found
     # `sent`, `misrouted` messages; `remote`, `local` deliveries; events published `twice`, `foreign`, `doubled`
     sums: Counter[str]
-    # (source, epoch) -> highest number, events published, others delivered
-    lives: dict[tuple[int, int], tuple[int, int, int]]
+    lives: dict[tuple[int, int], Numbered]  # by source and epoch
     # row of the attachments -> first event (s, inf for none) and duplicates meanwhile
     came: dict[int, tuple[float, int]]
     spoiled: set[float]  # s: when events were published that corruption lost, or reached the wrong client
@@ -107,7 +107,7 @@ class Judge:
         self._spoiled: set[float] = set()
         self._rows: list[tuple[object, ...]] = []
         self._sums: Counter[str] = Counter()
-        self._lives: dict[tuple[int, int], tuple[int, int, int]] = {}
+        self._lives: dict[tuple[int, int], Numbered] = {}
         self._came: dict[int, tuple[float, int]] = {}
 
     def judge(self, events: Iterable[Event]) -> Verdict:
@@ -197,12 +197,9 @@ class Judge:
         )
         if event.told.keys() - {"refused"}:
             life = (source, int(event.life.partition(".")[2]))
-            highest, published, delivered = self._lives.get(life, (0, 0, 0))
-            self._lives[life] = (
-                max(highest, event.number),
-                published + bool(made),
-                delivered + (bool(came) and not made),
-            )
+            beyond = event.number > self._known.ends.numbers.get(event.life, 0)
+            one = Numbered(event.number, bool(made), bool(came) and not made, beyond)
+            self._lives[life] = self._lives.get(life, Numbered()).plus(one)
 
     def _stays(self, event: Event, attached: Attached) -> None:
         """What came to clients that roam, by their attachments."""

@@ -19,7 +19,7 @@ from pathlib import Path
 import tomli_w
 
 from emulation import clockdoubts, fieldlog
-from emulation.alignment import WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
+from emulation.alignment import ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
 from emulation.fieldsettings import contradictions
 from emulation.records import AppendOnly
@@ -292,6 +292,7 @@ class _Writer:
     def __init__(self, clocks: dict[LifeId, Clock], gathered: _Gathered) -> None:
         self.moved = 0
         self.untold = 0  # deliveries of what lives without a clock published
+        self.namesakes = 0  # deliveries of events that are not the published one of their name
         self.furthest = 0.0  # s that a delivery was moved
         self._clocks = clocks
         self._lives = gathered.lives
@@ -326,7 +327,9 @@ class _Writer:
             self.untold += 1
             return
         began = max(round(self._clocks[by].run_time(self._sleeps.time(by, at)), 6), 0.0)
-        if record["t"] < began and record["event"] in self._published:  # otherwise the time may be forged
+        namesake = abs(record["published"] - at) > ROUNDING
+        self.namesakes += namesake
+        if record["t"] < began and record["event"] in self._published and not namesake:  # else it may be forged
             self.moved += 1
             self.furthest = max(self.furthest, began - record["t"])
             record["t"] = began
@@ -482,6 +485,12 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sle
         yield (
             f"{_count(writer.moved, 'delivery', 'deliveries')} moved to the time of publication: clocks that are "
             f"a little off put them up to {1000 * writer.furthest:,.1f} ms before it"
+        )
+    if writer.namesakes:
+        yield (
+            f"{_count(writer.namesakes, 'delivery', 'deliveries')} of events with the id of a recorded publication "
+            "but another time: they were forged, or come from an earlier life with the same epoch; they count as "
+            "deliveries of that publication, so the delivery ratio may be too high"
         )
     if writer.untold:
         yield (

@@ -57,3 +57,27 @@ def test_captures_count_from_the_very_start_and_the_nodes_version_is_said(tmp_pa
 def test_a_life_that_only_an_event_places_is_named_and_has_no_bound(tmp_path):
     assert "only events place it" in notes(tmp_path, n0=a_life(0, None), n1=a_life(1, 0))
     assert [clock["wrong"] for clock in runs.read(tmp_path / "run").manifest["clocks"]] == [0, None]
+
+
+def with_delivery(t: float, event: str, published: float) -> list[dict]:
+    """Node 0, which has that delivery in place of node 1's fortieth event."""
+    one = record(t, 0, "delivered", client="a", event=event, hops=1, published=published, recovered=False)
+    return sorted([*(r for r in a_life(0, 1) if r.get("event") != "1.100.40"), one], key=lambda r: r["t"])
+
+
+@pytest.mark.parametrize(("t", "claimed", "early"), [(20.5, 20.5, 1), (42.5, 3.0, 0), (42.5, 40.0, 0)])
+def test_an_event_with_the_id_of_another_is_named_and_not_moved(tmp_path, t, claimed, early):
+    said = notes(tmp_path, n0=with_delivery(t, "1.100.40", claimed), n1=a_life(1, 0))
+    assert ("but another time" in said) == (claimed != 40.0) and "moved" not in said
+    assert findings(Local(), runs.read(tmp_path / "run")).numbers["unpublished"] == early
+
+
+@pytest.mark.parametrize(
+    ("event", "missing", "doubted"), [("1.100.63", 3, False), ("1.100.4000000000", 1, True), ("1.7.5000", 1, True)]
+)
+def test_a_forged_number_does_not_make_up_publications(tmp_path, event, missing, doubted):
+    notes(tmp_path, n0=with_delivery(63.5, event, 63.0), n1=a_life(1, 0)[:-1])
+    found = findings(Local(), runs.read(tmp_path / "run"))
+    said = "\n".join(found.notes)
+    assert found.numbers["unrecorded"] == missing and f"{missing} rest on numbers that only other hosts" in said
+    assert (f"as forged ones may ({event})" in said) == doubted
