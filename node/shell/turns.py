@@ -8,27 +8,31 @@ one, and all other senders share one. Within an account, the senders take turns.
 from __future__ import annotations
 
 from collections import deque
+from operator import attrgetter
 
 from node.memory import Memory
 
 OF_ONE, WAITING = 512, 1024  # datagrams that wait: of one sender, and of all
 
 Sender = tuple[str, int]  # address and port
+_DUE, _SIZE = attrgetter("due"), attrgetter("size")
 
 
 class _Account:
-    __slots__ = ("queues", "size")
+    __slots__ = ("due", "name", "queues", "size")
 
-    def __init__(self) -> None:
+    def __init__(self, name: str) -> None:
+        self.name = name  # the address; "" for strangers
+        self.due = 0.0  # s of processor time at which it is served next
         self.queues: dict[Sender, deque[bytes]] = {}  # whose turn is next first
         self.size = 0
 
 
 class Turns:
     def __init__(self) -> None:
-        self._accounts: dict[str, _Account] = {}  # those with datagrams, by address; "" for strangers
-        self._due: Memory[str, float] = Memory(WAITING)  # s of processor time at which each is served next
-        self._served = "", 0.0  # the latest account, and when it was due
+        self._accounts: dict[str, _Account] = {}  # those with datagrams
+        self._idle: Memory[str, _Account] = Memory(WAITING)  # those without, which keep their debts
+        self._served, self._now = _Account(""), 0.0  # the latest account, and when it was due
         self._size = 0
 
     def __len__(self) -> int:
@@ -39,32 +43,32 @@ class Turns:
         name = sender[0] if partner else ""
         account = self._accounts.get(name)
         if account is None:
-            account = self._accounts[name] = _Account()
-            self._due.remember(name, max(self._due.get(name, 0.0), self._served[1]))
-        queue = account.queues.setdefault(sender, deque())
-        if len(queue) == OF_ONE:
+            account = self._accounts[name] = self._idle.pop(name, None) or _Account(name)
+            account.due = max(account.due, self._now)
+        queue = account.queues.get(sender)
+        if queue is None:
+            queue = account.queues[sender] = deque()
+        elif len(queue) == OF_ONE:
             return False
         queue.append(datagram)
         account.size += 1
         self._size += 1
         if self._size <= WAITING:
             return True
-        self._pop(max(self._accounts, key=lambda one: self._accounts[one].size))
+        self._pop(max(self._accounts.values(), key=_SIZE))
         return False
 
     def take(self) -> tuple[Sender, bytes]:
         """The next datagram; some must wait."""
-        name = min(self._accounts, key=lambda one: self._due.get(one, 0.0))
-        self._served = name, self._due.get(name, self._served[1])
-        return self._pop(name)
+        account = self._served = min(self._accounts.values(), key=_DUE)
+        self._now = account.due
+        return self._pop(account)
 
     def charge(self, seconds: float) -> None:
         """The datagram that was taken last has taken so long."""
-        name, due = self._served
-        self._due.remember(name, due + seconds)
+        self._served.due += seconds
 
-    def _pop(self, name: str) -> tuple[Sender, bytes]:
-        account = self._accounts[name]
+    def _pop(self, account: _Account) -> tuple[Sender, bytes]:
         sender = next(iter(account.queues))
         queue = account.queues.pop(sender)
         datagram = queue.popleft()
@@ -73,5 +77,5 @@ class Turns:
         account.size -= 1
         self._size -= 1
         if not account.size:
-            del self._accounts[name]
+            self._idle.remember(account.name, self._accounts.pop(account.name))
         return sender, datagram
