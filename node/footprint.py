@@ -11,7 +11,10 @@ from node.filters import Filter
 def footprint_of(item: object) -> int:
     """Of a message or one of its fields, in bytes, about."""
     if isinstance(item, tuple):
-        return 56 + sum([32 if type(one) is int else 8 + footprint_of(one) for one in item])
+        size = 56
+        for one in item:  # without a call for what long lists consist of
+            size += 32 if type(one) is int else 56 + len(one) if type(one) is bytes else 8 + footprint_of(one)
+        return size
     if isinstance(item, (bytes, str)):
         return 48 + len(item) * (1 if isinstance(item, bytes) or item.isascii() else 4)
     if isinstance(item, Filter):

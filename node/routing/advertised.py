@@ -90,7 +90,8 @@ class AdvertisedForwarding(SubscriptionForwarding):
 
     # ---- subscriptions ----------------------------------------------------------------------------
     def is_offered(self, link: LinkId, wanted: Filter) -> Question:
-        advertisements = list(self.advertisements.table.filters_of(link).values())
+        table = self.advertisements.table  # it may still hold what was advertised before the link was lost
+        advertisements = [] if link in table.lost else list(table.filters_of(link).values())
         yield len(advertisements) // 64
         for offered in advertisements:
             yield cost(wanted, offered)

@@ -113,6 +113,12 @@ class Backlog:
         """Forget the subject's job, unless it has begun."""
         self._waiting.pop(subject, None)
 
+    def dropping(self) -> Job:
+        """Forget the jobs that wait. Even that takes a while, because Python closes each."""
+        while self._waiting:
+            self._waiting.popitem()
+            yield 2
+
     def advance(self, budget: Budget) -> bool:
         """Work until all jobs are done (True) or the budget is spent (False)."""
         while self._running or self._waiting:

@@ -31,8 +31,8 @@ def _later(env: Runtime, job: Job) -> None:
 
 def _freeing(links: list[Told], table: SubscriptionTable) -> Job:
     while links:
-        yield len(links[-1].filters)
-        links.pop().drop_jobs()
+        yield from links[-1].drop_jobs().dropping()
+        yield len(links.pop().filters)
     filters = table.distinct()
     while filters:
         wanted = filters.pop()

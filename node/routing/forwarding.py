@@ -119,7 +119,8 @@ class SubscriptionForwarding(Replaying):
         of them is not withdrawn before `let_go(link)`."""
         if link not in self.links:
             return
-        self.links.pop(link).drop_jobs()
+        if len(jobs := self.links.pop(link).drop_jobs()) > MANY_TO_REMOVE and self._slices_links:
+            self._removals.queue(("jobs", link), jobs.dropping())
         self.holding.forget(link)
         self.room.crowded.discard(link)
         self.unsent.pop(link, None)
@@ -132,7 +133,7 @@ class SubscriptionForwarding(Replaying):
             self.holding.keep(link, filters)
         if self._slices_links and len(filters) > MANY_TO_REMOVE:
             self.table.lost.add(link)
-            self._removals.add(link, self._removing(link), self.budget)
+            self._removals.queue(link, self._removing(link))  # one input can remove the link from three tables
         else:
             self._remove_entries(link)
         self.flush()

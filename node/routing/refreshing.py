@@ -10,6 +10,8 @@ from node.filters import Filter
 from node.routing import backlog
 from node.routing.table import FilterHash
 
+MANY = 1024  # subscriptions
+
 Subscriptions = list[tuple[str, Filter]]  # (client, filter)
 
 
@@ -25,9 +27,11 @@ class Refreshing:
         self._timer: Timer | None = None
 
     def add(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
-        """Renew the first portion now, so that a single new subscription never waits, and the rest in turn."""
+        """Renew the first portion now, so that a single new subscription never waits, and the rest in turn. Of very
+        many, even the first portion waits, because queueing them is enough for one input."""
+        subscriptions = list(subscriptions)
         rest = iter(subscriptions)
-        portion = self._portion(rest) if self._sliced else list(rest)
+        portion = list(rest) if not self._sliced else self._portion(rest) if len(subscriptions) <= MANY else []
         for client, wanted in rest:
             self._due[client, wanted.hash] = wanted
         self._hand_over(portion)

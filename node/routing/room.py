@@ -11,6 +11,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection
 
+from node.allowance import BREATH
 from node.config import NodeConfig
 from node.environment import Runtime
 from node.filters import Filter
@@ -76,6 +77,8 @@ class Room:
                 if shut:
                     what = "bytes of memory for filters told over link {}, which is asked for all events instead"
                     self._record(what, link, self._told)
+                    # Freeing these takes as long as all the rest of shutting, so it gets an input of its own.
+                    self._env.call_later(BREATH, [told[link].cover, told[link].backlog].clear)
         return turning
 
     def _record(self, what: str, link: LinkId, limit: float) -> None:

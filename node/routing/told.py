@@ -83,9 +83,11 @@ class Told:
         self.shut = False  # the broker has no memory for this link, which is told only the umbrella (room.py)
         self.pace = Pace()
 
-    def drop_jobs(self) -> None:
-        """Call it when the link ends: its jobs refer to this object, so only a full collection would free them."""
-        self.backlog = Backlog()
+    def drop_jobs(self) -> Backlog:
+        """Call it when the link ends: its jobs refer to this object, so only a full collection would free them.
+        Returns them, for a caller that frees them in slices."""
+        dropped, self.backlog = self.backlog, Backlog()
+        return dropped
 
     def whole(self) -> Mapping[FilterHash, Filter]:
         """`filters` and the umbrella."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import sys
+import weakref
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,6 +17,7 @@ from node import lines
 from node.control import Control
 from node.filters import parse
 from node.ids import LinkId
+from node.routing import backlog
 from node.shell import garbage
 from tests.bench import members_inputs, members_large, members_leased
 from tests.node.campaign import Attacker, Field
@@ -81,6 +83,34 @@ def test_a_table_that_is_replaced_leaves_no_cycles(strategy, forwarding):
         for _ in range(3):
             hub.overrun("clock")
         hub.run(1.0)
+
+
+@pytest.mark.parametrize("end", ["link", "table"])
+def test_many_unfinished_jobs_are_freed_in_slices(end):
+    hub, freed = members_leased.Hub("colored", "covering", float), []
+    table = hub.routing.current.inner
+    for number in range(backlog.STEPS):
+        job = (steps for steps in [1])
+        weakref.finalize(job, lambda: freed.append(hub.time))
+        table.links[hub.links[0]].backlog.queue(number, job)
+    del job
+    table.remove_link(hub.links[0]) if end == "link" else table.discard()
+    hub.run(0.1)
+    assert len(freed) == backlog.STEPS and max(Counter(freed).values()) <= backlog.STEPS // 2
+
+
+def test_what_a_shut_link_held_is_freed_in_an_input_of_its_own():
+    hub = members_leased.Hub("colored", "covering", float)
+    table = hub.routing.current.inner
+    table.subscribe_all("c", RANGES[:8])
+    jobs = weakref.ref(job := (steps for steps in [1]))
+    table.links[hub.links[0]].backlog.queue(0, job)
+    del job
+    table.room._told = 0
+    table.flush()
+    assert table.links[hub.links[0]].shut and jobs() is not None
+    hub.run(0.1)
+    assert jobs() is None
 
 
 def test_programs_that_come_and_go_leave_no_cycles(tmp_path):

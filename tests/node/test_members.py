@@ -447,6 +447,18 @@ def test_a_refresh_in_slices_renews_all_but_what_is_withdrawn_meanwhile(strategy
     assert set(table.distinct()) == {HONEST, *(one for _, one in own)}
 
 
+def test_a_very_large_refresh_and_a_link_lost_in_three_tables_leave_all_changes_to_slices():
+    hub, many = members_leased.Hub("colored", "identity", float), [parse(f"x = {n}") for n in range(1025)]
+    tables = [one.inner.table for one in hub.routing.tables]
+    for one in hub.routing.tables:
+        one.inner.subscribed(hub.links[0], many[:300], None)
+    hub.routing.remove_link(hub.links[0])
+    hub.routing.refresh(("c", one) for one in many)
+    assert list(map(len, tables)) == [300] * 3 and not tables[-1].filters_of("c")
+    hub.run(1.0)
+    assert list(map(len, tables)) == [0, 0, len(many)]
+
+
 def test_a_lease_that_is_renewed_while_it_waits_for_its_removal_stays(cramped):
     world = test_leases.chain(1)
     routing, wanted = world.cores[0].routing, [parse(f"x = {n}") for n in range(20)]
