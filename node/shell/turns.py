@@ -43,7 +43,7 @@ class Turns:
         name = sender[0] if partner else ""
         account = self._accounts.get(name)
         if account is None:
-            account = self._accounts[name] = self._idle.pop(name, None) or _Account(name)
+            account = self._accounts[name] = self._idle.pop(name) if name in self._idle else _Account(name)
             account.due = max(account.due, self._now)
         queue = account.queues.get(sender)
         if queue is None:
