@@ -84,7 +84,7 @@ class Broker:
         self.env = env
         self._renews = "renewals" in config_keys()["strategy"].choices[config.strategy].supplies
         self._longest_path = config.diameter if self._renews else 0  # hops; 0: not watched
-        self.station = Station(node, epoch, config, env, decode, keys)
+        self.station = Station(node, epoch, config, env, decode, keys, self.relies_on)
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self, self._is_attached)
         self.signatures = Signatures(self.station, signing) if config.signatures else None

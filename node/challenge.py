@@ -34,7 +34,7 @@ from node.memory import Memory, Once
 from node.seams import Radio
 from node.window import slid
 
-REMEMBERED = 1024  # entries of each table
+REMEMBERED = 1024  # entries of each table; more than a node has partners
 WINDOW = 64  # counters behind the newest that are still told apart
 QUIET = 20  # beacon intervals; longer than a neighbor or a device may be silent
 CALLED = 15.0  # s between two calls on beacons
@@ -113,11 +113,14 @@ class _Call:
 class Challenges:
     """Stands between the tag and the rest of the node. It sends only in answer to a datagram, and sets no timer."""
 
-    def __init__(self, station: Radio, key: Key, copy: Callable[[NodeId, bool], object]) -> None:
+    def __init__(
+        self, station: Radio, key: Key, copy: Callable[[NodeId, bool], object], relies_on: Callable[[NodeId], bool]
+    ) -> None:
         """`key` hides the nonces from strangers, who see other numbers of the node's random stream on the air.
-        `copy`: see `Copies.once`."""
+        `copy`: see `Copies.once`. `relies_on(node)`: whether no crowd may push out that node's proof."""
         self._station = station
         self._copy = copy
+        self._relies_on = relies_on
         self._env = env = station.env
         self._interval = station.config.hello_interval
         self._pace = min(max(self._interval / PACED, 1.0), SLOWEST)
@@ -264,9 +267,8 @@ class Challenges:
         if riding and self._beacon is not None and self._interval < NONCE_ASKED:
             self._owe(sender, reply)
             return []
-        if not self._is_unanswered(sender, counter, proven):
+        if not self._is_unanswered(sender, counter, proven) or not self._has_paused(sender, counter, proven):
             return []
-        self._answered.remember((sender, proven), (counter, self._env.now()))
         if not self._within_rate("replies", proven):
             self._owe(sender, reply)
             return []
@@ -324,7 +326,9 @@ class Challenges:
             if standing.epoch == sender.epoch and standing.heard_at >= drawn_at:
                 counter = max(counter, standing.counter)
         life = _Life(sender.epoch, replaced, source, counter, now, now)
-        self._lives.remember(sender.node, life)
+        forgotten = self._lives.remember(sender.node, life)
+        while forgotten is not None and self._relies_on(forgotten[0]):  # a member can answer one call under any ids
+            forgotten = self._lives.remember(*forgotten)
         return life
 
     def _would_ask(self, node: NodeId, source: bytes) -> bool:
@@ -371,7 +375,15 @@ class Challenges:
         now = self._env.now()
         latest, at = self._answered.get((sender, proven), (-1, -math.inf))
         answered = not proven and counter <= latest and now - at <= QUIET * self._interval
-        return not answered and now - at >= REPLY_PAUSE
+        return not answered
+
+    def _has_paused(self, sender: Peer, counter: int, proven: bool) -> bool:
+        """Note a challenge; whether it may be answered now. If not, it still makes all earlier ones worthless.
+        Otherwise a stranger could play an earlier one just before each true one, and keep the true one for later."""
+        now, (_, at) = self._env.now(), self._answered.get((sender, proven), (-1, -math.inf))
+        paused = now - at >= REPLY_PAUSE
+        self._answered.remember((sender, proven), (counter, now if paused else at))
+        return paused
 
     def _within_rate(self, what: str, proven: bool) -> bool:
         """Proven lives have rates of their own, which no recording can use up."""

@@ -32,6 +32,7 @@ FEWEST_TRIES, MOST_TRIES = 3, 10
 PAST = 4  # consecutive numbers beyond SPAN that are no stray ones
 JOINED, JOINED_BYTES = 64, 900  # of filters in a message that was joined from several
 HELD, ALL_HELD = 32 << 10, 16 << 20  # bytes of memory for what waits: of any channel, and beyond that of all
+ALL_EVENTS = 16384  # in all queues together, or one for every 16 bytes of a larger `channel_queue`
 LIGHT = 1200  # bytes of memory up to which a delivered message is remembered as it is
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
@@ -133,16 +134,19 @@ class Parcel:
 class Footprints:
     """The memory of all channels of a node. A parcel counts once, and a little for each queue that it is in."""
 
-    __slots__ = ("held", "queued")
+    __slots__ = ("events", "held", "queued")
 
     def __init__(self) -> None:
         self.held = self.queued = 0  # bytes
+        self.events = 0  # their parcels, once for each queue
 
     def add(self, parcel: Parcel) -> None:
+        self.events += parcel.event is not None
         self.queued += 8 if parcel.queues else 8 + parcel.footprint
         parcel.queues += 1
 
     def remove(self, parcel: Parcel) -> None:
+        self.events -= parcel.event is not None
         parcel.queues -= 1
         self.queued -= 8 if parcel.queues else 8 + parcel.footprint
 
@@ -175,6 +179,7 @@ class Channel:
         self.progress: Callable[[], object] | None = None  # told of each acknowledgement
         self._window = min(config.channel_window, SPAN)
         self._give_up = config.channel_give_up
+        self._all_events = max(ALL_EVENTS, config.channel_queue // 16)
         # sending
         self.round_trip = RoundTrip(config)
         self.queue: deque[Parcel] = deque()
@@ -220,6 +225,11 @@ class Channel:
     def position(self) -> int:
         """The sequence number that the next message queued will have."""
         return self.next_sequence + len(self.queue)
+
+    def has_its_share(self, channels: int) -> bool:
+        """Whether too many events wait in all queues, and this one of so many is not among the short ones. Each event
+        costs a record when its channel ends, and a neighbor with many ids can end all of its channels at once."""
+        return self._of_all.events >= self._all_events and len(self.queue) * channels >= self._all_events
 
     def add(self, parcels: list[Parcel], size: int, now: float) -> None:
         """Queue the parcels of one message, `size` bytes in all."""

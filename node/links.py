@@ -46,6 +46,7 @@ ADDRESSEES = 16  # of one DATA
 LOOSE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
 CONTROL_RESERVE = 98304  # bytes of queue beyond `channel_queue` that events may not use; a full link's hashes fit
 ALL_QUEUED = 48 << 20  # bytes of memory for the queues of all channels, or 192 times a larger `channel_queue`
+STUCK = 16  # links on which one message may be dropped; further ones end, because each drop costs records
 RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
 PRESSING = 16  # messages behind one another that wait for the allowance of their neighbor: a record
@@ -141,6 +142,7 @@ class Links:
         limit = self._config.channel_queue + (0 if loose else CONTROL_RESERVE)
         once = loose and not self._config.retransmission and parcels[0].message is not None
         joined: dict[Parcel, Parcel | None] = {}
+        stuck = 0
         for link in links:
             channel = self._links.get(link)
             if channel is None or channel.closed:
@@ -148,8 +150,10 @@ class Links:
                     self._env.record("event_dropped", event=event, link=str(link), reason="link_lost")
                 continue
             queued = self._once_bytes if once else channel.queued_bytes
-            if queued + size > limit or channel.position + len(parcels) > SEQUENCES - SPAN:
-                self._overflow(channel, message, event)
+            full = queued + size > limit or event is not None and channel.has_its_share(len(self._links))
+            if full or channel.position + len(parcels) > SEQUENCES - SPAN:
+                stuck += not once
+                self._overflow(channel, message, event, ends=stuck > STUCK)
                 continue
             if once:
                 self._once.setdefault(parcels[0], []).append(channel)
@@ -200,12 +204,12 @@ class Links:
             for i in range(0, size, PIECE)
         ]
 
-    def _overflow(self, channel: Channel, message: wire.Message, event: str | None) -> None:
+    def _overflow(self, channel: Channel, message: wire.Message, event: str | None, ends: bool = False) -> None:
         link = str(channel.link)
         self._env.record("queue_overflow", link=link, message=message.name)
         if event is not None:
             self._env.record("event_dropped", event=event, link=link, reason="overflow")
-        if type(message) not in LOOSE or channel.position > SEQUENCES - 2 * SPAN:
+        if ends or type(message) not in LOOSE or channel.position > SEQUENCES - 2 * SPAN:
             self._failing[channel] = "overflow"
             self._wake(channel)
 
@@ -407,7 +411,7 @@ class Links:
             if len(self._resets) >= RESETS:
                 return None
         self._resets[key], self._last_reset = now, (sender.node, now)
-        self._station.unicast(sender.node, wire.Reset(nonce))
+        self._station.answer(sender.node, wire.Reset(nonce))
         return None
 
     def _arrived(self, channel: Channel, sequence: int, message: wire.Data | wire.Fragment) -> None:

@@ -75,6 +75,9 @@ class Radio(Sender, Protocol):
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """Send these messages in one datagram to one radio neighbor."""
 
+    def answer(self, to: NodeId, message: wire.Message) -> bool:
+        """Like `unicast`, for what anyone can provoke. Hosts that are no partners share a rate; False beyond it."""
+
     def repeating(self, to: NodeId) -> None:
         """The next unicast to this neighbor repeats one that got no answer. With a key, it gets a copy by broadcast."""
 

@@ -15,11 +15,15 @@ from node.copies import Copies
 from node.environment import Environment
 from node.ids import Epoch, NodeId, Peer
 from node.keyring import Keyring
+from node.quota import Quota
 from node.traffic import Traffic
 
 DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
 ONLY_COUNTED = (*wire.REASONS, "own", "stale", "unproven")  # what `only_counts` may say
 MOST_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
+# Unicasts to all hosts that are no partners, at once and per second. The radio repeats one that nobody acknowledges for
+# up to 20 ms, and all else waits behind it.
+ANSWERS = 16, 8
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
 _BATCHED = frozenset(kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Reply))
@@ -39,9 +43,11 @@ class Station:
         env: Environment,
         decode: Decode,
         keys: Keyring | None = None,
+        relies_on: Callable[[NodeId], bool] = lambda node: False,
     ) -> None:
         """`keys`: by default the key of the configuration's `secret`, if it has one. With keys, the world must never
-        give two lives of a node the same epoch."""
+        give two lives of a node the same epoch. `relies_on(node)`: whether that node is a partner, such as a two-way
+        neighbor."""
         self.me = Peer(node, epoch)
         self.config = config
         self.env = env
@@ -52,7 +58,11 @@ class Station:
         self._keys = keys or Keyring.of_text(config.secret)
         self.keyed = self._keys is not None
         self._copies = Copies(env)
-        self._challenges = None if self._keys is None else Challenges(self, self._keys.sender, self._copies.once)
+        self._challenges = (
+            None if self._keys is None else Challenges(self, self._keys.sender, self._copies.once, relies_on)
+        )
+        self._relies_on = relies_on
+        self._answers = Quota(env, "unicasts to strangers", *ANSWERS)
         self._spent = False  # that they are all sent was recorded
 
     @property
@@ -144,6 +154,13 @@ class Station:
             self.env.unicast(to, datagram)
             if copied:
                 self.env.broadcast(self._encoded(messages, self.counter, to, marks | wire.COPY))
+
+    def answer(self, to: NodeId, message: wire.Message) -> bool:
+        """A unicast that anyone can provoke. Returns whether it was sent."""
+        allowed = self._relies_on(to) or self._answers.allows(self.me.node)
+        if allowed:
+            self.unicast(to, message)
+        return allowed
 
     def repeating(self, to: NodeId) -> None:
         """The next unicast to this neighbor repeats one that got no answer."""

@@ -258,7 +258,20 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
     for address in addresses:
         broadcast = () if ":" in address else ("brd", "+")
         steps.append(Step(("ip", "address", "replace", address, *broadcast, "dev", dev), "its address"))
-    return steps
+    return steps + _pinned(dev, addresses)
+
+
+def _pinned(dev: str, addresses: Sequence[str]) -> list[Step]:
+    """Even a broadcast needs an entry in the kernel's table of neighbors. A stranger can keep that table full, with a
+    few hundred ARP requests a second, and the node would send no beacon. A permanent entry needs no place there."""
+    networks = [ipaddress.IPv4Interface(address).network for address in addresses if ":" not in address]
+    entries = {str(one.broadcast_address): "ff:ff:ff:ff:ff:ff" for one in networks if one.prefixlen < 31}
+    entries["ff02::1"] = "33:33:00:00:00:01"  # RFC 2464, section 7; optional, for a kernel without IPv6
+    why = "broadcasts, even if strangers fill the table of neighbors"
+    return [
+        Step(("ip", "neigh", "replace", to, "lladdr", mac, "dev", dev, "nud", "permanent"), why, ":" in to)
+        for to, mac in entries.items()
+    ]
 
 
 def country_steps(network: Network) -> list[Step]:

@@ -124,7 +124,7 @@ class Device:
             raise ValueError(f"a device's key has {proofs.KEY_BYTES} bytes, not {len(key)}")
         self.config = config
         self.env = env
-        self.station = Station(node, epoch, config, env, decode, keys)
+        self.station = Station(node, epoch, config, env, decode, keys, self.relies_on)
         self.me = self.station.me
         self._key = key
         self._sealer = Sealer(self.me, key)

@@ -47,7 +47,8 @@ class Door:
             self._challenges.update(b"\0")
             invite = wire.Invite(message.nonce, self._challenges.digest(), self._sealer.public)
             self._invites.remember((sender, message.nonce), (invite, self._env.now()))
-        self._station.unicast(sender.node, invite)
+        if not self._station.answer(sender.node, invite):
+            self._station.broadcast(invite)  # the radio does not repeat that, and the nonce says whose it is
 
     def admit(self, sender: Peer, message: wire.Attach) -> Secrets | None:
         """The key that the sender has proved; None if the ATTACH is dropped, which is counted. An altered copy does

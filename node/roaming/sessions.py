@@ -82,6 +82,7 @@ class Sessions:
         self.handoffs = Handoffs(station, channels, intake, routing, tree, self, holds, verifier)
         self.hop_messages: HopMessages = {
             wire.Knock: self._door.knock,
+            wire.Invite: lambda sender, message: None,  # another broker's, by broadcast
             wire.Attach: self._attach,
             wire.Alive: self._alive,
             wire.MoveOut: self._move_out,
@@ -310,7 +311,7 @@ class Sessions:
     def _alive(self, sender: Peer, message: wire.Alive) -> None:
         session = self.of.get(sender.node)
         if session is None or session.link is None or session.nonce != message.nonce or session.epoch != sender.epoch:
-            self._station.unicast(sender.node, wire.Reset(message.nonce))
+            self._station.answer(sender.node, wire.Reset(message.nonce))
         else:
             session.heard_at = self._env.now()
             self._station.unicast(sender.node, wire.Served(message.nonce, self._path()))
@@ -322,7 +323,7 @@ class Sessions:
                 self.end(session, "left")
             else:
                 self._away(session, "moved_out")
-        self._station.unicast(sender.node, wire.MovedOut(message.nonce))
+        self._station.answer(sender.node, wire.MovedOut(message.nonce))
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         """The channel to a device gave up, or the device reset it."""

@@ -208,14 +208,14 @@ MUTANTS = [
     _in(
         "links",
         "overflow of control",
-        "if type(message) not in LOOSE or channel.position",
-        "if channel.position",
+        "if ends or type(message) not in LOOSE or channel.position",
+        "if ends or channel.position",
         "a link goes on although a message of it was dropped",
     ),
     _in(
         "links",
         "overflow of events",
-        "if type(message) not in LOOSE or channel.position > SEQUENCES - 2 * SPAN:",
+        "if ends or type(message) not in LOOSE or channel.position > SEQUENCES - 2 * SPAN:",
         "if True:",
         "a link fails for one event too many",
     ),

@@ -148,6 +148,11 @@ class Host:
         self.sent.append((self.air.time, to, messages))
         self.air.carry(self, [to], self._datagram(messages))
 
+    def answer(self, to: NodeId, message: wire.Message) -> bool:
+        """The station's rate is tested with whole brokers."""
+        self.unicast(to, message)
+        return True
+
     def repeating(self, to: NodeId) -> None:
         """Without a key, nothing gets a copy."""
 

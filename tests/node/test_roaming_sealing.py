@@ -223,9 +223,11 @@ def test_invites_and_exponentiations_have_a_rate_and_weak_values_cost_none(monke
         for _ in range(100):
             world.sim.brokers[0].sessions._attach(Peer(5, 1), true._replace(turn=2))
         assert len(powers) == door.OPENINGS
-    for host in range(1000, 2000):
-        world.sim.brokers[0].sessions._door.knock(Peer(host, 1), wire.Knock(1))
-    assert len(liar.overheard) == 1 + door.INVITES and len(world.kinds("refused")) == 2
+    with monkeypatch.context() as patch:
+        patch.setattr(world.sim.brokers[0].station, "broadcast", liar.overheard.append)  # beyond the rate of unicasts
+        for host in range(1000, 2000):
+            world.sim.brokers[0].sessions._door.knock(Peer(host, 1), wire.Knock(1))
+    assert len(liar.overheard) == 1 + door.INVITES and len(world.kinds("refused")) == 3
     assert world.drops()["attach_busy"] == 1100 - door.OPENINGS - door.INVITES
     world.run(1.0)
     liar.say(true)

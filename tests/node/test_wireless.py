@@ -191,13 +191,17 @@ def test_the_plan_for_ad_hoc_mode():
         "iw dev wlan0 set power_save off",
         "iw dev wlan0 ibss join manet 2412 fixed-freq",
         "ip address replace 169.254.196.116/16 brd + dev wlan0",
+        "ip neigh replace 169.254.255.255 lladdr ff:ff:ff:ff:ff:ff dev wlan0 nud permanent",
+        "ip neigh replace ff02::1 lladdr 33:33:00:00:00:01 dev wlan0 nud permanent",
     ]
     fixed = Network("ibss", "manet", 1, ("10.77.0.1/24", "fd77::1/64"), "02:ca:fe:00:00:01", "DE")
     commands = [" ".join(step.command) for step in wireless.up(WLAN0, fixed, 2412)]
-    assert commands[-3:] == [
+    assert commands[-5:] == [
         "iw dev wlan0 ibss join manet 2412 fixed-freq 02:ca:fe:00:00:01",
         "ip address replace 10.77.0.1/24 brd + dev wlan0",
         "ip address replace fd77::1/64 dev wlan0",
+        "ip neigh replace 10.77.0.255 lladdr ff:ff:ff:ff:ff:ff dev wlan0 nud permanent",
+        "ip neigh replace ff02::1 lladdr 33:33:00:00:00:01 dev wlan0 nud permanent",
     ]
     assert [step.command for step in wireless.country_steps(fixed)] == [("iw", "reg", "set", "DE")]
     assert wireless.country_steps(MANET) == []

@@ -127,6 +127,9 @@ class Broker:
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")
 
+    def answer(self, to: NodeId, message: wire.Message) -> bool:
+        raise NotImplementedError("the overlay has no radio")
+
     def repeating(self, to: NodeId) -> None:
         raise NotImplementedError("the overlay has no radio")
 
