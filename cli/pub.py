@@ -184,6 +184,8 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
     for name, value in attributes.items():
         if name != name.strip():
             yield f"the name {json.dumps(name)} has leading or trailing spaces; write {name.strip()}=... in one word"
+        elif isinstance(value, str) and value != value.strip() and not _is_typed(value):
+            yield f"{name} is the text {_shown(json.dumps(value))}; remove its outer spaces or line end, if not meant"
         if stray := _STRAY.search(name):
             yield f"{stray[0]} is part of the name {json.dumps(name)}; write each attribute as a word NAME=TEXT"
         if name[-1:] in ("<", ">", "!"):
@@ -203,17 +205,23 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
             yield (
                 f"{name}={value} is the text {json.dumps(value)}; write {name}{value} for the text without the second ="
             )
-        try:
-            typed = isinstance(json.loads(value, parse_constant=str), int | float)
-        except (ValueError, RecursionError):
-            typed = False
-        if typed:
+        if _is_typed(value):
             what = f"the value {value.strip()}" if value.strip() in ("true", "false") else "the number"
             yield f"{name}={value} is text; write {name}:={value.strip()} for {what}"
         elif _ALMOST_TYPED.fullmatch(value):
             yield f"{name}={value} is text; write a number as in {name}:=0.5, and a truth value as in {name}:=true"
         if _SEVERAL.search(value):
             yield f"{name}={value} is one attribute; give each attribute as a word of its own"
+
+
+def _is_typed(text: str) -> bool:
+    """Whether := would take it."""
+    import json
+
+    try:
+        return isinstance(json.loads(text, parse_constant=str), int | float)
+    except (ValueError, RecursionError):
+        return False
 
 
 def _held(word: str, number: str) -> float:

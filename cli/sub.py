@@ -13,7 +13,7 @@ from cli.hosts import AtNode, add_node, control_of, unreachable
 from cli.progress import say
 
 if TYPE_CHECKING:
-    from node.client import Received
+    from node.client import Client, Received
 
 MOST_BYTES = 4  # that somebody may have meant for a number
 _TYPED = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?|true|false")
@@ -59,10 +59,12 @@ def run(args: Arguments) -> int:
     from cli.errors import FAILED, UserError
     from node.client import Client, ClientError
 
-    lost = 0
+    lost, expired = 0, False
 
     def tell(events: int) -> None:
         nonlocal lost
+        if expired:  # they count among the unread ones
+            return
         lost += events
         print(f"{_events(events)} lost here: read too slowly ({lost:,} in all)", file=sys.stderr, flush=True)
 
@@ -77,6 +79,10 @@ def run(args: Arguments) -> int:
             while args.count is None or seen < args.count:
                 event = client.receive(None if deadline is None else max(deadline - time.monotonic(), 0.0))
                 if event is None or deadline is not None and time.monotonic() > deadline:
+                    expired = True
+                    if event is not None:
+                        unread = _events(1 + _unread(client, args.filters))
+                        say(f"{unread} not printed: still waiting when -W had expired; read faster, or wait longer")
                     return 0 if seen and args.count is None else FAILED
                 seen += 1
                 print(_line(event), flush=True)
@@ -89,6 +95,14 @@ def run(args: Arguments) -> int:
     finally:
         if lost:
             print(f"{_events(lost)} lost in all", file=sys.stderr, flush=True)
+
+
+def _unread(client: Client, filters: list[str]) -> int:
+    """End the subscriptions, and count the events that wait or were dropped behind them. Raises ClientError."""
+    before = client.lost
+    for text in filters:
+        client.unsubscribe(text)  # the answer comes behind all that the node holds for this client
+    return sum(1 for _ in iter(lambda: client.receive(0.0), None)) + client.lost - before
 
 
 def _line(event: Received) -> str:

@@ -161,7 +161,9 @@ def check(network: Network) -> None:
         try:
             if "/" not in address:
                 raise ValueError("its prefix length is missing")
-            ipaddress.ip_interface(address)
+            found = ipaddress.ip_interface(address)
+            if found.version == 4 and found.network.num_addresses > 2 and found.ip == found.network.broadcast_address:
+                raise ValueError("it is its network's broadcast address, and neighbors drop what comes from there")
         except ValueError as error:
             raise WirelessError(f"address {address}: {error}; write it as 10.77.0.1/24 or fd77::1/64") from None
 

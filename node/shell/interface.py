@@ -76,6 +76,18 @@ def managed(name: str) -> bool:
         return False  # no radio, or a kernel without this question
 
 
+def is_unicast(name: str, address: str) -> bool:
+    """Whether the kernel takes an IPv4 address for one host's on this interface; False if it cannot tell yet."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            with contextlib.suppress(PermissionError):  # older kernels keep this for root
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, name.encode() + b"\0")
+            probe.connect((address, 9))  # sends nothing, and is refused for a broadcast without SO_BROADCAST
+        except OSError:
+            return False
+    return not ipaddress.IPv4Address(address).is_multicast
+
+
 def _asked(name: str, request: int) -> bytes:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         return fcntl.ioctl(probe, request, struct.pack("256s", name.encode()[:15]))

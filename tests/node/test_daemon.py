@@ -378,6 +378,17 @@ def test_a_loopback_is_told_the_broadcast_address_that_it_can_have():
         Radio(Settings(node=1, interface="lo", port=0))
 
 
+@pytest.mark.parametrize(
+    ("address", "heard"),
+    [("127.0.0.1", False), ("127.0.0.255", False), ("127.255.255.255", True), ("255.255.255.255", True)],
+)
+def test_a_broadcast_address_that_is_none_is_said(capsys, address, heard):
+    radio = Radio(Settings(node=1, interface="lo", broadcast=address, port=0))
+    radio.warn()
+    radio.close()
+    assert ("is no broadcast address of lo" in capsys.readouterr().err) != heard
+
+
 def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):
     async def life():
         radio = Radio(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))

@@ -332,3 +332,9 @@ def test_a_file_without_a_radio_leaves_the_interface(tmp_path):
         text=True,
     )
     assert done.returncode == 0 and "the interface stays as it is" in done.stdout
+
+
+def test_a_radio_is_not_given_the_broadcast_address_of_its_network():
+    wireless.check(wireless.Network("ibss", "a", 1, ("10.77.0.255/16", "10.77.0.1/31", "fd77::ff/120")))
+    with pytest.raises(wireless.WirelessError, match="10.77.0.255/24: it is its network's broadcast address"):
+        wireless.check(wireless.Network("ibss", "a", 1, ("10.77.0.255/24",)))
