@@ -31,7 +31,7 @@ def run_batch(file: str, out: Path, name: str, at_once: int | None = None) -> in
         given = file if file != "-" else sys.stdin.fileno() if sys.stdin else os.devnull
         with open(given, encoding="utf-8", closefd=isinstance(given, str)) as lines:
             out.mkdir(parents=True, exist_ok=True)
-            return FAILED if batch(lines, out, name, note, at_once) else 0
+            return FAILED if batch(lines, out, name, note, at_once, Path(file).parent) else 0
     except OverlayError as error:
         raise UserError(f"{'standard input' if file == '-' else file}: {error}") from None
     except AnalysisError as error:

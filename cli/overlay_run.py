@@ -103,6 +103,8 @@ def _told(result: Mapping[str, Any], costs: list[tuple[str, float, float]], norm
         f"{name:<20}{messages / (changes or 1):>10.2f}{cost / (changes or 1):>12.2f}" for name, messages, cost in costs
     ]
     lines.append(f"{'all':<20}{'':>10}{normalized / (changes or 1):>12.2f}")
+    if parameters["core"] < 1 and parameters["churn"]:
+        lines.append("these include what subscribers outside the core send when they change their patterns")
     if changes:
         lines.append(f"dispatchers involved: {100 * involved:.1f} %")
     if sum(result["due"]):

@@ -6,7 +6,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Collection
+import random
+from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from pathlib import Path
 
@@ -16,8 +17,30 @@ from node.broker import Broker
 from node.injection import Injection, Saved, save
 from topologies import Scenario
 from topologies.faults import Corruption, HostFault, damaging
+from topologies.leases import brokers
+from topologies.notes.workload import down
 
 LEAD = 1.0  # s before the first fault at which brokers start recording their tables
+
+
+def _hit(seed: int, number: int, fault: Corruption, host: int) -> random.Random | None:
+    """The stream that decides the damage at a host; None if chance or `hosts` spares it."""
+    draws = chance.stream(seed, "corruption", number, host)
+    return draws if (fault.hosts is None or host in fault.hosts) and draws.random() < fault.chance else None
+
+
+def notes(scenario: Scenario) -> Iterator[str]:
+    """Corruptions whose chance spares every running broker, drawn as the run will."""
+    faults, seed = damaging(scenario.faults), scenario.run.seed
+    by_chance = {k: fault for k, fault in faults.items() if isinstance(fault, Corruption) and fault.chance < 1}
+    spans = down(scenario) if by_chance else {}
+    for k, fault in by_chance.items():
+        hit = (host for host in fault.hosts or brokers(scenario) if _hit(seed, k, fault, host))
+        if all(any(begin <= fault.at < end for begin, end in spans.get(host, ())) for host in hit):
+            yield (
+                f"faults[{k}].chance: with seed {seed}, {fault.chance:g} hits no running broker, so nothing is "
+                "corrupted; raise it, or use another seed"
+            )
 
 
 class Corrupter:
@@ -64,8 +87,7 @@ class Corrupter:
 
     def _corrupt(self, number: int, fault: Corruption) -> None:
         for host in self._hosts:
-            draws = chance.stream(self._seed, "corruption", number, host)
-            if (fault.hosts is None or host in fault.hosts) and draws.random() < fault.chance:
+            if draws := _hit(self._seed, number, fault, host):
                 for what in fault.what:
                     self._inject(host, Injection(what, number, fault.share, draws.getrandbits(48), fault.duration))
 

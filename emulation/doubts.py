@@ -25,6 +25,7 @@ from topologies.workload import Subscribe
 MOST_LOGGED = 1000  # rows of a log that are held against filters
 MOST_PAIRS = 1_000_000  # of these
 MOST_DRAWN = 200_000  # events whose times are drawn, to see which of them are due at hosts that are down
+WIDE = 5  # two values of `in` that are closer are more likely two rooms or levels than the ends of an interval
 
 
 def of_log(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:
@@ -127,6 +128,25 @@ def of_bounds(scenario: Scenario) -> Iterator[str]:
                 )
 
 
+def of_intervals(scenario: Scenario) -> Iterator[str]:
+    """`in [20, 60]` of an attribute that is drawn from a range: in mathematics, that is an interval."""
+    workload = scenario.workload
+    events = (workload.event, *(row.event for row in workload.publish))
+    spread = {name for event in events for name, value in event.items() if _is_from_range(value)}
+    for k, row in enumerate(workload.subscribe if spread else ()):
+        for part in (part for text in row.all_filters for part in parse(text) if part.op == "in"):
+            ends = sorted(one for one in part.values if isinstance(one, int | float) and not isinstance(one, bool))
+            if part.name in spread and len(part.values) == len(ends) == 2 and ends[1] - ends[0] >= WIDE:
+                yield (
+                    f"workload.subscribe[{k}]: {part} matches only these two values; for all between them, write "
+                    f">= {ends[0]} and <= {ends[1]} as two constraints"
+                )
+
+
+def _is_from_range(value: object) -> bool:
+    return isinstance(value, Draw) and not isinstance(value, Choice | Zipf)
+
+
 def of_values(scenario: Scenario, kinds: Sequence[str]) -> Iterator[str]:
     """Values of `in` and `!=` that no event has, in a constraint that still matches. `kinds`: the generator's."""
     if scenario.hosts.commands(len(scenario.names)) or scenario.hosts.each:  # own programs may publish, too
@@ -153,7 +173,7 @@ def _published(scenario: Scenario, kinds: Sequence[str], name: str) -> set[tuple
         events.append(workload.event)
         found = _told_apart(kinds if name == "kind" else ())
     for value in (event[name] for event in events if name in event):
-        if isinstance(value, Draw) and not isinstance(value, Choice | Zipf):
+        if _is_from_range(value):
             return set()
         found |= _told_apart(value.values if isinstance(value, Choice | Zipf) else (value,))
     return found

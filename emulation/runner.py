@@ -16,7 +16,7 @@ from typing import Any
 
 import mobility
 import topologies
-from emulation import futile, killed, rundir, worlds
+from emulation import corruption, futile, killed, rundir, worlds
 from emulation.propagation import TRUTH_INTERVAL
 from emulation.records import DiskFull, is_full
 from emulation.rundir import RunDirectory
@@ -32,6 +32,7 @@ from topologies import Scenario
 from topologies.churn import churn
 from topologies.mininet import TOPOLOGY
 from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
+from topologies.notes import few
 from topologies.obstacles import FOOTPRINTS
 from topologies.radio import LINK_EXISTS
 
@@ -50,7 +51,7 @@ def check(scenario: Scenario) -> None:
 def notes(scenario: Scenario) -> list[str]:
     """What a person should know of a sound scenario (topologies.notes, and what needs the node). Raises
     mobility.TraceError."""
-    told = [*topologies.notes(scenario), *workload_notes(scenario)]
+    told = [*topologies.notes(scenario), *workload_notes(scenario), *few(corruption.notes(scenario))]
     return [*told, *futile.notes(scenario, told)]
 
 

@@ -124,6 +124,7 @@ def notes(scenario: Scenario) -> Iterator[str]:
     yield from few(_oversized(scenario))
     yield from few(_never(scenario))
     yield from few(doubts.of_bounds(scenario))
+    yield from few(doubts.of_intervals(scenario))
     yield from few(doubts.of_values(scenario, _names(scenario.workload.kinds)))
     yield from few(_unmet(scenario))
     yield from few(_repeated(scenario))

@@ -18,10 +18,12 @@ _LEADING_ZERO = re.compile(r"[+-]?0\d.*")
 Cells = Sequence[tuple[int, str]]  # line and text
 
 
-def of_column(name: str, kind: str, cells: Cells) -> str | None:
-    """A sentence about a column whose type nobody stated."""
+def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
+    """A sentence about a column. `stated`: its name says its type, so its cells leave nothing open."""
     if kind == "number" and name.casefold() == "payload":
         return f"the column {show(name)} is an attribute of the events and adds no bytes to them, unlike the key"
+    if stated:
+        return None
     if kind == "number":
         if zero := next(((line, cell) for line, cell in cells if _LEADING_ZERO.fullmatch(cell)), None):
             return (

@@ -115,9 +115,8 @@ def _read(path: Path, names: tuple[str, ...] | None, count: int, numbers: str | 
     types = [kind or _type_of(name, [(line, row[k]) for line, row in table]) for k, (name, kind) in enumerate(columns)]
     found = _events([name for name, _ in columns], types, table, naming)
     told = [
-        logdoubts.of_column(name, types[k], [(line, row[k]) for line, row in table])
+        logdoubts.of_column(name, types[k], [(line, row[k]) for line, row in table], kind is not None)
         for k, (name, kind) in enumerate(columns)
-        if kind is None
     ]
     at = columns.index(("host", "text"))
     told.append(logdoubts.of_hosts([(line, row[at]) for line, row in table], [row.host for row in found], count))

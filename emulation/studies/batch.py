@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
+from os.path import exists, samefile
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +15,8 @@ from emulation.studies import engine, results
 from emulation.studies.overlay import OverlayError, Parameters
 from emulation.studies.simulators import done
 from node.schema.once import Twice, once
-from topologies import inexact
+from topologies import ScenarioError, inexact
+from topologies.file import PATHS, flat
 
 NAMED = 10  # runs that a note names
 _KEY = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}")  # the stem of a file in the folder, and nowhere else
@@ -25,14 +28,16 @@ def batch(
     simulator: str,
     say: Callable[[str], None] = lambda note: None,
     at_once: int | None = None,
+    folder: Path = Path(),
 ) -> int:
     """Execute one run per line, a JSON object {"key": file stem, "parameters": {...}}, and write out/KEY.json.
 
     Prints `ended KEY` for each run and returns the number that failed. A failed run writes {"failed": why}. `say`
     receives each note once, with the key of the first run that has it, and at the end again with the keys of all, if
     there are several. All lines are read first, so an invalid one raises OverlayError before any run starts.
+    `folder`: where the lines are from.
     """
-    todo = [{"key": key, "parameters": values} for key, values in _read(lines).items()]
+    todo = [{"key": key, "parameters": values} for key, values in _read(lines, folder).items()]
     failed, noted = 0, dict[str, set[str]]()
 
     def keep(given: dict[str, Any], result: dict[str, Any]) -> None:
@@ -58,7 +63,19 @@ def _done(simulator: str, given: dict[str, Any]) -> dict[str, Any]:
     return done(given["parameters"], simulator)
 
 
-def _read(lines: Iterable[str]) -> dict[str, dict[str, Any]]:
+def _refuse_namesakes(number: int, values: dict[str, Any], folder: Path) -> None:
+    """Paths are relative to the current folder, but a scenario's are relative to its file. Raises OverlayError."""
+    with suppress(ScenarioError):  # a key that is none fails its own run
+        for key, value in flat(values):
+            if key in PATHS and isinstance(value, str) and exists(value) and exists(folder / value):
+                if not samefile(value, folder / value):
+                    raise OverlayError(
+                        f"line {number}: {key}: found {value[:60]!r} both in the current folder and next to this "
+                        "file; give the one that you mean by its whole path"
+                    )
+
+
+def _read(lines: Iterable[str], folder: Path = Path()) -> dict[str, dict[str, Any]]:
     """The runs by their keys, in the order of the lines; empty lines are passed over."""
     found: dict[str, dict[str, Any]] = {}
     number = 0
@@ -87,6 +104,7 @@ def _read(lines: Iterable[str]) -> dict[str, dict[str, Any]]:
                 raise OverlayError(
                     f"line {number}: key: found {key!r} again; give each run its own, which names the result"
                 )
+            _refuse_namesakes(number, values, folder)
             found[key] = values
     except UnicodeDecodeError:
         raise OverlayError(f"line {number + 1}: not UTF-8 text; give one line of JSON per run") from None

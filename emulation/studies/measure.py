@@ -5,6 +5,7 @@ The numbers are those that `roamcast run` would have printed (analysis/tally.py)
 
 from __future__ import annotations
 
+import copy
 import math
 import time
 from collections.abc import Sequence
@@ -79,5 +80,5 @@ def tables_of(values: dict[str, Any]) -> dict[str, Any]:
                 raise MeasureError(f"{key}: {section!r} is also given as a value; give one of them")
         if last in table:
             raise MeasureError(f"{key}: also given as a table; give one of them")
-        table[last] = value
+        table[last] = copy.deepcopy(value)  # a scenario is completed in place, and a result repeats what was given
     return tables

@@ -98,6 +98,21 @@ def test_a_batch_refuses_pairs_in_place_of_an_object():
         batch._read(['{"key": "a", "parameters": [["x", 1], ["x", 2]]}'])
 
 
+def test_a_batch_refuses_a_path_that_names_another_file_next_to_it():
+    line = '{"key": "a", "parameters": {"workload": {"log": "a.csv"}}}'
+    write("a.csv", "")
+    assert batch._read([line], Path("study")) == batch._read([line], Path())
+    write("study/a.csv", "")
+    with pytest.raises(UserError, match="line 1: workload.log: found 'a.csv' both in the current folder and next"):
+        run.run_batch(str(write("study/runs.jsonl", line)), Path("out"), "measure")
+
+
+def test_a_result_repeats_the_parameters_as_they_were_given():
+    text = """{"run.duration": 1, "run.deadline": 0.1, "mobility.area": [9, 9], "hosts.names": ["1", "2"],
+        "hosts.numbers": "names", "faults": [{"at": 0.5, "action": "crash", "host": 2}]}"""
+    assert measure.Measure()(json.loads(text))["parameters"] == json.loads(text)
+
+
 def test_a_batch_rounds_no_attribute():
     found = batch._read(['{"key": "a", "parameters": {"workload.event.a": 9007199254740993.0}}'])
     with pytest.raises(ScenarioError, match="more digits"):

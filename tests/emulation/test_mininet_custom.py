@@ -67,6 +67,23 @@ def test_an_error_in_a_script_is_one_sentence_with_its_line(tmp_path, text):
         runpy.run_path(str(path))
 
 
+@pytest.mark.parametrize(
+    ("line", "refused"),
+    [
+        ("options = {'noise_th': -85}", True),
+        ("OPTION = {'noise_th': -85}", True),
+        ("if __name__ == '__main__': OPTIONS = {'noise_th': -85}", True),
+        ("def topology(net, stations): OPTIONS = {'noise_th': -85}", True),
+        ("OPTIONS = {'noise_th': -85}", False),
+        ("options = {'ssid': 'mine'}; dict(**options)", False),
+    ],
+)
+def test_options_that_would_not_reach_mininet_wifi_are_refused(tmp_path, line, refused):
+    (path := tmp_path / "mine.py").write_text(f"def topology(net, stations): pass\n{line}\n")
+    with pytest.raises(driver.Failed, match="line 2: .* nothing reads") if refused else contextlib.nullcontext():
+        driver.read_script(str(path))
+
+
 def test_a_traceback_is_logged_before_the_run_hears_of_the_failure():
     here, there = socket.socketpair()
     with here, there:

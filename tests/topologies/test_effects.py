@@ -14,6 +14,7 @@ from cli import node as node_command
 from emulation import runner
 from emulation.studies.overlay import Parameters
 from emulation.studies.study import _tables, _values
+from emulation.worlds.sim.observe import observe
 from mobility import outside
 from mobility.models import MODELS
 from node import settings
@@ -157,3 +158,48 @@ def test_a_node_says_where_a_relative_path_of_its_file_leads(tmp_path, capsys):
     args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
     node_command._settings(args, settings.read(args.config))
     assert "state: relative to the current folder" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("given", "told", "cured"),
+    [
+        ({"subscribers": 0.004}, "rounds to no subscriber", {"dispatchers": 400}),
+        ({"core": 0.98, "churn": 3}, "no subscriber outside the core", {"subscribers": 0.5}),
+        ({"core": 0.02, "publish": 1}, "no subscriber in the core", {"subscribers": 0.5}),
+        ({"duration": 30, "publish": 1}, "links break only until last = 7 s", {"last": 29}),
+        ({"protocol": "timed", "unsubscription_timer": 2}, "expires at 8.66667 s", {"duration": 10}),
+        ({"protocol": "informed", "flush": "none", "subscription_timer": 2}, "expires at 8.76667 s", {"duration": 10}),
+    ],
+)
+def test_parameters_of_the_overlay_that_empty_a_group_or_miss_the_end_are_noted(given, told, cured):
+    [note] = Parameters.of(given).notes()
+    assert told in note and not list(Parameters.of(given | cured).notes())
+
+
+@pytest.mark.parametrize(
+    ("tail", "told", "meant"),
+    [
+        (
+            FLOW.replace("a > 1", "a in [2, 9]").replace("= 5", "= 0.5").replace("= 2", "= { uniform = [0, 10] }"),
+            "a in [2, 9] matches only these two values",
+            ("[2, 9]", "[2, 3]"),
+        ),
+        (FLOW + "day = 600\nnoon = 14", "noon: 14 s, at the very start of a day", ("14", "350")),
+        ('[workload]\nlog = "a.csv"', "adds no bytes", ("a.csv", "b.csv")),
+    ],
+)
+def test_another_convention_in_a_workload_is_noted(tmp_path, tail, told, meant):
+    logs = {"a_csv": "time,host,payload:number\n20,0,900\n", "b_csv": "time,host,payload:text\n20,0,900\n"}
+    for text, noted in ((tail, True), (tail.replace(*meant), False)):
+        assert any(told in note for note in runner.notes(load(tmp_path, PARK + text, **logs))) == noted
+
+
+def test_a_corruption_is_noted_exactly_if_chance_spares_every_running_broker(tmp_path):
+    faults = 'faults = [{ at = 0.5, action = "corrupt", chance = 0.3 }, { at = 0.2, action = "crash", host = 0 }]\n'
+    outcomes = set()
+    for seed in range(8):
+        scenario = load(tmp_path, faults + PARK, {"run.seed": seed, "run.duration": 1, "run.deadline": 0.1})
+        kinds = set()
+        observe(scenario, lambda t, node, kind, fields, kinds=kinds: kinds.add(kind))
+        outcomes.add(("corrupted" in kinds, any("hits no running broker" in note for note in runner.notes(scenario))))
+    assert outcomes == {(True, False), (False, True)}

@@ -146,6 +146,8 @@ def _day(key: str, row: Publish, duration: float) -> Iterator[str]:
         return
     if row.day <= HOURS:
         yield f"{key}.day: {row.day:g} s; expected s, not h"
+    elif row.noon and row.noon <= HOURS and row.noon < row.day / 10:
+        yield f"{key}.noon: {row.noon:g} s, at the very start of a day of {row.day:g} s; expected s, not h"
     end = min(duration, math.inf if row.until is None else row.until)
     if row.day > end - row.at:
         share = (row.passed(end) - row.passed(row.at)) / max(end - row.at, 1e-9)

@@ -40,6 +40,7 @@ RECOVERY = ("recovery", *config.used("recovery"))  # keys that a node's configur
 
 
 BIN = 0.1  # s, of what is told over time
+LAST = 7.0  # s, at which the paper's reconfigurations end
 MOST_CHANGES = 1e7  # reconfigurations times dispatchers: each looks for a path through them
 MOST_SUBSCRIPTIONS = 1e6  # they are all drawn before the run
 WANTED = {int: "a whole number", float: "a number", bool: "true or false", str: "a text"}
@@ -75,7 +76,7 @@ class Parameters:
     tree: str = "balanced"  # at the start: TREES
     duration: float = 8.0
     first: float = 3.0  # reconfigurations begin ...
-    last: float = 7.0  # ... and end: later ones do not start
+    last: float = LAST  # ... and end: later ones do not start
     settled: float = 2.0  # the stable core subscribes before, and not after
     core: float = 1.0  # share of the dispatchers that are the stable core
     bandwidth: float = 1e7
@@ -236,10 +237,40 @@ class Parameters:
         yield from (f"{key}: has no effect without {why}" for key, why in reasons.items() if key in changed)
         if self.rate and not self.changes:
             yield f"rate: {self.rate:g} a second for {self.last - self.first:g} s rounds to no reconfiguration"
-        if self.changes and (late := self.first + (self.changes - 1) / self.rate + self.repair) >= self.duration:
+        yield from self._rounded()
+        if self.changes:
+            yield from self._ending()
+
+    def _rounded(self) -> Iterator[str]:
+        """Shares that leave a group of subscribers empty; script.py rounds them."""
+        inside = round(self.core * self.dispatchers)
+        steady, others = (round(self.subscribers * size) for size in (inside, self.dispatchers - inside))
+        if not self.subscribers:
+            return
+        if not steady + others:
+            yield f"subscribers: {self.subscribers:g} of {self.dispatchers} dispatchers rounds to no subscriber"
+        elif self.core < 1 and not others:
+            yield f"core: {self.core:g} leaves no subscriber outside the core, so none changes its patterns"
+        elif self.publish and not steady:
+            yield f"core: {self.core:g} leaves no subscriber in the core, and only deliveries to the core are counted"
+
+    def _ending(self) -> Iterator[str]:
+        """A run that ends before its last reconfiguration does, or long after it."""
+        broken = self.first + (self.changes - 1) / self.rate
+        ends = [("last", "the last link is replaced", broken + self.repair)]
+        if self.protocol == "timed" or self.flush == "none":  # FLUSH and REC do not wait for the timers
+            ends.append(("unsubscription_timer", "it last expires", broken + self.unsubscription_timer))
+        if self.flush == "none":
+            ends.append(("subscription_timer", "it last expires", broken + self.repair + self.subscription_timer))
+        for key, what, late in [end for end in ends if end[2] >= self.duration][:1]:
             yield (
-                f"last: the last link is replaced at {late:g} s, but the run ends at {self.duration:g} s, so the cost "
-                "per reconfiguration is too low; use a longer duration"
+                f"{key}: {what} at {late:g} s, but the run ends at {self.duration:g} s, so the cost per "
+                "reconfiguration is too low; use a longer duration"
+            )
+        if self.publish and self.last == LAST and self.duration - self.last > self.last - self.first:
+            yield (
+                f"duration: links break only until last = {self.last:g} s, but deliveries count until "
+                f"{self.duration:g} s, so most are over a tree at rest; raise last too"
             )
 
     def _needs(self) -> Iterator[tuple[tuple[str, ...], str, bool]]:

@@ -11,12 +11,14 @@ In a user's network, each station comes with its "interface", and each answer wi
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import ctypes
 import fcntl
 import json
 import logging
 import os
+import re
 import runpy
 import signal
 import socket
@@ -96,6 +98,23 @@ def build(order: dict[str, Any]) -> tuple[Any, list[Any]]:
     return net, stations
 
 
+def read_script(path: str) -> dict[str, Any]:
+    """Run a topology script; returns what it defines. Raises Failed, and whatever the script raises."""
+    script = runpy.run_path(path)
+    if not callable(script.get("topology")):
+        raise Failed(f"{path}: found no function topology(net, stations); define one (docs/mininet.md)")
+    with open(path, "rb") as file:
+        names = [node for node in ast.walk(ast.parse(file.read())) if isinstance(node, ast.Name)]
+    used = {name.id for name in names if isinstance(name.ctx, ast.Load)}
+    for name in () if "OPTIONS" in script else names:
+        if name.id not in used and re.fullmatch("(?i)(net_?)?opt(ion)?s?", name.id):
+            raise Failed(
+                f"{path}: line {name.lineno}: found {name.id}, which nothing reads; give the arguments of Mininet_wifi "
+                "as OPTIONS at the top of the file"
+            )
+    return script
+
+
 def build_topology(order: dict[str, Any]) -> tuple[Any, list[Any]]:
     """The network of the user's topology script, and the stations of the hosts. Raises Failed."""
     from mininet.nodelib import LinuxBridge as Switch
@@ -105,9 +124,7 @@ def build_topology(order: dict[str, Any]) -> tuple[Any, list[Any]]:
     sys.path.insert(0, os.path.dirname(path))
     sys.dont_write_bytecode = True  # as root, into the user's folder
     with blamed(path):
-        script = runpy.run_path(path)
-        if not callable(script.get("topology")):
-            raise Failed(f"{path}: found no function topology(net, stations); define one (docs/mininet.md)")
+        script = read_script(path)
         # the machine's Open vSwitch, which is the usual default, cannot see into the run's namespaces
         net, stations = create(order, **{"accessPoint": AccessPoint, "switch": Switch, **script.get("OPTIONS", {})})
         script["topology"](net, list(stations))
