@@ -16,7 +16,7 @@ from node.filters import Filter, parse
 from node.filters.language import ORDERINGS, Value, value_text
 from topologies import Scenario, publications
 from topologies.churn import Spans
-from topologies.draws import Choice, Draw, Zipf
+from topologies.draws import Choice, Draw, Exponential, Normal, Uniform, Walk, Zipf
 from topologies.notes.words import named
 from topologies.notes.workload import MANY_AT_ONCE, down, why_down
 from topologies.publications import Publication
@@ -132,7 +132,8 @@ def of_intervals(scenario: Scenario) -> Iterator[str]:
     """`in [20, 60]` of an attribute that is drawn from a range: in mathematics, that is an interval."""
     workload = scenario.workload
     events = (workload.event, *(row.event for row in workload.publish))
-    spread = {name for event in events for name, value in event.items() if _is_from_range(value)}
+    ranges = Uniform | Normal | Exponential | Walk
+    spread = {name for event in events for name, value in event.items() if isinstance(value, ranges)}
     for k, row in enumerate(workload.subscribe if spread else ()):
         for part in (part for text in row.all_filters for part in parse(text) if part.op == "in"):
             ends = sorted(one for one in part.values if isinstance(one, int | float) and not isinstance(one, bool))
@@ -141,10 +142,6 @@ def of_intervals(scenario: Scenario) -> Iterator[str]:
                     f"workload.subscribe[{k}]: {part} matches only these two values; for all between them, write "
                     f">= {ends[0]} and <= {ends[1]} as two constraints"
                 )
-
-
-def _is_from_range(value: object) -> bool:
-    return isinstance(value, Draw) and not isinstance(value, Choice | Zipf)
 
 
 def of_values(scenario: Scenario, kinds: Sequence[str]) -> Iterator[str]:
@@ -173,7 +170,7 @@ def _published(scenario: Scenario, kinds: Sequence[str], name: str) -> set[tuple
         events.append(workload.event)
         found = _told_apart(kinds if name == "kind" else ())
     for value in (event[name] for event in events if name in event):
-        if _is_from_range(value):
+        if isinstance(value, Draw) and not isinstance(value, Choice | Zipf):
             return set()
         found |= _told_apart(value.values if isinstance(value, Choice | Zipf) else (value,))
     return found
