@@ -66,6 +66,11 @@ def run(args: Arguments) -> int:
     if not until >= 0:
         raise UserError(f"--until {until:g}: it takes a number of seconds, 0 or more")
     try:
+        if args.until is not None and (where := _passed_over(args.journal, until)):
+            say(
+                f"{where}: a life begins its clock anew here, and --until stops in an earlier one; to replay it, copy "
+                "the lines from here on into a file of their own"
+            )
         replayed = _until(replay(args.journal, say, _keys(args.keys) if args.keys else None), until)
         if args.check is not None:
             return _check(replayed, _Originals(args.check), until)
@@ -93,6 +98,22 @@ def _keys(path: Path) -> Keyring:
             if keys := Keyring.of_text(settings.read(path).config.secret):
                 return keys
         raise UserError(str(error)) from None
+
+
+def _passed_over(journal: Path, until: float) -> str | None:
+    """Where the first life begins that has inputs up to `until` s, behind one with later ones: as in a field."""
+    from node.journal import JournalError, read_lines
+
+    header, past = None, False
+    with contextlib.suppress(JournalError):  # the replay says it, if it gets there
+        for where, line in read_lines(journal, "a line of a journal") if journal.is_file() else ():
+            if "journal" in line:
+                header = where
+            elif isinstance(t := line.get("t"), int | float):
+                if past and t <= until and line.get("in") == "start":
+                    return header
+                past |= t > until
+    return None
 
 
 def _until(records: Iterator[Record], until: float) -> Iterator[Record]:

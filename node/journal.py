@@ -6,8 +6,8 @@ the same code again from that file alone, no radio and no neighbors, and yields 
 They equal the original ones exactly, so a fault met in a field is debugged on a desk.
 
 The file is JSON Lines. A life begins with a header line `{"journal": 1, "version", "node", "epoch", "config",
-"random"}`, and "parts" for those from outside the checkout (by key the name and the SHA-256 of its text, without which
-a replay refuses); then one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so
+"random", "t"}`, and "parts" for those from outside the checkout (by key the name and the SHA-256 of its text, or a
+replay refuses); then one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so
 that a missing one shows, and `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal:
 dBm, if the radio reported it; source: base64, if the world has sources), rekey, timer (number: timers count from 0 in
 the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
@@ -147,6 +147,7 @@ class JournaledBroker(Broker):
                 **as_json(signing),
                 "config": asdict(config) | {"secret": secret.stored(config.secret)},
                 "random": env.random.getstate(),
+                "t": env.now(),  # parts look at the clock when they are made
             }
         )
         super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, entropy, signing)
@@ -393,6 +394,7 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, Replay
     for name, found, cure in config.faults():
         raise JournalError(f"{name} of the config is {found}, and a node takes {cure}: restore the file from a copy")
     env = Replayed(node, header["random"])
+    env.time = _time(header.get("t", 0.0), 0.0)  # older journals have none
     ring = _ring(header, keys) if "keys" in header else None
     signing = from_json(node, header["roster"]) if "roster" in header else None
     return ReplayedBroker(node, epoch, config, env, ring, signing), env

@@ -29,7 +29,7 @@ KEYS = {
     "untaken": ("client", "event"),
     "disproved": ("number",),
 }  # of an input, beside t, n and in
-HEADER = ("journal", "version", "node", "epoch", "config", "random", "parts", "keys", "sending", "checks", "roster")
+HEADER = "journal version node epoch config random t parts keys sending checks roster".split()
 MOST_SAID = 10
 
 

@@ -323,3 +323,23 @@ def test_a_config_that_no_node_takes_is_refused(run, tmp_path):
     (tmp_path / "j").write_text("".join([json.dumps(edited) + "\n", *rest]))
     with pytest.raises(JournalError, match="j:1: hello_interval of the config is -1"):
         list(replay(tmp_path / "j"))
+
+
+def test_a_keyed_life_that_begins_late_is_replayed_as_it_was(tmp_path):
+    """Its parts look at the clock when they are made, before any input."""
+    keys = Keyring((Key(0, bytes(32)),), 0)
+    with open_journal(tmp_path / "late") as file:
+        world = RadioWorld(1, seed=3, shift=0.0, make=lambda *arguments: JournaledBroker(file, *arguments, keys=keys))
+        world.run(20.0)
+        world.stop(0)
+        world.boot(0)
+        world.run(3.0)
+        world.stop(0)
+    assert json.loads(json.dumps(list(replay(tmp_path / "late", keys=keys)))) == originals(world, 0)
+
+
+@pytest.mark.parametrize(("until", "said"), [(5, True), (100, False)])
+def test_until_says_that_it_stops_before_lives_whose_clocks_begin_anew(run, tmp_path, capsys, until, said):
+    (tmp_path / "field").write_text((run[1] / "1.journal").read_text() * 2)
+    assert roamcast(tmp_path / "field", "--until", until) == roamcast(run[1] / "3.journal", "--until", until) == 0
+    assert capsys.readouterr().err.count("begins its clock anew") == said
