@@ -25,6 +25,7 @@ _LAYOUT = HEADER.layout
 _AUTHENTICATED = 1  # bit of the header's flags
 _ADDRESSED, _OF_UNICASTS = 2, 0x0C  # likewise; the two about copies need an addressee
 _EVENT = ("source", "epoch", "sequence")  # fields whose values name an event
+_WHOLE = "RELAYED"  # holds a message, but nodes count it under its own name
 Check = Callable[[Any], bool]
 
 
@@ -98,7 +99,7 @@ def _messages(body: bytes, size: int) -> list[Message]:
 def _message(value: Any, size: int) -> Message:
     table, fields = _checked(value)
     to, inner, envelope = _addressees(table, fields), fields, None
-    while (place := _carried(table.name)) is not None and "event" not in _names(table.name):
+    while (place := _carried(table.name)) is not None and "event" not in _names(table.name) and table.name != _WHOLE:
         envelope = envelope or table.name
         table, inner = _checked(inner[place])
     kind = table.name

@@ -242,7 +242,6 @@ def source_of(events: pa.ChunkedArray) -> pa.ChunkedArray:
 
 def _shown(messages: pa.Table, addressed: pa.Table, acks: pa.Table, asked: Asked) -> pa.Table:
     sent = _distinct(messages, ["event", "sender"])
-    forwarded = sent.filter(pc.not_equal(sent["sender"], source_of(sent["event"])))
     got = _distinct(messages.filter(messages["received"]), ["event", "capture"])
     hosts = pa.array([-1 if host is None else host for host in asked.hosts], pa.int64())
     to = _distinct(addressed, ["event", "sender", "to", "nonce", "sequence"])
@@ -250,11 +249,11 @@ def _shown(messages: pa.Table, addressed: pa.Table, acks: pa.Table, asked: Asked
     answered = to.join(most, ["sender", "to", "nonce"], ["sender", "node", "nonce"], "inner")
     answered = answered.filter(pc.greater(answered["expected_max"], answered["sequence"]))
     found = [
-        (forwarded["event"], forwarded["sender"], "forwarded"),
+        (sent["event"], sent["sender"], "forwarded"),
         (got["event"], hosts.take(got["capture"].combine_chunks()), "received"),
         (answered["event"], answered["to"], "acknowledged"),
     ]
-    return (
+    shown = (
         pa.concat_tables(
             [
                 pa.table({"event": event, "node": node, "how": pa.array([how] * len(event), pa.string())})
@@ -265,3 +264,4 @@ def _shown(messages: pa.Table, addressed: pa.Table, acks: pa.Table, asked: Asked
         .aggregate([])
         .cast(EVENTS["shown"])
     )
+    return shown.filter(pc.not_equal(shown["node"], source_of(shown["event"])))  # a flood comes back to its source

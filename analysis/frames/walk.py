@@ -29,6 +29,7 @@ HOST = re.compile("0|[1-9][0-9]*")  # a capture so named is of that host of the 
 UNSEEN = {"cut", "dropped", "unread"}  # words of `malformed` for frames that were sound on the air
 HIDING = ("FRAGMENT", "PART", "HANDED")  # messages that may hold events, which are not read
 FEW = 10  # datagrams with a late stamp that say nothing of a clock: somebody may have replayed them
+FASTEST = 50_000  # datagrams a second: a frame takes over 20 us
 PAIR = ["receiver", "sender"]
 
 
@@ -184,12 +185,7 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 "devices may share this id"
             )
     yield from _left_out(told, asked)
-    late = _grouped(told["later"], ["capture"], {"datagrams": "sum", "most": "max"}).sort_by("capture")
-    for row in late.filter(pc.greater(late["datagrams"], FEW)).to_pylist():
-        yield (
-            f"{asked.captures[row['capture']]} stamped {row['datagrams']:,} datagrams up to {row['most'] / 1e9:,.1f} s "
-            "later than another capture: their clocks differ, and so the times `first` and `last` are off by as much"
-        )
+    yield from _misfits(told, asked)
     spans = sorted(
         (min(row["first"] for row in timed), max(row["last"] for row in timed), asked.captures[capture])
         for capture, rows in signals.items()
@@ -200,6 +196,24 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
             yield (
                 f"{early} ends before {late} begins: they count as two receivers, and of foreign frames only the "
                 "fuller one's count; if they are pieces of one capture, join them with `mergecap -a`"
+            )
+
+
+def _misfits(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
+    """Notes on times and counters that contradict each other."""
+    late = _grouped(told["later"], ["capture"], {"datagrams": "sum", "most": "max"}).sort_by("capture")
+    for row in late.filter(pc.greater(late["datagrams"], FEW)).to_pylist():
+        yield (
+            f"{asked.captures[row['capture']]} stamped {row['datagrams']:,} datagrams up to {row['most'] / 1e9:,.1f} s "
+            "later than another capture: their clocks differ, and so the times `first` and `last` are off by as much"
+        )
+    pair = ["capture", "sender"]
+    heard = _grouped(told["signals"], pair, {"first": "min", "last": "max"}).drop_null()
+    for row in heard.join(told["lost"], pair, join_type="inner").sort_by([(n, "ascending") for n in pair]).to_pylist():
+        if row["datagrams_missed"] > FASTEST * (1 + (row["last"] - row["first"]) / 1e9):
+            yield (
+                f"by their counters, {asked.captures[row['capture']]} missed more datagrams of node {row['sender']} "
+                "than a radio can send: one was forged or damaged, so `datagrams_missed` is too high"
             )
 
 

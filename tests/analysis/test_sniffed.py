@@ -10,9 +10,10 @@ from scapy.layers.inet import IP, UDP
 from scapy.layers.inet6 import IPv6
 
 from analysis import signals
-from analysis.frames import capture, job, show, walk
+from analysis.frames import capture, datagrams, job, show, walk
 from analysis.frames.flat import Asked
 from analysis.local import Local
+from node import schema, traffic, wire
 from tests.analysis import captures as made
 
 ASKED = Asked(("a",), (None,), False, (6e6, 24e6), 0)
@@ -117,3 +118,32 @@ def test_sniffers_whose_clocks_differ_are_named(tmp_path, ahead):
         (tmp_path / f"{name}.pcap").write_bytes(made.pcap(frames, 127, start=start))
     notes = show.of_captures(Local(), sorted(tmp_path.iterdir()), ASKED.rates, None)[2]
     assert [note.partition(" later")[0] for note in notes] == ["b stamped 60 datagrams up to 30.0 s"] * (ahead > 1)
+
+
+@pytest.mark.parametrize(
+    "table",
+    [one for one in schema.messages().values() if "message" in (field.name for field in one.fields)],
+    ids=lambda table: table.name,
+)
+def test_frames_and_records_agree_on_what_is_an_envelope(table):
+    outer = made.message(table.name, message=made.message("UNSUB"))
+    [found] = datagrams.read(made.datagram(1, 1, outer)).messages
+    assert found.type == ("UNSUB" if getattr(wire, table.class_name) in traffic._ENVELOPES else table.name)
+
+
+def test_an_event_does_not_reach_its_own_source(tmp_path):
+    flood = made.message("FLOOD", event=made.message("EVENT", source=1, attributes={}, payload=b""))
+    (tmp_path / "1.pcap").write_bytes(
+        made.pcap([made.ethernet(host, made.datagram(host, 1, flood)) for host in (1, 2)])
+    )
+    asked = ASKED._replace(captures=("1",), hosts=(1,), of_hosts=True)
+    pieces = [job.Piece("capture", part, 0, 1) for part in capture.cut([tmp_path / "1.pcap"])]
+    [event] = job.told(Local(), pieces, asked, None)["events"].to_pylist()
+    assert (event["reached"], event["received"]) == ([2], 0)
+
+
+@pytest.mark.parametrize("counter", [3000, 4_000_000_000])
+def test_a_counter_that_no_radio_can_have_reached_is_named(tmp_path, counter):
+    frames = [AIR, made.radiotap(1, made.hello(1, counter, sequence=2)), made.radiotap(1, made.hello(1, 3))]
+    notes = "".join(walk.doubts(told(tmp_path, made.pcap(frames, 127)), ASKED))
+    assert ("more datagrams of node 1 than a radio can send" in notes) == (counter > 3000)
