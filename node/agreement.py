@@ -1,7 +1,8 @@
 """Reports a tree neighbor whose routing settings differ from this node's, because events would be lost in silence.
 
-Nodes with leases, advertisements or simple forwarding send SETTINGS over each new link. Other nodes only reply, so a
-network without these features sends nothing extra. The link stays open, which lets you change one node at a time.
+Nodes with leases, advertisements, hierarchical routing or simple forwarding send SETTINGS over each new link. Other
+nodes only reply, to SETTINGS or to a message that none of their parts takes, so a network without these features sends
+nothing extra. The link stays open, which lets you change one node at a time.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from node.seams import AcknowledgedChannels, Host, LinkMessages
 
 REMEMBERED = 256  # links, and reported differences
 LONGEST = 32  # bytes of a value, as in schema/messages.toml
+_TELLING = {("advertisements", "on"), ("forwarding", "simple"), ("strategy", "hierarchical")}
 
 
 def shared(config: NodeConfig) -> dict[str, str]:
@@ -38,21 +40,22 @@ class Agreement:
         self._station = station
         self._channels = channels
         self._ours = ours = shared(station.config)
-        self._speaks_first = "lease" in ours or ours["advertisements"] == "on" or ours["forwarding"] == "simple"
+        self._speaks_first = "lease" in ours or not _TELLING.isdisjoint(ours.items())
         self._told: Once[LinkId] = Once(REMEMBERED)
         self._reported: Once[tuple[NodeId, str]] = Once(REMEMBERED)
         self.link_messages: LinkMessages = {wire.Settings: self._received}
 
     def gained(self, link: LinkId) -> None:
         if self._speaks_first:
-            self._tell(link)
+            self.tell(link)
 
-    def _tell(self, link: LinkId) -> None:
+    def tell(self, link: LinkId) -> None:
+        """Send SETTINGS, once for each link."""
         if self._told.first_time(link):
             self._channels.send([link], wire.Settings(tuple(self._ours.values())))
 
     def _received(self, link: LinkId, message: wire.Settings) -> None:
-        self._tell(link)
+        self.tell(link)
         neighbor = link.far_end(self._station.me.node)
         for (key, ours), theirs in zip(self._ours.items(), message.values):
             if theirs != ours and self._reported.first_time((neighbor, key)):

@@ -320,6 +320,8 @@ class Broker:
         handler = handlers.get(type(message))
         if handler is None:
             self.station.dropped("misplaced")
+            if handlers is self._link:  # such as a SUB at a node that forwards all events
+                self._agreement.tell(link)
         elif self._injector is not None:
             self._injector.arrived(link, message, handler)
         else:

@@ -163,7 +163,7 @@ def check(network: Network) -> None:
                 raise ValueError("its prefix length is missing")
             found = ipaddress.ip_interface(address)
             if found.version == 4 and found.network.num_addresses > 2 and found.ip == found.network.broadcast_address:
-                raise ValueError("it is its network's broadcast address, and neighbors drop what comes from there")
+                raise ValueError("it is its network's broadcast address, so unicasts to it would go to all neighbors")
         except ValueError as error:
             raise WirelessError(f"address {address}: {error}; write it as 10.77.0.1/24 or fd77::1/64") from None
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import permutations
+
 import pytest
 
 from node import wire
@@ -41,6 +43,16 @@ def test_both_ends_report_each_difference_once(first, second, differences):
     assert len(world.of_kind("link_gained", 0)) == 2
     assert [(one["setting"], one["ours"], one["theirs"]) for one in world.of_kind("settings_differ", 0)] == differences
     assert [(one["setting"], one["theirs"], one["ours"]) for one in world.of_kind("settings_differ", 1)] == differences
+
+
+@pytest.mark.parametrize("strategies", list(permutations(("subscription", "hierarchical", "event"), 2)))
+def test_any_two_strategies_that_share_a_tree_are_told_apart_once_somebody_subscribes(strategies):
+    world = pair(*({"strategy": strategy} for strategy in strategies))
+    for broker in (world.brokers[0], world.brokers[1]):
+        broker.attach("app", lambda event: None)
+        broker.subscribe("app", "*")
+    world.run(1)
+    assert sorted(one["ours"] for one in world.of_kind("settings_differ")) == sorted(strategies)
 
 
 def test_a_neighbor_can_neither_fill_the_log_nor_write_to_the_terminal():
