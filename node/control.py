@@ -18,17 +18,20 @@ from collections import Counter, deque
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import trio
 
 from node import lines, wire
 from node.broker import Broker
 from node.clients import ClientError
+from node.config import NodeConfig
 from node.event import id_of
 from node.filters import Filter, FilterError, parse
+from node.filters.language import Attributes, check_attributes
 from node.ids import LinkId
 from node.roaming.device import Device
+from node.routing import flooding
 from node.shell.locks import Held, Lock
 from node.shell.logs import Records
 
@@ -253,6 +256,7 @@ class _Connection:
             return {}
         attributes = lines.attributes_in(request["attributes"])
         payload = lines.binary_in("payload", request.get("payload", ""))
+        _refuse_oversized(self._broker.config, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.kept):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
         self._tick()
@@ -360,6 +364,18 @@ class _Connection:
             self._slow = False
             self._more = trio.Event()
             await self._more.wait()
+
+
+def _refuse_oversized(config: NodeConfig, attributes: dict[str, object], payload: bytes) -> None:
+    """An event that no neighbor could ever get. Raises ClientError and FilterError."""
+    check_attributes(attributes)
+    size, floods = wire.event_bytes(cast(Attributes, attributes), payload), config.strategy == "flood"
+    limit, why = (flooding.MAX_EVENT, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
+    if size >= limit:
+        raise ClientError(
+            f"found {size} bytes of attributes and payload; expected fewer than {limit} with the event's header, which "
+            f"is {why}"
+        )
 
 
 def _program(connection: trio.socket.SocketType) -> int:

@@ -25,6 +25,7 @@ from node.control import Control, ControlError
 from node.ids import Epoch
 from node.journal import JournaledBroker
 from node.roaming.device import Device
+from node.routing.flooding import TOO_LARGE
 from node.settings import MEGABYTE, Settings
 from node.shell import DaemonError, garbage, keyfile, roster, say
 from node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
@@ -209,6 +210,7 @@ class Port:
         self._now = 0.0
         self._heap: list[tuple[float, int, _Timer]] = []
         self._rejected: set[tuple[str, str]] = set()  # (publisher, reason) that the log has named
+        self._said: set[str] = set()  # sentences that the log has once
         self._set = 0  # timers ever set: equal times fire in this order
         self._waiting: trio.CancelScope | None = None  # ends when the next timer is due
         self._turn = trio.StrictFIFOLock()  # held by the radio or the timers, also while programs have their turn
@@ -240,6 +242,15 @@ class Port:
             say(f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter")
         elif kind == "refused" and fields["what"] == DATAGRAMS:
             say("the node has reached its datagram limit for this life and is now silent; start the node again")
+        elif kind == "refused" and fields["what"].endswith(TOO_LARGE):
+            self._say_once(f"an event is too large for a flood ({fields['limit']} bytes), so no other node gets it")
+        elif kind == "event_dropped" and fields["reason"] == "overflow":
+            self._say_once("a link's queue is full, so events are lost; publish less, or raise node.channel_queue")
+
+    def _say_once(self, sentence: str) -> None:
+        if sentence not in self._said:
+            self._said.add(sentence)
+            say(f"{sentence}; from now on only the records tell of this")
 
     def _say_rejected(self, publisher: str, reason: str, giver: int) -> None:
         if (publisher, reason) not in self._rejected and len(self._rejected) < REJECTED:

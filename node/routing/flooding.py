@@ -28,6 +28,7 @@ OF_NEIGHBOR = 512, 100  # new events from one neighbor that are repeated: at onc
 HELD = 256  # events that wait for their sender to become a neighbor
 HOLD = 10  # beacon intervals for which they do
 TAKEN = 4096  # events that are remembered one by one
+TOO_LARGE = "to be flooded"  # how the record of such a refusal ends
 
 
 class Flooding(Strategy):
@@ -53,7 +54,7 @@ class Flooding(Strategy):
         message = wire.Flood(event._replace(hops=event.hops + 1))
         size = wire.encoded_size(message)
         if size > MAX_EVENT:
-            what = f"event {id_of(event)} of {size} bytes, to be flooded"
+            what = f"event {id_of(event)} of {size} bytes, {TOO_LARGE}"
             self._env.record("refused", what=what, limit=MAX_EVENT)
         else:
             self._station.broadcast(message)

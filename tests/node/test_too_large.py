@@ -1,0 +1,61 @@
+"""An event that cannot leave its node is refused, or the node's log says that it was dropped."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+import trio
+
+from node import daemon
+from node.client import Client, ClientError
+from node.config import NodeConfig
+from node.control import Control
+from node.settings import Settings
+from node.shell.radio import Radio
+
+FLOOD = NodeConfig(tree="none", strategy="flood")
+
+
+def publish(folder, config, sizes):
+    """Publish payloads of these sizes through the control socket of a node."""
+    settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=config)
+
+    def program():
+        with Client(folder / "c") as client:
+            for size in sizes:
+                client.publish({"a": 1}, bytes(size))
+
+    async def life(radio):
+        port = daemon.Port(settings, radio, 1)
+        with closing(Control(folder / "c", daemon.make_broker(settings, port), port.tick)) as control:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(control.serve)
+                await trio.to_thread.run_sync(program)
+                nursery.cancel_scope.cancel()
+
+    with closing(Radio(settings)) as radio:
+        trio.run(life, radio)
+
+
+@pytest.mark.parametrize(("config", "limit"), [(FLOOD, 1150), (NodeConfig(channel_queue=4096), 4096)])
+def test_an_event_that_no_neighbor_could_get_is_refused(tmp_path, config, limit):
+    publish(tmp_path, config, [limit - 100])
+    with pytest.RaisesGroup(pytest.RaisesExc(ClientError, match=f"found {limit + 1} bytes .* fewer than {limit}")):
+        publish(tmp_path, config, [limit])
+
+
+def test_one_that_only_its_header_makes_too_large_is_said_once(tmp_path, capsys):
+    publish(tmp_path, FLOOD, [1145, 1145])
+    assert capsys.readouterr().err.count("too large for a flood") == 1
+
+
+def test_a_full_queue_is_said_once(capsys):
+    async def life(radio):
+        port = daemon.Port(Settings(1), radio, 1)
+        for reason in ("link_lost", "overflow", "overflow"):
+            port.record("event_dropped", event="1.1.1", link="1-2-3", reason=reason)
+
+    with closing(Radio(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
+        trio.run(life, radio)
+    assert capsys.readouterr().err.count("node.channel_queue") == 1
