@@ -5,6 +5,9 @@ of an answer gets a *copy* by broadcast, and asks for copies in return. The unic
 counter. A copy is therefore accepted only if its unicast is missing, and its receiver then goes on asking. Copies so
 last while unicasts get lost, in the direction in which they do, and end by themselves.
 
+A stranger can let just those unicasts through that have a copy, so that none is ever missed. A link would then carry
+one datagram per timeout. So a node that has to repeat itself again and again also starts copies unasked.
+
 The unicast is never left out: on a link that is merely weak, the radio's own repetitions make it the better of the two.
 """
 
@@ -30,6 +33,7 @@ RECORD_PAUSE = 60.0  # s between two records about one neighbor
 class _Neighbor:
     luck: Bucket
     asked_at: float = -math.inf  # when it last asked for copies
+    repeated_at: float = -math.inf  # when we last repeated a unicast to it
     served_until: float = -math.inf  # with copies
     missed_at: float = -math.inf  # when a copy last came without its unicast
     recorded_at: float = -math.inf
@@ -47,15 +51,27 @@ class Copies:
         """Copy the next unicast to this node. `asking`: it asks for copies in return."""
         self._next.remember(to, asking)
 
+    def repeating(self, to: NodeId) -> None:
+        """The next unicast to this node repeats one that got no answer. Those of one instant count once."""
+        self.once(to, asking=True)
+        now, neighbor = self._env.now(), self._neighbor(to)
+        if 0 < now - neighbor.repeated_at < LASTS:
+            neighbor.served_until = now + LASTS
+        neighbor.repeated_at = now
+
+    def _neighbor(self, node: NodeId) -> _Neighbor:
+        neighbor = self._neighbors.get(node) or _Neighbor(Bucket(*BAD_LUCK, self._env.now()))
+        self._neighbors.remember(node, neighbor)
+        return neighbor
+
     def accepted(self, sender: NodeId, flags: int) -> None:
         """Note the header's flags of a new datagram from a proven life."""
         if not flags & (wire.COPY | wire.ASKING):
             return
-        now = self._env.now()
-        neighbor = self._neighbors.get(sender) or _Neighbor(Bucket(*BAD_LUCK, now))
-        self._neighbors.remember(sender, neighbor)
+        now, neighbor = self._env.now(), self._neighbor(sender)
         if flags & wire.ASKING:
-            neighbor.served_until = now + (LASTS if now - neighbor.asked_at < LASTS else BRIEFLY)
+            lasts = LASTS if now - neighbor.asked_at < LASTS else BRIEFLY
+            neighbor.served_until = max(neighbor.served_until, now + lasts)
             neighbor.asked_at = now
         if flags & wire.COPY:
             neighbor.missed_at = now

@@ -165,7 +165,7 @@ class Station:
     def repeating(self, to: NodeId) -> None:
         """The next unicast to this neighbor repeats one that got no answer."""
         if self.keyed:
-            self._copies.once(to, asking=True)
+            self._copies.repeating(to)
 
     def _may_send(self) -> bool:
         """Whether the counter of datagrams goes on. Once it does not the node is silent, and the others repair."""

@@ -228,6 +228,13 @@ def link_local(mac: str) -> str:
     return str(ipaddress.IPv4Address("169.254.1.0") + chosen) + "/16"
 
 
+def eui64(mac: str) -> str:
+    """The IPv6 link-local address that the kernel makes of a MAC address (RFC 4291, appendix A)."""
+    own = bytes.fromhex(mac.replace(":", ""))
+    identifier = bytes((own[0] ^ 2, *own[1:3], 0xFF, 0xFE, *own[3:]))
+    return f"{ipaddress.IPv6Address(bytes.fromhex('fe80').ljust(8, bytes(1)) + identifier)}/64"
+
+
 def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
     """The commands that bring the interface into the network, in order."""
     dev, type_ = interface.name, TYPES[network.mode]
@@ -239,6 +246,8 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
         Step(("ip", "address", "flush", "dev", dev), "and the addresses of that"),
         Step(("iw", "dev", dev, "set", "type", type_), f"{MODES[network.mode]} mode"),
         Step(("ip", "link", "set", "dev", dev, "addrgenmode", "eui64"), "an IPv6 link-local address by itself", True),
+        # The kernel would first ask whether the address is taken, and give it up for good if a stranger says so.
+        Step(("ip", "address", "replace", eui64(interface.address), "dev", dev, "nodad"), "with no veto", True),
         Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
         Step(("iw", "dev", dev, "set", "power_save", "off"), "no sleep, which costs 100 ms a frame", True),
     ]

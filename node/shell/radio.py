@@ -41,6 +41,7 @@ TURN = 0.003  # s of handling datagrams, or timers, before the others and progra
 ECHOES = 64  # broadcasts of ours of which the kernel may still bring us the echo
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
 IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12
+IP_MTU_DISCOVER, IP_PMTUDISC_OMIT = 10, 5  # likewise
 
 _HEADER = schema.header().layout
 
@@ -328,6 +329,9 @@ class Radio:
                 opened.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
             else:
                 opened.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+                # Ignore the path's MTU. One forged ICMP error lowers it, and a stranger can keep fragments from being
+                # put together. In IPv6 it never falls below a datagram.
+                opened.setsockopt(socket.IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_OMIT)
             try:
                 opened.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, self.interface.encode() + b"\0")
             except PermissionError:

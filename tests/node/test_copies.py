@@ -79,6 +79,7 @@ def test_a_single_repetition_starts_no_lasting_copies():
     world = Diverted()
     station = world.sim.brokers[1].station
     station.repeating(2)
+    station.repeating(2)  # a second message in the same datagram
     station.unicast(2, wire.Reset(1))
     world.run(2 * copies.BRIEFLY)
     mark = len(world.tape)
@@ -108,6 +109,23 @@ def test_forwarding_some_unicasts_does_not_help_the_stranger(what):
         "only what asks for copies": lambda datagram: wire.flags_of(datagram) & wire.ASKING,
     }[what]
     assert world.unharmed_by(100, 0.2)
+
+
+def test_a_stranger_who_forwards_only_what_has_a_copy_does_not_throttle_the_link():
+    """No unicast is then ever missed, so the receiver asks for no copies."""
+    world, copied = Diverted(), []
+    own = world.sim.brokers[2].station._copies
+    take = own.take
+    own.take = lambda to: (copied.append(take(to)), copied[-1])[1]
+    world.diverted = {(2, 1)}
+    world.forwards = lambda one: copied[-1][0] or wire.Data not in map(type, wire.decode(one, True).messages)
+    events = []
+    for _ in range(80):
+        events.append(world.publish(3, kind="a", text="x" * 600))
+        world.run(0.1)
+    world.run(1.0)
+    assert world.got(0) == events and not world.kinds("unicasts_missing")
+    assert max(at - world.published[event][0] for at, event in world.delivered[0]) < 1.0
 
 
 def test_recordings_that_use_up_the_challenges_keep_no_diverted_newcomer_out():

@@ -187,6 +187,7 @@ def test_the_plan_for_ad_hoc_mode():
         "ip address flush dev wlan0",
         "iw dev wlan0 set type ibss",
         "ip link set dev wlan0 addrgenmode eui64",
+        "ip address replace fe80::ff:fe00:0/64 dev wlan0 nodad",
         "ip link set dev wlan0 up",
         "iw dev wlan0 set power_save off",
         "iw dev wlan0 ibss join manet 2412 fixed-freq",
