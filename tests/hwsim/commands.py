@@ -9,6 +9,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from emulation.guest import cache
 
 CLI = (sys.executable, "-P", "-m", "cli")
@@ -28,9 +30,14 @@ def roamcast(folder: Path, *words: object, **options: Any) -> subprocess.Complet
 
 
 def ordinary_user(folder: Path) -> dict[str, Any]:
-    """Options for `roamcast` that drop root's privileges, if we have them. That user gets `folder` and a guest."""
+    """Options for `roamcast` that drop root's privileges, if we have them. That user gets `folder` and a guest.
+    Skips the test if that user cannot start this Python, as when it lies in root's home."""
     if os.geteuid() != 0:
         return {}
+    try:
+        subprocess.run([CLI[0], "-c", ""], user=NOBODY, group=NOBODY, extra_groups=[], check=True)
+    except PermissionError:
+        pytest.skip("only root can start this Python")
     built = cache.folder(cache.find())
     shutil.copytree(built, folder / "roamcast/guest" / built.name, dirs_exist_ok=True)
     for path in (folder, folder / "roamcast/guest"):
