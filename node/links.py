@@ -35,6 +35,7 @@ from node.ids import LinkId, NodeId, Peer
 from node.intake import Intake
 from node.memory import Memory
 from node.seams import HopMessages, LinkNotices, Neighborhood, Radio
+from node.turnstile import Turnstile
 
 # bytes of messages in one datagram; more than 23 of them take two bytes to count
 BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True) - 2
@@ -82,6 +83,7 @@ class Links:
         self._failing: dict[Channel, str] = {}
         self._footprints = Footprints()
         self.intake = Intake(self._env)
+        self._resuming = Turnstile(self._env)
         self._flush_set = False
         self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
@@ -529,7 +531,7 @@ class Links:
         wait, breath = allowance.wait(now), allowance.breath(now)
         if (wait or breath) and not channel.paused:
             channel.paused = True
-            channel.pause_timer = self._env.call_later(
+            channel.pause_timer = self._resuming.call_later(
                 max(wait, breath), lambda: self._resume(channel, allowance, wait)
             )
 

@@ -107,6 +107,7 @@ NOUNS = {
     "node.seams",
     "node.state",
     "node.trees",
+    "node.turnstile",
     "node.window",
     "node.wire",
 }

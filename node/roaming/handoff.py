@@ -32,12 +32,14 @@ from node.roaming.drops import Drops
 from node.roaming.session import Session
 from node.routes import Route, between, has_come, place
 from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
+from node.turnstile import Turnstile
 
 PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml
 REMEMBERED = 1024  # STOPs that came before, and devices that were refused
 STOPS, STOPS_A_SECOND = 64, 16.0  # that a broker takes over any route, at least: at once, and on and on
 SIGNATURES, SIGNATURES_A_SECOND = 4, 4  # that it checks for one neighbor, likewise; each takes milliseconds
+ALL_SIGNATURES = 32, 16  # for all neighbors together, because an id costs nothing
 ROUTES = 1024  # whose rates are remembered
 STOPPED = 256  # devices for which events are held that the new broker has not taken
 HANDINGS, HANDED_A_SECOND = 4, 8192  # times that held events may be handed over; then bytes, as in `_effort`
@@ -150,6 +152,8 @@ class Handoffs:
         self._request: int | None = None
         self._passes: Memory[Route, Bucket] = Memory(ROUTES)  # of STOPs, by the last brokers that they have passed
         self._checking = Quota(self._env, "signatures of devices from neighbor {}", SIGNATURES, SIGNATURES_A_SECOND)
+        self._checking_all = Quota(self._env, "signatures of devices", *ALL_SIGNATURES)
+        self._timers = Turnstile(self._env)
         self.link_messages: LinkMessages = {wire.Stop: self._stop, wire.Handed: self._handed, wire.Fetch: self._fetch}
 
     # ---- the new broker ---------------------------------------------------------------------------
@@ -165,7 +169,7 @@ class Handoffs:
         if not handoff.holders:
             self._sessions.serve(session, False)
         else:
-            self._env.call_later(config.handoff_wait, lambda: self._waited(handoff))
+            self._timers.call_later(config.handoff_wait, lambda: self._waited(handoff))
 
     def forget(self, session: Session) -> None:
         """The session ends, or begins another handoff: what was fetched in part is still where it was."""
@@ -175,7 +179,7 @@ class Handoffs:
         """Now, and again after a while."""
         self._stop_others(handoff)
         if handoff.holders:
-            self._env.call_later(handoff.pause, lambda: self._again(handoff))
+            self._timers.call_later(handoff.pause, lambda: self._again(handoff))
             handoff.pause = min(2 * handoff.pause, AGAIN_LAST)
 
     def _stop_others(self, handoff: Handoff) -> None:
@@ -221,7 +225,7 @@ class Handoffs:
             return
         for holder in handoff.open:
             if self._intake.is_spent:
-                self._env.call_later(BREATH, lambda: self._again(handoff))
+                self._timers.call_later(BREATH, lambda: self._again(handoff))
                 return
             self._settle(handoff, holder, "abandoned")
 
@@ -349,7 +353,7 @@ class Handoffs:
         if not self._is_waiting(handoff):
             return
         if self._intake.is_spent:
-            self._env.call_later(BREATH, lambda: self._finish(handoff, waited))
+            self._timers.call_later(BREATH, lambda: self._finish(handoff, waited))
             return
         self._env.record(
             "handoff_waited",
@@ -447,7 +451,7 @@ class Handoffs:
 
     def _is_signed(self, message: wire.Stop, signer: bytes, move: bytes) -> bool:
         """Whether the device that is known here has made this move. If not, the STOP is dropped."""
-        if not self._checking.allows(message.route[-1]):
+        if not self._checking.allows(message.route[-1]) or not self._checking_all.allows(self._me):
             self._station.dropped("too_often")
             return False
         if identity.verifies(signer, move, message.signature):

@@ -1,0 +1,35 @@
+"""Work that a crowd of ids can make due at one moment (docs/security.md).
+
+Timers run in the order in which they were due. A few hundred that take 10 ms each would hold up beacons and all sending
+for seconds. So they pass here one by one, each behind the timers that have become due meanwhile.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+
+from node.environment import Runtime, Timer
+
+
+class Turnstile:
+    def __init__(self, env: Runtime) -> None:
+        self._env = env
+        self._due: deque[Callable[[], object]] = deque()
+        self._turning = False
+
+    def call_later(self, delay: float, action: Callable[[], object]) -> Timer:
+        """An action that is due can no longer be cancelled, so it must check whether it is still wanted."""
+        return self._env.call_later(delay, partial(self._arrive, action))
+
+    def _arrive(self, action: Callable[[], object]) -> None:
+        self._due.append(action)
+        if not self._turning:
+            self._turn()
+
+    def _turn(self) -> None:
+        self._turning = bool(self._due)
+        if self._turning:
+            self._due.popleft()()
+            self._env.call_later(0.0, self._turn)

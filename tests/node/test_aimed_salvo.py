@@ -1,0 +1,99 @@
+"""A crowd of ids arranges for much work to be due at one moment. A node's other timers must not wait for all of it."""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable
+
+import pytest
+
+from node import allowance, wire
+from node.ids import LinkId, Peer
+from node.roaming import handoff, identity
+from node.roaming.sealing import Sealer, Secrets
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld
+
+CROWD = range(100, 112)
+WORK = 0.25  # s that each id costs
+
+
+class Slow(RadioWorld):
+    """One broker whose clock goes on while it works, as a real one's does."""
+
+    def __init__(self) -> None:
+        super().__init__(1)
+        self.latest = 0.0  # s that a timer has waited at worst
+        self.run(3.0)
+
+    def run(self, seconds: float) -> None:
+        until = self.time + seconds
+        while self.heap and self.heap[0][0] <= until:
+            due, _, action = heapq.heappop(self.heap)
+            self.time, self.latest = max(self.time, due), max(self.latest, self.time - due)
+            action()
+        self.time = max(self.time, until)
+
+    def works_at(self, kind: str) -> None:
+        """Each record of this kind stands for WORK."""
+        record = self.envs[0].record
+
+        def slowly(made: str, **fields: object) -> None:
+            self.time += WORK * (made == kind)
+            record(made, **fields)
+
+        self.envs[0].record = slowly
+
+
+def paused_channels(intruder: Intruder) -> str:
+    """Each link exceeds its allowance, so a timer delivers what follows."""
+    intruder.broker.attach("c", lambda event: None)
+    intruder.broker.subscribe("c", "*")
+    for name in CROWD:
+        intruder.meet(name)
+        link = intruder.join(name)
+        for _ in range(2):
+            intruder.tell(link, *[wire.Leader(1, 1, 1, 0, False, ())] * (allowance.PASSED_ON // 2))
+        intruder.tell(link, wire.Leader(1, 1, 1, 0, False, ()), wire.Event(name, 1, 1, 0.0, 0, {}, b""))
+    return "delivered"
+
+
+def attach(intruder: Intruder, name: int, holders: tuple = (), signer: bytes = b"") -> LinkId:
+    broker = intruder.broker
+    intruder.say(name, wire.Knock(5))
+    invite = broker.sessions._door._invites[Peer(name, 1), 5][0]
+    plain = wire.Attach(5, 1, holders, ((),) * len(holders), signer, b"", b"", b"", b"")
+    secrets = Secrets(bytes(16), (bytes(16),) * len(holders))
+    intruder.say(name, Sealer(Peer(name, 1), b"").seal(secrets, broker.me, invite, plain))
+    return LinkId.between(name, intruder.node, 5)
+
+
+def unanswered_handoffs(intruder: Intruder) -> str:
+    """Each device names a former broker that does not exist, so a timer serves it."""
+    for name in CROWD:
+        intruder.tell(attach(intruder, name, ((77, 1, 0),)), wire.MoveIn(0))
+    return "handoff_waited"
+
+
+@pytest.mark.parametrize("salvo", [paused_channels, unanswered_handoffs])
+def test_timers_wait_for_one_id_of_a_crowd_and_not_for_all(salvo: Callable[[Intruder], str]):
+    world = Slow()
+    kind = salvo(Intruder(world, 0))
+    world.works_at(kind)
+    world.run(2.0 + len(CROWD) * WORK)
+    assert len(world.of_kind(kind)) >= len(CROWD) // 2  # the others have fallen silent meanwhile
+    assert WORK / 2 < world.latest <= 2 * WORK + 1e-6
+
+
+def test_all_neighbors_together_have_few_signatures_of_devices_checked():
+    world = RadioWorld(1)
+    world.run(3.0)
+    intruder = Intruder(world, 0)
+    attach(intruder, 9, signer=identity.public(b"key"))
+    for name in CROWD:
+        intruder.meet(name)
+        stops = (wire.Stop(9, 1, 2, request, (), b"", (), (name,), (name, 0)) for request in range(handoff.SIGNATURES))
+        intruder.tell(intruder.join(name), *stops)
+    intruder.broker.flush_records()
+    dropped = {one["reason"]: one["datagrams"] for one in world.of_kind("traffic")[-1]["dropped"]}
+    assert dropped["bad_proof"] == handoff.ALL_SIGNATURES[0] and dropped["too_often"] and world.of_kind("refused")
