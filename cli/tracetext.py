@@ -111,7 +111,11 @@ def _number(value: float) -> str:
 
 def remarks(movement: Movement) -> list[str]:
     """A line for each note and each trouble."""
-    lines = (*(f"note: {note}" for note in movement.notes), *(f"trouble: {one}" for one in movement.trouble))
+    from mobility import tail
+    from mobility.statistics import period
+
+    notes = (*movement.notes, *tail.notes(movement, *period(movement)))
+    lines = (*(f"note: {note}" for note in notes), *(f"trouble: {one}" for one in movement.trouble))
     return [with_flags(line) for line in lines]
 
 
@@ -148,6 +152,7 @@ def outliers(legs: Legs | None, network: Network | None) -> list[str]:
 
 def scenario(movement: Movement, keys: Mapping[str, object], radius: float | None) -> list[str]:
     """A scenario with `keys` in [mobility], and a commented-out line for each choice that is still open."""
+    from mobility import tail
     from mobility.options import flags
     from mobility.statistics import period
 
@@ -158,6 +163,7 @@ def scenario(movement: Movement, keys: Mapping[str, object], radius: float | Non
         lines.append(f"# {option} = {first}" + (f"  # or {', '.join(others)}" if others else ""))
     todo = ", choose a value for each commented line" if movement.trouble else ""
     start, end = period(movement)
+    end = tail.sound_end(movement, start, end)
     if start > 0 and all(trouble.option != "time_zero" for trouble in movement.trouble):
         lines.append(f"start = {start!r}")
     run = ["[run]", f"duration = {int(end - start) or end - start}", ""]

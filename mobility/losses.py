@@ -13,6 +13,7 @@ from mobility.formats.format import Format, Holds, Target
 from mobility.formats.samples import in_order
 from mobility.formats.sampling import extent, instants, points_at, present_at
 from mobility.movement import Movement
+from mobility.statistics import SNAPSHOT, before_zero
 from mobility.textfile import TraceError, base_name, natural
 from mobility.trajectory import Trajectory
 
@@ -25,7 +26,17 @@ class Loss:
     """Something that a written trace lacks. `meters` is the largest position error that it causes, if measured."""
 
     kind: Literal[
-        "hosts", "names", "heights", "absences", "jumps", "sampling", "rounding", "positions", "origin", "duration"
+        "hosts",
+        "names",
+        "heights",
+        "absences",
+        "jumps",
+        "sampling",
+        "rounding",
+        "positions",
+        "origin",
+        "duration",
+        "dialect",  # Roamcast reads it back, but other programs do not
     ]
     sentence: str
     meters: float = 0.0
@@ -38,9 +49,10 @@ def fit(movement: Movement, format: Format, target: Target, radius: float | None
     """The movement for the format's writer, all hosts in the same dimensions, and the losses. Raises TraceError."""
     holds, losses = format.holds, list[Loss]()
     _refuse(movement, format, target, radius)
+    if movement.links is None and not holds.after_end and 0 < movement.duration < (first := extent(movement)[0]):
+        movement = movement.replace(duration=first + movement.duration)  # it can only count from the first record
     if radius is not None:
-        losses.append(Loss("positions", f"positions are lost: only the contacts within {radius:g} m are written"))
-        movement = movement.replace(links=movement.contacts(radius, *extent(movement)))
+        movement = _as_contacts(movement, radius, losses)
     movement = _absences(_names(movement, holds, losses), holds, losses)
     if holds.file_per_host:
         losses += _file_names(movement.names, target.path)
@@ -57,6 +69,9 @@ def fit(movement: Movement, format: Format, target: Target, radius: float | None
         losses += _sampling(movement, target, holds)
     elif not holds.jumps:
         movement = _jumps(movement, losses)
+    losses += _dialects(movement, holds)
+    if not holds.before_zero and (early := before_zero(movement)):
+        losses.append(Loss("duration", f'the first {early:.15g} s are before 0 and are lost; use time_zero = "first"'))
     if holds.rounding:
         losses.append(Loss("rounding", f"positions are rounded by up to {holds.rounding:g} m", holds.rounding))
     if movement.origin is not None:
@@ -84,6 +99,21 @@ def _refuse(movement: Movement, format: Format, target: Target, radius: float | 
     else:
         return
     raise TraceError(target.path, None, problem)
+
+
+def _as_contacts(movement: Movement, radius: float, losses: list[Loss]) -> Movement:
+    losses.append(Loss("positions", f"positions are lost: only the contacts within {radius:g} m are written"))
+    first, last = extent(movement)
+    if first == last:  # no contact fits into no time
+        last += SNAPSHOT
+        losses.append(Loss("duration", f"the trace has no duration, so its contacts are written for {SNAPSHOT:g} s"))
+    return movement.replace(links=movement.contacts(radius, first, last), duration=last)
+
+
+def _dialects(movement: Movement, holds: Holds) -> list[Loss]:
+    high, absences = movement.dimensions == 3, not all(way.always_present for way in movement.trajectories)
+    found = ((holds.odd_heights, high), (holds.odd_absences, absences and not (high and holds.commented_3d)))
+    return [Loss("dialect", sentence) for sentence, applies in found if sentence and applies]
 
 
 def _reach(movement: Movement) -> float:

@@ -16,6 +16,7 @@ import numpy as np
 from mobility.movement import Movement
 
 INSTANT = 1e-6  # s; a shorter leg comes from rounding, or is the instant of a host's last record
+SNAPSHOT = 1.0  # s that a trace without a duration counts as
 IDLE = 0.99  # share of a trace; if nothing happens for that long, its clock did not start at 0
 
 
@@ -27,12 +28,12 @@ def period(movement: Movement) -> tuple[float, float]:
     """
     start = max(0.0, min(float(way.times[0]) for way in movement.trajectories))
     if movement.duration < start:  # it can only count from the first record
-        return start, start + (movement.duration or 1.0)
+        return start, start + (movement.duration or SNAPSHOT)
     links = movement.links
     events = movement.pieces.begin[movement.pieces.velocity.any(axis=1)] if links is None else links.up
     if start == 0 and len(events) and IDLE * movement.duration < events.min() < movement.duration:
         start = float(events.min())
-    return start, movement.duration if movement.duration > start else start + 1.0
+    return start, movement.duration if movement.duration > start else start + SNAPSHOT
 
 
 def before_zero(movement: Movement) -> float:

@@ -6,6 +6,8 @@ Sentences give times as the file has them.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import numpy as np
 
 from mobility.formats.format import Format, Source
@@ -133,7 +135,19 @@ def _gaps(movement: Movement, options: Options) -> Movement:
         found = f"gaps of more than {most:g} s that end where they begin ({pauses}) are read as pauses"
         movement = movement.replace(notes=(*movement.notes, f"{found}; give max_gap to have the host down then, too"))
     gaps = [np.flatnonzero((took > most) & ((length > 0) | bool(options.max_gap))) for took, length in legs]
+    if movement.projected and not (options.gaps or options.max_gap or any(map(len, gaps))):
+        movement = movement.replace(notes=(*movement.notes, *_sparse(movement, legs)))
     return _bridge(movement, gaps, "gaps", options.gaps, f"gaps of more than {most:g} s", "max_gap")
+
+
+def _sparse(movement: Movement, legs: list[tuple[np.ndarray, np.ndarray]]) -> Iterator[str]:
+    """A note on fixes so far apart that the median step hides every gap. Only in degrees: meters may be waypoints."""
+    longest = [float(took[length > 0].max(initial=0.0)) for took, length in legs]
+    if max(longest) > GAP_STEPS * SHORTEST_GAP:
+        yield (
+            f"records are up to {max(longest):.6g} s apart (host {movement.names[int(np.argmax(longest))]}), and hosts "
+            'move in straight lines between them; set max_gap and gaps, or confirm it with gaps = "line"'
+        )
 
 
 def _teleports(movement: Movement, options: Options) -> Movement:

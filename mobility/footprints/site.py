@@ -25,8 +25,11 @@ FARTHEST = 1e6  # m from the origin; the plane distorts shapes beyond
 MOST_LOSS = 1000.0  # dB, or dB/m
 WIDEST = 0.03  # degrees of latitude, over 3 km: no building is that large
 SLIVER = 1e-10  # square degrees, about 1 m²
-MOST_NEAR = 2_000_000  # pairs of footprints that are checked for overlap; a town has far fewer
-OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
+MOST_NEAR = 10_000_000  # pairs of a footprint and a point in one that are checked for overlap; a town has far fewer
+_OUTWARD = 0.6  # of the way from a footprint's middle to its bounds; an overlap farther out may be sloppy drawing
+_MOST_PIECES = 16  # of a feature that tiles have cut; joining many more takes long
+_IDS = ("osm_id", "osmid", "@id")
+OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", *_IDS))
 _OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys that say nothing of what it encloses
 _REPEATED = "features that repeat an earlier outline count only once"
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
@@ -99,6 +102,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
             del found[key]
     for name in dict.fromkeys(owners[key].name for key in _overlapping(found)):
         noted["where features overlap, their losses add up"].append(name)
+    for name in _cut_up(found, owners):
+        noted["pieces of one feature that touch have walls between them, unless you join them"].append(name)
     notes = [f"{remark}: {_some(names)}" for remark, names in noted.items()] + list(unread.notes())
     if not found:
         details = "".join(f" ({note})" for note in notes)
@@ -123,21 +128,46 @@ def _lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> I
 
 
 def _overlapping(found: Mapping[_Key, Footprint]) -> Iterator[_Key]:
-    """Buildings that cover the middle of another, as in merged maps and 3D models, and likewise terrain."""
+    """Buildings that reach well into another, as in merged maps and 3D models, and likewise terrain."""
     left = MOST_NEAR
     for terrain in (False, True):
         keys = [
             key for key, one in found.items() if one.terrain == terrain and one.shape.area > SLIVER and any(key[1:])
         ]
-        middles = shapely.STRtree(shapely.point_on_surface([found[key].shape for key in keys]))
+        points, whose = _probes([found[key].shape for key in keys])
+        probes = shapely.STRtree(points)
         for number, key in enumerate(keys):
-            near = middles.query(shape := found[key].shape)
+            near = probes.query(shape := found[key].shape)
             if (left := left - len(near)) < 0:
                 return
-            if len(near) > 1:
+            if len(near := near[whose[near] != number]):
                 shapely.prepare(shape)
-                if shapely.contains(shape, middles.geometries[near[near != number]]).any():
+                if shapely.contains(shape, points[near]).any():
                     yield key
+
+
+def _probes(shapes: Sequence[shapely.Geometry]) -> tuple[np.ndarray, np.ndarray]:
+    """Points well inside the shapes, and the index of each one's shape: the middle, and up to four around it."""
+    polygons = np.array(shapes, dtype=object)
+    middles = shapely.get_coordinates(shapely.point_on_surface(polygons))[:, None]
+    corners = shapely.bounds(polygons)[:, [[0, 1], [0, 3], [2, 1], [2, 3]]]
+    at = np.hstack((middles, middles + _OUTWARD * (corners - middles)))
+    inside = shapely.contains_xy(polygons[:, None], at[..., 0], at[..., 1])
+    return shapely.points(at[inside]), np.nonzero(inside)[0]
+
+
+def _cut_up(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[str]:
+    """Features whose pieces touch, as where an export is cut into tiles. Pieces with one OSM id are one feature."""
+    pieces: dict[str, list[_Key]] = defaultdict(list)
+    for key, one in found.items():
+        if one.solid and one.wall_loss:
+            tags = owners[key].tags
+            pieces[next((f"id {tags[name]}" for name in _IDS if has(tags, name)), owners[key].name)].append(key)
+    for keys in pieces.values():
+        if 1 < len(keys) <= _MOST_PIECES:
+            shapes = [found[key].shape for key in keys]
+            if shapely.get_num_geometries(shapely.union_all(shapes)) < len(shapes):
+                yield owners[keys[0]].name
 
 
 def _doubts_of_kind(tags: Mapping[str, object], kind: str, footprints: Collection[Footprint]) -> Iterator[str]:

@@ -90,6 +90,10 @@ class Holds:
     heights: bool = False
     absences: Literal["none", "ends", "any"] = "none"  # ends: a host may come late and leave early, but not return
     commented_3d: bool = False  # absences in 3D are written as comments
+    odd_heights: str = ""  # a sentence, if other programs that read the format do not understand ours
+    odd_absences: str = ""  # likewise
+    after_end: bool = False  # waypoints after the duration
+    before_zero: bool = True  # negative times
     jumps: bool = False  # two positions at one time
     duration: bool = True
     host_list: bool = True  # otherwise hosts appear only in their contacts

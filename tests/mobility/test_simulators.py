@@ -182,7 +182,8 @@ def test_absences_survive_writing(tmp_path, name):
 def test_an_activity_file_is_replaced_along_with_its_script(tmp_path):
     for lives, wanted in (([(-9, -8), (-5, 2), (6, 8)], [1, None, 7]), ([], [None] * 3), (None, [1, 4, 7])):
         way = Trajectory(np.array([0.0, 9]), np.array([[0.0, 0], [9, 0]]), lives)
-        assert not mobility.write(Movement(["0"], [way], 9), tmp_path / "x.tcl")
+        losses = mobility.write(Movement(["0"], [way], 9), tmp_path / "x.tcl")
+        assert [loss.kind for loss in losses] == ["dialect"] * (lives is not None)
         assert xs(mobility.read(tmp_path / "x.tcl"), 1, 4, 7) == wanted
 
 

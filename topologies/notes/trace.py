@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from mobility import Movement, TraceError, Trajectory
+from mobility import Movement, TraceError, Trajectory, tail
 from mobility.geo import Origin, axes_doubt
 from topologies import publications
 from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
@@ -46,6 +46,7 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     if not scenario.run.is_short:
         used = whole.first(len(moved))  # what other hosts do is not replayed
         yield from (f"mobility.trace: {note}" for note in _times(used, start, start + scenario.run.duration))
+    yield from (f"mobility.trace: {note}" for note in tail.notes(whole, start, start + scenario.run.duration))
     yield from _two_clocks(scenario, start)
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
     yield from (f"mobility.trace: {note}" for note in _ways(moved))

@@ -33,7 +33,15 @@ FORMAT = Format(
     recognize=_recognize,
     read=lambda source: movements.read(source.path, source.options, source.unread),
     write=writing.write,
-    holds=Holds(heights=True, absences="any", commented_3d=True, jumps=True),
+    holds=Holds(
+        heights=True,
+        absences="any",
+        commented_3d=True,
+        jumps=True,
+        after_end=True,
+        odd_absences="absences are written in DisasterArea's dialect, which is not for programs that expect a line "
+        "per host",
+    ),
     options=("absent",),
     asks_absent=True,
     side_files=lambda path: [companion(path, ".params", ".movements")],

@@ -27,7 +27,15 @@ FORMAT = Format(
     recognize=partial(_recognize, core=False),
     read=script.read,
     write=writer.write,
-    holds=Holds(names=r"0|[1-9][0-9]{0,63}", heights=True, absences="any", jumps=True),
+    holds=Holds(
+        names=r"0|[1-9][0-9]{0,63}",
+        heights=True,
+        absences="any",
+        jumps=True,
+        after_end=True,
+        odd_heights="heights are a fourth number of setdest, and ns-3 skips such lines; for it, use dimensions = 2",
+        odd_absences="absences are in an activity file next to the script; without that file, hosts exist throughout",
+    ),
     options=("zero_speed", "unplaced"),
     side_files=lambda path: [companion(path, ".ns_params", ".ns_movements"), script.activity_file(path)],
 )
@@ -38,5 +46,5 @@ SCEN = replace(
     endings=(".scen",),
     recognize=partial(_recognize, core=True),
     write=writer.write_scen,
-    holds=Holds(names=r"[1-9][0-9]{0,63}", first_id=1),
+    holds=Holds(names=r"[1-9][0-9]{0,63}", first_id=1, before_zero=False),
 )

@@ -24,6 +24,7 @@ from pathlib import Path
 
 import numpy as np
 
+from mobility import tail
 from mobility.formats.area import outside
 from mobility.formats.format import Source
 from mobility.formats.ns2 import nsdoubts, nsparams, tcl
@@ -115,7 +116,8 @@ def read(source: Source) -> Movement:
     ]
     last = max(0.0, *(float(t.times[-1]) for t in trajectories))
     beside = nsparams.read(path, source.unread)
-    duration, lasts = _duration(path, script, beside, last)
+    declared, lasts = _duration(path, script, beside, last)
+    duration, rest = (last, tail.length(trajectories, last)) if declared is None else (declared, 0.0)
     low = np.min([np.asfortranarray(t.points).min(axis=0) for t in trajectories], axis=0).tolist()
     high = np.max([np.asfortranarray(t.points).max(axis=0) for t in trajectories], axis=0).tolist()
     legs = {name: nodes[name].legs for name in names}
@@ -131,9 +133,8 @@ def read(source: Source) -> Movement:
         *beside.notes(low, high),
         *_beyond(script, beside),
     ]
-    return Movement(
-        names, trajectories, duration, notes, lasts, unplaced=[*_without_place(script), *_only_made(script)]
-    )
+    unplaced = [*_without_place(script), *_only_made(script)]
+    return Movement(names, trajectories, duration, notes, lasts, tail=rest, unplaced=unplaced)
 
 
 def _read(path: Path, unread: Unread) -> _Script:
@@ -539,8 +540,8 @@ def _reach(times: list[float], points: list[tuple[float, ...]], time: float, pla
         points.append(place)
 
 
-def _duration(path: Path, script: _Script, beside: nsparams.Parameters, last: float) -> tuple[float, str]:
-    """How long the trace lasts, and where that comes from."""
+def _duration(path: Path, script: _Script, beside: nsparams.Parameters, last: float) -> tuple[float | None, str]:
+    """How long the trace is declared to last, and where its duration comes from."""
     if beside.nodes is not None and beside.nodes[0] != len(script.nodes):
         raise TraceError(
             path,
@@ -554,4 +555,4 @@ def _duration(path: Path, script: _Script, beside: nsparams.Parameters, last: fl
     more = f"a line `set val(duration) SECONDS` in {beside.path.name} next to it declares more"
     if script.header and script.header[1] is not None and script.header[1] >= last - _ROUNDING:
         return script.header[1], f"from max time in its header; {more}"
-    return last, f"from its last leg; {more}"
+    return None, f"from its last leg; {more}"

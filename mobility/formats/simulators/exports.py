@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from pathlib import Path
 
+from mobility import tail
 from mobility.formats.format import Format, Head, Match, Source
 from mobility.formats.samples import OPTIONS, RECORDED, Samples
 from mobility.formats.simulators.common import all_lines, lines, numbers, records, sure, unexpected, until
@@ -19,6 +21,7 @@ _WAYPOINT = re.compile(rf"([0-9]+)\s+(\S+?)({'|'.join(_UNITS)})\s+\(([^,]+),([^,
 _ORIENTATION = "numbers after a position are ignored; in QualNet they turn the antenna"
 _WISEML_UNITS = {"unit": "seconds", "coordinateType": "cartesian"}
 _STEPS = "timestamp node"
+_UNEVEN = 1.01  # longest step over shortest; less is rounding
 _SETUP = "timeinfo unit coordinateType interpolation ~origin ~description"  # the origin is the same for all hosts
 _WISEML = Shape(
     {
@@ -76,13 +79,19 @@ def _read_glomosim(source: Source) -> Movement:
         samples.notes.append("this file has only starting positions; for the movement, read the .glomo_mobility file")
     elif not _placement(source.path):
         samples.notes.append("found no .glomo_nodes file with starting positions next to it")
-    return samples.movement(stay=True)
+    return _with_tail(samples.movement(stay=True))
+
+
+def _with_tail(movement: Movement) -> Movement:
+    """For formats of legs that do not say when the trace ends."""
+    return movement.replace(tail=tail.length(movement.trajectories, movement.duration))
 
 
 def _read_wiseml(source: Source) -> Movement:
     path, samples = source.path, Samples(source)
     previous = time = 0.0
     latest: dict[str, tuple[float, list[float]]] = {}
+    steps, waits, linear = set[float](), 0, False
     events = elements(path, _WISEML, samples.unread, fragment=True, doubts=samples.notes)
     for record in records(events, ("timestamp", "node", "interpolation", *_WISEML_UNITS), ("x", "y", "z")):
         element, line = record.element, record.line
@@ -90,22 +99,42 @@ def _read_wiseml(source: Source) -> Movement:
             if (now := element.number()) < time and latest:
                 raise TraceError(path, line, f"found time {now:.15g} after {time:.15g}; put the timestamps in order")
             if now != time:
+                steps |= {round(now - time, 6)} if latest else set()
                 previous, time = time, now
         elif record.tag == "node":
             samples.declare(line, host := element.need("id"))
             if record:
                 if host in latest and latest[host][0] < previous:  # it was left out while it stood still
                     samples.add(line, host, previous, *latest[host][1])
+                    waits += latest[host][1] != record.point("x", "y", "z")
                 latest[host] = time, record.point("x", "y", "z")
                 samples.add(line, host, time, *latest[host][1])
         elif record.tag == "interpolation":
-            if element.text.lower() != "linear":
+            if not (linear := element.text.lower() == "linear"):
                 samples.notes.append(
                     f"the interpolation {quoted(element.text)} is ignored: hosts move in straight lines"
                 )
         elif element.text.lower() != _WISEML_UNITS[record.tag]:
             raise TraceError(path, line, f"found {quoted(element.text)}; expected {_WISEML_UNITS[record.tag]}")
+    samples.notes += _between_timestamps(steps, waits, linear)
     return samples.movement(stay=True).replace(duration=time)
+
+
+def _between_timestamps(steps: set[float], waits: int, linear: bool) -> Iterator[str]:
+    """Only at a fixed step does BonnMotion leave out a node because it stands still.
+
+    steps: s between timestamps. waits: how often a node is elsewhere after it was left out. linear: the file says so.
+    """
+    if uneven := len(steps) > 1 and max(steps) > _UNEVEN * min(steps):
+        yield (
+            f"timestamps are up to {max(steps):g} s apart, and uneven, as with BonnMotion's -r: hosts move in straight "
+            "lines between them, so their paths and contacts may differ from the original's"
+        )
+    if waits and (uneven or linear):
+        yield (
+            f"nodes that timestamps leave out ({waits} times) stand still meanwhile, and cover the whole way in the "
+            "step before they are listed again; if they moved, list all nodes at every timestamp"
+        )
 
 
 def _read_ansim(source: Source) -> Movement:
@@ -132,7 +161,7 @@ def _read_ansim(source: Source) -> Movement:
         samples.notes.append(
             f"hosts missing from <node_settings> ({unplaced}) start at their first destination, as in INET"
         )
-    return samples.movement(stay=True, jumps=True)
+    return _with_tail(samples.movement(stay=True, jumps=True))
 
 
 def _recognize_interval(head: Head) -> Match:
