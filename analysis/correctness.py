@@ -73,6 +73,8 @@ class Safety:
                 if event.at is not None and not self._wishes.held(node, client, filters, t):
                     self._add("unsubscribed", [(t, node, client, event.name)])
                     unwanted.append(t)
+        for t, node, client in event.of("falsely_delivered"):
+            self._add("unpublished", [(t, node, client, event.name)])
         return unwanted
 
     def _add(self, rule: str, breaches: list[Breach], count: int = 1) -> None:

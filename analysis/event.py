@@ -13,6 +13,7 @@ TOLD = {
     "published": ["t", "node", "client", "attributes"],
     "forwarded": ["t", "node", "from", "to"],
     "delivered": ["t", "node", "client", "hops", "recovered", "published"],
+    "falsely_delivered": ["t", "node", "client"],
     "undelivered": ["t", "node", "client"],
     "duplicate": ["t", "node"],
     "event_dropped": ["t", "node", "link", "reason"],

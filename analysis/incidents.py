@@ -12,13 +12,16 @@ import pandas as pd
 
 SHOWN = 5  # names in a line
 REJECTIONS = ("unsigned", "signed_elsewhere", "unknown_signer", "unchecked", "bad_signature")  # of codes.DROPPED
+UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # likewise
 
 
 def incidents(counted: dict[str, pd.DataFrame], hosts: dict[int, str]) -> list[str]:
     """A note for each kind that was met. `counted`: how often, by node and what portion.COUNTED says, and all records
     of `event_rejected`; `hosts`: their names."""
     told = [tell(counted[kind], hosts) for kind, tell in _TELL.items() if len(counted[kind])]
-    return [note for note in (*told, _rejected_unrecorded(counted)) if note is not None]
+    return [
+        note for note in (*told, _rejected_unrecorded(counted), _unreadable(counted["dropped"])) if note is not None
+    ]
 
 
 def _identities(table: pd.DataFrame, hosts: dict[int, str]) -> str:
@@ -65,6 +68,17 @@ def _rejected_unrecorded(counted: dict[str, pd.DataFrame]) -> str | None:
     )
 
 
+def _unreadable(drops: pd.DataFrame) -> str | None:
+    found = drops[drops["reason"].isin(UNREADABLE)] if len(drops) else drops
+    if not len(found):
+        return None
+    told = [f"{reason} ({n:,})" for reason, n in found.groupby("reason")["datagrams"].sum().items()]
+    return (
+        f"nodes dropped datagrams because of their group key or protocol version: {_some(told)}; unless strangers "
+        "sent them, some nodes could not reach each other: give all nodes the same keys and version"
+    )
+
+
 def _refused(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     found = sorted(table.groupby(["what", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
     told = [
@@ -92,7 +106,7 @@ def _healed(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 
 
 def _settings(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    keys = _some([f"node.{key}" for key in sorted(set(table["setting"]))])
+    keys = _some([f"node.{key}" + " or node.tree" * (key == "root") for key in sorted(set(table["setting"]))])
     return f"{_names(table['node'], hosts)} had neighbors with a different {keys}, so events may have been lost"
 
 

@@ -125,12 +125,13 @@ def _line(event: Received) -> str:
 
 def doubts(text: str) -> Iterator[str]:
     """What somebody may have meant otherwise: a filter that no event satisfies, bytes or a text for a number, a
-    wildcard."""
-    from node.filters import never, parse
+    wildcard, an interval."""
+    from node.filters import like_interval, never, parse
 
     wanted = parse(text)
     if why := never(wanted):
         yield f"no event can ever match it: {why}"
+    yield from filter(None, map(like_interval, wanted))
     for value in (value for constraint in wanted for value in constraint.values if isinstance(value, bytes)):
         if 0 < len(value) <= MOST_BYTES:
             yield (

@@ -315,25 +315,27 @@ class _Writer:
             own = min(max(self._sleeps.time(name, record["t"]), life.first), life.last)
             record["t"] = max(round(clock.run_time(own), 6), 0.0)
             if record["kind"] == "delivered":
-                self._deliver(record)
+                record = self._deliver(record)
             file.append(_written(record))
         file.flush()
 
-    def _deliver(self, record: Record) -> None:
+    def _deliver(self, record: Record) -> Record:
         """By the run's time on both sides; what clocks a little off put before its publication is put there."""
         # where its record is lost, the delivery says when it was published, by the publisher's clock
         by, at = self._published.get(record["event"], (publisher(record["event"]), record["published"]))
         if by not in self._clocks:
             self.untold += 1
-            return
+            return record
+        if abs(record["published"] - at) > ROUNDING:
+            self.namesakes += 1
+            return {key: record[key] for key in ("t", "node", "client", "event")} | {"kind": "falsely_delivered"}
         began = max(round(self._clocks[by].run_time(self._sleeps.time(by, at)), 6), 0.0)
-        namesake = abs(record["published"] - at) > ROUNDING
-        self.namesakes += namesake
-        if record["t"] < began and record["event"] in self._published and not namesake:  # else it may be forged
+        if record["t"] < began and record["event"] in self._published:  # else it may be forged
             self.moved += 1
             self.furthest = max(self.furthest, began - record["t"])
             record["t"] = began
         record["published"] = began
+        return record
 
 
 def _scenario(name: str, nodes: Sequence[NodeId], duration: float, config: NodeConfig) -> str:
@@ -490,7 +492,7 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sle
         yield (
             f"{_count(writer.namesakes, 'delivery', 'deliveries')} of events with the id of a recorded publication "
             "but another time: they were forged, or come from an earlier life with the same epoch; they count as "
-            "deliveries of that publication, so the delivery ratio may be too high"
+            "deliveries of events that were never published"
         )
     if writer.untold:
         yield (

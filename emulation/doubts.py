@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
 
 from emulation import timing
-from node.filters import Filter, parse
+from node.filters import Filter, like_interval, parse
 from node.filters.language import ORDERINGS, Value, value_text
 from topologies import Scenario, publications
 from topologies.churn import Spans
@@ -25,7 +25,6 @@ from topologies.workload import Subscribe
 MOST_LOGGED = 1000  # rows of a log that are held against filters
 MOST_PAIRS = 1_000_000  # of these
 MOST_DRAWN = 200_000  # events whose times are drawn, to see which of them are due at hosts that are down
-WIDE = 5  # two values of `in` that are closer are more likely two rooms or levels than the ends of an interval
 
 
 def of_log(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:
@@ -135,13 +134,9 @@ def of_intervals(scenario: Scenario) -> Iterator[str]:
     ranges = Uniform | Normal | Exponential | Walk
     spread = {name for event in events for name, value in event.items() if isinstance(value, ranges)}
     for k, row in enumerate(workload.subscribe if spread else ()):
-        for part in (part for text in row.all_filters for part in parse(text) if part.op == "in"):
-            ends = sorted(one for one in part.values if isinstance(one, int | float) and not isinstance(one, bool))
-            if part.name in spread and len(part.values) == len(ends) == 2 and ends[1] - ends[0] >= WIDE:
-                yield (
-                    f"workload.subscribe[{k}]: {part} matches only these two values; for all between them, write "
-                    f">= {ends[0]} and <= {ends[1]} as two constraints"
-                )
+        for part in (part for text in row.all_filters for part in parse(text) if part.name in spread):
+            if note := like_interval(part):
+                yield f"workload.subscribe[{k}]: {note}"
 
 
 def of_values(scenario: Scenario, kinds: Sequence[str]) -> Iterator[str]:

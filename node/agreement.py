@@ -1,8 +1,10 @@
-"""Reports a tree neighbor whose routing settings differ from this node's, because events would be lost in silence.
+"""Reports a neighbor whose routing settings differ from this node's, because events would be lost in silence.
 
 Nodes with leases, advertisements, hierarchical routing or simple forwarding send SETTINGS over each new link. Other
 nodes only reply, to SETTINGS or to a message that none of their parts takes, so a network without these features sends
 nothing extra. The link stays open, which lets you change one node at a time.
+
+Nodes with different trees or roots form no link. Their beacons, and the messages that no part takes, give them away.
 """
 
 from __future__ import annotations
@@ -16,6 +18,8 @@ from node.seams import AcknowledgedChannels, Host, LinkMessages
 REMEMBERED = 256  # links, and reported differences
 LONGEST = 32  # bytes of a value, as in schema/messages.toml
 _TELLING = {("advertisements", "on"), ("forwarding", "simple"), ("strategy", "hierarchical")}
+# Messages outside links that a node sends only with this tree.
+_OF_TREE = {wire.Join: "maodv", wire.Rreq: "maodv", wire.AskPlace: "colored", wire.Flood: "none"}
 
 
 def shared(config: NodeConfig) -> dict[str, str]:
@@ -58,7 +62,22 @@ class Agreement:
         self.tell(link)
         neighbor = link.far_end(self._station.me.node)
         for (key, ours), theirs in zip(self._ours.items(), message.values):
-            if theirs != ours and self._reported.first_time((neighbor, key)):
-                self._station.env.record(
-                    "settings_differ", neighbor=neighbor, setting=key, ours=ours, theirs=_printable(theirs)
-                )
+            self._compare(neighbor, key, ours, theirs)
+
+    def misplaced(self, neighbor: NodeId, message: wire.Message) -> None:
+        """No part takes this message of a two-way neighbor."""
+        if theirs := _OF_TREE.get(type(message)):
+            self._compare(neighbor, "tree", self._station.config.tree, theirs)
+
+    def hello_received(self, neighbor: NodeId, hello: wire.Hello) -> None:
+        config = self._station.config
+        if config.tree == "colored" and not hello.seeking:
+            self._compare(neighbor, "root", str(config.root), str(hello.leader))
+        elif config.tree == "none" and hello.leader != neighbor:
+            self._compare(neighbor, "tree", "none", "maodv or colored")
+
+    def _compare(self, neighbor: NodeId, key: str, ours: str, theirs: str) -> None:
+        if theirs != ours and self._reported.first_time((neighbor, key)):
+            self._station.env.record(
+                "settings_differ", neighbor=neighbor, setting=key, ours=ours, theirs=_printable(theirs)
+            )

@@ -94,7 +94,7 @@ class Broker:
         self.tree: Tree = TREES[config.tree](
             trees.Surroundings(self.station, self.neighbors, self.relay, self.links, self)
         )
-        self.relay.begin({**self.tree.relayed_messages, **self.courier.relayed_messages})
+        self.relay.begin({**self.tree.relayed_messages, **self.courier.relayed_messages}, self._misplaced)
         table, seen, intake = SubscriptionTable(), SeenEvents(env.now, config.signatures), self.links.intake
         self.recovery: Recovery | None = None
         if config.recovery != "none":
@@ -253,9 +253,14 @@ class Broker:
             handler = self._hop.get(type(message))
             if handler is None:
                 self.station.dropped("misplaced")  # a known message, but not of hop scope or of another tree
+                self._misplaced(sender, message)
             else:
                 handler(sender, message)
         return True
+
+    def _misplaced(self, sender: Peer, message: wire.Message) -> None:
+        if sender.node in self.neighbors.two_way:
+            self._agreement.misplaced(sender.node, message)
 
     def relies_on(self, node: NodeId) -> bool:
         """Whether it is a two-way neighbor or an attached device. Asking changes nothing."""
@@ -300,6 +305,7 @@ class Broker:
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.tree.hello_received(peer, hello)
+        self._agreement.hello_received(peer.node, hello)
         if self.config.digest:
             self.routing.digests_received(peer.node, hello.digests)
 

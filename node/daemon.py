@@ -39,6 +39,14 @@ CLOCK = 60.0  # s between two records of the wall clock
 STEP = 0.05  # s by which it may go astray before that
 ROUNDS = 4  # of trio's scheduler, which take a program's request from its socket to the answer
 REJECTED = 64  # publishers whose dropped events the log names; the records have the rest
+# Reasons for dropping a datagram that show a node with other settings, which can never become a neighbor.
+UNREADABLE = {
+    "authenticated": "have a group key, but this node has none",
+    "unauthenticated": "have no group key, but this node has one",
+    "key": "have a group key with a number that this node lacks",
+    "forged": "have a different group key, or are forged",
+    "version": "use a different version of the protocol",
+}
 
 T = TypeVar("T")
 
@@ -208,6 +216,7 @@ class Port:
         wall = time.time()
         self._offset = wall - (wall if settings.began is None else settings.began) - trio.current_time()
         self._now = 0.0
+        self._wall: float | None = None  # the wall clock less now() at its last record; None unless it is watched
         self._heap: list[tuple[float, int, _Timer]] = []
         self._rejected: set[tuple[str, str]] = set()  # (publisher, reason) that the log has named
         self._said: set[str] = set()  # sentences that the log has once
@@ -219,7 +228,15 @@ class Port:
     def tick(self) -> float:
         """Before each input: now() moves on, and then stays while the input is handled."""
         self._now = trio.current_time() + self._offset
+        # `collect` dates a sleep of the machine by this record, so it must come before those of the input
+        if self._wall is not None and abs(time.time() - self._now - self._wall) > STEP:
+            self._record_clock()
         return self._now
+
+    def _record_clock(self) -> None:
+        self._now, wall = trio.current_time() + self._offset, time.time()  # anew: a stall may have parted the readings
+        self._wall = wall - self._now
+        self.record("clock", wall=round(wall, 6))
 
     def now(self) -> float:
         return self._now
@@ -234,8 +251,12 @@ class Port:
         elif kind == "settings_differ":
             say(
                 f"node.{fields['setting']} is {fields['ours']} here but {fields['theirs']} at neighbor "
-                f"{fields['neighbor']}, so events may be lost; give all nodes the same value"
+                f"{fields['neighbor']}, so events may be lost; give all nodes the same "
+                + ("node.tree and node.root" if fields["setting"] == "root" else "value")
             )
+        elif kind == "traffic":
+            for what in filter(None, (UNREADABLE.get(row["reason"]) for row in fields["dropped"])):
+                self._say_once(f"dropped datagrams that {what}; if the sender is one of your nodes, set both up alike")
         elif kind == "event_rejected":
             self._say_rejected(fields["event"].partition(".")[0], fields["reason"], fields["giver"])
         elif kind == "diameter_exceeded":
@@ -250,7 +271,7 @@ class Port:
     def _say_once(self, sentence: str) -> None:
         if sentence not in self._said:
             self._said.add(sentence)
-            say(f"{sentence}; from now on only the records tell of this")
+            say(f"{sentence} (further cases appear only in the records)")
 
     def _say_rejected(self, publisher: str, reason: str, giver: int) -> None:
         if (publisher, reason) not in self._rejected and len(self._rejected) < REJECTED:
@@ -327,11 +348,6 @@ class Port:
         if (machine := machine_clock()) is not None:
             zero = max(time.monotonic() - self.tick() for _ in range(5))  # the reading that was delayed least
             self.record("machine_clock", machine=machine, zero=round(zero, 6))
-        told = last = float("-inf")
         while True:
-            now = self.tick()
-            wall = time.time()
-            if now - last >= CLOCK or abs(wall - now - told) > STEP:
-                told, last = wall - now, now
-                self.record("clock", wall=round(wall, 6))
-            await trio.sleep(1.0)
+            self._record_clock()
+            await trio.sleep(CLOCK)

@@ -5,9 +5,11 @@ and stop. `JournaledBroker` writes each down with its time before it is handled;
 the same code again from that file alone, no radio and no neighbors, and yields the records it makes.
 They equal the original ones exactly, so a fault met in a field is debugged on a desk.
 
-The file is JSON Lines. A life begins with a header line `{"journal": 1, "version", "node", "epoch", "config",
-"random", "t"}`, and "parts" for those from outside the checkout (by key the name and the SHA-256 of its text, or a
-replay refuses); then one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so
+The file is JSON Lines. A life begins with a header line `{"journal": 1, "version", "code", "node", "epoch",
+"config", "random", "t"}`, and "parts" for those from outside the checkout (by key the name and the SHA-256 of its text,
+or a replay refuses). "code" is a digest of the node's sources; a replay with other sources says so.
+
+Then comes one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so
 that a missing one shows, and `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal:
 dBm, if the radio reported it; source: base64, if the world has sources), rekey, timer (number: timers count from 0 in
 the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
@@ -46,7 +48,7 @@ from node.event import id_of
 from node.filters import Filter, FilterError, parse
 from node.ids import Epoch, EventId, NodeId
 from node.injection import ORDERS, Injection
-from node.journaldoubts import Doubts
+from node.journaldoubts import Doubts, code_digest
 from node.keyring import Key, Keyring
 from node.lines import binary_in, binary_out
 from node.replayed import Replayed, ReplayedBroker
@@ -140,6 +142,7 @@ class JournaledBroker(Broker):
             {
                 "journal": FORMAT,
                 "version": __version__,
+                "code": code_digest(),
                 "node": node,
                 "epoch": epoch,
                 **({"parts": parts} if parts else {}),

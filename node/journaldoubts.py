@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import fields
+from functools import cache
+from pathlib import Path
 
 from node import __version__
 from node.config import NodeConfig
@@ -29,8 +32,18 @@ KEYS = {
     "untaken": ("client", "event"),
     "disproved": ("number",),
 }  # of an input, beside t, n and in
-HEADER = "journal version node epoch config random t parts keys sending checks roster".split()
+HEADER = "journal version code node epoch config random t parts keys sending checks roster".split()
 MOST_SAID = 10
+
+
+@cache
+def code_digest(folder: Path = Path(__file__).parent) -> str:
+    """A digest of the node's sources. Many states of the code share a version, and a device has no Git."""
+    digest = hashlib.sha256()
+    for file in sorted(folder.rglob("*")):
+        if file.suffix in (".py", ".toml") and file.stem.isidentifier():  # not what editors leave behind
+            digest.update(file.relative_to(folder).as_posix().encode() + hashlib.sha256(file.read_bytes()).digest())
+    return digest.hexdigest()[:16]
 
 
 class Doubts:
@@ -68,6 +81,12 @@ class Doubts:
                     where,
                     f"written by version {str(line.get('version'))[:40]}; this is {__version__}, which may behave "
                     "differently",
+                )
+            elif line.get("code") != code_digest():
+                self._once(
+                    where,
+                    f"written by other code (digest {str(line.get('code', 'unknown'))[:16]}; this is "
+                    f"{code_digest()}), so the records may differ from the node's",
                 )
 
     def _begin(self, where: str, header: Mapping[str, object]) -> None:

@@ -19,6 +19,8 @@ from node.ids import Epoch, NodeId, Peer
 from node.memory import Lately, Memory
 from node.seams import HopMessages, Neighborhood, Radio
 
+Misplaced = Callable[[Peer, wire.Message], None]
+
 WAITS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s for the acknowledgement of each try; a lost frame costs the first
 IN_FLIGHT = 128  # messages that wait for an acknowledgement
 WINDOW = 64  # numbers of each neighbor that are remembered
@@ -49,15 +51,16 @@ class Relay:
         self._env = station.env
         self._neighbors = neighbors
         self._handlers: HopMessages = {}
+        self._misplaced: Misplaced | None = None
         self._number = 0
         self._flights: dict[int, _Flight] = {}
         self._seen: Memory[NodeId, Lately[tuple[Epoch, int]]] = Memory(PEERS)
         self.hop_messages: HopMessages = {wire.Relay: self._relay, wire.RelayAck: self._ack}
 
-    def begin(self, handlers: HopMessages) -> None:
-        """To be called once, before anything is sent: who handles what comes in from two-way neighbors. The count
-        begins anywhere, so that a past life's acknowledgements do not fit."""
-        self._handlers = handlers
+    def begin(self, handlers: HopMessages, misplaced: Misplaced | None = None) -> None:
+        """To be called once, before anything is sent: who handles what comes in from two-way neighbors, and who
+        learns of the rest. The count begins anywhere, so that a past life's acknowledgements do not fit."""
+        self._handlers, self._misplaced = handlers, misplaced
         self._number = self._env.random.getrandbits(16)
 
     def send(
@@ -138,6 +141,8 @@ class Relay:
         handler = self._handlers.get(type(message.message))
         if handler is None:
             self._station.dropped("misplaced")
+            if self._misplaced is not None:
+                self._misplaced(sender, message.message)
             return
         self._station.unicast(sender.node, wire.RelayAck(message.number))
         if self._first(sender, message.number):

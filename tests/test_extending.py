@@ -274,3 +274,28 @@ def test_a_field_node_has_parts_from_outside_or_says_what_is_wrong(folder):
     assert header["parts"] == {"strategy": {"name": "near", "sha256": hashlib.sha256(text.encode()).hexdigest()}}
     done = roamcast(folder, "replay", "1.journal")
     assert done.returncode == 0 and "node_started" in done.stdout
+
+
+SWEEP_KEY = """
+import pathlib, topologies
+from emulation import runner
+from emulation.studies import study
+scenario = topologies.load("near.toml", {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "hosts.count": 2})
+for number in "12":
+    pathlib.Path("helper.py").write_text(f"A = {number}")
+    study.outside._imported.cache_clear()
+    print(study._key(study._tables(scenario)))
+    runner.run(scenario, pathlib.Path(number))
+"""
+
+
+def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(folder):
+    """In a process of its own, because a process finds the node's parts only once."""
+    (folder / "helper.py").touch()
+    (folder / "near.py").write_text((folder / "near.py").read_text() + "import helper\n")
+    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}:{folder}"}
+    done = subprocess.run([sys.executable, "-c", SWEEP_KEY], cwd=folder, env=env, capture_output=True, text=True)
+    assert len(set(done.stdout.split())) == 2, done.stderr
+    manifests = [json.loads((folder / number / "manifest.json").read_text()) for number in "12"]
+    first, second = ({one["name"]: one for one in manifest["parts"]} for manifest in manifests)
+    assert first["near"]["code"] != second["near"]["code"] and first["hasty"] == second["hasty"]

@@ -27,7 +27,8 @@ from analysis.run import some
 
 HOST = re.compile("0|[1-9][0-9]*")  # a capture so named is of that host of the run; 03 is a sniffer's
 UNSEEN = {"cut", "dropped", "unread"}  # words of `malformed` for frames that were sound on the air
-HIDING = ("FRAGMENT", "PART", "HANDED")  # messages that may hold events, which are not read
+# Messages that may hold events, which are not read.
+HIDING = {"FRAGMENT": "large events", "PART": "large events", "HANDED": "the handoffs of roaming clients"}
 FEW = 10  # datagrams with a late stamp that say nothing of a clock: somebody may have replayed them
 FASTEST = 50_000  # datagrams a second: a frame takes over 20 us
 PAIR = ["receiver", "sender"]
@@ -228,10 +229,8 @@ def _left_out(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     if mute := sorted(set(told["signals"]["sender"].to_pylist()) - beaconing - known):
         yield f"of some nodes ({some(mute)}) no beacon was captured: they are left out of the hidden terminals"
     if types := hiding(told):
-        yield (
-            f"events inside {' and '.join(types)} messages are not read: the table of events lacks large events, and "
-            "what brokers handed over for roaming clients"
-        )
+        lacking = " and ".join(dict.fromkeys(HIDING[name] for name in types))
+        yield f"events inside {' and '.join(types)} messages are not read: the table of events lacks {lacking}"
 
 
 def hiding(told: Mapping[str, pa.Table]) -> list[str]:

@@ -1,6 +1,6 @@
 """The filter language, matching, covering and merging of filters."""
 
-from node.filters.covering import cost, covers, merge, never, overlaps, weight
+from node.filters.covering import cost, covers, like_interval, merge, never, overlaps, weight
 from node.filters.index import Index
 from node.filters.language import (
     Attributes,
@@ -25,6 +25,7 @@ __all__ = [
     "check_attributes",
     "cost",
     "covers",
+    "like_interval",
     "merge",
     "mergers",
     "never",

@@ -86,5 +86,5 @@ def test_strangers_change_no_delivery_and_size_no_table(tmp_path):
         log.add(2 if kind in ("moved_in", "moved_out", "let_in") else 0, 15.0 if ends else 5.0, kind, **fields(kind))
     found = findings(Local(), run.read(log.write(tmp_path / "run")))
     assert not found.ingest.malformed
-    assert (found.numbers["expected"], found.numbers["delivered"], found.numbers["unpublished"]) == (2, 1, 1)
+    assert (found.numbers["expected"], found.numbers["delivered"], found.numbers["unpublished"]) == (2, 1, 2)
     assert str(TOP) in report.write(found, Summary("", [found.numbers], found.notes)).read_text()

@@ -14,6 +14,7 @@ from analysis.frames import capture, datagrams, job, show, walk
 from analysis.frames.flat import Asked
 from analysis.local import Local
 from node import schema, traffic, wire
+from node.ids import Peer
 from tests.analysis import captures as made
 
 ASKED = Asked(("a",), (None,), False, (6e6, 24e6), 0)
@@ -147,3 +148,17 @@ def test_a_counter_that_no_radio_can_have_reached_is_named(tmp_path, counter):
     frames = [AIR, made.radiotap(1, made.hello(1, counter, sequence=2)), made.radiotap(1, made.hello(1, 3))]
     notes = "".join(walk.doubts(told(tmp_path, made.pcap(frames, 127)), ASKED))
     assert ("more datagrams of node 1 than a radio can send" in notes) == (counter > 3000)
+
+
+@pytest.mark.parametrize(("link", "frame"), [(1, made.ethernet), (127, made.radiotap)])
+def test_airtime_without_rates_is_called_a_guess_that_lacks_retries(tmp_path, link, frame):
+    (tmp_path / "a.pcap").write_bytes(made.pcap([frame(1, made.hello(1, 1))], link))
+    said = [text for text in show.texts(Local(), None, [tmp_path / "a.pcap"], None) if "no rate" in text]
+    assert ["a guess" in text and "retries" in text for text in said] == [True] * (link == 1)
+
+
+def test_nor_are_events_that_a_broker_hands_over(tmp_path):
+    handed = wire.Handed(7, 1, "events", 0, True, (wire.Event(3, 1, 1, 0.0, 0, {}, b""),), bytes(16), (1, 2))
+    frame = made.radiotap(1, wire.encode(Peer(1, 1), 2, [wire.Data(((2, 9, 0),), handed)]), 2)
+    [note] = walk.doubts(told(tmp_path, made.pcap([AIR, frame], 127)), ASKED)
+    assert "events inside HANDED messages are not read" in note and "large" not in note

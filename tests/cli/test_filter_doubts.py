@@ -63,3 +63,11 @@ def test_what_some_event_satisfies_is_not(text, event):
 def test_a_path_whose_backslash_became_an_escape_is_told():
     [told] = doubts(r'file prefix "C:\temp"')
     assert "write each backslash of a path twice" in told and not list(doubts(r'file prefix "C:\\temp"'))
+
+
+@pytest.mark.parametrize(
+    ("values", "noted"),
+    [("20, 60", True), ("9.5, -3", True), ("1, 2", False), ("20, 40, 60", False), ('"a", 9', False)],
+)
+def test_two_numbers_that_look_like_an_interval_get_a_note(values, noted):
+    assert ["only these two values" in note for note in doubts(f"value in [{values}]")] == [True] * noted

@@ -209,3 +209,16 @@ def test_hosts_that_move_in_steps_do_not_pass_for_standing(trace, tmp_path):
     steps = trace("inspect", "a.dat", "--step", "1").stdout
     assert "note: jumps cover 20 m, which speeds and pauses leave out; with them, the mean speed is 2 m/s" in steps
     assert "jumps" not in trace("inspect", "late.csv", *ANSWERS).stdout
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "words", "note"),
+    [
+        ("a.csv", "time_s,node,x_m,y_m\n-60,a,0,0\n30,a,0,90\n", (), "note: the first 60 s are before 0"),
+        ("a.dat", "0 0\n2 0\n4 0\n", ("--step", "1"), "note: jumps cover 4 m"),
+    ],
+)
+def test_a_plot_has_notes_on_what_its_figures_leave_out(trace, tmp_path, monkeypatch, name, text, words, note):
+    monkeypatch.setattr(traceplot, "draw", lambda *_: [])  # drawing takes seconds, and has its own tests
+    (tmp_path / name).write_text(text)
+    assert note in trace("plot", name, *words).stdout

@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from itertools import permutations
 
 import pytest
+import trio
 
-from node import wire
+from node import daemon, wire
 from node.config import NodeConfig
+from node.settings import Settings
+from node.shell.radio import Radio
 from tests.node.radio_world import RadioWorld
 
 LEASED = {"strategy": "leased"}
+COLORED = {"tree": "colored", "strategy": "colored", "diameter": 2}
+FLOOD = {"tree": "none", "strategy": "flood"}
+KEYED = {"secret": "emulated"}
 
 
 def pair(first, second):
@@ -64,3 +71,53 @@ def test_a_neighbor_can_neither_fill_the_log_nor_write_to_the_terminal():
     assert [one["theirs"] for one in world.of_kind("settings_differ")] == ["\\x1b[0m\\n"] * 3
     sent = [one for record in world.of_kind("traffic", 0) for one in record["sent"] if one["type"] == "SETTINGS"]
     assert sum(one["messages"] for one in sent) == 1
+
+
+def logged(world, capsys) -> list[str]:
+    """What real nodes print when they make the records of this world."""
+
+    async def lives(radio):
+        for node in (0, 1):
+            port = daemon.Port(Settings(node), radio, 1)
+            for one in (*world.of_kind("settings_differ", node), *world.of_kind("traffic", node)):
+                port.record(**one)
+
+    with closing(Radio(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
+        trio.run(lives, radio)
+    return capsys.readouterr().err.splitlines()
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "said"),
+    [
+        ({}, COLORED, ["node.tree is maodv here but colored at neighbor 1"]),
+        (COLORED, {}, ["node.tree is colored here but maodv at neighbor 1", "node.root is 0 here but 1"]),
+        ({}, COLORED | {"root": 1}, ["node.root is 1 here but 0 at neighbor 0"]),
+        (COLORED, COLORED | {"root": 1}, ["node.root is 0 here but 1", "node.root is 1 here but 0"]),
+        ({}, FLOOD, ["node.tree is maodv here but none at neighbor 1"]),
+        (FLOOD, {}, ["node.tree is none here but maodv at neighbor 1", "node.tree is maodv here but none"]),
+        (FLOOD, COLORED, ["node.tree is none here but colored at neighbor 1", "node.tree is colored here but none"]),
+        ({}, KEYED, ["have a group key, but this node has none", "have no group key, but this node has one"]),
+        (KEYED, {"secret": "0123456789abcdefghijklmnopqrstuvwxyz"}, ["a different group key"] * 2),
+        *((same, same, []) for same in ({}, COLORED, FLOOD, KEYED)),
+    ],
+)
+def test_settings_that_keep_nodes_apart_are_logged_once(first, second, said, capsys):
+    world = pair(first, second)
+    for broker in (world.brokers[0], world.brokers[1]):
+        broker.attach("app", lambda event: None)
+        broker.publish("app", {"a": 1})
+    world.run(5)
+    lines = logged(world, capsys)
+    assert len(lines) == len(said) and all(any(part in line for line in lines) for part in said), lines
+
+
+def test_a_node_without_a_tree_notices_one_that_asks_nothing_of_it():
+    world = RadioWorld(3)
+    world.crash(2)
+    world.config = NodeConfig(**FLOOD)
+    world.boot(2)
+    world.link(0, 1)
+    world.link(1, 2)
+    world.run(10)
+    assert [(one["node"], one["setting"]) for one in world.of_kind("settings_differ")] == [(2, "tree")]

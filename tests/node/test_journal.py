@@ -14,6 +14,7 @@ from node import __version__
 from node.clients import ClientError
 from node.filters import FilterError
 from node.journal import JournaledBroker, JournalError, open_journal, replay
+from node.journaldoubts import code_digest
 from node.keyring import Key, Keyring
 from tests.node.radio_world import RadioWorld
 
@@ -160,6 +161,28 @@ def test_what_a_replay_does_not_heed_is_said_once(run, tmp_path):
     told.clear()
     list(replay(folder / "1.journal", told.append))
     assert told == []
+
+
+@pytest.mark.parametrize("code", [{"code": "0" * 16}, {}])
+def test_a_journal_of_other_code_with_the_same_version_gets_a_note(run, tmp_path, code):
+    first, *lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
+    header = {key: value for key, value in json.loads(first).items() if key != "code"} | code
+    path, told = tmp_path / "other", []
+    path.write_text("".join([json.dumps(header) + "\n", *lines]))
+    list(replay(path, told.append))
+    assert len(told) == 1 and "written by other code" in told[0]
+
+
+@pytest.mark.parametrize(
+    ("file", "counts"),
+    [("a.py", True), ("trees/b.py", True), ("schema/c.toml", True), ("__pycache__/a.pyc", False), (".#a.py", False)],
+)
+def test_the_digest_of_the_code_depends_on_its_sources_and_not_on_its_place(tmp_path, file, counts):
+    for name in ("one/a.py", "two/a.py", f"two/{file}"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        with (tmp_path / name).open("a") as source:
+            source.write("x")
+    assert (code_digest(tmp_path / "one") != code_digest(tmp_path / "two")) == counts
 
 
 def test_inputs_before_a_header_are_damage(tmp_path):

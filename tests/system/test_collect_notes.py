@@ -65,11 +65,12 @@ def with_delivery(t: float, event: str, published: float) -> list[dict]:
     return sorted([*(r for r in a_life(0, 1) if r.get("event") != "1.100.40"), one], key=lambda r: r["t"])
 
 
-@pytest.mark.parametrize(("t", "claimed", "early"), [(20.5, 20.5, 1), (42.5, 3.0, 0), (42.5, 40.0, 0)])
-def test_an_event_with_the_id_of_another_is_named_and_not_moved(tmp_path, t, claimed, early):
+@pytest.mark.parametrize(("t", "claimed", "forged"), [(20.5, 20.5, 1), (42.5, 3.0, 1), (42.5, 40.0, 0)])
+def test_an_event_with_the_id_of_another_is_named_and_does_not_pass_for_it(tmp_path, t, claimed, forged):
     said = notes(tmp_path, n0=with_delivery(t, "1.100.40", claimed), n1=a_life(1, 0))
     assert ("but another time" in said) == (claimed != 40.0) and "moved" not in said
-    assert findings(Local(), runs.read(tmp_path / "run")).numbers["unpublished"] == early
+    numbers = findings(Local(), runs.read(tmp_path / "run")).numbers
+    assert numbers["unpublished"] == numbers["expected"] - numbers["delivered"] == forged
 
 
 @pytest.mark.parametrize(
@@ -81,3 +82,12 @@ def test_a_forged_number_does_not_make_up_publications(tmp_path, event, missing,
     said = "\n".join(found.notes)
     assert found.numbers["unrecorded"] == missing and f"{missing} rest on numbers that only other hosts" in said
     assert (f"as forged ones may ({event})" in said) == doubted
+
+
+@pytest.mark.parametrize("reason", ["authenticated", "unauthenticated", "key", "forged", "version", "copy", "unproven"])
+def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reason):
+    life = reporting(0, range(1, 30))
+    life[-1]["dropped"] = [{"reason": reason, "datagrams": 7}]
+    notes(tmp_path, n0=life)
+    said = "\n".join(findings(Local(), runs.read(tmp_path / "run")).notes)
+    assert (f"{reason} (7); unless" in said) == (reason not in ("copy", "unproven"))
