@@ -182,7 +182,7 @@ def _unread(folder: Path, found: Table) -> Iterator[str]:
             "ROAMCAST_METRICS as for the sweep"
         )
     if lacking := [one.key for one in metrics.METRICS if one.compared and one.key not in found.rows[0].numbers]:
-        yield f"{folder}: has no column for {some(lacking)}; let `roamcast sweep` run the study again"
+        yield f"{folder}: has no column for {some(lacking)}; run the study again with `roamcast sweep`"
 
 
 def differing(left: dict[str, object], right: dict[str, object]) -> list[str]:

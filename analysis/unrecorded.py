@@ -59,12 +59,12 @@ def notes(found: pd.DataFrame, hosts: dict[int, str]) -> list[str]:
         f"below the highest known): the delivery ratio leaves them out, though "
         f"{int(found['delivered'].sum()):,} of them "
         "reached clients; later ones that reached nobody are unknown"
-        + f"; {hearsay:,} rest on numbers that only other hosts recorded, which may be forged"
+        + f"; {hearsay:,} are inferred from numbers that only other hosts recorded, which may be forged"
         * bool(hearsay)
     ]
     if doubted := [f"{row.source}.{row.epoch}.{row.doubted}" for row in found.itertuples() if row.doubted]:
         said.append(
-            f"events have numbers far above their publishers' records, as forged ones may ({some(doubted)}): past "
+            f"events have numbers far above their publishers' records, and may be forged ({some(doubted)}): beyond "
             "those records, only events that some host recorded count as published"
         )
     return said

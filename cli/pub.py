@@ -185,7 +185,7 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
         if name != name.strip():
             yield f"the name {json.dumps(name)} has leading or trailing spaces; write {name.strip()}=... in one word"
         elif isinstance(value, str) and value != value.strip() and not _is_typed(value):
-            yield f"{name} is the text {_shown(json.dumps(value))}; remove its outer spaces or line end, if not meant"
+            yield f"{name} is the text {_shown(json.dumps(value))}; remove unintended spaces or line breaks around it"
         if stray := _STRAY.search(name):
             yield f"{stray[0]} is part of the name {json.dumps(name)}; write each attribute as a word NAME=TEXT"
         if name[-1:] in ("<", ">", "!"):

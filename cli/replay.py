@@ -68,7 +68,7 @@ def run(args: Arguments) -> int:
     try:
         if args.until is not None and (where := _passed_over(args.journal, until)):
             say(
-                f"{where}: a life begins its clock anew here, and --until stops in an earlier one; to replay it, copy "
+                f"{where}: a life restarts the clock here, and --until stops in an earlier one; to replay it, copy "
                 "the lines from here on into a file of their own"
             )
         replayed = _until(replay(args.journal, say, _keys(args.keys) if args.keys else None), until)

@@ -190,7 +190,7 @@ def _chosen(args: Arguments) -> list[Found]:
             if all(map(os.path.exists, (path / "scenario.toml", path / "nodes"))):
                 say(f"{path}: left out, because its manifest.json is missing or damaged")
             elif any(look(manifest.parent) for manifest in path.glob("*/manifest.json")):
-                say(f"{path}: the runs in it are left out; give --folder {path} for them")
+                say(f"{path}: the runs in it are left out; use --folder {path} to see them")
     now = datetime.now(UTC)
     return sorted(
         (

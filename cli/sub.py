@@ -82,7 +82,7 @@ def run(args: Arguments) -> int:
                     expired = True
                     if event is not None:
                         unread = _events(1 + _unread(client, args.filters))
-                        say(f"{unread} not printed: still waiting when -W had expired; read faster, or wait longer")
+                        say(f"{unread} not printed: still waiting when -W expired; read faster, or wait longer")
                     return 0 if seen and args.count is None else FAILED
                 seen += 1
                 print(_line(event), flush=True)

@@ -125,7 +125,9 @@ def uncounted(movement: Movement, legs: Legs | None = None) -> list[str]:
 
     lines = []
     if early := before_zero(movement):
-        lines.append(f"note: the first {early:.15g} s are before 0 and are left out; use --time-zero first for all")
+        lines.append(
+            f"note: the first {early:.15g} s are before 0 and are left out; use --time-zero first to include them"
+        )
     if legs and (far := jumped(movement, *period(movement))) > JUMPED * (walked := float(legs.speed @ legs.seconds)):
         lines.append(
             f"note: jumps cover {_number(far)} m, which speeds and pauses leave out; with them, the mean speed is "

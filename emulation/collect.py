@@ -491,7 +491,7 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sle
     if writer.namesakes:
         yield (
             f"{_count(writer.namesakes, 'delivery', 'deliveries')} of events with the id of a recorded publication "
-            "but another time: they were forged, or come from an earlier life with the same epoch; they count as "
+            "but a different time: they were forged, or come from an earlier life with the same epoch; they count as "
             "deliveries of events that were never published"
         )
     if writer.untold:

@@ -373,8 +373,8 @@ def _refuse_oversized(config: NodeConfig, attributes: dict[str, object], payload
     limit, why = (flooding.MAX_EVENT, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
     if size >= limit:
         raise ClientError(
-            f"found {size} bytes of attributes and payload; expected fewer than {limit} with the event's header, which "
-            f"is {why}"
+            f"found {size} bytes of attributes and payload; expected fewer than {limit} ({why}), "
+            "including the event's header"
         )
 
 

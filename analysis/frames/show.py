@@ -167,7 +167,7 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
             0,
             f"{'' if known else 'note: '}{counts['unrated']:,} frames have no rate: airtime as at "
             f"{rates[0] / 1e6:g} Mbit/s to all and {rates[1] / 1e6:g} Mbit/s to one host, "
-            f"{'by the scenario' if known else 'a guess'}; it lacks the radios' retries unless the frames show them",
+            f"{'by the scenario' if known else 'a guess'}; retries count only if the frames show them",
         )
     if out is not None:
         with _writing(out / NOTES):

@@ -206,7 +206,7 @@ def _misfits(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     for row in late.filter(pc.greater(late["datagrams"], FEW)).to_pylist():
         yield (
             f"{asked.captures[row['capture']]} stamped {row['datagrams']:,} datagrams up to {row['most'] / 1e9:,.1f} s "
-            "later than another capture: their clocks differ, and so the times `first` and `last` are off by as much"
+            "later than another capture: their clocks differ, so `first` and `last` are off by that much"
         )
     pair = ["capture", "sender"]
     heard = _grouped(told["signals"], pair, {"first": "min", "last": "max"}).drop_null()
@@ -223,11 +223,11 @@ def _left_out(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     beaconing, known = set(told["telling"]["node"].to_pylist()), _known(told, asked)
     if unknown := sorted(beaconing - known):
         yield (
-            f"of some nodes ({some(unknown)}) only short beacons were captured, which list no neighbors: these nodes "
-            "are left out of the hidden terminals; capture for longer"
+            f"only short beacons were captured from some nodes ({some(unknown)}), and they list no neighbors: "
+            "these nodes are left out of the hidden terminals; capture for longer"
         )
     if mute := sorted(set(told["signals"]["sender"].to_pylist()) - beaconing - known):
-        yield f"of some nodes ({some(mute)}) no beacon was captured: they are left out of the hidden terminals"
+        yield f"no beacon was captured from some nodes ({some(mute)}): they are left out of the hidden terminals"
     if types := hiding(told):
         lacking = " and ".join(dict.fromkeys(HIDING[name] for name in types))
         yield f"events inside {' and '.join(types)} messages are not read: the table of events lacks {lacking}"

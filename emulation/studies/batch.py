@@ -71,7 +71,7 @@ def _refuse_namesakes(number: int, values: dict[str, Any], folder: Path) -> None
                 if not samefile(value, folder / value):
                     raise OverlayError(
                         f"line {number}: {key}: found {value[:60]!r} both in the current folder and next to this "
-                        "file; give the one that you mean by its whole path"
+                        "file; give the full path of the one that you mean"
                     )
 
 

@@ -173,7 +173,7 @@ def mercator(trajectories: Sequence[Trajectory], confirmable: bool) -> Iterator[
     if _TROPICAL < abs(y) < math.pi and abs(x) <= math.pi:
         utm = ((_UTM[0] < points) & (points < _UTM[1])).all()
         place = f"latitude {math.degrees(math.atan(math.sinh(y))):.1f}, longitude {math.degrees(x):.1f}"
-        found = "which is right for UTM" if utm else "but look like a map's and not like UTM"
+        found = "which is right for UTM" if utm else "but look like map coordinates other than UTM"
         yield (
             f"x and y are read as lengths, {found}; if they are Web Mercator, distances are {math.cosh(y):.2f} times "
             f"too long (at {place}), so give degrees instead" + '; otherwise set coordinates = "meters"' * confirmable
@@ -186,7 +186,7 @@ def two_receivers(ways: Mapping[str, Trajectory]) -> Iterator[str]:
         if len(way.times) > _RETURNS and (found := _alternation(way)):
             yield (
                 f"host {quoted(name)} jumps back and forth between places about {found[1]:.0f} m apart, from "
-                f"{found[0]:.15g} s on; if its records are of two receivers, give each its own file or name"
+                f"{found[0]:.15g} s on; if its records come from two receivers, give each its own file or name"
             )
             return
 

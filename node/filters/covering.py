@@ -131,7 +131,7 @@ def like_interval(constraint: Constraint) -> str:
     if constraint.op != "in" or not len(constraint.values) == len(ends) == 2 or ends[1] - ends[0] < WIDE:
         return ""
     return (
-        f"{constraint} matches only these two values; for all between them, write >= {ends[0]} and <= {ends[1]} as "
+        f"{constraint} matches only these two values; for the whole range, write >= {ends[0]} and <= {ends[1]} as "
         "two constraints"
     )
 

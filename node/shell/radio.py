@@ -229,8 +229,8 @@ class Radio:
         nobody will hear its broadcasts."""
         if self._broadcast is not None and is_unicast(self.interface, self._broadcast):
             say(
-                f"broadcast: {self._broadcast} is no broadcast address of {self.interface}, so neighbors will not hear "
-                "this node; leave it out, or use 255.255.255.255"
+                f"broadcast: {self._broadcast} is not a broadcast address of {self.interface}, so neighbors will "
+                "not hear this node; leave it out, or use 255.255.255.255"
             )
         if self._signals is not None and self._seen is not None:
             try:

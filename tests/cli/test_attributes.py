@@ -43,7 +43,7 @@ def test_texts_numbers_and_truths():
         ("#kind=temp", '# is part of the name "#kind"'),
         ("kind=temp,", "kind=temp, is text with its ,"),
         ("kind=“temp”", "is text with typographic quotes"),
-        ("kind=temp\r", r'kind is the text "temp\r"; remove its outer spaces or line end'),
+        ("kind=temp\r", r'kind is the text "temp\r"; remove unintended spaces or line breaks'),
         ("kind= temp", 'kind is the text " temp"'),
         ("value=31\r", "write value:=31 for the number"),
         ("open=True", "open=True is text"),

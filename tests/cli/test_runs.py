@@ -184,4 +184,4 @@ def test_runs_in_a_subfolder_are_not_passed_over_in_silence(folder, capsys):
     made(folder / "five" / "s1", 1, "complete")  # as `run --seeds --out runs/five` leaves them
     assert main.main(["runs"]) == 0
     [told] = capsys.readouterr().err.splitlines()
-    assert told.endswith("runs/five: the runs in it are left out; give --folder runs/five for them")
+    assert told.endswith("runs/five: the runs in it are left out; use --folder runs/five to see them")

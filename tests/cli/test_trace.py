@@ -145,8 +145,12 @@ def test_a_refusal_is_one_sentence_and_writes_nothing(trace, tmp_path, words, se
     assert [path.name for path in tmp_path.iterdir()] == ["late.csv"]
 
 
-def test_plot_writes_three_figures_in_three_formats(trace, tmp_path):
-    assert "trouble: " in trace("plot", "late.csv", "--range", 10).stdout
+def test_plot_writes_three_figures_in_three_formats_and_notes_what_they_leave_out(trace, tmp_path):
+    (tmp_path / "late.csv").write_text(
+        LATE.replace("17000000", "") + "-20,cy,0,0\n0,cy,0,0\n100,cy,0,90\n110,cy,0,90\n"
+    )
+    said = trace("plot", "late.csv", "--range", 10, "--gaps", "stay", "--max-gap", 50).stdout
+    assert "trouble: " in said and "note: the first 20 s are before 0" in said and "note: jumps cover 90 m" in said
     for figure in ("paths", "network", "links"):
         for ending, magic in (("svg", b"<?xml"), ("pdf", b"%PDF"), ("png", b"\x89PNG")):
             assert (tmp_path / f"late-{figure}.{ending}").read_bytes().startswith(magic)
@@ -209,16 +213,3 @@ def test_hosts_that_move_in_steps_do_not_pass_for_standing(trace, tmp_path):
     steps = trace("inspect", "a.dat", "--step", "1").stdout
     assert "note: jumps cover 20 m, which speeds and pauses leave out; with them, the mean speed is 2 m/s" in steps
     assert "jumps" not in trace("inspect", "late.csv", *ANSWERS).stdout
-
-
-@pytest.mark.parametrize(
-    ("name", "text", "words", "note"),
-    [
-        ("a.csv", "time_s,node,x_m,y_m\n-60,a,0,0\n30,a,0,90\n", (), "note: the first 60 s are before 0"),
-        ("a.dat", "0 0\n2 0\n4 0\n", ("--step", "1"), "note: jumps cover 4 m"),
-    ],
-)
-def test_a_plot_has_notes_on_what_its_figures_leave_out(trace, tmp_path, monkeypatch, name, text, words, note):
-    monkeypatch.setattr(traceplot, "draw", lambda *_: [])  # drawing takes seconds, and has its own tests
-    (tmp_path / name).write_text(text)
-    assert note in trace("plot", name, *words).stdout

@@ -386,7 +386,7 @@ def test_a_broadcast_address_that_is_none_is_said(capsys, address, heard):
     radio = Radio(Settings(node=1, interface="lo", broadcast=address, port=0))
     radio.warn()
     radio.close()
-    assert ("is no broadcast address of lo" in capsys.readouterr().err) != heard
+    assert ("is not a broadcast address of lo" in capsys.readouterr().err) != heard
 
 
 def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):

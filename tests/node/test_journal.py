@@ -365,4 +365,4 @@ def test_a_keyed_life_that_begins_late_is_replayed_as_it_was(tmp_path):
 def test_until_says_that_it_stops_before_lives_whose_clocks_begin_anew(run, tmp_path, capsys, until, said):
     (tmp_path / "field").write_text((run[1] / "1.journal").read_text() * 2)
     assert roamcast(tmp_path / "field", "--until", until) == roamcast(run[1] / "3.journal", "--until", until) == 0
-    assert capsys.readouterr().err.count("begins its clock anew") == said
+    assert capsys.readouterr().err.count("restarts the clock") == said

@@ -68,7 +68,7 @@ def with_delivery(t: float, event: str, published: float) -> list[dict]:
 @pytest.mark.parametrize(("t", "claimed", "forged"), [(20.5, 20.5, 1), (42.5, 3.0, 1), (42.5, 40.0, 0)])
 def test_an_event_with_the_id_of_another_is_named_and_does_not_pass_for_it(tmp_path, t, claimed, forged):
     said = notes(tmp_path, n0=with_delivery(t, "1.100.40", claimed), n1=a_life(1, 0))
-    assert ("but another time" in said) == (claimed != 40.0) and "moved" not in said
+    assert ("but a different time" in said) == (claimed != 40.0) and "moved" not in said
     numbers = findings(Local(), runs.read(tmp_path / "run")).numbers
     assert numbers["unpublished"] == numbers["expected"] - numbers["delivered"] == forged
 
@@ -80,8 +80,10 @@ def test_a_forged_number_does_not_make_up_publications(tmp_path, event, missing,
     notes(tmp_path, n0=with_delivery(63.5, event, 63.0), n1=a_life(1, 0)[:-1])
     found = findings(Local(), runs.read(tmp_path / "run"))
     said = "\n".join(found.notes)
-    assert found.numbers["unrecorded"] == missing and f"{missing} rest on numbers that only other hosts" in said
-    assert (f"as forged ones may ({event})" in said) == doubted
+    assert (
+        found.numbers["unrecorded"] == missing and f"{missing} are inferred from numbers that only other hosts" in said
+    )
+    assert (f"and may be forged ({event})" in said) == doubted
 
 
 @pytest.mark.parametrize("reason", ["authenticated", "unauthenticated", "key", "forged", "version", "copy", "unproven"])

@@ -270,7 +270,7 @@ class Parameters:
         if self.publish and self.last == LAST and self.duration - self.last > self.last - self.first:
             yield (
                 f"duration: links break only until last = {self.last:g} s, but deliveries count until "
-                f"{self.duration:g} s, so most are over a tree at rest; raise last too"
+                f"{self.duration:g} s, so most happen on a stable tree; raise last too"
             )
 
     def _needs(self) -> Iterator[tuple[tuple[str, ...], str, bool]]:
