@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -19,6 +19,7 @@ from mobility.textfile import MOST_NODES, TraceError, base_name, natural
 
 _VAGUE = (".txt", ".dat", ".log", ".xml", ".json")  # endings that say nothing unless the content fits
 _PROBED = 20  # files of a folder that decide its format
+_COPY = re.compile(r"(?i)([ _-]+copy( \d+)?| ?\((\d+|copy)\))+(?=\.\w+$|$)")  # in "a copy.gpx" or "a (1).gpx"
 _LITTER = re.compile(r"\._.*|\.(DS_Store|directory|git(attributes|ignore|keep)?)")  # of file managers and Git
 
 
@@ -73,6 +74,15 @@ def members(folder: Path, format: Format) -> tuple[list[Path], list[Path]]:
     if not own:
         raise TraceError(folder, None, f"found no {format.name} file in this folder; give one with a file per host")
     return own, others
+
+
+def copies(files: Sequence[Path]) -> Iterator[tuple[str, str]]:
+    """(copy, original) for the names that editors and file managers give to a copy of another of the files."""
+    names = {base_name(file) for file in files}
+    for name in map(base_name, files):
+        for original in (name.rpartition(".")[0], _COPY.sub("", name)):
+            if original != name and original in names:
+                yield name, original
 
 
 def hidden(folder: Path) -> list[str]:

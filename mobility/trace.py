@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice
 from pathlib import Path
 
 from pydantic import ValidationError
@@ -51,6 +52,8 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
         notes.append(
             f"subfolders and files that are not {chosen.name} are skipped ({len(skipped)}, the first: {first})"
         )
+    for copy, original in islice(detect.copies(files), 1):
+        notes.append(f"{quoted(copy)} is read too, but may be a copy of {quoted(original)}; if so, move it away")
     if folder and (hidden := detect.hidden(path)):
         notes.append(f"hidden files and folders are skipped ({len(hidden)}, the first: {quoted(hidden[0])})")
     if movement.trajectories and not (movement.projected or checked.coordinates):

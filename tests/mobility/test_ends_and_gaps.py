@@ -152,3 +152,19 @@ def test_a_building_that_is_cut_into_pieces_gets_a_note(tmp_path, ids, gap, note
     houses = [feature("Polygon", piece, building="yes", osm_id=id) for piece, id in zip(pieces, ids)]
     found = read(tmp_path, collection(*houses or [feature("MultiPolygon", pieces, building="yes")]))
     assert any("pieces of one feature" in note for note in found.notes) == noted
+
+
+@pytest.mark.parametrize(
+    ("other", "noted"),
+    [
+        *(
+            (name, True)
+            for name in ("pi1.csv.bak", "pi1.csv.orig", "pi1 (1).csv", "pi1 copy.csv", "pi1 - Copy (2).csv")
+        ),
+        *((name, False) for name in ("pi10.csv", "pi1.2.csv", "pi2 (1).csv", "pi2.csv.1")),
+    ],
+)
+def test_a_copy_of_a_host_s_file_gets_a_note(tmp_path, other, noted):
+    for x, name in enumerate(("pi1.csv", other)):
+        (tmp_path / name).write_text(f"time_s,x_m,y_m\n0,{x},0\n")
+    assert bool(_said(tmp_path, "may be a copy")) == noted
