@@ -209,7 +209,7 @@ class Challenges:
         if nonce := self._nonce(sender.node, source, False):
             out.insert(0, wire.Challenge(nonce))
         if out:
-            self._station.unicast(sender.node, *out)
+            self._station.handshake(sender.node, *out)
         self._station.dropped("stale")
         return None
 
@@ -249,7 +249,7 @@ class Challenges:
         if due and (nonce := self._nonce(sender.node, source, proven)):
             out.insert(0, wire.Challenge(nonce))
         if out:
-            self._station.unicast(sender.node, *out)
+            self._station.handshake(sender.node, *out)
         if not proven:
             self._station.dropped("unproven")
             return None

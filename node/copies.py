@@ -8,7 +8,8 @@ last while unicasts get lost, in the direction in which they do, and end by them
 A stranger can let just those unicasts through that have a copy, so that none is ever missed. A link would then carry
 one datagram per timeout. So a node that has to repeat itself again and again also starts copies unasked.
 
-The unicast is never left out: on a link that is merely weak, the radio's own repetitions make it the better of the two.
+On a link that is merely weak, the radio's own repetitions make the unicast the better of the two. It is left out only
+for a challenge or reply beyond the station's rate.
 """
 
 from __future__ import annotations

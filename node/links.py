@@ -325,6 +325,8 @@ class Links:
     def _hand_over(self, addressees: tuple[NodeId, ...], batch: list[wire.Message]) -> None:
         if len(addressees) > 1:
             self._station.broadcast(*batch)
+        elif type(batch[0]) is wire.Ack:  # nothing else, because they come last
+            self._station.acknowledge(addressees[0], *batch)
         else:
             self._station.unicast(addressees[0], *batch)
 

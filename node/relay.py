@@ -14,6 +14,7 @@ from collections import Counter
 from collections.abc import Callable
 
 from node import wire
+from node.bucket import Bucket
 from node.environment import Timer
 from node.ids import Epoch, NodeId, Peer
 from node.memory import Lately, Memory
@@ -25,6 +26,10 @@ WAITS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s for the acknowledgement of each try;
 IN_FLIGHT = 128  # messages that wait for an acknowledgement
 WINDOW = 64  # numbers of each neighbor that are remembered
 PEERS = 256  # neighbors of whom numbers are remembered
+DEAF = 10  # tries in a row without an acknowledgement, after which a neighbor seems deaf
+# Tries to all that seem deaf, at once and per second; further ones are as if lost. A neighbor can provoke messages at
+# will, and the radio would repeat each try while all else waits.
+TO_THE_DEAF = 4, 4
 
 Failed = Callable[[], None]
 
@@ -55,6 +60,8 @@ class Relay:
         self._number = 0
         self._flights: dict[int, _Flight] = {}
         self._seen: Memory[NodeId, Lately[tuple[Epoch, int]]] = Memory(PEERS)
+        self._unanswered: Memory[NodeId, int] = Memory(PEERS)  # tries since the neighbor's latest acknowledgement
+        self._to_the_deaf = Bucket(*TO_THE_DEAF, self._env.now())
         self.hop_messages: HopMessages = {wire.Relay: self._relay, wire.RelayAck: self._ack}
 
     def begin(self, handlers: HopMessages, misplaced: Misplaced | None = None) -> None:
@@ -93,6 +100,7 @@ class Relay:
         """The neighbor is gone: whatever was on its way to it has failed."""
         for flight in [f for f in self._flights.values() if f.to == to]:
             self._give_up(flight)
+        self._unanswered.pop(to, None)
 
     def _make_room(self, to: NodeId) -> bool:
         """If all places are taken, the neighbor with the most gives up its latest. Otherwise one that never answers
@@ -107,15 +115,19 @@ class Relay:
         return True
 
     def _try(self, flight: _Flight) -> None:
+        if flight.tries:
+            self._unanswered.remember(flight.to, self._unanswered.get(flight.to, 0) + 1)
         if flight.tries == len(flight.waits):
             self._give_up(flight)
             return
         # jitter, or two neighbors that collided once collide again
         wait = flight.waits[flight.tries] * self._env.random.uniform(0.85, 1.15)
-        if flight.tries:
-            self._station.repeating(flight.to)
         flight.tries += 1
         flight.timer = self._env.call_later(wait, lambda: self._try(flight))
+        if self._unanswered.get(flight.to, 0) > DEAF and not self._to_the_deaf.take(1, self._env.now()):
+            return
+        if flight.tries > 1:
+            self._station.repeating(flight.to)
         self._station.unicast(flight.to, flight.relay)
 
     def _give_up(self, flight: _Flight) -> None:
@@ -131,6 +143,7 @@ class Relay:
         if flight is None or flight.to != sender.node:
             return  # of a repetition, mostly
         del self._flights[message.number]
+        self._unanswered.pop(sender.node, None)
         if flight.timer is not None:
             flight.timer.cancel()
 
@@ -144,7 +157,7 @@ class Relay:
             if self._misplaced is not None:
                 self._misplaced(sender, message.message)
             return
-        self._station.unicast(sender.node, wire.RelayAck(message.number))
+        self._station.acknowledge(sender.node, wire.RelayAck(message.number))
         if self._first(sender, message.number):
             handler(sender, message.message)
 

@@ -76,7 +76,14 @@ class Radio(Sender, Protocol):
         """Send these messages in one datagram to one radio neighbor."""
 
     def answer(self, to: NodeId, message: wire.Message) -> bool:
-        """Like `unicast`, for what anyone can provoke. Hosts that are no partners share a rate; False beyond it."""
+        """`acknowledge` for what anyone can provoke. Hosts that are no partners share a rate; False beyond it."""
+
+    def acknowledge(self, to: NodeId, *messages: wire.Message) -> None:
+        """Like `unicast`, for what a neighbor can provoke at will. Beyond a rate it is broadcast, which the radio does
+        not repeat. So the messages must tell whose they are."""
+
+    def handshake(self, to: NodeId, *messages: wire.Message) -> None:
+        """Likewise, with a key, for messages that do not tell that."""
 
     def repeating(self, to: NodeId) -> None:
         """The next unicast to this neighbor repeats one that got no answer. With a key, it gets a copy by broadcast."""

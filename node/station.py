@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from node import __version__, wire
+from node.bucket import Bucket
 from node.challenge import Challenges
 from node.config import NodeConfig
 from node.copies import Copies
@@ -21,9 +22,13 @@ from node.traffic import Traffic
 DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
 ONLY_COUNTED = (*wire.REASONS, "own", "stale", "unproven")  # what `only_counts` may say
 MOST_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
-# Unicasts to all hosts that are no partners, at once and per second. The radio repeats one that nobody acknowledges for
-# up to 20 ms, and all else waits behind it.
-ANSWERS = 16, 8
+ANSWERS = 16, 8  # to all hosts that are no partners, at once and per second
+# Answers by unicast, to partners and others together; further ones are broadcast. The radio repeats a unicast that
+# nobody acknowledges for about 14 ms, all else waits behind it, and the node is not told. So even if none is
+# acknowledged, they take a third of the radio's time, and hold up a beacon for less than makes a neighbor suspicious.
+UNICAST_ANSWERS = 8, 24
+SELDOM = 8, 0.1  # so many more, for the burst of a repair, which needs the radio's repetitions most
+TWICE = 128, 16  # broadcast answers that go out twice, because a lost one stalls a busy channel
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
 _BATCHED = frozenset(kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Reply))
@@ -63,6 +68,8 @@ class Station:
         )
         self._relies_on = relies_on
         self._answers = Quota(env, "unicasts to strangers", *ANSWERS)
+        self._unicast_answers = Bucket(*UNICAST_ANSWERS, env.now()), Bucket(*SELDOM, env.now())
+        self._twice = Bucket(*TWICE, env.now())
         self._spent = False  # that they are all sent was recorded
 
     @property
@@ -156,16 +163,38 @@ class Station:
                 self.env.broadcast(self._encoded(messages, self.counter, to, marks | wire.COPY))
 
     def answer(self, to: NodeId, message: wire.Message) -> bool:
-        """A unicast that anyone can provoke. Returns whether it was sent."""
+        """What anyone can provoke. Returns whether it was sent."""
         allowed = self._relies_on(to) or self._answers.allows(self.me.node)
         if allowed:
-            self.unicast(to, message)
+            self.acknowledge(to, message)
         return allowed
+
+    def acknowledge(self, to: NodeId, *messages: wire.Message) -> None:
+        """What a neighbor can provoke at will, and all others pass over."""
+        if self._may_answer_by_unicast():
+            self.unicast(to, *messages)
+            return
+        self.broadcast(*messages)
+        if self._twice.take(1, self.env.now()):
+            self.broadcast(*messages)
+
+    def handshake(self, to: NodeId, *messages: wire.Message) -> None:
+        """Likewise for a challenge or a reply. Others would answer its broadcast, so it goes as a copy alone."""
+        if self._may_answer_by_unicast():
+            self.unicast(to, *messages)
+            return
+        _, asking = self._copies.take(to)
+        if datagram := self._datagram(messages, to, wire.COPY | (wire.ASKING if asking else 0)):
+            self.env.broadcast(datagram)
 
     def repeating(self, to: NodeId) -> None:
         """The next unicast to this neighbor repeats one that got no answer."""
         if self.keyed:
             self._copies.repeating(to)
+
+    def _may_answer_by_unicast(self) -> bool:
+        now, (usual, seldom) = self.env.now(), self._unicast_answers
+        return usual.take(1, now) or seldom.take(1, now)
 
     def _may_send(self) -> bool:
         """Whether the counter of datagrams goes on. Once it does not the node is silent, and the others repair."""

@@ -8,14 +8,14 @@ that is not on the air, and what has waited longer than `age` is dropped. Whoeve
 from __future__ import annotations
 
 import math
-from bisect import bisect_right
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
-from itertools import accumulate, islice
-from operator import attrgetter
+from functools import partial
+from itertools import accumulate, islice, takewhile
+from operator import attrgetter, ge, itemgetter
 
 from node import wire
-from node.event import Held, version_of
+from node.event import Held, Version, version_of
 from node.footprint import footprint_of
 
 ON_THE_AIR = 16384  # bytes handed to a channel and not acknowledged, before more are
@@ -27,6 +27,7 @@ FOOTPRINT = 32 << 20  # likewise for the events of all devices, in each of: sess
 
 Dropped = Callable[[list["Entry"], str], object]  # told of the events that are dropped, and why: bytes, age
 _SIZE, _FOOTPRINT, _VERSION = attrgetter("size"), attrgetter("footprint"), attrgetter("version")
+_SOURCE = itemgetter(slice(4))  # of a version
 
 
 def most_footprint(client_buffer: int) -> int:
@@ -155,18 +156,24 @@ class Buffer:
     def put_before(self, earlier: Sequence[Entry], now: float) -> int:
         """Merge with what came earlier, each event once, those of one publisher in order; how many were there
         twice. Nothing must be on the air."""
-        excess = len(earlier) - bisect_right(list(accumulate(map(_SIZE, reversed(earlier)))), self._most)
-        if excess:  # these would not stay anyway, and sorting takes long
-            self._dropped(list(earlier[:excess]), "bytes")
-            earlier = earlier[excess:]
+        earlier = self._newest(earlier)  # the others would not stay anyway, and sorting takes long
         for entry in earlier:
             entry.since, entry.late = now, False
         both = [*earlier, *self.clear()]
-        merged = in_order(list(dict(zip(map(_VERSION, both), both)).values()))
-        self.extend(merged)
+        merged = in_order(dict(zip(map(_VERSION, both), both)))
+        self.extend(self._newest(merged))
         for entry in self._entries:
             entry.serial = 0
         return len(both) - len(merged)
+
+    def _newest(self, entries: Sequence[Entry]) -> list[Entry]:
+        """The last ones, as many as an empty buffer holds. The others are dropped unread: they lie all over the memory,
+        so each pass over them takes milliseconds."""
+        sums = accumulate(map(_SIZE, reversed(entries)))
+        excess = len(entries) - len(list(takewhile(partial(ge, self._most), sums)))
+        if excess:
+            self._dropped(list(entries[:excess]), "bytes")
+        return list(entries[excess:])
 
     def clear(self) -> list[Entry]:
         """Take everything out."""
@@ -192,9 +199,12 @@ class Buffer:
         self._pool.taken += footprint
 
 
-def in_order(entries: list[Entry]) -> list[Entry]:
+def in_order(entries: dict[Version, Entry]) -> list[Entry]:
     """The same events, those of each publisher in the order of their numbers, at the places of that publisher's."""
-    sources, ordered = [entry.event[0] for entry in entries], list(entries)
-    for place, entry in zip(sorted(range(len(entries)), key=sources.__getitem__), sorted(entries, key=_VERSION)):
-        ordered[place] = entry
-    return ordered
+    sources = list(map(_SOURCE, entries))
+    versions: defaultdict[bytes, list[Version]] = defaultdict(list)
+    for source, version in zip(sources, entries):
+        versions[source].append(version)
+    for own in versions.values():
+        own.sort(reverse=True)
+    return [entries[versions[source].pop()] for source in sources]

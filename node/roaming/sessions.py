@@ -81,8 +81,9 @@ class Sessions:
         self._door = Door(station, secret, holds)
         self.handoffs = Handoffs(station, channels, intake, routing, tree, self, holds, verifier)
         self.hop_messages: HopMessages = {
+            # another broker's answers to a device, if it had to broadcast them
+            **dict.fromkeys((wire.Invite, wire.Attached, wire.Served, wire.MovedOut), lambda sender, message: None),
             wire.Knock: self._door.knock,
-            wire.Invite: lambda sender, message: None,  # another broker's, by broadcast
             wire.Attach: self._attach,
             wire.Alive: self._alive,
             wire.MoveOut: self._move_out,
@@ -148,7 +149,7 @@ class Sessions:
     def _answer(self, device: Peer, message: wire.Attach, key: bytes, session: int, refused: str = "") -> None:
         answer = wire.Attached(message.nonce, session, refused, () if refused else self._path(), b"")
         proof = proofs.of_attached(key, device, message.turn, self._station.me, answer)
-        self._station.unicast(device.node, answer._replace(proof=proof))
+        self._station.acknowledge(device.node, answer._replace(proof=proof))
 
     def _refusal(self, sender: Peer, message: wire.Attach, key: bytes, session: Session | None) -> str:
         """Why a device may not attach; empty if it may."""
@@ -314,7 +315,7 @@ class Sessions:
             self._station.answer(sender.node, wire.Reset(message.nonce))
         else:
             session.heard_at = self._env.now()
-            self._station.unicast(sender.node, wire.Served(message.nonce, self._path()))
+            self._station.acknowledge(sender.node, wire.Served(message.nonce, self._path()))
 
     def _move_out(self, sender: Peer, message: wire.MoveOut) -> None:
         session = self.of.get(sender.node)
@@ -373,7 +374,7 @@ class Sessions:
         linked = session.link
         self._close_channel(session)
         if linked is not None and reason != "left":
-            self._station.unicast(session.device, wire.Reset(linked.nonce))
+            self._station.acknowledge(session.device, wire.Reset(linked.nonce))
         self._take_back(session, list(session.filters))
         del self.of[session.device], self.hops[session.hop]
         self.handoffs.forget(session)

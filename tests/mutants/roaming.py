@@ -320,8 +320,8 @@ MUTANTS = [
     _in(
         "buffer",
         "order of places",
-        "ordered[place] = entry",
-        "pass",
+        "own.sort(reverse=True)",
+        "own.reverse()",
         "events of one publisher are out of order after a merge",
     ),
     _in(

@@ -153,6 +153,8 @@ class Host:
         self.unicast(to, message)
         return True
 
+    acknowledge = handshake = unicast
+
     def repeating(self, to: NodeId) -> None:
         """Without a key, nothing gets a copy."""
 

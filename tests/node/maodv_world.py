@@ -91,6 +91,8 @@ class Core:
         if to in self.world.adjacent[self.me.node]:
             self.world.datagram(self, to, messages)
 
+    acknowledge = unicast
+
     def send(self, links, message):
         for link in links:
             assert link in self.open, "sent over a link that is not open"

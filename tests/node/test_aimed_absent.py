@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from itertools import count
+
 import pytest
 import trio
 
 from node import wire
-from node.ids import LinkId
+from node.ids import LinkId, Peer
 from node.neighbors import PEERS
 from node.shell import thinning
 from node.shell.logs import FieldRecords, pieces
+from tests.node.attacked_chain import Field
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, begun, published
@@ -110,3 +113,25 @@ def test_thinning_keeps_pace_with_a_flood_of_records(tmp_path, monkeypatch, kind
         trio.run(records.keep)
     assert sum(piece.stat().st_size for piece in pieces(path)) <= budget
     assert sum(piece.read_text().count('"published"') for piece in pieces(path)) == 20
+
+
+# ---- an id that was taken while its node was away -------------------------------------------------------------
+@pytest.mark.parametrize("way", ["twice", "crowd"])
+def test_whoever_has_taken_an_absent_nodes_id_is_recorded_and_holds_it_only_while_he_sends(way):
+    """Without a key this cannot be prevented (docs/security.md): `crowd` gets past any memory of former holders."""
+    field, counters = Field(), count(1)
+    field.unlink(1, 2)
+    field.run(6.0)
+    if way == "twice":
+        field.every(1.0, 7.0, lambda _: field.forge(1, Peer(2, 1), next(counters), wire.Reset(1), source=b"first"))
+        field.run(9.0)
+    else:
+        for name in range(100, 100 + PEERS):
+            field.forge(1, Peer(name, 1), 1, wire.Reset(1))
+    field.every(1.0, 8.0, lambda _: field.forge(1, Peer(2, 1), next(counters), wire.Reset(1)))
+    field.run(0.5)
+    field.link(1, 2)
+    field.run(6.5)
+    assert 2 not in field.brokers[1].neighbors.two_way and field.of_kind("identity_conflict", 1)
+    field.run(5.0)
+    assert 2 in field.brokers[1].tree.links

@@ -130,3 +130,20 @@ def test_an_event_is_dropped_on_few_links_because_further_ones_end():
         channels.send(crowd, event(number))
     field.run(0.01)
     assert sum(not channels._links[link].closed for link in crowd) == links.STUCK
+
+
+@pytest.mark.parametrize("strategy", ["subscription", "event"])
+def test_each_event_of_an_honest_burst_beyond_the_limit_arrives_or_is_recorded(strategy, monkeypatch):
+    monkeypatch.setattr(channel, "ALL_EVENTS", 64)
+    world = World(3, devices=0, delay=0.002, strategy=strategy, channel_queue=4096)
+    for host in (0, 2):
+        world.subscribe(host, "*")
+    world.run(6.0)
+    events = [str(world.publish(1)) for _ in range(150)]  # their bytes would fit
+    world.run(2.0)
+    drops = [fields for *_, fields in world.kinds("event_dropped")]
+    assert {one["reason"] for one in drops} == {"overflow"} and len(world.kinds("queue_overflow")) == len(drops)
+    for host in (0, 2):
+        link = str(world.sim.brokers[1].tree.links[host])
+        assert [*map(str, world.got(host)), *(one["event"] for one in drops if one["link"] == link)] == events
+        assert len(world.got(host)) == 4096 // 16 // 2

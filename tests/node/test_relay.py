@@ -47,6 +47,8 @@ class Core:
     def unicast(self, to, *messages):
         self.sent += [(to, message) for message in messages]
 
+    acknowledge = unicast
+
     @property
     def two_way(self):
         return self.neighbors

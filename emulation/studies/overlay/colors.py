@@ -127,6 +127,8 @@ class Broker:
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")
 
+    acknowledge = handshake = unicast
+
     def answer(self, to: NodeId, message: wire.Message) -> bool:
         raise NotImplementedError("the overlay has no radio")
 
