@@ -16,7 +16,7 @@ FIFO over radio too. And Q_sub is no queue. The routing keeps track of what it w
 that is sent until the far end's END says what it holds (rule 5). The difference is then sent at once.
 
 An old end that is also the new end enters the filters itself, in slices. What comes over the old link meanwhile waits
-behind them, as if that link were slow. An old end also withdraws in slices, and commits only when that is done.
+behind them, as if that link were slow. Every broker withdraws in slices, and commits only when that is done.
 
 The fallback is ours. A broker that loses a link of the cycle, or waits too long, sends ABORT both ways. Waiting events
 are released, the new link is closed, and the ends of the old link tell each other all filters again and ask for a
@@ -328,7 +328,7 @@ class Course:
         place = self.place
         ready = self.colors.cleared if place.is_old_end else place.inward in self.unlocked  # rules 2 and 3
         # UNLOCK must follow the withdrawals, or the new link would be told the filters of its own far side.
-        withdraws = place.is_old_end and place.inward in self._table.leaving
+        withdraws = place.inward in self._table.leaving
         if self.phase is Phase.RELAYED and ready and (withdraws or self.colors.is_releasing):
             self._env.call_later(PAUSE, self._commit_later)
         elif ready and not self.committed and (self._held is not None or not place.is_new_end):

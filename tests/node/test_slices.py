@@ -214,6 +214,13 @@ def test_exchanges_in_tiny_slices_keep_every_promise(faults, histories, monkeypa
     assert counts["done"] > 5 and (faults or seen["overtaken"] and seen["behind"])
 
 
+def test_unlock_overtakes_no_withdrawal_that_waits_at_a_broker_beyond_the_old_end(monkeypatch):
+    """The new link was told a filter of its own far side, which then went through the whole tree and was withdrawn."""
+    monkeypatch.setattr(backlog, "STEPS", 40)
+    monkeypatch.setattr("node.routing.table.MAX_PART", 1)
+    assert History(39).run()["done"]
+
+
 @pytest.mark.parametrize("metric", ["intersection", "share"])
 def test_associativity_in_tiny_slices_survives_lost_links_and_brings_the_like_minded_together(metric, monkeypatch):
     monkeypatch.setattr(backlog, "STEPS", 40)
