@@ -869,7 +869,7 @@ class Begin(_Begin, Message):
 
 class _Relayed(NamedTuple):
     nonce: int  # as in LOCK
-    message: Message  # SUB, UNSUB, SNAPSHOT, OWNED, or the side's first SEPARATOR
+    message: Message  # SUB, UNSUB, SNAPSHOT, OWNED, or the side's first SEPARATOR. A SUB without filters and with since 0 has the new end ask for a replay
 
 class Relayed(_Relayed, Message):
     """From an end of the old link to the end of the new link on its side, which handles it as if it had come over the new link."""

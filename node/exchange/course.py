@@ -40,6 +40,7 @@ from node.state import Changes, State, changed
 from node.trees import Plan
 
 FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what changes the table of a link
+REPLAY = wire.Sub((), 0)  # relayed to a new end: ask for a replay over the new link
 FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
@@ -128,11 +129,18 @@ class Course:
             self.colors.send(links, message)
             return
         passable = [link for link in links if type(message) is wire.Late or not self._is_shut(link)]
-        if self.place.new in links and self.place.new not in passable:
-            told = message.message if isinstance(message, wire.Owned) else message
-            self._replay_withheld |= isinstance(told, wire.Sub) and told.since is not None
+        told = message.message if isinstance(message, wire.Owned) else message
+        if len(passable) < len(links) and isinstance(told, wire.Sub) and told.since is not None:
+            self._withhold_replay()
         if passable:
             self._channels.send(passable, message)
+
+    def _withhold_replay(self) -> None:
+        """A request for replay has met a shut link, so the new end makes one when it commits. An old end must tell
+        it, because the request may have passed the new end before LOCK did, or not at all."""
+        if not (self._replay_withheld or self.place.is_new_end or self.committed):
+            self._outward(wire.Relayed(self._nonce, REPLAY))
+        self._replay_withheld = True
 
     def intercepts(self, link: LinkId, message: wire.Message) -> bool:
         """Whether this message, which is not one of the exchange's own, is dealt with here."""
@@ -224,9 +232,12 @@ class Course:
 
     def relayed(self, link: LinkId, message: wire.Relayed) -> bool:
         inner, plan = message.message, self.plan
-        if link != self.place.inward or self.place.is_old_end or self._relaying_ended:
+        if link != self.place.inward or self.place.is_old_end or plan.left and self.phase is Phase.LOCKED:
             return False
-        if plan.left and self.phase is Phase.LOCKED:
+        if inner == REPLAY:
+            self._withhold_replay()
+            return True
+        if self._relaying_ended:
             return False
         first = inner == wire.Separator(self._nonce, plan.left) and self.phase is not Phase.RELAYED
         if not first and type(inner) not in FILTERS:

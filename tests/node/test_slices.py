@@ -221,6 +221,13 @@ def test_unlock_overtakes_no_withdrawal_that_waits_at_a_broker_beyond_the_old_en
     assert History(39).run()["done"]
 
 
+def test_a_request_for_replay_that_meets_the_shut_old_link_is_not_lost(monkeypatch):
+    """It had passed the new end before LOCK, so the new link was told the filter without it."""
+    monkeypatch.setattr(backlog, "STEPS", 40)
+    monkeypatch.setattr("node.routing.table.MAX_PART", 1)
+    assert History(27, "brokers").run()["done"]
+
+
 @pytest.mark.parametrize("metric", ["intersection", "share"])
 def test_associativity_in_tiny_slices_survives_lost_links_and_brings_the_like_minded_together(metric, monkeypatch):
     monkeypatch.setattr(backlog, "STEPS", 40)
