@@ -24,7 +24,7 @@ from node.neighbor import BEACONS, LONGEST_STATED, PATIENCE_MOST, Neighbor, beli
 from node.rhythm import Rhythm
 from node.seams import HopMessages, NeighborNotices, Radio
 
-PEERS = 256  # lives of nodes remembered; one more takes the place of another
+PEERS = 256  # lives of nodes remembered, besides attached devices; one more takes the place of another
 LISTED = 64  # of them named by one beacon
 DIGESTS = 16  # likewise
 FORGET = 600.0  # s of silence after which a life is no longer remembered
@@ -149,23 +149,30 @@ class Neighbors:
         return True
 
     def _make_room(self, now: float) -> bool:
-        """Forget whoever is silent longest, attached devices last. False if all are neighbors that are heard now."""
+        """Forget whoever is silent longest. False if all are neighbors that are heard now. Attached devices have
+        places of their own: they would leave none for a newcomer, and a forgotten one's id is free for anybody."""
         if now < self._refusing_until:
             return False
+        others = [e for e in self._table.values() if e.two_way or not self._attached(e.peer)]
+        if len(others) < PEERS:
+            return True
         # by our own interval: a stranger claims a long one
         lately = now - (self._config.hello_losses + 0.25) * self._config.hello_interval
-        spare = (e for e in self._table.values() if not e.two_way or e.heard_at < lately)
-        oldest = min(spare, key=lambda e: (self._attached(e.peer), e.heard_at), default=None)
-        living = oldest is None or now - oldest.heard_at <= oldest.patience
-        if living and now - self._refusal_recorded >= CONFLICT_PAUSE:
-            self._refusal_recorded = now
-            self._env.record("refused", what="neighbors", limit=PEERS)
+        spare = (e for e in others if not e.two_way or e.heard_at < lately)
+        oldest = min(spare, key=lambda e: e.heard_at, default=None)
+        if oldest is None or now - oldest.heard_at <= oldest.patience:
+            self._record_refusal(now)
         if oldest is None:
             self._refusing_until = now + self._config.hello_interval / 4
             return False
         self._down(oldest, "silent")
         del self._table[oldest.peer.node]
         return True
+
+    def _record_refusal(self, now: float) -> None:
+        if now - self._refusal_recorded >= CONFLICT_PAUSE:
+            self._refusal_recorded = now
+            self._env.record("refused", what="neighbors", limit=PEERS)
 
     # ---- beacons ----------------------------------------------------------------------------
     def _beacon(self) -> None:
@@ -307,6 +314,9 @@ class Neighbors:
 
     # ---- up and down ------------------------------------------------------------------------
     def _up(self, entry: Neighbor) -> None:
+        if len(self.two_way) >= PEERS:  # former devices can leave more entries than that
+            self._record_refusal(self._env.now())
+            return
         entry.two_way = True
         entry.unlisted = 0
         self.two_way[entry.peer.node] = entry.peer

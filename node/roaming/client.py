@@ -41,6 +41,7 @@ from node.shell import DaemonError, keyfile
 from node.shell import roster as rosters
 from node.shell.epoch import next_epoch, random_epoch
 from node.shell.locks import Lock
+from node.shell.logs import FieldRecords
 from node.shell.radio import Radio
 from node.signing import Signing
 
@@ -223,7 +224,8 @@ class RoamingClient:
                 self._events.put_nowait(None)
 
     async def _live(self) -> None:
-        port = daemon.Port(self._settings, self._radio, self._epoch)
+        records = FieldRecords(self._settings.records, self.id, None, None)  # for their rates
+        port = daemon.Port(self._settings, self._radio, self._epoch, records)
         self._port = port
         self._device = Device(
             self.id,

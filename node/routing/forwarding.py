@@ -179,7 +179,7 @@ class SubscriptionForwarding(Replaying):
 
     def let_go(self, lost: LinkId, flush: bool = True) -> None:
         """Withdraw what was kept of a lost link, where nobody wants it any more."""
-        self._withdraw_unwanted(("kept", lost), list(self.links), list(self.holding.let_go(lost)))
+        self._withdraw_unwanted(object(), list(self.links), list(self.holding.let_go(lost)))  # it replaces no job
         if flush:
             self.flush()
 

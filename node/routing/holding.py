@@ -54,7 +54,9 @@ class Holding:
 
     # ---- kept of a lost link ----------------------------------------------------------------------
     def keep(self, lost: LinkId, filters: Mapping[FilterHash, Filter]) -> None:
+        """Add to what is kept already: a liar can give a link the id of one that was lost just now."""
         if filters:
+            filters = {**self.kept.get(lost, {}), **filters}
             self.let_go(lost)
             self.kept[lost] = filters
             self.footprint += sum([one.footprint for one in filters.values()])

@@ -8,6 +8,7 @@ from node import wire
 from node.filters import parse
 from node.ids import LinkId
 from node.routing import differences, resync
+from node.routing.backlog import Unlimited
 from node.routing.duplicates import MAX_SOURCES, WINDOW, SeenEvents
 from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
 from tests.node.tree_world import TreeWorld
@@ -138,6 +139,24 @@ def test_kept_filters_of_a_lost_link_are_withdrawn_when_let_go():
     core.routing.let_go(links[1])
     gone = parse("x = 1").hash
     assert texts(core) == [(2, "UNSUB", gone), (3, "UNSUB", gone)]
+
+
+@pytest.mark.parametrize("between", [False, True], ids=["while they are kept", "while they are withdrawn"])
+def test_a_link_that_is_lost_twice_leaves_no_filters_behind(between):
+    """A parent chooses the nonce, so a liar can give a link the id of one that was lost just now."""
+    core, links = star()
+    for lot in (range(600), range(600, 1200), range(1200, 1800)):
+        core.routing.add_link(links[1])
+        core.routing.subscribed(links[1], [parse(f"x = {i}") for i in lot], None)
+        core.routing.remove_link(links[1], keep=True)
+        for _ in core.routing._removing(links[1]):
+            pass
+        if between:
+            core.routing.let_go(links[1])
+    core.routing.let_go(links[1])
+    while core.routing._removals:
+        core.routing._removals.advance(Unlimited(core))
+    assert not core.routing.links[links[2]].filters and not core.routing.holding.footprint
 
 
 def test_messages_of_an_unknown_link_change_nothing():

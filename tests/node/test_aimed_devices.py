@@ -1,0 +1,79 @@
+"""Attached devices must not take the places of neighbors, or lose their own; and a device's records have a rate."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from emulation import addresses
+from emulation.linux import kernel, netlink
+from node import neighbors, wire
+from node.ids import Peer
+from node.roaming.client import RoamingClient
+from node.shell.rates import STRANGERS
+from tests.emulation.spaces import elsewhere
+from tests.node.attacked_chain import ATTACKER, hello
+from tests.node.field_hosts import as_root
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld
+
+PLACES = 4
+DEVICES, OTHERS = range(100, 100 + PLACES), range(200, 200 + PLACES)
+
+
+@pytest.fixture
+def intruder(monkeypatch) -> Intruder:
+    """At a broker with a small table, and with as many devices."""
+    monkeypatch.setattr(neighbors, "PEERS", PLACES)
+    made = Intruder(RadioWorld(2), 0)
+    for name in DEVICES:
+        made.attach(name, 7)
+        made.world.run(0.01)
+    return made
+
+
+def test_devices_keep_no_newcomer_out(intruder):
+    intruder.world.link(0, 1)
+    for _ in range(12):
+        intruder.world.run(0.25)
+        for name in DEVICES:
+            intruder.say(name, wire.Alive(7))
+    assert 1 in intruder.broker.neighbors.two_way and len(intruder.broker.sessions.links) == PLACES
+
+
+@pytest.mark.parametrize("crowd", ["strangers", "neighbors"])
+def test_no_crowd_frees_the_id_of_a_device_for_another_address(intruder, crowd):
+    for name in (*OTHERS, 300):
+        intruder.meet(name) if crowd == "neighbors" else intruder.say(name, wire.Reset(0))
+    for name in DEVICES:
+        leaving = wire.encode(Peer(name, 1), 99, [wire.MoveOut(7, True)])
+        assert not intruder.broker.datagram_received(leaving, None, ATTACKER)
+        assert intruder.broker.datagram_received(wire.encode(Peer(name, 1), 3, [wire.Alive(7)]))
+
+
+def test_the_places_of_former_devices_make_no_more_neighbors(intruder):
+    for name in OTHERS:
+        intruder.meet(name)
+    for name in DEVICES:
+        intruder.say(name, wire.MoveOut(7, True))
+        intruder.meet(name)
+    assert set(intruder.broker.neighbors.two_way) == set(OTHERS)
+
+
+@as_root
+def test_what_strangers_provoke_at_a_roaming_client_has_a_rate(tmp_path):
+    """All in one input, so that no time passes in which the rate would allow more."""
+    records = tmp_path / "records"
+
+    def provoke() -> None:
+        tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
+        netlink.set_up(7)
+        twins = [wire.encode(Peer(name, 1), counter, [hello(1)]) for name in range(100, 400) for counter in (1, 2)]
+        with RoamingClient(addresses.INTERFACE, id=7, records=records) as client:
+            client._do(lambda: [client._device.datagram_received(one) for one in twins])
+        os.close(tap)
+
+    elsewhere(provoke)
+    text = records.read_text()
+    assert text.count('"kind":"identity_conflict"') == STRANGERS[0] and '"kind":"records_limited"' in text
