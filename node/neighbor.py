@@ -105,6 +105,7 @@ class Neighbor:
         "peer",
         "repeats",
         "rival",
+        "round",
         "samples",
         "seen",
         "sequence",
@@ -152,6 +153,7 @@ class Neighbor:
         self.loss = PRIOR_LOSS
         self.samples = PRIOR_BEACONS
         self.unlisted = 0  # latest beacons in a row that do not list us
+        self.round = 0  # how many of them make the link one-way
         self.overruled = False  # they would have ended the link, but it is contested
         self.patience = PATIENCE_MOST * self.interval  # s of silence until it is gone
         self.suspicion = self.patience  # s of silence until it is asked

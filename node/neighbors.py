@@ -58,6 +58,7 @@ class Neighbors:
         self._strange = 0  # datagrams of our own id
         self._sequence = 0
         self._rotation = 0
+        self._queue: list[NodeId] = []  # who waits to be named, if even the neighbors must take turns
         self._said = Said()
         self._missed: dict[NodeId, None] = {}  # whose beacons did not fit what is known of them
         self._timer: Timer | None = None
@@ -213,12 +214,20 @@ class Neighbors:
         so few neighbors are always named, and then those who were heard since our last beacon."""
         always = [e for e in heard if e.two_way]
         if len(always) > most // 2:
-            return self._in_turn(heard, most)
+            return self._longest_waiting(heard, most)
         lately = self._env.now() - 1.1 * self._config.hello_interval
         fresh = [e for e in heard if not e.two_way and e.heard_at >= lately]
         others = [e for e in heard if not e.two_way and e.heard_at < lately]
         named = always + self._in_turn(fresh, most - len(always))
         return named + self._in_turn(others, most - len(named))
+
+    def _longest_waiting(self, heard: list[Neighbor], most: int) -> list[Neighbor]:
+        """Arrivals queue at the back. A mere position in the list would let a crowd that comes and goes decide who is
+        passed over, until neighbors take their links for one-way."""
+        present = {e.peer.node: e for e in heard}
+        queue = [node for node in dict.fromkeys((*self._queue, *present)) if node in present]
+        self._queue = queue[most:] + queue[:most]
+        return [present[node] for node in queue[:most]]
 
     def _in_turn(self, entries: list[Neighbor], most: int) -> list[Neighbor]:
         if not 0 < most < len(entries):
@@ -268,6 +277,7 @@ class Neighbors:
             self._missed[sender.node] = None
         unlisted = entry.unlisted
         listed = self._listed(entry, heard)
+        entry.round = max(self._rotations(hello), entry.round if unlisted else 0)  # those before us may have left since
         if listed:
             entry.listed_at = now
         if entry.two_way:
@@ -276,7 +286,7 @@ class Neighbors:
             if listed and entry.overruled:
                 entry.overruled = False
                 self._binding.conflict(sender.node, sender.epoch, sender.epoch)
-            elif not listed and entry.unlisted >= self._rotations(hello):
+            elif not listed and entry.unlisted >= entry.round:
                 if entry.contested and now - entry.listed_at < PATIENCE_MOST * self._config.hello_interval:
                     entry.overruled = True
                     return

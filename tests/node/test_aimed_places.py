@@ -1,8 +1,9 @@
-"""Attached devices must not take the places of neighbors, or lose their own; and a device's records have a rate."""
+"""No crowd takes the places of neighbors and devices, in the table or in beacons. A device's records have a rate."""
 
 from __future__ import annotations
 
 import os
+from itertools import count
 
 import pytest
 
@@ -45,7 +46,9 @@ def test_devices_keep_no_newcomer_out(intruder):
 @pytest.mark.parametrize("crowd", ["strangers", "neighbors"])
 def test_no_crowd_frees_the_id_of_a_device_for_another_address(intruder, crowd):
     for name in (*OTHERS, 300):
-        intruder.meet(name) if crowd == "neighbors" else intruder.say(name, wire.Reset(0))
+        intruder.beacon(name, listing=False)
+        if crowd == "neighbors":
+            intruder.meet(name)
     for name in DEVICES:
         leaving = wire.encode(Peer(name, 1), 99, [wire.MoveOut(7, True)])
         assert not intruder.broker.datagram_received(leaving, None, ATTACKER)
@@ -59,6 +62,30 @@ def test_the_places_of_former_devices_make_no_more_neighbors(intruder):
         intruder.say(name, wire.MoveOut(7, True))
         intruder.meet(name)
     assert set(intruder.broker.neighbors.two_way) == set(OTHERS)
+
+
+@pytest.mark.parametrize("crowds", [(6, 10, 10), (3, 14, 6), (14, 14, 10, 6)], ids=str)
+def test_a_crowd_that_comes_and_goes_does_not_take_a_neighbors_turn_in_the_beacons(crowds, monkeypatch):
+    """The sizes are those at successive beacons. Whoever has been named leaves first."""
+    monkeypatch.setattr(neighbors, "LISTED", 4)
+    world = RadioWorld(2)
+    world.link(0, 1)
+    world.run(4.0)
+    intruder, own = Intruder(world, 0), world.brokers[0].neighbors
+    crowd, names = [], count(1000)
+    for size in crowds * 6:
+        intruder.meet(100)
+        intruder.meet(101)
+        crowd += [next(names) for _ in range(size - 1 - len(crowd))]
+        crowd.sort(key=lambda name: (name, 1) in own._said._hello.heard)
+        while len(crowd) >= size:
+            own._table.pop(crowd.pop())
+        for name in crowd:
+            intruder.beacon(name, listing=False)
+        sent = own._sequence
+        while own._sequence == sent:
+            world.run(0.05)
+    assert not world.of_kind("neighbor_down", 1)
 
 
 @as_root
