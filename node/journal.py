@@ -397,7 +397,7 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, Replay
     for name, found, cure in config.faults():
         raise JournalError(f"{name} of the config is {found}, and a node takes {cure}: restore the file from a copy")
     env = Replayed(node, header["random"])
-    env.time = _time(header.get("t", 0.0), 0.0)  # older journals have none
+    env.time = _time(header.get("t", 0.0), -LATEST)  # older journals have none; in real time it may precede the run
     ring = _ring(header, keys) if "keys" in header else None
     signing = from_json(node, header["roster"]) if "roster" in header else None
     return ReplayedBroker(node, epoch, config, env, ring, signing), env

@@ -348,11 +348,20 @@ def test_a_config_that_no_node_takes_is_refused(run, tmp_path):
         list(replay(tmp_path / "j"))
 
 
-def test_a_keyed_life_that_begins_late_is_replayed_as_it_was(tmp_path):
-    """Its parts look at the clock when they are made, before any input."""
+@pytest.mark.parametrize("begins", [0.0, -0.04])
+def test_a_keyed_life_that_begins_late_is_replayed_as_it_was(tmp_path, begins):
+    """Its parts look at the clock when they are made, before any input. In real time, that can be before the run."""
     keys = Keyring((Key(0, bytes(32)),), 0)
     with open_journal(tmp_path / "late") as file:
-        world = RadioWorld(1, seed=3, shift=0.0, make=lambda *arguments: JournaledBroker(file, *arguments, keys=keys))
+
+        def make(node, epoch, config, env, decode):
+            world = env.world
+            world.time += begins
+            broker = JournaledBroker(file, node, epoch, config, env, decode, keys=keys)
+            world.time -= begins
+            return broker
+
+        world = RadioWorld(1, seed=3, shift=0.0, make=make)
         world.run(20.0)
         world.stop(0)
         world.boot(0)
