@@ -121,11 +121,20 @@ def family(pid: int) -> dict[int, str]:
     return found
 
 
+def open_files(pid: int) -> list[str]:
+    """What a process has open. Ours open and close files all the time, so one may go between listing and reading."""
+    found = []
+    for descriptor in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            found.append(os.readlink(descriptor))
+    return found
+
+
 def medium_of(out: Path) -> int:
     """The process that holds all TAP devices."""
     for pid in family(supervisor(out)):
-        with contextlib.suppress(OSError):
-            if sum(os.readlink(name) == "/dev/net/tun" for name in Path(f"/proc/{pid}/fd").iterdir()) > 1:
+        with contextlib.suppress(OSError):  # it has ended
+            if open_files(pid).count("/dev/net/tun") > 1:
                 return pid
     raise AssertionError("no medium")
 
