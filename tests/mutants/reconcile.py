@@ -309,7 +309,7 @@ MUTANTS = [
         "no resume",
         "self._new_end.resume(course.new)",
         "pass",
-        "a link that a path left untold waits for ever",
+        "a link that a path left untold waits far too long",
     ),
     _in(
         "reservation",

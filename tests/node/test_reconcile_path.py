@@ -254,6 +254,19 @@ def test_before_rec_a_broken_path_is_done_by_informed():
     assert not world.messages["REC"] and not world.messages["SNAPSHOT"]
 
 
+def test_new_ends_that_hear_nothing_after_a_broken_path_activate_by_themselves():
+    world = figure_6(ReconfigurationPath)
+    world.relay = lambda route, message: None  # ACTIVATE and the refusal get lost
+    break_at(world, 5.5 * LINK, (E, F))  # RESERVE has passed C and D
+    world.run(world.time + world.cores[C].config.activate_wait + 0.1)  # long before the limit on all waits of a link
+    assert {(node, fields["cause"]) for node, fields in world.records("link_activated")} == {
+        (C, "timeout"),
+        (D, "timeout"),
+    }
+    world.settle()
+    world.check()
+
+
 def test_a_snapshot_that_crosses_rec_takes_nothing_away_that_was_assumed():
     world = figure_6(ReconfigurationPath)
     world.exchange((A, B), C, D)
