@@ -14,10 +14,11 @@ from tests.node.roaming_world import DEVICE, World, broker_of
 from tests.node.test_group_key import Walk
 
 
-@pytest.mark.parametrize("newcomer", [3, DEVICE], ids=["broker", "device"])
-def test_earlier_challenges_played_just_before_the_true_ones_keep_nobody_apart(newcomer):
-    """A stranger has each challenge the other while they are apart. From then on, each true one refills his stock."""
-    world = Walk()
+def kept_apart_by_their_own(seed: int, newcomer: int, longest: float, pause: float = challenge.PAUSE_LAST) -> float:
+    """For how long (s) host 2 and the newcomer stay strangers. An attacker has each challenge the other while they are
+    apart, and plays one of these before each true one. That one then refills his stock. With the default `pause` (s)
+    between his provocations, their own pauses have grown to the longest."""
+    world = Walk(seed)
     world.cut((2, 3))
     world.hear(DEVICE, [])
     world.run(11.0)  # until they have forgotten each other
@@ -30,7 +31,7 @@ def test_earlier_challenges_played_just_before_the_true_ones_keep_nobody_apart(n
             mark = len(world.tape)
             hosts[sender].datagram_received(old, None, sources[to])
             stock[sender].append(world.tape[mark][1])
-        world.run(2 * challenge.PAUSE_LAST + 0.1)
+        world.run(pause + 0.1)
 
     def preceded(sender: int, to: int):
         honest = hosts[to].datagram_received
@@ -47,8 +48,16 @@ def test_earlier_challenges_played_just_before_the_true_ones_keep_nobody_apart(n
     for sender, to in pair:
         hosts[to].datagram_received = preceded(sender, to)
     world.restore((2, newcomer))
-    world.run(8.0)
-    assert hosts[2].relies_on(newcomer) and hosts[newcomer].relies_on(2)
+    began = world.clock.now()
+    while not all(hosts[one].relies_on(other) for one, other in pair) and world.clock.now() < began + longest:
+        world.run(0.1)
+    return world.clock.now() - began
+
+
+@pytest.mark.parametrize("pause", [challenge.PAUSE_LAST, 2 * challenge.PAUSE_LAST])
+@pytest.mark.parametrize("newcomer", [3, DEVICE], ids=["broker", "device"])
+def test_earlier_challenges_played_just_before_the_true_ones_keep_nobody_apart(newcomer, pause):
+    assert kept_apart_by_their_own(1, newcomer, 9.0, pause) < 8.0
 
 
 @pytest.mark.parametrize("victim", [0, DEVICE], ids=["broker", "device"])
