@@ -227,9 +227,11 @@ def read(path: Path | str) -> Run:
 
 def file_notes(run: Run) -> list[str]:
     """Notes on files that are not as the run left them."""
-    return [
+    changes = intact.changes(run.path, run.manifest, run.logs)
+    in_vain = "scenario.toml" in changes.get("changed", ()) and run.window[0] < run.warm_up  # else the run has said it
+    return [f"run.warm_up = {run.warm_up:g} has no effect: run.window begins at {run.window[0]:g} s"] * in_vain + [
         f"files were {what} after the run ended, so the numbers may not be this run's: {some(names)}"
-        for what, names in intact.changes(run.path, run.manifest, run.logs).items()
+        for what, names in changes.items()
     ]
 
 

@@ -22,6 +22,7 @@ from analysis.frames.air import airtimes, to_all
 BEACON, HEARD, SEQUENCE, ACK, EXPECTED = "HELLO", "heard", "sequence", "ACK", "expected"
 BEACONS = (BEACON, "NEWS", "BEAT")  # the two last are short: what they leave out is as in the one before
 REPLY = "REPLY"  # to a challenge; a beacon behind it is the latest one again
+SLOT = 10**10  # ns of a sniffer's capture that are one row of `busy`
 # of the table of frames, what is read
 COLUMNS = (
     "offset",
@@ -133,6 +134,7 @@ SUMS = {
             ("failed", _WHOLE),
         ]
     ),
+    "busy": pa.schema([("capture", _WHOLE), ("slot", _WHOLE), ("first", _WHOLE), ("last", _WHOLE)]),  # of sniffers
     # captures that have a datagram of ours; whether one is to somebody else alone
     "captures": pa.schema([("capture", _WHOLE), ("to_others", _FLAG)]),
 }
@@ -158,6 +160,8 @@ def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iter
         _row("counts", len(frames), pc.sum(theirs).as_py() or 0, len(frames) - len(good), good["rate"].null_count),
     )
     yield "kinds", _kinds(good, capture)
+    if asked.hosts[capture] is None:
+        yield "busy", _busy(frames["time"].drop_null().to_numpy(), capture)
     if len(good) < len(frames):
         yield "malformed", _malformed(frames.filter(pc.is_valid(frames["malformed"])), capture)
     if good["retries"].null_count < len(good):
@@ -219,6 +223,11 @@ def _kinds(frames: pa.RecordBatch, capture: int) -> pa.Table:
     return added("kinds", rows)
 
 
+def _busy(times: np.ndarray, capture: int) -> pa.Table:
+    rows = _table(SUMS["busy"], capture=np.full(len(times), capture), slot=times // SLOT, first=times, last=times)
+    return added("busy", rows)
+
+
 def _rates(sent: pa.RecordBatch, capture: int) -> pa.Table:
     rows = _table(
         SUMS["rates"],
@@ -261,6 +270,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
         "others_sent": (["capture", "type"], "sum"),
         "signals": (["capture", "sender", "signal"], "sum"),
         "rates": (["capture", "target", "rate"], "sum"),
+        "busy": (["capture", "slot"], "max"),
         "captures": (["capture"], "max"),
     }
     by, usual = how[name]

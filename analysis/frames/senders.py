@@ -34,7 +34,7 @@ SUMS = {
     "airtime": pa.schema([("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE), ("airtime", _REAL)]),
     "channels": pa.schema([("sender", _WHOLE), ("receiver", _WHOLE), ("messages", _WHOLE), ("transmissions", _WHOLE)]),
     "retries": pa.schema([("sender", _WHOLE), ("radio_retries", _WHOLE)]),
-    # of sniffers' captures: datagrams, and how many of them stand there again that no radio sent again
+    # datagrams of a capture, and how many of them stand there again that no radio sent again
     "doubled": pa.schema([("capture", _WHOLE), ("datagrams", _WHOLE), ("again", _WHOLE)]),
     # datagrams that a capture stamped much later than another did, and by how much at most (ns)
     "later": pa.schema([("capture", _WHOLE), ("datagrams", _WHOLE), ("most", _WHOLE)]),
@@ -58,7 +58,7 @@ def told(tables: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, pa
     yield "airtime", _airtime(datagrams, messages)
     yield "channels", _channels(addressed)
     yield "retries", _retries(datagrams)
-    yield "doubled", _doubled(datagrams.filter(pc.invert(_in(datagrams["capture"], _of_hosts(asked)))))
+    yield "doubled", _doubled(datagrams)
     yield "later", _later(datagrams)
     yield "sent", _sent(datagrams, messages, asked)
     ours = datagrams.filter(_in(datagrams["capture"], _of_hosts(asked)))

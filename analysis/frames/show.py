@@ -7,7 +7,7 @@ import math
 import os
 import re
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +24,7 @@ from analysis.frames.air import BASE_RATE, DATA_RATE
 from analysis.frames.flat import Asked
 from analysis.frames.walk import doubled, doubts, notes, walk
 from analysis.run import Run
+from analysis.signals import ASTRAY
 from topologies.problems import one_line
 
 NOTES = "notes.txt"  # beside the tables that --out writes
@@ -176,7 +177,9 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
     # "none" would suggest that there were no retries, or that cut captures were compared and agree
     untold = {"rates", *(["disagreements"] if run is not None and run.manifest.get("captures_cut") else [])}
     for name, table in tables.items():
-        if name not in untold or len(table):
+        if name == "disagreements" and run is not None and set(store.asked(run).hosts) <= {None}:
+            yield f"\n{TITLES[name]}: not compared, because no capture is named after a host, as 3.pcap is"
+        elif name not in untold or len(table):
             yield _table(TITLES[name], ordered(name, table))
 
 
@@ -219,9 +222,24 @@ def of_run(
     told = job.told(context, store.pieces(run, ask), ask, _events(out))
     if run.world != "field":  # one clock stamped all, and a late frame has waited in a queue
         told["later"] = told["later"][:0]
+        sniffers = [capture for capture, host in enumerate(ask.hosts) if host is None]  # the world merged none
+        told["doubled"] = told["doubled"].filter(pc.is_in(told["doubled"]["capture"], pa.array(sniffers, pa.int64())))
     tables = {**walk(told, ask)._asdict(), "disagreements": store.compare(run, told, ask)}
     _write(tables, out)
-    return tables, _counts(told), _capture_notes(told, ask)
+    return tables, _counts(told), _capture_notes(told, ask, _astray(told, ask, run))
+
+
+def _astray(told: Mapping[str, pa.Table], ask: Asked, run: Run) -> Iterator[str]:
+    """Notes on captures that were copied into a run, and hold datagrams of another time."""
+    spans = told["signals"].group_by("capture", use_threads=False).aggregate([("first", "min"), ("last", "max")])
+    for row in spans.drop_null().sort_by("capture").to_pylist() if run.began is not None else ():
+        first, last = ((row[end] - ask.began) / 1e9 for end in ("first_min", "last_max"))
+        is_copied = run.world == "field" or ask.hosts[row["capture"]] is None
+        if is_copied and (first < -ASTRAY or last > run.duration + ASTRAY):
+            yield (
+                f"{ask.captures[row['capture']]} has datagrams from {first:,.0f} to {last:,.0f} s of a run of "
+                f"{run.duration:,.0f} s: its clock was wrong, or it covers other times too; all its frames count"
+            )
 
 
 def of_captures(
@@ -246,8 +264,8 @@ def of_captures(
     return tables, _counts(told), _capture_notes(told, ask)
 
 
-def _capture_notes(told: Mapping[str, pa.Table], ask: Asked) -> list[str]:
-    """Notes on captures that were merged from several or are in the file twice, and other doubts."""
+def _capture_notes(told: Mapping[str, pa.Table], ask: Asked, more: Iterable[str] = ()) -> list[str]:
+    """Notes on captures that were merged from several or are in the file twice, other doubts, and `more`."""
     least, share = LEAST_AGAIN
     merged = [
         f"{name} repeats {again:,} of its {datagrams:,} datagrams although no radio retransmitted them, as happens "
@@ -256,7 +274,7 @@ def _capture_notes(told: Mapping[str, pa.Table], ask: Asked) -> list[str]:
         if again >= max(least, share * datagrams)
     ]
     kinds: dict[str, list[str]] = {}  # by their ends, which name neither a capture nor a number
-    for note in (*merged, *doubts(told, ask)):
+    for note in (*merged, *doubts(told, ask), *more):
         kinds.setdefault(note.rpartition(": ")[2], []).append(note)
     return [
         note

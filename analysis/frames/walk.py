@@ -30,6 +30,7 @@ UNSEEN = {"cut", "dropped", "unread"}  # words of `malformed` for frames that we
 # Messages that may hold events, which are not read.
 HIDING = {"FRAGMENT": "large events", "PART": "large events", "HANDED": "the handoffs of roaming clients"}
 FEW = 10  # datagrams with a late stamp that say nothing of a clock: somebody may have replayed them
+PAUSE = 30 * 10**9  # ns without any frame, in which a sniffer may not have listened; more than flat.SLOT
 FASTEST = 50_000  # datagrams a second: a frame takes over 20 us
 PAIR = ["receiver", "sender"]
 
@@ -145,7 +146,7 @@ def _percentiles(signals: pa.Table) -> pa.Table:
 
 
 def doubled(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, int, int]]:
-    """Of sniffers' captures, by name, how many datagrams of ours there are, and how many stand there again that no
+    """Of captures, by name, how many datagrams of ours there are, and how many stand there again that no
     radio sent again: in a merge of several captures each does that several of them heard."""
     found = _grouped(told["doubled"], ["capture"], {"datagrams": "sum", "again": "sum"}).sort_by("capture")
     for row in found.to_pylist():
@@ -187,6 +188,7 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
             )
     yield from _left_out(told, asked)
     yield from _misfits(told, asked)
+    yield from _pauses(told, asked)
     spans = sorted(
         (min(row["first"] for row in timed), max(row["last"] for row in timed), asked.captures[capture])
         for capture, rows in signals.items()
@@ -216,6 +218,22 @@ def _misfits(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"by their counters, {asked.captures[row['capture']]} missed more datagrams of node {row['sender']} "
                 "than a radio can send: one was forged or damaged, so `datagrams_missed` is too high"
             )
+
+
+def _pauses(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
+    """Notes on sniffers that missed beacons, and for a long time captured nothing at all."""
+    missing = {row["capture"] for row in told["missed"].to_pylist() if row["beacons_missed"]}
+    pauses = defaultdict[int, list[tuple[int, int]]](list)  # ns: how long, and from when on
+    for before, after in pairwise(told["busy"].sort_by([("capture", "ascending"), ("slot", "ascending")]).to_pylist()):
+        if before["capture"] == after["capture"] in missing and after["first"] - before["last"] > PAUSE:
+            pauses[before["capture"]].append((after["first"] - before["last"], before["last"]))
+    for capture, own in pauses.items():
+        lasts, since = max(own)
+        yield (
+            f"{asked.captures[capture]} has no frame at all for {lasts / 1e9:,.0f} s, from "
+            f"{(since - asked.began) / 1e9:.0f} s on{f' (the longest of {len(own):,} pauses)' * (len(own) > 1)}: what "
+            "it missed meanwhile counts as lost, even if the sniffer slept or a piece of the capture is missing"
+        )
 
 
 def _left_out(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:

@@ -7,6 +7,7 @@ import gzip
 import json
 import math
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -52,6 +53,12 @@ def test_a_file_of_another_run_is_named(two, tmp_path, name):
     shutil.copy(two[1] / name, path / name)
     note = runs.read(path).notes[-1]
     assert note.startswith("files were changed after the run") and note.endswith(f": {name}")
+
+
+def test_a_warm_up_that_was_edited_in_vain_is_named(two, tmp_path):
+    scenario = shutil.copytree(two[0], tmp_path / "run") / "scenario.toml"
+    scenario.write_text(re.sub("warm_up = .*", "warm_up = 12", scenario.read_text()))
+    assert "run.warm_up = 12 has no effect: run.window begins at 5 s" in runs.read(scenario.parent).notes
 
 
 def test_a_capture_may_be_packed_but_not_lost(two, tmp_path):

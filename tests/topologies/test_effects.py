@@ -74,6 +74,8 @@ def test_the_root_is_named_like_any_other_host(tmp_path):
         (FLOW + "on = 5000\noff = 5", "publish[0].on: 5000 s, but the table publishes for 60 s"),
         (FLOW + "on = 5\noff = 5000", "publish[0].off: 5000 s, but the table publishes for 60 s"),
         (FLOW + "payload = 0.5", "publish[0].payload: 0.5 is rounded to 0; expected whole bytes"),
+        ("[workload.event]\nv = 1\nkinds = 3", "if workload.kinds is meant, move it above"),
+        ("[workload.event]\nv = 1\nsubscriptions = 1", "if workload.subscriptions is meant, move it above"),
         ('[workload]\nlog = "a.csv"', '"payload" is an attribute of the events and adds no bytes'),
     ],
 )

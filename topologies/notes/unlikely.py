@@ -52,7 +52,8 @@ def _unlikely(scenario: Scenario) -> Iterator[str]:
 def _slipped(key: str, table: Workload | Publish) -> Iterator[str]:
     """In TOML, keys that follow the heading of the event's table belong to the event."""
     for name in table.event:
-        if (field := type(table).model_fields.get(name)) and getattr(table, name) == field.default:
+        field = type(table).model_fields.get(name) if name != "event" else None
+        if field and (field.is_required() or getattr(table, name) == field.default):  # required: fill.py has a default
             yield (
                 f"{key}.event.{name}: it is an attribute of the events; if {key}.{name} is meant, move it above the "
                 "event's table"

@@ -1,0 +1,49 @@
+"""Captures that somebody copies into a field run: of another time, with a pause, merged, or only a sniffer's."""
+
+from __future__ import annotations
+
+import pytest
+
+from analysis import run as runs
+from analysis.frames import capture, show
+from analysis.local import Local
+from tests.analysis import captures as made
+from tests.analysis.rundirs import Log
+
+BEACONS = [made.radiotap(1, made.hello(1, k, sequence=k % 16)) for k in range(60)]  # one a second
+
+
+def printed(tmp_path, name: str, data: bytes) -> str:
+    log = Log(2, 60.0, world="field")
+    log.up(0, 1)
+    log.manifest |= {"epoch": made.SECOND, "clocks": [{"node": 0, "by": "reference", "wrong": 0.0}]}
+    path = log.write(tmp_path / "run")
+    (path / "captures").mkdir()
+    (path / "captures" / name).write_bytes(data)
+    return "\n".join(show.texts(Local(), runs.read(path), (), None))
+
+
+@pytest.mark.parametrize(("name", "start"), [("walk", 0), ("walk", 86_400), ("0", -30)])
+def test_a_capture_of_another_time_is_named(tmp_path, name, start):
+    text = printed(tmp_path, f"{name}.pcap", made.pcap(BEACONS, 127, start=start))
+    assert ("covers other times" in text) == bool(start)
+    assert (f"{name} has datagrams from {start:,} to {start + 59:,} s of a run of 60 s" in text) == bool(start)
+
+
+@pytest.mark.parametrize("listened", [False, True])
+def test_a_sniffer_that_captured_nothing_for_long_is_named(tmp_path, listened):
+    others = [made.radiotap(0, made.hello(0, k, sequence=k % 16)) for k in range(40 * listened)]
+    later = (
+        made.pcap(frames, 127, start=start)[capture.HEAD :] for frames, start in ((others, 10), (BEACONS[50:], 50))
+    )
+    text = printed(tmp_path, "walk.pcap", made.pcap(BEACONS[:10], 127) + b"".join(later))
+    assert "66.7%" in text and ("walk has no frame at all for 41 s, from 9 s on" in text) != listened
+
+
+def test_a_merged_capture_of_a_host_is_named(tmp_path):
+    text = printed(tmp_path, "0.pcap", made.pcap([frame for frame in BEACONS for _ in "ab"], 127, step=0.5))
+    assert "0 repeats 60 of its 60 datagrams" in text
+
+
+def test_a_sniffer_alone_does_not_pass_for_agreement_with_the_records(tmp_path):
+    assert "Frames against records: not compared" in printed(tmp_path, "walk.pcap", made.pcap(BEACONS, 127))
