@@ -9,7 +9,6 @@ each frame: rate, signal, and also frames that are for others.
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import fcntl
 import mmap
@@ -149,8 +148,6 @@ class Sniffer:
     def close(self) -> None:
         """Take what is in the ring still, and write it out. Raises DiskFull."""
         if self._ring is not None:
-            time.sleep(2 * RETIRE / 1000)  # the block in hand is given over
-            self._take(self._ring)
             self._leave(self._ring)
         self._file.flush()
 
@@ -158,17 +155,15 @@ class Sniffer:
         """Take what comes in a little while; whether the interface is still there."""
         poll = select.poll()
         poll.register(ring.socket, select.POLLIN | select.POLLERR)
-        ready = poll.poll(2 * RETIRE)
-        self._take(ring)
-        if any(events & (select.POLLERR | select.POLLNVAL) for _, events in ready):
-            code = ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        poll.poll(2 * RETIRE)
+        # The kernel reports only that the interface went down, not what becomes of it afterwards. So ask every time.
+        name, _, _, kind, _ = ring.socket.getsockname()
+        if ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
             self.interruptions += 1
-            if code == errno.ENETDOWN:
-                time.sleep(RETIRE / 1000)  # it may only be down; then it goes on by itself, if its frames are the same
-                with contextlib.suppress(OSError):
-                    self._check(_link_type(ring.socket, self._interface))
-            return self._interface in (name for _, name in socket.if_nameindex())
-        return True
+        if name:
+            self._check(LINK_TYPES.get(kind))
+        self._take(ring)
+        return bool(name)
 
     def _take(self, ring: Ring) -> None:
         """Every block that the kernel has handed over."""
@@ -179,6 +174,7 @@ class Sniffer:
         self.dropped += ring.dropped - before
 
     def _leave(self, ring: Ring) -> None:
+        time.sleep(2 * RETIRE / 1000)  # the block in hand is given over
         self._take(ring)
         ring.close()
         self._ring = None
@@ -196,7 +192,7 @@ class Sniffer:
             raise
         self._ring = Ring(opened)
 
-    def _check(self, link_type: int) -> None:
+    def _check(self, link_type: int | None) -> None:
         if link_type != self._link_type:
             raise SnifferError(
                 f"{self._interface} now carries frames of another kind, as when a radio enters or "

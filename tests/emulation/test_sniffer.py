@@ -6,15 +6,15 @@ import fcntl
 import os
 import subprocess
 import sys
-import threading
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from emulation import addresses, capture
 from emulation.linux import kernel, netlink
-from emulation.linux.sniffer import BLOCK, BLOCKS, Monitor, Sniffer, SnifferError, going_until
+from emulation.linux.sniffer import BLOCK, BLOCKS, Monitor, Sniffer, SnifferError
 from tests.emulation.spaces import elsewhere
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -36,13 +36,6 @@ def device() -> int:
     tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
     netlink.set_up(0)
     return tap
-
-
-def until(condition) -> None:
-    end = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.01)
 
 
 def test_every_frame_is_in_the_file_once_in_order_and_whole(tmp_path):
@@ -79,23 +72,35 @@ def test_what_the_ring_cannot_take_is_counted(tmp_path):
     assert elsewhere(job) == ""
 
 
-def test_an_interface_may_go_down_and_away_and_return(tmp_path):
+def link(state: str) -> None:
+    subprocess.run(["ip", "link", "set", addresses.INTERFACE, state], check=True)
+
+
+def follow(sniffer: Sniffer, steps: Iterator[None]) -> None:
+    """Run the sniffer, which has one turn at each `yield` of the steps."""
+    sniffer.run(lambda: next(steps, "end") is None)
+
+
+@pytest.mark.needs("ip")
+@pytest.mark.parametrize("how", ["away", "down, then away", "away between two turns"])
+def test_an_interface_may_go_down_and_away_and_return(tmp_path, how):
+    def steps(tap: int) -> Iterator[None]:
+        os.write(tap, frame(1))
+        if how == "down, then away":
+            link("down")
+            yield
+        os.close(tap)  # it is gone
+        if how != "away between two turns":
+            yield
+        tap = device()
+        yield
+        yield
+        os.write(tap, frame(2))
+
     def job() -> None:
-        taps = [device()]
+        tap = device()
         sniffer = Sniffer(addresses.INTERFACE, tmp_path / "three.pcap")
-        stop: list[int] = []
-        follower = threading.Thread(target=sniffer.run, args=(going_until(stop, PATIENCE),))
-        follower.start()
-        os.write(taps[0], frame(1))
-        until(lambda: sniffer.frames)
-        os.close(taps[0])  # it is gone
-        until(lambda: sniffer._ring is None)
-        taps[0] = device()
-        until(lambda: sniffer._ring is not None)
-        os.write(taps[0], frame(2))
-        time.sleep(0.1)
-        stop.append(1)
-        follower.join()
+        follow(sniffer, steps(tap))
         assert seen(tmp_path / "three.pcap") == [1, 2]
         assert sniffer.interruptions == 1
 
@@ -103,29 +108,22 @@ def test_an_interface_may_go_down_and_away_and_return(tmp_path):
 
 
 @pytest.mark.needs("ip")
-def test_frames_of_another_kind_end_the_capture(tmp_path):
-    """As when a radio goes to monitor mode: the file's head says what frames are in it."""
+@pytest.mark.parametrize("turns", [0, 1])
+def test_frames_of_another_kind_end_the_capture(tmp_path, turns):
+    """As when a radio goes to monitor mode, however long it is down: the file's head says what frames are in it."""
+
+    def steps(tap: int) -> Iterator[None]:
+        os.write(tap, frame(1))
+        link("down")
+        yield from [None] * turns
+        fcntl.ioctl(tap, TUNSETLINK, RADIOTAP)
+        link("up")
+        yield
 
     def job() -> None:
         tap = device()
-        sniffer = Sniffer(addresses.INTERFACE, tmp_path / "two.pcap")
-        said: list[str] = []
-
-        def follow() -> None:
-            try:
-                sniffer.run(going_until([], PATIENCE))
-            except SnifferError as error:
-                said.append(str(error))
-
-        follower = threading.Thread(target=follow)
-        follower.start()
-        os.write(tap, frame(1))
-        until(lambda: sniffer.frames)
-        subprocess.run(["ip", "link", "set", addresses.INTERFACE, "down"], check=True)
-        fcntl.ioctl(tap, TUNSETLINK, RADIOTAP)
-        subprocess.run(["ip", "link", "set", addresses.INTERFACE, "up"], check=True)
-        follower.join()
-        assert said and said[0].startswith("wlan0 now carries frames of another kind"), said
+        with pytest.raises(SnifferError, match="^wlan0 now carries frames of another kind"):
+            follow(Sniffer(addresses.INTERFACE, tmp_path / "two.pcap"), steps(tap))
         assert seen(tmp_path / "two.pcap") == [1]
 
     assert elsewhere(job) == ""
@@ -141,6 +139,7 @@ def test_what_cannot_be_listened_to_is_one_sentence(tmp_path):
         pass
 
 
+@pytest.mark.needs("ip")
 def test_the_command(tmp_path):
     def command(*words: str) -> subprocess.CompletedProcess:
         return subprocess.run(
@@ -152,8 +151,13 @@ def test_the_command(tmp_path):
         )
 
     out = str(tmp_path / "lo.pcap")
-    done = command("lo", "--out", out, "--seconds", "0.2")
-    assert done.returncode == 0 and "frames of lo; 0 dropped by the kernel" in done.stdout
+
+    def job() -> None:  # on this machine's own loopback, the Spark of another test can fill the ring
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        done = command("lo", "--out", out, "--seconds", "0.2")
+        assert done.returncode == 0 and "frames of lo; 0 dropped by the kernel" in done.stdout, done
+
+    assert elsewhere(job) == ""
     list(capture.read(tmp_path / "lo.pcap"))
     for words, sign in (
         (("lo", "--out", out, "--seconds", "0.2"), "exists already"),
