@@ -11,13 +11,14 @@ import sys
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from types import SimpleNamespace
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 # New examples in every run, the same again with `roamcast test --seed N`, and no failure only because the machine
 # was busy.
-settings.register_profile("roamcast", deadline=None)
+settings.register_profile("roamcast", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("roamcast")
 
 # by their marker
@@ -139,3 +140,9 @@ def no_bytecode(monkeypatch):
 
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     monkeypatch.setitem(ENVIRONMENT, "PYTHONDONTWRITEBYTECODE", "1")
+
+
+@pytest.fixture
+def quick_disk(monkeypatch):
+    """For a field node's records in this process. They note a slow sync, and other tests can keep the disk busy."""
+    monkeypatch.setattr("node.shell.logs.time", SimpleNamespace(monotonic=lambda: 0.0))

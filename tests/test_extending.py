@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from tests.cli import command
+from tests.node.field_hosts import own_port
 
 ROOT = Path(__file__).resolve().parent.parent
 BLOCK = re.compile(r"^```\w+ (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -247,7 +248,7 @@ def test_parts_from_outside_run_in_namespaces(folder):
 
 def test_a_field_node_has_parts_from_outside_or_says_what_is_wrong(folder):
     (folder / "node.toml").write_text(
-        'id = 1\naddress = "127.0.0.1"\nbroadcast = "127.255.255.255"\n'
+        f'id = 1\naddress = "127.0.0.1"\nbroadcast = "127.255.255.255"\nport = {own_port()}\n'
         'state = "state.json"\njournal = "1.journal"\n[node]\nstrategy = "near"\n'
     )
     said = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))

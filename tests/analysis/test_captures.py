@@ -164,7 +164,9 @@ def test_parts_that_do_not_meet_say_so(tmp_path):
     assert "leads into the middle" in found[-1]["malformed"] and sum(row["size"] for row in found) == 100
 
 
-@settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(
+    max_examples=150, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
+)
 @given(
     st.sampled_from([made.pcap, made.pcapng]),
     st.sampled_from(["<", ">"]),

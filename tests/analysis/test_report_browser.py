@@ -278,9 +278,10 @@ def test_an_event_is_played_slowly(browser, lost):
 def test_a_chart_saves_as_svg_that_stands_alone(browser, saved):
     browser.find_element(By.CSS_SELECTOR, "figure[data-name=made-hops] .save button").click()
     until = time.monotonic() + 300
-    while not (saved / "made-hops.svg").is_file() and time.monotonic() < until:
+    file = saved / "made-hops.svg"
+    while not (file.is_file() and file.stat().st_size) and time.monotonic() < until:  # an empty one may hold its place
         time.sleep(0.1)
-    text = (saved / "made-hops.svg").read_text()
+    text = file.read_text()
     assert "var(--" not in text and "#1f6fb2" in text  # colors without the page
     assert ElementTree.fromstring(text.encode()).tag == "{http://www.w3.org/2000/svg}svg"
 

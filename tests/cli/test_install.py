@@ -26,6 +26,7 @@ from packaging.requirements import Requirement
 
 from cli import bootstrap
 from cli.main import commands
+from tests.node.field_hosts import own_port
 from tests.test_architecture import MAY_IMPORT, ROOT, committed, imports
 
 WITHOUT = {"node", "pub", "sub", "radio", "replay", "exec"}  # need nothing that a host in the field lacks
@@ -247,7 +248,7 @@ def a_node(installed: Path, tmp_path: Path) -> Iterator[tuple[Path, Path]]:
     control = tmp_path / "c"
     config = tmp_path / "node.toml"
     config.write_text(
-        f'id = 1\ninterface = "lo"\nbroadcast = "127.255.255.255"\nport = {40000 + os.getpid() % 20000}\n'
+        f'id = 1\ninterface = "lo"\nbroadcast = "127.255.255.255"\nport = {own_port()}\n'
         f'control = "{control}"\nrecords = "{tmp_path}/1.jsonl"\nstate = "{tmp_path}/state"\ndisk = 10\n'
     )
     node = subprocess.Popen(

@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import json
 import sys
-import time
 
 import pytest
 from scapy.all import wrpcap
@@ -19,13 +18,13 @@ from node import wire
 from node.ids import Peer
 from tests.cli.command import ROOT, here, roamcast, start
 from tests.emulation.test_dissect import frame
+from tests.node.field_hosts import PATIENCE, own_port, serves, until
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 # an escape code, C1, directions, no width, line ends, tags
 EVIL = "\x1b[2J\x9b31m\u202e\u2066\u200b\u2028\x07\x00\r\t\x7f\U000e0041"
 SHOWN = r"\u001b[2J\u009b31m\u202e\u2066\u200b\u2028\u0007\u0000\r\t\u007f\udb40\udc41"
 TOML = '"' + "".join(f"\\U{ord(c):08x}" for c in EVIL) + '"'  # the same, as a scenario can hold it
-PATIENCE = 30.0  # s
 
 
 def harmless(text: str) -> bool:
@@ -96,7 +95,7 @@ def test_events_that_programs_send(tmp_path):
         "--broadcast",
         "127.255.255.255",
         "--port",
-        47_811,
+        own_port(),
         "--control",
         "n.sock",
         "--state",
@@ -104,7 +103,7 @@ def test_events_that_programs_send(tmp_path):
         cwd=tmp_path,
     )
     try:
-        until((tmp_path / "n.sock").exists)
+        until(lambda: serves(tmp_path / "n.sock"), "the node does not answer")
         sub = start("sub", "--control", "n.sock", "*", cwd=tmp_path)
         assert sub.stderr.readline() == "subscribed: *\n"
         evil = EVIL.replace("\x00", "")
@@ -131,10 +130,3 @@ def test_the_table_of_a_run_whose_names_were_changed_afterwards():
 
 def test_a_problem_is_one_line():
     assert topologies.ScenarioError([f"{EVIL}\nb"]).problems == [f"{SHOWN}\\nb"]
-
-
-def until(condition) -> None:
-    end = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < end, "it does not come"
-        time.sleep(0.02)

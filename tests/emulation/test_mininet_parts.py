@@ -295,7 +295,7 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
         time.sleep(0.05)
     supervisor = json.loads(live.read_text())["pid"]
     inside = members(supervisor)
-    driver = min(pid for pid in inside if b"serve(socket" in Path(f"/proc/{pid}/cmdline").read_bytes())
+    driver = min((pid for pid, words in inside.items() if b"serve(socket" in words), key=runs.inner_pid)
     assert len(inside) >= 2 + 2 * 3  # supervisor, the process in the medium's place; stations and nodes
     os.kill({"caller": process.pid, "supervisor": supervisor, "stations": driver}[victim], signal.SIGKILL)
     told, said = process.communicate(timeout=PATIENCE)
@@ -307,14 +307,14 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
         time.sleep(0.05)
 
 
-def members(supervisor: int) -> list[int]:
-    """The processes of the pid namespace that a supervisor is the first of."""
+def members(supervisor: int) -> dict[int, bytes]:
+    """The processes of the pid namespace that a supervisor is the first of, with their command lines."""
     space = os.readlink(f"/proc/{supervisor}/ns/pid")
-    found = []
+    found = {}
     for pid in filter(str.isdigit, os.listdir("/proc")):
         try:
             if os.readlink(f"/proc/{pid}/ns/pid") == space:
-                found.append(int(pid))
+                found[int(pid)] = Path(f"/proc/{pid}/cmdline").read_bytes()
         except OSError:
             continue
     return found

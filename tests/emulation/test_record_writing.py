@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from emulation import records
+from tests.system.runs import open_files
 
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | st.text(),
@@ -70,12 +71,12 @@ def test_what_is_no_json_is_refused(tmp_path):
 
 
 def test_files_are_not_held_open(tmp_path):
-    before = len(os.listdir("/proc/self/fd"))
     writers = [records.RecordWriter(tmp_path / f"{k}.jsonl", k, lambda: 0.0) for k in range(50)]
     for writer in writers:
         writer.record("n")
         writer.flush()
-    assert len(os.listdir("/proc/self/fd")) == before
+    # not their number: what earlier tests left open may be collected at any time
+    assert not [name for name in open_files(os.getpid()) if name.startswith(f"{tmp_path.resolve()}/")]
 
 
 @pytest.mark.usefixtures("no_bytecode")

@@ -5,6 +5,7 @@ The namespaces need root and are taken down at the end; nothing leaves them.
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import signal
@@ -15,11 +16,12 @@ from pathlib import Path
 
 import pytest
 
-from node.client import Client
+from node.client import Client, ClientError
 
 ROOT = Path(__file__).resolve().parents[2]
 QUICK = "[node]\nhello_interval = 0.1\nleader_interval = 0.2\nsecret = 'only for these tests'\n"
 PATIENCE = 300.0  # s; a machine under load is slow
+_PORTS = itertools.count()
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
 
@@ -45,6 +47,21 @@ def until(condition, what: str):
             return value
         time.sleep(0.05)
     raise AssertionError(f"in {PATIENCE:g} s: {what}")
+
+
+def serves(path: Path) -> bool:
+    """Whether a node answers at this control socket. The file is there a moment before that, and after a kill."""
+    try:
+        Client(path, timeout=1).close()
+    except ClientError:
+        return False
+    return True
+
+
+def own_port() -> int:
+    """A port for a node on the loopback. The kernel gives it to no other socket, as it might one that was just free:
+    it is below the ephemeral ones, and each process of the suite has its own."""
+    return 20_000 + os.getpid() % 1000 * 10 + next(_PORTS) % 10
 
 
 @pytest.fixture(scope="module")
@@ -115,7 +132,7 @@ class Host:
         return done.stderr
 
     def ready(self) -> None:
-        until(self.socket.exists, f"no control socket of node {self.node}")
+        until(lambda: serves(self.socket), f"node {self.node} does not answer")
 
     def end(self, how: int = signal.SIGTERM) -> str:
         self.process.send_signal(how)

@@ -205,6 +205,7 @@ class Card:
         return kinds
 
 
+@pytest.mark.usefixtures("quick_disk")
 def test_a_flood_of_deliveries_does_not_push_out_publications(tmp_path):
     card = Card(tmp_path / "3.jsonl", BUDGET)
     for k in range(1, 61):
@@ -218,6 +219,7 @@ def test_a_flood_of_deliveries_does_not_push_out_publications(tmp_path):
     assert kinds["delivered"] > 200 and not survey(card.path, 3).wrong
 
 
+@pytest.mark.usefixtures("quick_disk")
 @pytest.mark.parametrize("publications", [0, 20])
 def test_without_such_a_flood_the_oldest_pieces_go_whole(tmp_path, publications):
     card = Card(tmp_path / "3.jsonl", BUDGET)

@@ -255,8 +255,10 @@ def test_a_program_that_does_not_read_loses_events_and_is_told(three):
         for _ in range(count):
             quick.publish({"kind": "much"}, bytes(10_000))
         got = 0
-        while slow.receive(1) is not None:
-            got += 1
+        end = time.monotonic() + PATIENCE
+        while got + slow.lost < count and time.monotonic() < end:
+            got += slow.receive(0.1) is not None
+        assert slow.receive(0.1) is None
         assert slow.lost > 0 and got + slow.lost == count
     a.end()
     assert any("waiting" in record["what"] for record in a.kinds("refused"))
@@ -306,7 +308,7 @@ def test_starts_that_cannot_be_are_one_sentence(three, tmp_path):
     a.end(signal.SIGKILL)
     assert a.socket.exists()
     a.start()  # the dead socket is replaced
-    until(lambda: _answers(a.socket), "the node does not come back")
+    a.ready()
     a.process.send_signal(signal.SIGINT)
     assert a.process.wait(PATIENCE) == 0
 
@@ -322,14 +324,6 @@ def subprocess_fails(host: Host, interface: str) -> str:
 def config(folder: Path, line: str) -> str:
     (folder / "bad.toml").write_text(f"[node]\n{line}\n")
     return str(folder / "bad.toml")
-
-
-def _answers(path: Path) -> bool:
-    try:
-        Client(path, timeout=1).close()
-    except ClientError:
-        return False
-    return True
 
 
 # ---- without a network

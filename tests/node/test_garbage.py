@@ -37,13 +37,17 @@ def no_cycles() -> Iterator[None]:
     while gc.collect():  # finalizers can leave more
         pass
     gc.disable()
+    interval = sys.getswitchinterval()
+    sys.setswitchinterval(1000.0)  # no other thread may free anything between the two counts, as trio's idle ones do
     try:
         yield
         before = kinds()
         gc.collect()
+        freed = before - kinds()
     finally:
+        sys.setswitchinterval(interval)
         gc.enable()
-    assert not (freed := before - kinds()), freed.most_common()
+    assert not freed, freed.most_common()
 
 
 @pytest.mark.parametrize("seed", [0, 5, 7, 8, 10, 15, 21, 32])

@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 from collections import Counter
+from types import SimpleNamespace
 
 import pytest
 import trio
@@ -19,6 +20,7 @@ from tests.node.radio_world import RadioWorld
 
 BUDGET = 80_000  # bytes
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
+pytestmark = pytest.mark.usefixtures("quick_disk")
 
 
 def kept(records: FieldRecords) -> None:
@@ -268,14 +270,13 @@ def test_a_sync_that_began_during_a_write_is_not_taken_for_one_of_it(tmp_path, m
 
 
 def test_a_slow_disk_is_told_of_once(tmp_path, monkeypatch, capsys):
-    clock = iter([0.0, 0.1, 1.0, 2.5, 3.0, 9.0])
-    monkeypatch.setattr(logs.time, "monotonic", lambda: next(clock))
+    clock = iter([0.0, 0.1, 1.0, 2.5, 3.0, 9.0, 9.0, 9.0])
+    monkeypatch.setattr(logs, "time", SimpleNamespace(monotonic=lambda: next(clock)))
     records = FieldRecords(tmp_path / "3.jsonl", 3, None, None)
     for t in range(3):
         records.append(float(t), "node_stopped", {"epoch": 1})
         records.flush()
         records._sync_all(None)
-    monkeypatch.undo()
     records.close()
     slow = [r for r in map(json.loads, (tmp_path / "3.jsonl").read_text().splitlines()) if r["kind"] == "slow_sync"]
     assert [r["seconds"] for r in slow] == [1.5] and capsys.readouterr().err.count("to sync") == 1

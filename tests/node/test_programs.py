@@ -22,7 +22,7 @@ import pytest
 
 from node import clients, control
 from node.client import Client, ClientError
-from tests.node.field_hosts import PATIENCE, environment, until
+from tests.node.field_hosts import PATIENCE, environment, own_port, serves, until
 
 
 class Node:
@@ -34,9 +34,6 @@ class Node:
             folder / f"{name}.jsonl",
             folder / f"{name}.said",
         )
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
         self.bare = [
             sys.executable,
             "-P",
@@ -50,7 +47,7 @@ class Node:
             "--broadcast",
             "127.255.255.255",
             "--port",
-            str(port),
+            str(own_port()),
         ]
         self.state = ["--state", str(folder / f"{name}.state")]
         self.process: subprocess.Popen | None = None
@@ -66,7 +63,7 @@ class Node:
         return [*self.bare, *([] if "--state" in more else self.state), *more]
 
     def ready(self) -> None:
-        until(lambda: self.socket.exists() or self.process.poll() is not None, "no control socket")
+        until(lambda: serves(self.socket) or self.process.poll() is not None, "the node does not answer")
         assert self.process.poll() is None, self.said.read_text()
 
     def end(self, how: int = signal.SIGTERM) -> int:
@@ -303,8 +300,11 @@ def test_the_library_tells_of_lost_events_in_their_place(node):
         slow.subscribe("*")
         for count in range(400):
             quick.publish({"count": count}, bytes(10_000))
-        while (event := slow.receive(1)) is not None:
-            got.append(event.attributes["count"])
+        end = time.monotonic() + PATIENCE
+        while len(got) + slow.lost < 400 and time.monotonic() < end:
+            if (event := slow.receive(0.1)) is not None:
+                got.append(event.attributes["count"])
+        assert slow.receive(0.1) is None
         before, missing = lost[0]
         assert got[:before] == list(range(before)) and slow.lost == sum(events for _, events in lost)
         assert len(got) + slow.lost == 400 and (before == len(got) or got[before] == before + missing)
@@ -323,8 +323,8 @@ def strike():
 
 signal.signal(signal.{name}, signal.default_int_handler)
 with Client(sys.argv[1]) as client:
-    threading.Thread(target=strike).start()
     try:
+        threading.Thread(target=strike).start()
         {wait}
     except KeyboardInterrupt:
         print("heeded")
@@ -403,7 +403,9 @@ def test_a_node_that_is_busy_is_waited_for(node, many_files):
         pass
     else:
         pytest.skip("this kernel's queue has no end")
-    threading.Timer(0.5, lambda: (node.process.send_signal(signal.SIGCONT), [one.close() for one in knocking])).start()
+    for one in knocking:  # they keep their places in the queue, but do not count as connections of this process
+        one.close()
+    threading.Timer(0.5, node.process.send_signal, [signal.SIGCONT]).start()
     with Client(node.socket, timeout=PATIENCE) as client:
         assert client.publish({"kind": "a"}).startswith("1.")
 
@@ -434,7 +436,7 @@ def test_who_finds_no_room_is_told_so(node):
         other.stdin.write("\n")
     for client in idle:
         client.close()
-    until(lambda: _serves(node.socket), "there is no room again")
+    until(lambda: serves(node.socket), "there is no room again")
     node.end()
     assert {record["what"] for record in node.kinds("refused")} == {
         "control connections",
@@ -453,8 +455,15 @@ def test_filters_are_bounded_in_all_and_the_node_goes_on_while_they_leave(node):
         with pytest.raises(ClientError, match="at most"):
             client.subscribe("one.more exists")
     with Client(node.socket, timeout=PATIENCE) as other:
+        node.process.send_signal(signal.SIGSTOP)  # so that requests wait while the filters leave, however late we run
         for client in programs:
             client.close()
+        with socket.socket(socket.AF_UNIX) as eager:
+            eager.connect(str(node.socket))
+            eager.sendall(b'{"do":"publish","attributes":{"kind":"a"}}\n' * 50)
+            node.process.send_signal(signal.SIGCONT)
+            with eager.makefile("rb") as answers:
+                assert all(answers.readline() for _ in range(51))  # with the greeting
         while node.records.read_bytes().count(b'"unsubscribed"') < clients.MAX_FILTERS:
             other.publish({"kind": "a"})
         other.subscribe("one.more exists")
@@ -507,16 +516,8 @@ def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
     finally:
         one.end(signal.SIGKILL)
     one.start(option, shared, records=option != "--records")  # a lock ends with its process
-    until(lambda: one.process.poll() is not None or _serves(one.socket), "the node does not come back")
+    one.ready()
     assert one.end() == 0 and not list(tmp_path.glob("*.lock"))
-
-
-def _serves(path: Path) -> bool:
-    try:
-        Client(path, timeout=1).close()
-    except ClientError:
-        return False
-    return True
 
 
 # ---- what is told
@@ -537,7 +538,6 @@ def test_a_log_on_a_full_disk_stops_no_node(node):
             [*node.command(), "--control", str(node.socket)], env=environment(), stderr=full
         )
     node.ready()
-    time.sleep(0.2)
     with Client(node.socket) as client:
         client.publish({"kind": "a"})
     assert node.end() == 0

@@ -141,6 +141,8 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
     with Client(three[0].socket) as publisher, Client(three[2].socket) as subscriber:
         subscriber.subscribe("step >= 0")
         subscriber.settle()
+        with Client(three[1].socket) as middle:  # the tree may be a chain, and `settle` waits for one hop
+            middle.settle()
         keyfile.add(path)
         both = path.read_text()
         second = both.replace("send = 0", "send = 1")

@@ -163,6 +163,8 @@ def test_real_nodes_take_a_new_roster_and_a_new_key_and_their_journals_replay(th
     with Client(three[2].socket) as publisher, Client(three[0].socket) as subscriber:
         subscriber.subscribe("step >= 0")
         subscriber.settle()
+        with Client(three[1].socket) as middle:  # the tree may be a chain, and `settle` waits for one hop
+            middle.settle()
         publisher.publish({"step": 0})
         refuser = field_hosts.until(lambda: [host for host in three if host.kinds("event_rejected")], "no record")[0]
         assert "node 3 (unknown_signer)" in next(line for line in refuser.process.stderr if "dropped" in line)

@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -298,7 +299,11 @@ def test_where_results_cannot_be_written_the_sweep_ends_with_a_line(tmp_path, mo
 
 
 def descendants(pid: int | str) -> list[str]:
-    own = [child for children in Path(f"/proc/{pid}/task").glob("*/children") for child in children.read_text().split()]
+    own = []
+    with suppress(FileNotFoundError, ProcessLookupError):  # the process has ended meanwhile
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            with suppress(FileNotFoundError, ProcessLookupError):  # or this thread, as Java's do all the time
+                own += (thread / "children").read_text().split()
     return own + [one for child in own for one in descendants(child)]
 
 

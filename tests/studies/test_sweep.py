@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import shutil
 import signal
 import socket
 import subprocess
 import sys
 import time
 from pathlib import Path
+from types import ModuleType
 
 import pytest
 
@@ -195,15 +197,15 @@ def test_nothing_is_left_of_a_study_that_is_refused(tmp_path, text, said):
     ]
 
 
-def test_scenarios_are_no_code():
-    """Or an example that is edited would have all runs made again."""
-    before = simulators.code.__wrapped__(topologies)
-    file = Path(topologies.__file__).with_name("scratch-of-a-test.toml")
-    try:
-        file.write_text("[run]")
-        assert simulators.code.__wrapped__(topologies) == before
-    finally:
-        file.unlink()
+def test_scenarios_are_no_code(tmp_path):
+    """Or an example that is edited would have all runs made again. In a copy, because other tests read the room."""
+    copy = ModuleType("topologies")
+    room = shutil.copytree(
+        Path(topologies.__file__).parent, tmp_path / "topologies", ignore=shutil.ignore_patterns("__pycache__")
+    )
+    copy.__file__ = str(room / "__init__.py")
+    (room / "new.toml").write_text("[run]")
+    assert simulators.code.__wrapped__(copy) == simulators.code.__wrapped__(topologies)
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, pytest.param(signal.SIGINT, marks=pytest.mark.slow)])

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+import os
+import re
+import socket
 from pathlib import Path
 
 import topologies
@@ -54,3 +58,22 @@ def contents(directory: Path) -> dict[str, bytes]:
         for file in sorted(directory.rglob("*"))
         if file.is_file() and file.name != "manifest.json"
     }
+
+
+def open_files(pid: int) -> list[str]:
+    """What a process has open. Ours open and close files all the time, so one may go between listing and reading."""
+    found = []
+    for descriptor in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            found.append(os.readlink(descriptor))
+    return found
+
+
+def inner_pid(pid: int) -> int:
+    """A process's id within its run. These are in the order of the forks; the machine's own ids wrap around."""
+    return int(re.search(r"^NSpid:.*\s(\d+)$", Path(f"/proc/{pid}/status").read_text(), re.MULTILINE)[1])
+
+
+def interfaces() -> list[tuple[int, str]]:
+    """Of this machine, without the wires that test_port.py makes in the suite's other processes."""
+    return [(index, name) for index, name in socket.if_nameindex() if not name.startswith("rc-")]

@@ -121,20 +121,11 @@ def family(pid: int) -> dict[int, str]:
     return found
 
 
-def open_files(pid: int) -> list[str]:
-    """What a process has open. Ours open and close files all the time, so one may go between listing and reading."""
-    found = []
-    for descriptor in Path(f"/proc/{pid}/fd").iterdir():
-        with contextlib.suppress(FileNotFoundError):
-            found.append(os.readlink(descriptor))
-    return found
-
-
 def medium_of(out: Path) -> int:
     """The process that holds all TAP devices."""
     for pid in family(supervisor(out)):
         with contextlib.suppress(OSError):  # it has ended
-            if open_files(pid).count("/dev/net/tun") > 1:
+            if runs.open_files(pid).count("/dev/net/tun") > 1:
                 return pid
     raise AssertionError("no medium")
 
@@ -266,13 +257,13 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
     out = tmp_path / "run"
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 300"))
     named = set(Path("/var/run/netns").iterdir()) if Path("/var/run/netns").is_dir() else set()
-    interfaces = socket.if_nameindex()
+    before = runs.interfaces()
     with going(scenario, out) as process:
         pid = supervisor(out)
         processes = family(pid)
         spaces = set(processes.values())
         assert len(processes) == 5 and len(spaces) == 4  # supervisor, medium, three nodes; ours and theirs
-        assert socket.if_nameindex() == interfaces
+        assert runs.interfaces() == before
         until(lambda: len(runs.of_kind(out, "node_started")) == 3, "the nodes do not start")
         os.kill({"caller": process.pid, "supervisor": pid, "medium": medium_of(out)}[victim], signal.SIGKILL)
         until(lambda: gone(processes), "processes that outlive the run")
@@ -315,7 +306,7 @@ def test_a_host_killed_from_outside_is_told(tmp_path):
     with going(runs.scenario_file(tmp_path, CHAIN), out, "--watch") as process:
         pid = supervisor(out)
         strangers = {pid, medium_of(out)}
-        victim = max(set(family(pid)) - strangers)
+        victim = max(set(family(pid)) - strangers, key=runs.inner_pid)
         os.kill(victim, signal.SIGKILL)
         told, loud = process.communicate(timeout=PATIENCE)
         assert process.returncode == 3 and "NOT VALID" in loud and "killed from outside (signal 9)" in loud

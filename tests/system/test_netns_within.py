@@ -182,8 +182,8 @@ def node_of(out: Path, host: int) -> int:
     """The process that is a host's node, when it has started."""
     until(lambda: any(r["node"] == host for r in runs.of_kind(out, "node_started")), "the node does not start")
     first = supervisor(out)
-    nodes = sorted(pid for pid, space in family(first).items() if space != os.readlink(f"/proc/{first}/ns/net"))
-    return nodes[host]  # they are forked in the order of their ids
+    nodes = [pid for pid, space in family(first).items() if space != os.readlink(f"/proc/{first}/ns/net")]
+    return sorted(nodes, key=runs.inner_pid)[host]  # they are forked in the order of their ids
 
 
 STRICT = LIMITS.replace("stall = 60", "stall = 1.5")

@@ -178,7 +178,7 @@ def test_a_real_device_is_a_host_among_others(tmp_path):
     (tmp_path / "node.toml").write_text("[node]\nhello_interval = 0.2\nleader_interval = 0.5\n")
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port=PORT, duration=9))
     with device() as space, node(space, tmp_path):
-        until((tmp_path / "2.sock").exists)
+        until(lambda: field_hosts.serves(tmp_path / "2.sock"))
         talker = os.fork()
         if talker == 0:
             try:
