@@ -20,6 +20,7 @@ from mobility.trajectory import ALWAYS, Trajectory
 
 _NEAR = 1.0  # m: a shorter move is rounding or noise, however fast
 _ABSURD = 1e50  # m/s: computing contacts at far higher speeds overflows
+_RATE = 20  # steps from which on a host has a rate of its own
 _YEARS = 1e8  # s: if nothing happens for this long, the times are Unix times
 _BRIDGES = {
     "down": "the host is down",
@@ -129,15 +130,30 @@ def _gaps(movement: Movement, options: Options) -> Movement:
     steps = np.concatenate([took[took > 0] for took, _ in legs])
     if not len(steps):
         return movement
-    most = options.max_gap or max(SHORTEST_GAP, GAP_STEPS * float(np.median(steps)))
-    pauses = sum(int(((took > most) & (length == 0)).sum()) for took, length in legs)
-    if pauses and options.gaps == "down" and not options.max_gap:
-        found = f"gaps of more than {most:g} s that end where they begin ({pauses}) are read as pauses"
+    usual = float(np.median(steps))
+    limits = np.array([options.max_gap or max(SHORTEST_GAP, GAP_STEPS * _step(took, usual)) for took, _ in legs])
+    pauses = np.array([((took > most) & (length == 0)).sum() for (took, length), most in zip(legs, limits)])
+    if pauses.any() and options.gaps == "down" and not options.max_gap:
+        most = limits[pauses > 0].min()
+        found = f"gaps of more than {most:g} s that end where they begin ({pauses.sum()}) are read as pauses"
         movement = movement.replace(notes=(*movement.notes, f"{found}; give max_gap to have the host down then, too"))
-    gaps = [np.flatnonzero((took > most) & ((length > 0) | bool(options.max_gap))) for took, length in legs]
+    gaps = [
+        np.flatnonzero((took > most) & ((length > 0) | bool(options.max_gap)))
+        for (took, length), most in zip(legs, limits)
+    ]
+    most = min((limit for limit, own in zip(limits, gaps) if len(own)), default=limits.max())
     if movement.projected and not (options.gaps or options.max_gap or any(map(len, gaps))):
         movement = movement.replace(notes=(*movement.notes, *_sparse(movement, legs)))
     return _bridge(movement, gaps, "gaps", options.gaps, f"gaps of more than {most:g} s", "max_gap")
+
+
+def _step(took: np.ndarray, usual: float) -> float:
+    """A host's own step (s), if it samples faster than is `usual` in the trace.
+
+    The upper quartile, because among waypoints short pauses can be every other step.
+    """
+    steps = took[took > 0]
+    return min(usual, float(np.quantile(steps, 0.75))) if len(steps) >= _RATE else usual
 
 
 def _sparse(movement: Movement, legs: list[tuple[np.ndarray, np.ndarray]]) -> Iterator[str]:
