@@ -305,6 +305,9 @@ def _text(value: object) -> str:
 
 
 def _cells(column: Any) -> list[str]:
+    if getattr(column.type, "tz", None):  # stored in UTC; as local time, the offset would lose its seconds
+        instants = column.view(f"timestamp[{column.type.unit}]").cast("string")
+        return [f"{cell}Z" if cell else "" for cell in instants.to_pylist()]
     if not hasattr(column, "dictionary"):
         return [cell or "" for cell in column.cast("string").to_pylist()]
     indices = column.indices.to_pylist()  # a long text that many rows repeat is unpacked only once

@@ -122,3 +122,49 @@ def test_web_mercator_gets_a_note_at_every_longitude(tmp_path, name, place):
     assert f"latitude {place[1]:.1f}, longitude {place[0]:.1f}" in note
     assert ("right for UTM" in note) == (1 < place[0] < 8 and place[1] > 0)
     assert ('coordinates = "meters"' in note) == (name == "x.csv")
+
+
+def _sampled(path: Path, times: np.ndarray, **options: object) -> Movement:
+    """Host 0 has these times; ten others have a sample every 120 s."""
+    ways = [Trajectory(own, np.column_stack((own, 0 * own))) for own in (times, *[np.arange(0.0, 3601, 120)] * 10)]
+    mobility.write(
+        Movement(list(map(str, range(11))), ways, 3600, origin=Origin(50, 7) if "geo" in path.name else None), path
+    )
+    return mobility.read(path, **options)
+
+
+@pytest.mark.parametrize("name", ["x.csv", "geo.csv"])
+def test_a_gap_of_a_fast_host_is_found_among_slow_hosts(tmp_path, name):
+    times = np.concatenate((np.arange(100.0), np.arange(500.0, 560), [3600]))
+    [trouble] = _sampled(tmp_path / name, times).trouble
+    assert "gaps of more than 60 s (2, the first: host 0 at 99 s" in trouble.found
+    down = _sampled(tmp_path / name, times, gaps="down")
+    assert down.present(300.0).tolist() == [False] + [True] * 10
+    assert not _sampled(tmp_path / name, times, max_gap=4000.0).trouble
+
+
+@pytest.mark.parametrize("steps", [[1, 1, 1, 1, 1, 1, 1, 1193, 1200, 1200], [1, 1, 178] * 20], ids=["few", "uneven"])
+def test_waypoints_have_no_rate_of_their_own(tmp_path, steps):
+    assert not _sampled(tmp_path / "x.csv", np.cumsum([0.0, *steps])).trouble
+
+
+@pytest.mark.parametrize("unit", ["s", "ms", "us", "ns"])
+@pytest.mark.parametrize(
+    ("zone", "first"),
+    [
+        ("Africa/Monrovia", 0),  # 44 min 30 s behind UTC
+        ("Europe/Amsterdam", -2_000_000_000),
+        ("Europe/Berlin", 1_616_893_190),  # summer time begins
+        ("Europe/Berlin", 1_635_641_990),  # and ends
+        ("+05:30", 0),
+        ("Unknown/Zone", 0),
+    ],
+)
+def test_the_zone_of_a_parquet_column_moves_no_instant(tmp_path, zone, first, unit):
+    import pyarrow as pa
+    import pyarrow.parquet as pq
+
+    times = pa.array([first, first + 20], pa.timestamp("s")).cast(pa.timestamp(unit)).view(pa.timestamp(unit, zone))
+    pq.write_table(pa.table({"time": times, "node": [0, 0], "x_m": [0, 1], "y_m": [0, 0]}), tmp_path / "x.parquet")
+    found = mobility.read(tmp_path / "x.parquet")
+    assert found.trajectories[0].times.tolist() == [first, first + 20] and not found.notes
