@@ -19,6 +19,12 @@ def extent(movement: Movement) -> tuple[float, float]:
     return first, max(first, movement.duration)
 
 
+def outset(movement: Movement) -> float:
+    """0, or the time (s) of an earlier waypoint, arrival or departure."""
+    times = np.concatenate([(way.times[0], *way.lives.ravel()) for way in movement.trajectories])
+    return min(0.0, float(times[np.isfinite(times)].min()))
+
+
 def instants(movement: Movement, target: Target) -> np.ndarray:
     """(k,) in s: every step of the `extent`. `movement.positions` gives the samples. Raises TraceError for too many."""
     first, last = extent(movement)

@@ -260,3 +260,20 @@ def test_the_index_links_to_a_page_and_lists_the_endings(name):
     row = re.search(rf"^\| \[`{name}`\]\(([\w.-]+)\) \|[^|]*\|([^|]*)\|", index, re.MULTILINE)
     assert row and set(re.findall(r"`(\S+)`", row[2])) == set(FORMATS[name].endings)
     assert "```" in (ROOT / "docs" / "formats" / row[1]).read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("name", [name for name in WRITTEN if FORMATS[name].holds.absences == "any"])
+@pytest.mark.parametrize("heights", [False, True])
+@pytest.mark.parametrize(
+    "lives",
+    [[(-5, np.inf)], [(0, np.inf)], [(-np.inf, -3)], [(-6, -2)], [(-np.inf, -6), (-2, np.inf)], [(-6, 0), (2, np.inf)]],
+    ids=str,
+)
+def test_absences_before_time_0_are_kept(tmp_path, name, heights, lives):
+    points = np.column_stack((WALK, TIMES + 1)) if heights else WALK
+    ways = [Trajectory(TIMES - 8, points, lives), Trajectory(TIMES - 8, points[::-1] + 30)]
+    movement = Movement(["0", "1"], ways, 4.0, origin=BONN if FORMATS[name].holds.degrees == "always" else None)
+    path, options, _ = _write(name, movement, tmp_path)
+    found = mobility.read(path, **options | ({"absent": "down"} if FORMATS[name].takes("absent") else {}))
+    for t in (-7.0, -4.0, -1.0, 1.0, 3.0):  # times of samples
+        assert found.present(t).tolist() == movement.present(t).tolist(), t

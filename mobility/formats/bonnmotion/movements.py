@@ -453,12 +453,16 @@ def _lives(node: np.ndarray) -> np.ndarray:
     since: float | None = None if _comes(node) else -math.inf
     for t, status in zip(node[:, 0], node[:, 3]):
         if status == LEAVES and since is not None:
-            if t > max(since, 0.0):  # status 2 at 0: not there from the outset
+            if t > max(since, _outset(node)):  # else it is not there from the outset
                 lives.append((since, t))
             since = None
         elif status == RETURNS and since is None:
             since = t
     return np.array(lives if since is None else [*lives, (since, math.inf)]).reshape(-1, 2)
+
+
+def _outset(node: np.ndarray) -> float:
+    return min(0.0, float(node[0, 0]))
 
 
 def _comes(node: np.ndarray) -> bool:
@@ -470,7 +474,7 @@ def _there_already(nodes: list[np.ndarray]) -> Iterator[str]:
     """Hosts that are back without having left, which says nothing; a line may be missing."""
     idle: list[tuple[float, int]] = []  # s, host
     for host, node in enumerate(nodes):
-        changes = node[(node[:, 3] != 0) & (node[:, 0] > 0)]
+        changes = node[(node[:, 3] != 0) & (node[:, 0] > _outset(node))]
         there = not (_comes(node) or node[0, 0] <= 0 and node[0, 3] == LEAVES)
         for t, status in changes[:, [0, 3]].tolist():
             if there and status == RETURNS:

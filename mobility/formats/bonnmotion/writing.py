@@ -8,6 +8,7 @@ import numpy as np
 
 from mobility.formats.bonnmotion.movements import LEAVES, PRESENT, RETURNS
 from mobility.formats.format import Files, Target
+from mobility.formats.sampling import outset
 from mobility.movement import Movement
 from mobility.textfile import base_name
 from mobility.trajectory import Trajectory
@@ -18,14 +19,13 @@ def write(movement: Movement, target: Target) -> Files:
 
     Absences are written in the DisasterArea dialect. It has no heights, so in 3D they are written as comments.
     """
-    path, ways = target.path, movement.trajectories
+    path, ways, first = target.path, movement.trajectories, outset(movement)
     if movement.dimensions == 3:
-        first = min(0.0, *(float(way.times[0]) for way in ways))
         lines = ["#3D", *(line for way in ways for line in _commented_lines(way, first))]
     elif all(way.always_present for way in ways):
         lines = [_line(way.times, way.points) for way in ways]
     else:
-        lines = [line for way in ways for line in _status_lines(way, movement.duration)]
+        lines = [line for way in ways for line in _status_lines(way, first, movement.duration)]
     parameters = [f"nn={len(movement)}", f"duration={movement.duration!r}", f"J={movement.dimensions}D"]
     beside = path.with_name(base_name(path, ".movements") + ".params")
     return {path: "\n".join(lines) + "\n", beside: "\n".join(parameters) + "\n"}
@@ -53,13 +53,14 @@ def _commented_lines(way: Trajectory, first: float) -> list[str]:
     return [" ".join((PRESENT, *map(repr, lives.tolist()))), _line(times, points)]
 
 
-def _status_lines(trajectory: Trajectory, duration: float) -> list[str]:
-    """`t x y status`, one a line; a waypoint more at 0, at the end and at each coming and going."""
-    marks = {0.0: 0.0 if trajectory.present(0.0) else LEAVES}
+def _status_lines(trajectory: Trajectory, first: float, duration: float) -> list[str]:
+    """`t x y status`, one a line; a waypoint more at `first`, at the end and at each coming and going."""
+    marks = {first: 0.0 if trajectory.present(first) else LEAVES}
     for since, until in trajectory.lives.tolist():
-        marks |= {t: status for t, status in ((since, RETURNS), (until, LEAVES)) if 0 < t < math.inf}
-    end = max(duration, trajectory.times[-1]) or 1.0  # above 0, or the next node would not show
-    extra = [t for t in (*marks, end) if t not in trajectory.times]
+        marks |= {t: status for t, status in ((since, RETURNS), (until, LEAVES)) if first < t < math.inf}
+    end = max(duration, trajectory.times[-1])
+    end += end == first  # or the next node would not show
+    extra = [t for t in {*marks, end} if t not in trajectory.times]
     times = np.concatenate((trajectory.times, extra))
     points = np.vstack([trajectory.points, *(trajectory.held(t)[None] for t in extra)])
     order = np.argsort(times, kind="stable")

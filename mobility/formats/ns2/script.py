@@ -257,6 +257,7 @@ def _activity(path: Path, script: _Script, unread: Unread) -> tuple[dict[str, li
     if file is None:
         return {}, None
     lives: dict[str, list[list[float]]] = {name: [] for name in script.nodes}
+    outset = min([0.0, *(switch[1] for switch in switches)])  # who starts then has always been there
     for name, time, on, number in sorted(switches, key=lambda switch: switch[1]):
         if name not in lives:
             raise TraceError(
@@ -270,7 +271,7 @@ def _activity(path: Path, script: _Script, unread: Unread) -> tuple[dict[str, li
                 f"host {name} {'starts' if on else 'stops'} twice in a row; expected start and stop in turn",
             )
         if on:
-            spans.append([time if time > 0 or spans else -math.inf, math.inf])
+            spans.append([time if time > outset or spans else -math.inf, math.inf])
         else:
             spans[-1][1] = time
     for name, spans in lives.items():

@@ -10,7 +10,7 @@ import numpy as np
 
 from mobility.formats.format import Files, Target
 from mobility.formats.ns2.script import activity_file
-from mobility.formats.sampling import segments
+from mobility.formats.sampling import outset, segments
 from mobility.movement import Movement
 from mobility.textfile import FARTHEST, base_name
 from mobility.trajectory import Trajectory
@@ -27,7 +27,8 @@ def write(movement: Movement, target: Target) -> Files:
     }
     activity = activity_file(target.path)
     if os.path.isfile(activity) or not all(way.always_present for _, way in hosts):  # an old one would still apply
-        files[activity] = "".join(line for name, way in hosts for line in _switches(name, way))
+        first = outset(movement)
+        files[activity] = "".join(line for name, way in hosts for line in _switches(name, way, first))
     return files
 
 
@@ -52,9 +53,9 @@ def _while_present(way: Trajectory) -> Trajectory:
     return Trajectory(np.array(times), np.array(points), way.lives) if times else way
 
 
-def _switches(name: str, way: Trajectory) -> Iterator[str]:
-    for since, until in way.lives.tolist() or [(0.0, 0.0)]:
-        yield f'$ns_ at {since if since > -math.inf else min(0.0, until)!r} "$g({name}) start"\n'
+def _switches(name: str, way: Trajectory, first: float) -> Iterator[str]:
+    for since, until in way.lives.tolist() or [(first, first)]:
+        yield f'$ns_ at {max(since, first)!r} "$g({name}) start"\n'
         if until < math.inf:
             yield f'$ns_ at {until!r} "$g({name}) stop"\n'
 
