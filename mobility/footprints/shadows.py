@@ -15,15 +15,20 @@ import shapely
 from shapely.geometry.polygon import orient
 
 MOST_AT_ONCE = 1 << 20  # pairs of a line and a wall
+SAME_PLACE, SAME_DIRECTION = 0.05, 0.02  # m and radians within which two walls are one; OSM rounds to 1 cm
 
 
 class Footprint(NamedTuple):
-    """shape: a valid polygon, or a line, in m. wall_loss in dB, depth_loss in dB/m. terrain: not a building or wall."""
+    """shape: a valid polygon, or a line, in m. wall_loss in dB, depth_loss in dB/m. terrain: not a building or wall.
+
+    free_standing: its outline is the wall itself, as around a yard, so another outline there draws the same wall.
+    """
 
     shape: shapely.Geometry
     wall_loss: float
     depth_loss: float
     terrain: bool = False
+    free_standing: bool = False
 
     @property
     def solid(self) -> bool:
@@ -37,7 +42,7 @@ class Footprint(NamedTuple):
 
 
 class Shadows:
-    """The walls of one or more footprints, indexed. Where footprints touch or overlap, their losses add up."""
+    """The walls of one or more footprints, indexed. Losses add up, but a free-standing wall counts only once."""
 
     def __init__(self, footprints: Sequence[Footprint]) -> None:
         walls = [np.vstack([np.hstack((at[:-1], at[1:])) for at in one.outlines()]) for one in footprints]
@@ -46,6 +51,7 @@ class Shadows:
         self._first = np.cumsum(self._count) - self._count
         self._tail, self._head = np.vstack(walls).view(complex).T.copy()  # points as x + iy
         self._wall_loss = np.repeat([one.wall_loss for one in footprints], self._count)
+        self._free = np.repeat([one.free_standing for one in footprints], self._count)
         self._depth_loss = np.repeat([one.depth_loss * one.solid for one in footprints], self._count)
 
     def losses(self, start: np.ndarray, ends: np.ndarray) -> np.ndarray:
@@ -68,9 +74,28 @@ class Shadows:
             turn = head_side[hit] - tail_side[hit]  # positive where the line leaves a polygon
             share = _cross(tail[hit], head[hit]) / turn  # of the way; walls beyond its ends are included
             depth = np.sign(turn) * share.clip(0, 1) * np.abs(way[hit])  # exits minus entries: the length inside
-            loss = self._wall_loss[wall[hit]] * ((share > 0) & (share < 1)) + self._depth_loss[wall[hit]] * depth
-            totals.append(np.bincount(line[hit], loss, len(ends)))
+            crossed = (share > 0) & (share < 1)
+            loss = self._wall_loss[wall[hit]] * crossed + self._depth_loss[wall[hit]] * depth
+            total = np.bincount(line[hit], loss, len(ends))
+            if self._free[wall[hit := hit[crossed]]].any():
+                total -= self._repeated(line[hit], wall[hit], way[hit] * share[crossed], len(ends))
+            totals.append(total)
         return np.asarray(np.minimum(*totals).round(9))  # terms that cancel leave exactly 0
+
+    def _repeated(self, line: np.ndarray, wall: np.ndarray, at: np.ndarray, lines: int) -> np.ndarray:
+        """(lines,) in dB: what was counted too much. `at`: where a line crosses a wall, from the line's start.
+
+        Of walls in one place, the strongest free-standing one counts, or those of buildings together if they lose more.
+        """
+        angle = np.angle((self._head[wall] - self._tail[wall]) * at.conj()) % np.pi
+        parallel = _clusters(line, angle, SAME_DIRECTION)
+        same = _clusters(parallel, np.abs(at), SAME_PLACE / np.sin(angle).clip(SAME_DIRECTION))
+        loss, free = self._wall_loss[wall], self._free[wall]
+        counts = np.bincount(same, loss * ~free)
+        np.maximum.at(counts, same[free], loss[free])
+        whose = np.empty(len(counts), dtype=int)
+        whose[same] = line
+        return np.bincount(whose, np.bincount(same, loss) - counts, lines)
 
     def _candidates(self, start: np.ndarray, ends: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Indices of lines and walls: all walls of each footprint whose bounding box meets that of a line."""
@@ -78,6 +103,15 @@ class Shadows:
         count = self._count[footprint]
         offset = np.repeat(self._first[footprint] - (np.cumsum(count) - count), count)
         return np.repeat(line, count), offset + np.arange(len(offset))
+
+
+def _clusters(group: np.ndarray, value: np.ndarray, within: np.ndarray | float) -> np.ndarray:
+    """Numbers from 0, equal for the members of a group whose values follow each other closely."""
+    order = np.lexsort((value, group))
+    apart = (np.diff(group[order]) != 0) | (np.diff(value[order]) > np.broadcast_to(within, value.shape)[order[1:]])
+    numbers = np.zeros(len(order), dtype=int)
+    numbers[order[1:]] = np.cumsum(apart)
+    return numbers
 
 
 def _cross(a: np.ndarray, b: np.ndarray) -> np.ndarray:

@@ -87,7 +87,11 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
             remarks = [f"skipped features {feature.flaw or 'with an outline that crosses itself or has no extent'}"]
         else:
             wall, depth = _own_loss(path, feature, loss or (0.0, 0.0))
-            own = {(shape.normalize().wkb, wall, depth): Footprint(shape, wall, depth, not built) for shape in shapes}
+            yard = not has(feature.tags, "building") and (has(feature.tags, "barrier") or not depth)
+            own = {
+                (shape.normalize().wkb, wall, depth): Footprint(shape, wall, depth, not built, yard or not shape.area)
+                for shape in shapes
+            }
             remarks = [*_doubts(feature.tags, own.values()), *_doubts_of_kind(feature.tags, tag, own.values())]
             unread.tags(feature, asked)
             if len(own) < len(shapes) or any(key in found for key in own):

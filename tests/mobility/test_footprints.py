@@ -73,7 +73,7 @@ def test_losses_equal_those_of_intersecting_every_line_with_every_footprint():
         expected = sum(
             wall * shapely.get_num_coordinates(shapely.intersection(paths, shape.boundary if shape.area else shape))
             + depth * shapely.length(shapely.intersection(paths, shape))
-            for shape, wall, depth, _ in footprints
+            for shape, wall, depth, *_ in footprints
         )
         assert shadows.losses(start, ends) == pytest.approx(expected)
 
@@ -189,7 +189,7 @@ WOOD = '<tag k="natural" v="wood"/>'
             for no in ("", False, 0, "No", np.nan, "None", "NULL", "<NA>", "N")
         ),
         ([feature(tags={"building": "yes"}), feature("MultiLineString", tags={"highway": "path"})], [], ONE, "skipped"),
-        ([feature(), feature("LineString", square(1)[1:], name="road")], [], ONE + 18, "every polygon and line"),
+        ([feature(), feature("LineString", square(2)[1:], name="road")], [], ONE + 18, "every polygon and line"),
         ([feature(building="yes", layer=-1)], [], ONE, "may be underground"),
         ([feature(building="roof")], [("building", (1, 0))], 2, "no walls"),
         ([HUT], [("building", (5, 0)), ("building=hut", (1, 0))], 10, "all features with the tag building=hut"),
@@ -291,3 +291,44 @@ def test_damaged_files_are_read_or_refused(tmp_path_factory, text, data):
     other = data.draw(st.sampled_from(["", '""', '"1"', '"30"', '"inf"', "null", "[]", "{}", "0", "1e999", "9" * 400]))
     with suppress(TraceError):
         assert across(read(tmp_path_factory.getbasetemp(), text[:start] + other + text[end:])) >= 0
+
+
+def yard(west, east, south=-1, north=1, **tags):
+    """The sides are in units of 0.0001 degrees, about 11 m."""
+    corners = [(west, south), (east, south), (east, north), (west, north), (west, south)]
+    return feature("Polygon", [(np.array(corners) * 1e-4).tolist()], **tags)
+
+
+WALL, HOUSE_TAGS = {"barrier": "wall"}, {"building": "yes", "depth_loss": 0}
+
+
+@pytest.mark.parametrize(
+    ("features", "expected"),
+    [
+        ([yard(-1, 0, **WALL), yard(0, 1, **WALL)], 27),
+        ([yard(-1, 0, **WALL), yard(0, 1, -0.7, 2, **WALL)], 27),  # in part
+        ([yard(-1, 0, **WALL), yard(0.001, 1, **WALL)], 27),  # rounded to a centimeter
+        ([yard(-1, 0, **WALL), yard(0.05, 1, **WALL)], 36),  # two walls, half a meter apart
+        ([yard(-1, 0, **WALL), yard(0, 1, wall_loss=20, **WALL)], 49),
+        ([yard(-1, 0, depth_loss=1e-12, **WALL), yard(0, 1, depth_loss=1e-12, **WALL)], 27),
+        ([yard(-1, 0, depth_loss=0), yard(0, 1, depth_loss=0)], 27),
+        ([yard(-1, 0, **WALL), yard(0, 1, **HOUSE_TAGS)], 27),
+        ([yard(-1, 0, **HOUSE_TAGS), yard(0, 1, **HOUSE_TAGS)], 36),
+        ([yard(-1, 0, **HOUSE_TAGS), yard(0, 1, **HOUSE_TAGS), yard(0, 2, **WALL)], 45),
+    ],
+)
+def test_a_shared_wall_counts_once_except_between_buildings(tmp_path, features, expected):
+    shadows = read(tmp_path, collection(*features)).shadows
+    for a, b in (((-50, 0), (50, 0)), ((50, 3), (-50, -2))):
+        assert loss(shadows, a, b) == pytest.approx(expected)
+
+
+def test_a_path_through_the_corner_of_four_yards_crosses_two_walls_there():
+    yards = [shapely.box(x, y, x + 10, y + 10).exterior for x in (0, 10) for y in (0, 10)]
+    shadows = Shadows([Footprint(one, 9.0, 0.0, free_standing=True) for one in yards])
+    assert shadows.losses(np.array([5.0, 5]), np.array([[15.0, 15], [15, 5], [15, 5], [6, 6]])).tolist() == [
+        18,
+        9,
+        9,
+        0,
+    ]
