@@ -18,10 +18,10 @@ from pathlib import Path
 
 import tomli_w
 
-from emulation import clockdoubts, fieldlog
-from emulation.alignment import ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
+from emulation import clockdoubts, fieldlog, fieldsettings
+from emulation.alignment import WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
-from emulation.fieldsettings import contradictions
+from emulation.namesakes import Namesakes
 from emulation.records import AppendOnly
 from emulation.rundir import COMPLETE, RunDirectory
 from emulation.sleep import STEP, Jump, Sleeps
@@ -106,7 +106,7 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
             *_short(duration),
             *_notes(surveys, aligned, writer, gathered.sleeps),
             *unread,
-            *(_against(surveys, clocks, config) if told else [UNTOLD]),
+            *_settings(surveys, clocks, config if told else None),
         ]
         began = datetime.fromtimestamp(walls[-1][0], UTC) if walls else None
         made.manifest["started"] = began and began.isoformat(timespec="seconds")
@@ -292,7 +292,7 @@ class _Writer:
     def __init__(self, clocks: dict[LifeId, Clock], gathered: _Gathered) -> None:
         self.moved = 0
         self.untold = 0  # deliveries of what lives without a clock published
-        self.namesakes = 0  # deliveries of events that are not the published one of their name
+        self.namesakes = Namesakes({event: told for event, told in gathered.published.items() if told[0] in clocks})
         self.furthest = 0.0  # s that a delivery was moved
         self._clocks = clocks
         self._lives = gathered.lives
@@ -310,32 +310,29 @@ class _Writer:
                 clock, life = self._clocks.get(name), self._lives.get(name)
             if clock is None or life is None or line.record is None or number in found.wrong and number not in starts:
                 continue
-            record = line.record
+            if (record := self.namesakes.sift(name, line.record)) is None:
+                continue
             # a life begins with its start, also where that has a time that cannot be
             own = min(max(self._sleeps.time(name, record["t"]), life.first), life.last)
             record["t"] = max(round(clock.run_time(own), 6), 0.0)
-            if record["kind"] == "delivered":
-                record = self._deliver(record)
+            if record["kind"] in ("delivered", "forwarded") and record.get("published") is not None:
+                self._date(record)
             file.append(_written(record))
         file.flush()
 
-    def _deliver(self, record: Record) -> Record:
-        """By the run's time on both sides; what clocks a little off put before its publication is put there."""
-        # where its record is lost, the delivery says when it was published, by the publisher's clock
+    def _date(self, record: Record) -> None:
+        """Its publication by the run's time; a delivery that clocks a little off put before that is put there."""
+        # where its record is lost, this one says when it was published, by the publisher's clock
         by, at = self._published.get(record["event"], (publisher(record["event"]), record["published"]))
+        delivery = record["kind"] == "delivered"
         if by not in self._clocks:
-            self.untold += 1
-            return record
-        if abs(record["published"] - at) > ROUNDING:
-            self.namesakes += 1
-            return {key: record[key] for key in ("t", "node", "client", "event")} | {"kind": "falsely_delivered"}
-        began = max(round(self._clocks[by].run_time(self._sleeps.time(by, at)), 6), 0.0)
-        if record["t"] < began and record["event"] in self._published:  # else it may be forged
+            self.untold += delivery
+            return
+        record["published"] = began = max(round(self._clocks[by].run_time(self._sleeps.time(by, at)), 6), 0.0)
+        if delivery and record["t"] < began and record["event"] in self._published:  # else it may be forged
             self.moved += 1
             self.furthest = max(self.furthest, began - record["t"])
             record["t"] = began
-        record["published"] = began
-        return record
 
 
 def _scenario(name: str, nodes: Sequence[NodeId], duration: float, config: NodeConfig) -> str:
@@ -416,10 +413,14 @@ def _early(
             )
 
 
-def _against(surveys: dict[NodeId, Survey], clocks: dict[LifeId, Clock], config: NodeConfig) -> Iterator[str]:
-    """Settings that are not those of the nodes on this walk."""
+def _settings(surveys: dict[NodeId, Survey], clocks: dict[LifeId, Clock], config: NodeConfig | None) -> Iterator[str]:
+    """Settings that differ between the nodes on this walk, and given ones that are not theirs."""
     lives = {node: [life for life in found.lives if life.name in clocks] for node, found in surveys.items()}
-    for nodes, why in contradictions(lives, config):
+    yield from fieldsettings.mixed(lives, _of)
+    if config is None:
+        yield UNTOLD
+        return
+    for nodes, why in fieldsettings.contradictions(lives, config):
         yield (
             f"the settings that were given are not those of {_of(nodes)}: {why}; reasons for losses depend on them; "
             "pass the node.toml of these nodes with --config"
@@ -488,12 +489,7 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sle
             f"{_count(writer.moved, 'delivery', 'deliveries')} moved to the time of publication: clocks that are "
             f"a little off put them up to {1000 * writer.furthest:,.1f} ms before it"
         )
-    if writer.namesakes:
-        yield (
-            f"{_count(writer.namesakes, 'delivery', 'deliveries')} of events with the id of a recorded publication "
-            "but a different time: they were forged, or come from an earlier life with the same epoch; they count as "
-            "deliveries of events that were never published"
-        )
+    yield from writer.namesakes.notes()
     if writer.untold:
         yield (
             f"{_count(writer.untold, 'delivery', 'deliveries')} of events from lives that are not here: their "

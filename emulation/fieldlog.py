@@ -191,6 +191,7 @@ class Life:
     reports: array[float] = field(default_factory=lambda: array("d"))
     beacons: array[int] = field(default_factory=lambda: array("q"))  # sent, by each of these reports
     made: set[str] = field(default_factory=set)  # kinds of its records, and types of the messages that it sent
+    settings: dict[str, str] = field(default_factory=dict)  # those that all nodes need in common, if it recorded them
     movable: set[int] = field(default_factory=set)  # numbers of lines whose time is not their own
     others: set[LifeId] = field(default_factory=set)  # lives of this node that its lines name
     foreign: int = 0  # lines that name them
@@ -201,6 +202,8 @@ class Life:
         """Keep what a record shows of the node's settings."""
         if record["kind"] in schema.records():
             self.made.add(record["kind"])
+        if record["kind"] == "settings":
+            self.settings = {one["key"]: one["value"] for one in record["shared"]}
         if record["kind"] == "traffic":
             self.reports.append(record["t"])
             self.beacons.append(min(sum(row["messages"] for row in record["sent"] if row["type"] in BEACONS), ID[1]))

@@ -1,22 +1,24 @@
-"""Holds the settings that `collect` was given against what the nodes did: they may be another walk's, or another
-device's. Records do not state the settings, but many messages are sent only with one choice, and some intervals show.
+"""Holds the settings of the nodes against each other, and against those that `collect` was given: they may be another
+walk's, or another device's. Brokers record the settings that all must share. Where that record is missing, many
+messages are sent only with one choice, and some intervals show.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from statistics import median
 
 from emulation.fieldlog import FEW, HOLE, Life
 from node.config import NodeConfig
 from node.ids import NodeId
-from node.schema.config import keys
+from node.schema.config import as_text, keys
 from node.schema.secret import STAND_IN
 
 # factors between a recorded interval and that of the settings, from which on they are of other nodes
 REPORTS, BEACONS = 1.5, 1.2
+LONGEST = 32  # characters of a recorded value in a note
 _PULLS = ("subscriber_pull", "publisher_pull", "combined")
 _FILTERING = ("subscription", "hierarchical", "leased", "wrapped", "colored")
 # key -> a type of message or a kind of record -> the values with which a node makes it
@@ -53,15 +55,42 @@ def contradictions(lives: Mapping[NodeId, Sequence[Life]], config: NodeConfig) -
         odd = {node: seconds for node, own in lives.items() if (seconds := found(own)) and not low < seconds < high}
         if odd:
             yield list(odd), f"node.{key} = {getattr(config, key):g}, but {what} every {odd[min(odd)]:.3g} s"
+    stated = _stated(lives)
+    for key, found_at in stated.items():
+        for text, nodes in found_at.items():
+            if text != as_text(value := getattr(config, key)):
+                yield nodes, f"node.{key} = {json.dumps(value)}, but {text[:LONGEST]} is on record"
     for key, signs in SIGNS.items():
         value, choices = getattr(config, key), keys()[key].choices
         if choices and value not in choices:  # a part from outside may send anything
             continue
         for sign, values in signs.items():
-            nodes = [node for node, own in lives.items() if any(sign in life.made for life in own)]
+            nodes = [
+                node
+                for node, own in lives.items()
+                if any(sign in life.made and key not in life.settings for life in own)
+            ]
             if nodes and value not in values:
                 yield nodes, f"node.{key} = {json.dumps(value)}, but {_shown(sign)}"
                 break
+
+
+def mixed(lives: Mapping[NodeId, Sequence[Life]], named: Callable[[list[NodeId]], str]) -> Iterator[str]:
+    """A note for each key that all nodes must share, but did not. `named` words a list of nodes."""
+    for key, found_at in _stated(lives).items():
+        if len(found_at) > 1:
+            values = ", but ".join(f"{text[:LONGEST]} at {named(nodes)}" for text, nodes in found_at.items())
+            yield f"node.{key} was {values}, so events may have been lost; give all nodes the same value"
+
+
+def _stated(lives: Mapping[NodeId, Sequence[Life]]) -> dict[str, dict[str, list[NodeId]]]:
+    """Key -> value -> the nodes that recorded it."""
+    found: dict[str, dict[str, list[NodeId]]] = {key.name: {} for key in keys().values() if key.shared}
+    for key, found_at in found.items():
+        for node, own in lives.items():
+            for text in dict.fromkeys(life.settings[key] for life in own if key in life.settings):
+                found_at.setdefault(text, []).append(node)
+    return found
 
 
 def _shown(sign: str) -> str:

@@ -2,7 +2,8 @@
 
 Nodes with leases, advertisements, hierarchical routing or simple forwarding send SETTINGS over each new link. Other
 nodes only reply, to SETTINGS or to a message that none of their parts takes, so a network without these features sends
-nothing extra. The link stays open, which lets you change one node at a time.
+nothing extra. The link stays open, which lets you change one node at a time. Parts that send the same messages go
+unnoticed here; `collect` compares all shared settings.
 
 Nodes with different trees or roots form no link. Their beacons, and the messages that no part takes, give them away.
 """
@@ -13,18 +14,24 @@ from node import wire
 from node.config import NodeConfig
 from node.ids import LinkId, NodeId
 from node.memory import Once
+from node.schema.config import defaults
 from node.seams import AcknowledgedChannels, Host, LinkMessages
 
 REMEMBERED = 256  # links, and reported differences
 LONGEST = 32  # bytes of a value, as in schema/messages.toml
 _TELLING = {("advertisements", "on"), ("forwarding", "simple"), ("strategy", "hierarchical")}
+_COMMON = ("strategy", "forwarding", "advertisements")
+# Keys of the parts that only subscription forwarding has. SETTINGS leaves out defaults at the end.
+_PARTS = ("recovery", "reconcile", "optimize", "make_before_break")
 # Messages outside links that a node sends only with this tree.
 _OF_TREE = {wire.Join: "maodv", wire.Rreq: "maodv", wire.AskPlace: "colored", wire.Flood: "none"}
 
 
 def shared(config: NodeConfig) -> dict[str, str]:
     """The settings that all nodes should have in common, as text by key."""
-    values = {key: getattr(config, key) for key in ("strategy", "forwarding", "advertisements")}
+    values = {key: getattr(config, key) for key in _COMMON}
+    if config.strategy == "subscription":
+        values |= {key: getattr(config, key) for key in _PARTS}
     if config.strategy in ("leased", "wrapped"):
         values |= {key: f"{getattr(config, key):g}" for key in ("lease", "refresh")}
         values["hierarchical"] = str(config.hierarchical).lower()
@@ -56,13 +63,34 @@ class Agreement:
     def tell(self, link: LinkId) -> None:
         """Send SETTINGS, once for each link."""
         if self._told.first_time(link):
-            self._channels.send([link], wire.Settings(tuple(self._ours.values())))
+            told = dict(self._ours)
+            while (last := next(reversed(told))) in _PARTS and told[last] == defaults()[last]:
+                del told[last]
+            self._channels.send([link], wire.Settings(tuple(told.values())))
 
     def _received(self, link: LinkId, message: wire.Settings) -> None:
         self.tell(link)
         neighbor = link.far_end(self._station.me.node)
-        for (key, ours), theirs in zip(self._ours.items(), message.values):
-            self._compare(neighbor, key, ours, theirs)
+        theirs = dict(zip(self._ours, message.values))
+        if "subscription" in (strategies := {theirs.get("strategy"), self._ours["strategy"]}):
+            if len(strategies) == 1:
+                theirs |= {key: defaults()[key] for key in _PARTS if key not in theirs}
+            else:  # the later values are of other keys
+                theirs = {key: theirs[key] for key in _COMMON if key in theirs}
+        for key, value in theirs.items():
+            self._compare(neighbor, key, self._ours[key], value)
+
+    def watching(self, handlers: LinkMessages) -> LinkMessages:
+        """Handlers that stand in for these. The routing takes tagged events, but only a node that pulls tags them."""
+        handler = handlers.get(wire.TaggedEvent)
+        if handler is None or self._station.config.recovery not in ("none", "push"):
+            return {}
+
+        def tagged(link: LinkId, message: wire.Message) -> None:
+            self.tell(link)
+            handler(link, message)
+
+        return {wire.TaggedEvent: tagged}
 
     def misplaced(self, neighbor: NodeId, message: wire.Message) -> None:
         """No part takes this message of a two-way neighbor."""

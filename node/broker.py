@@ -135,6 +135,7 @@ class Broker:
             **self.reconciler.link_messages,
             **self.sessions.link_messages,
             **self._agreement.link_messages,
+            **self._agreement.watching(self.routing.link_messages),
         }
         if self.recovery is not None:
             self._link |= self.recovery.link_messages

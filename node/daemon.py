@@ -13,6 +13,7 @@ import random
 import signal
 import time
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -26,6 +27,7 @@ from node.ids import Epoch
 from node.journal import JournaledBroker
 from node.roaming.device import Device
 from node.routing.flooding import TOO_LARGE
+from node.schema.config import shared
 from node.settings import MEGABYTE, Settings
 from node.shell import DaemonError, garbage, keyfile, roster, say
 from node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
@@ -99,6 +101,9 @@ async def _main(settings: Settings) -> None:
 
 
 def _announce(settings: Settings, port: Port) -> None:
+    port.record(
+        "settings", shared=[{"key": key, "value": value} for key, value in shared(asdict(settings.config)).items()]
+    )
     say(f"node {settings.node}, epoch {port.epoch}, on {port.radio.describe()}")
     if not settings.keyed:
         say("no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`")

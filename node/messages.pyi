@@ -346,7 +346,7 @@ class InColor(_InColor, Message):
     """An event that follows the tree and the tables of one color."""
 
 class _Settings(NamedTuple):
-    values: tuple[str, ...]  # strategy, forwarding, advertisements; with leases also lease, refresh, and hierarchical or root
+    values: tuple[str, ...]  # strategy, forwarding, advertisements; with leases also lease, refresh, and hierarchical or root; with strategy subscription also recovery, reconcile, optimize and make_before_break, without defaults at the end
 
 class Settings(_Settings, Message):
     """The sender's routing settings, once per link, so that the receiver can report a difference."""

@@ -234,6 +234,7 @@ class Strategy:
                     "event": str(id_of(event)),
                     "from": None if arrival is None else str(arrival),
                     "to": [str(link) for link in links],
+                    "published": round(event.published, 6),
                 },
             )
         onward: wire.Message = event._replace(hops=min(event.hops + 1, MAX_HOPS))

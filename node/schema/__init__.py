@@ -89,6 +89,7 @@ class RecordSchema(NamedTuple):
     kind: str
     doc: str
     fields: dict[str, RecordType]
+    optional: tuple[str, ...] = ()
 
 
 UNSIGNED = {"u8": 8, "u16": 16, "u32": 32, "u64": 64, "node": 32, "epoch": 32}
@@ -272,7 +273,7 @@ def records() -> dict[str, RecordSchema]:
                 fields[name] = parse_record_type(text)
             except ValueError as error:
                 raise SchemaError(f"records.toml: [{kind}] {name}: type {text!r}: {error}") from None
-        found[kind] = RecordSchema(kind, table["doc"], fields)
+        found[kind] = RecordSchema(kind, table["doc"], fields, tuple(table.get("optional", ())))
     return found
 
 
@@ -286,7 +287,7 @@ def faults(record: dict[str, Any]) -> list[str]:
     if type(record.get("t")) not in (int, float) or type(record.get("node")) is not int:
         wrong.append(f"{kind}: t (a number) and node (an int) belong in every record")
     expected = schema.fields.keys() | {"t", "node", "kind"}
-    wrong += [f"{kind}.{name}: is missing" for name in sorted(expected - record.keys())]
+    wrong += [f"{kind}.{name}: is missing" for name in sorted(expected - {*record, *schema.optional})]
     wrong += [f"{kind}.{name}: no such field" for name in sorted(record.keys() - expected)]
     for name, wanted in schema.fields.items():
         if name in record:

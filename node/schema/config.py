@@ -46,6 +46,7 @@ class Key(NamedTuple):
     needs: str = ""  # `with`
     keys: tuple[str, ...] = ()
     choices: Mapping[str, Choice] = {}
+    shared: bool = False
 
     @property
     def python(self) -> type:
@@ -60,7 +61,7 @@ class Supply(NamedTuple):
 
 
 _PYTHON: dict[str, type] = {"int": int, "float": float, "bool": bool, "text": str, "choice": str}
-_KEY = {"type", "default", "range", "at_least", "at_most", "longest", "unit", "doc", "with", "keys", "choices"}
+_KEY = set("type default range at_least at_most longest unit doc shared with keys choices".split())
 _CHOICE = {"doc", "part", "supplies", "needs", "excludes", "keys"}
 OPEN = ("strategy", "reconcile")  # keys that take choices from outside the checkout
 LEAST_REPLAY = 1.0  # s of replay_window with advertisements
@@ -201,6 +202,7 @@ def _key(name: str, table: Mapping[str, Any]) -> Key:
         table.get("with", ""),
         tuple(table.get("keys", ())),
         choices,
+        table.get("shared", False),
     )
 
 
@@ -330,6 +332,17 @@ def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
         yield ("variant",), 'node.forwarding = "covering" or "merging"'
     if values["forwarding"] == "flooding":
         yield ("hierarchical", "replay_window", "hop_delay_min"), "subscriptions that are forwarded"
+
+
+def shared(values: Mapping[str, Any]) -> dict[str, str]:
+    """The settings that all nodes need in common and that this configuration uses, as text by key."""
+    unused = {name for names, _ in idle(values) for name in names}
+    return {name: as_text(values[name]) for name, key in keys().items() if key.shared and name not in unused}
+
+
+def as_text(value: object) -> str:
+    """A setting's value, the same for 30 and 30.0."""
+    return str(value).lower() if isinstance(value, bool) else value if isinstance(value, str) else f"{value:.10g}"
 
 
 def used(name: str) -> tuple[str, ...]:

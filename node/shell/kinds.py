@@ -8,6 +8,7 @@ from collections.abc import Mapping
 OF_THE_SHELL = {
     "clock",
     "machine_clock",
+    "settings",
     "interface",
     "datagram_sent",
     "datagram_heard",

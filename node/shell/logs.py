@@ -47,6 +47,7 @@ STANDING = {
     "interface": (),
     "clock": (),
     "machine_clock": (),
+    "settings": (),
 }
 ENDS = {
     "unsubscribed": "subscribed",

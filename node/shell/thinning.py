@@ -18,7 +18,8 @@ STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for 
 # Who wanted what, what was published and delivered, the tree, the clocks, and what is known to be missing.
 PRECIOUS = frozenset(
     """node_started node_stopped subscribed unsubscribed advertised unadvertised published delivered undelivered
-    link_gained link_lost tree_state clock machine_clock datagram_sent continued records_lost records_thinned""".split()
+    link_gained link_lost tree_state clock machine_clock settings datagram_sent continued records_lost
+    records_thinned""".split()
 )
 DELIVERIES = frozenset({"delivered", "undelivered"})  # precious, but any publisher can cause them
 # Precious, but any neighbor can cause them. They can go as far as nothing later depends on them.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import closing
-from itertools import permutations
+from itertools import combinations, permutations
 
 import pytest
 import trio
@@ -121,3 +121,54 @@ def test_a_node_without_a_tree_notices_one_that_asks_nothing_of_it():
     world.link(1, 2)
     world.run(10)
     assert [(one["node"], one["setting"]) for one in world.of_kind("settings_differ")] == [(2, "tree")]
+
+
+@pytest.mark.parametrize(
+    ("key", "first", "second"),
+    [
+        *(("recovery", *two) for two in combinations(("none", "push", "subscriber_pull"), 2)),
+        ("recovery", "none", "publisher_pull"),
+        ("recovery", "none", "combined"),
+        *(("optimize", "none", one) for one in ("ci", "mst", "mit", "associativity")),
+        ("optimize", "ci", "associativity"),
+        ("recovery", "combined", "combined"),
+        ("optimize", "ci", "ci"),
+    ],
+)
+def test_different_recoveries_and_optimizers_are_told_apart_once_they_work(key, first, second):
+    world = pair({key: first}, {key: second})
+    for broker in (world.brokers[0], world.brokers[1]):
+        broker.attach("app", lambda event: None)
+        broker.subscribe("app", "a = 1")
+    world.run(1)
+    for broker in (world.brokers[0], world.brokers[1]):
+        broker.publish("app", {"a": 1})
+    world.run(8)
+    found = sorted(
+        (one["node"], one["setting"], one["ours"], one["theirs"]) for one in world.of_kind("settings_differ")
+    )
+    assert found == [(0, key, first, second), (1, key, second, first)] * (first != second)
+    sent = {one["type"] for record in world.of_kind("traffic") for one in record["sent"]}
+    assert ("SETTINGS" in sent) == (first != second)
+
+
+@pytest.mark.parametrize("reconcile", ["notified", "informed", "path"])
+def test_different_reconcilers_are_told_apart_after_a_repair(reconcile):
+    world = RadioWorld(4, reconcile=reconcile)
+    world.crash(1)
+    world.config = NodeConfig()
+    world.boot(1)
+    world.link(0, 2, 3)
+    world.link(0, 1)
+    world.run(10)
+    world.link(1, 3)
+    world.run(4)
+    world.unlink(2, 3)
+    world.run(8)
+    found = {(one["node"] == 1, one["setting"], one["theirs"]) for one in world.of_kind("settings_differ")}
+    assert found == {(False, "reconcile", "timed"), (True, "reconcile", reconcile)}
+
+
+def test_the_values_of_another_strategy_are_not_taken_for_other_keys():
+    world = pair(LEASED, {"recovery": "push", "reconcile": "strawman"})
+    assert [one["setting"] for one in world.of_kind("settings_differ")] == ["strategy"] * 2

@@ -240,6 +240,7 @@ def test_a_journal_of_the_field_replays_on_the_desk(three):
         text=True,
     )
     assert "all the same" in replayed.stdout, replayed.stdout + replayed.stderr
+    assert [{"key": "recovery", "value": "none"} in one["shared"] for one in a.kinds("settings")] == [True]
 
 
 @pytest.mark.needs("ip", "nsenter")

@@ -210,7 +210,9 @@ def test_an_event_goes_to_matching_links_except_the_one_it_came_from():
     core.receive(links[1], event())
     assert core.sent == [((links[2],), event(hops=2))]
     assert core.delivered == [("c", event())]
-    assert core.env.of_kind("forwarded") == [{"event": "9.1.1", "from": str(links[1]), "to": [str(links[2])]}]
+    assert core.env.of_kind("forwarded") == [
+        {"event": "9.1.1", "from": str(links[1]), "to": [str(links[2])], "published": event().published}
+    ]
     core.receive(links[2], event())
     assert len(core.sent) == 1 and len(core.delivered) == 1
     assert core.env.of_kind("duplicate") == [{"event": "9.1.1", "link": str(links[2])}]

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import asdict
+
 import pytest
 
 from analysis import run as runs
-from analysis.findings import findings
+from analysis.findings import Findings, findings
 from analysis.local import Local
+from emulation import records
 from emulation.collect import collect
 from node import schema
+from node.config import NodeConfig
+from node.schema.config import shared
 from tests.system.test_collect import WALK, a_life, record, write
 
 
@@ -93,3 +98,68 @@ def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reaso
     notes(tmp_path, n0=life)
     said = "\n".join(findings(Local(), runs.read(tmp_path / "run")).notes)
     assert (f"{reason} (7); unless" in said) == (reason not in ("copy", "unproven"))
+
+
+def on_the_way(folder, claimed) -> tuple[str, list[dict], Findings]:
+    """Node 1's fortieth event is not delivered. Node 0 passes on one with its id, which then comes again."""
+    event, link = "1.100.40", "0-2.00000001"
+    stated = {} if claimed is None else {"published": claimed}
+    way = [
+        record(40.1, 0, "forwarded", event=event, to=[link], **{"from": None}, **stated),
+        record(40.2, 0, "duplicate", event=event, link=link),
+        record(40.3, 0, "event_dropped", event=event, link=link, reason="overflow"),
+    ]
+    life = sorted([*(r for r in a_life(0, 1) if r.get("event") != event), *way], key=lambda r: r["t"])
+    said = notes(folder, n0=life, n1=a_life(1, 0))
+    kept = [one for one in records.read(folder / "run" / "nodes" / "0.jsonl") if one.get("event") == event]
+    return said, kept, findings(Local(), runs.read(folder / "run"))
+
+
+@pytest.mark.parametrize(("claimed", "forged"), [(3.0, True), (1e300, True), (40.0, False), (None, False)])
+def test_the_way_of_a_forged_event_is_not_that_of_the_real_one(tmp_path, claimed, forged):
+    said, kept, found = on_the_way(tmp_path, claimed)
+    assert ("3 records on forwarding, duplicates and drops of events with the id" in said) == forged
+    assert len(kept) == (0 if forged else 3) and found.numbers["duplicates"] == (not forged)
+    assert not any("lacks" in note or "impossible" in note for note in found.notes)
+
+
+def test_a_node_that_passes_on_both_events_keeps_the_way_of_the_real_one(tmp_path):
+    way = [
+        record(t, 0, "forwarded", event="1.100.40", to=[], published=claimed, **{"from": None})
+        for t, claimed in ((20.5, 20.5), (40.005, 40.0))
+    ]
+    way.append(record(41, 0, "duplicate", event="1.100.40", link=None))
+    said = notes(tmp_path, n0=sorted([*a_life(0, 1), *way], key=lambda r: r["t"]), n1=a_life(1, 0))
+    kept = [one for one in records.read(tmp_path / "run" / "nodes" / "0.jsonl") if one.get("event") == "1.100.40"]
+    assert "1 record on forwarding" in said and [one["kind"] for one in kept] == ["delivered", "forwarded", "duplicate"]
+    assert kept[0]["published"] == kept[1]["published"]
+
+
+def set_up(node: int, **values) -> list[dict]:
+    life = a_life(node, 1 - node, until=15)
+    told = [{"key": key, "value": value} for key, value in shared(asdict(NodeConfig(**values))).items()]
+    return [life[0], record(0, node, "settings", shared=told), *life[1:]]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "said"),
+    [
+        ({}, {"recovery": "push"}, "node.recovery was none at node 0, but push at node 1"),
+        ({}, {"reconcile": "strawman"}, "node.reconcile was timed at node 0, but strawman at node 1"),
+        ({"optimize": "ci"}, {"optimize": "mst"}, "node.optimize was ci at node 0, but mst at node 1"),
+        ({"optimize": "ci"}, {"optimize": "ci", "optimize_filter": 999}, "node.optimize_filter was 768 at node 0"),
+        ({}, {"leader_interval": 9}, "node.leader_interval was 2 at node 0, but 9 at node 1"),
+        ({}, {"leader_interval": 2, "lease": 99, "optimize_filter": 999, "channel_queue": 5000}, ""),
+    ],
+)
+def test_settings_that_nodes_do_not_share_are_named_by_collect_and_the_analysis(tmp_path, first, second, said):
+    lines = notes(tmp_path, n0=set_up(0, **first), n1=set_up(1, **second)).splitlines()
+    for told in (lines, findings(Local(), runs.read(tmp_path / "run")).notes):
+        assert [said in note for note in told if "the same value" in note] == [True] * bool(said)
+
+
+@pytest.mark.parametrize("given", ["mst", "ci", "none"])
+def test_given_settings_are_held_against_the_recorded_ones(tmp_path, given):
+    folder = write(tmp_path / "in", n0=set_up(0, optimize="mst"), n1=set_up(1, optimize="mst"))
+    said = "\n".join(collect([folder], tmp_path / "run", NodeConfig(optimize=given)).notes)
+    assert (f'not those of nodes 0, 1: node.optimize = "{given}", but mst is on record' in said) == (given != "mst")
