@@ -44,6 +44,11 @@ class GaussMarkov(SpeedRangeModel):
     def notes(self, duration: float) -> Iterator[str]:
         if not (self.bounce and self.uniformSpeed):
             yield from short_ignore(self.ignore, 20 * self.updateFrequency)
+        if self.angleStdDev >= 2:  # little is left of the last heading
+            yield (
+                f"angleStdDev: {self.angleStdDev:g} is in radians, so each heading is nearly random; give "
+                f"{math.radians(self.angleStdDev):.3g} for {self.angleStdDev:g} degrees"
+            )
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
         return (collect(self._path(stream), duration) for stream in streams(count, seed))

@@ -138,6 +138,23 @@ def test_times_of_the_trace_in_a_log_are_told(tmp_path):
 
 
 @pytest.mark.parametrize(
+    ("rows", "tail", "told"),
+    [((2, 50, 190), "", "= 2 is 102 s"), ((110, 120), CRASH, "= 110 is 210 s"), ((2, 50), "", None)],
+    ids=["of the whole trace", "beside an earlier fault", "of the run"],
+)
+def test_a_log_may_have_the_clock_of_its_trace_whatever_else_has(tmp_path, rows, tail, told):
+    (tmp_path / "t.movements").write_text("".join(f"0 0 {y} 300 90 {y}\n" for y in (0, 30, 60)))
+    (tmp_path / "log.csv").write_text("time,host,kind\n" + "".join(f"{time},cid,temp\n" for time in rows))
+    (tmp_path / "x.toml").write_text(
+        "[run]\nduration = 150\n[mobility]\ntrace = 't.movements'\nstart = 100\n"
+        "[workload]\nlog = 'log.csv'\n[hosts]\nnames = ['ann', 'bob', 'cid']\n" + EVERYTHING + tail
+    )
+    found = [note for note in runner.notes(topologies.load(tmp_path / "x.toml")) if note.startswith("mobility.start")]
+    begins = "mobility.start: all times of the scenario are relative to it: the first row of workload.log"
+    assert found == ([f"{begins} {told} of the trace"] if told else [])
+
+
+@pytest.mark.parametrize(
     ("log", "tail", "told"),
     [
         (PLAIN + "16,bob,temp,2", "", "the last line has no line end"),

@@ -67,6 +67,7 @@ def test_errors_name_the_key_as_it_was_written(model, keys, expected):
     [
         ("random_direction", {"ignore": 10}, "mobility.ignore: 10 s is probably too short"),
         ("gauss_markov", {"ignore": 0}, "mobility.ignore: 0 s is probably too short"),
+        ("gauss_markov", {"angleStdDev": 5}, "give 0.0873 for 5 degrees"),
         ("rpgm", {"maxpause": 9000}, "mobility.pause: up to 9000 s"),
         ("manhattan_grid", {"meanSpeed": 50}, "mobility.meanSpeed: up to 50.4 m/s"),
         ("manhattan_grid", {"turnProb": 0}, "mobility.turnProb: 0"),

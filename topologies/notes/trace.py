@@ -155,13 +155,19 @@ def _contact_times(links: np.recarray, start: float, end: float) -> Iterator[str
 
 
 def _two_clocks(scenario: Scenario, start: float) -> Iterator[str]:
-    """Times of the scenario that could all be meant as times of the trace."""
+    """Times of the scenario, or of its log alone, that could all be meant as times of the trace."""
     rows = (*scenario.faults, *scenario.workload.subscribe, *scenario.workload.publish)
     times = [(row.at, "at") for row in rows if row.at > 0]
     if scenario.workload.kinds and scenario.workload.start > 0:
         times.append((scenario.workload.start, "workload.start"))
-    times += [(row.time, "the first row of workload.log") for row in publications.of(scenario)[:1]]
-    if start > 0 and times and min(times)[0] >= start:
+    log = publications.of(scenario)
+    first_row = [(row.time, "the first row of workload.log") for row in log[:1]]
+    times += first_row
+    if log and min(times)[0] < start and (log[0].time >= start or log[-1].time >= scenario.run.duration):
+        times = first_row  # a log is recorded with its trace, and the rest is written by hand
+    elif not times or min(times)[0] < start:
+        return
+    if start > 0:
         first, what = min(times)
         yield (
             f"mobility.start: all times of the scenario are relative to it: {what} = {first:g} is "
