@@ -177,7 +177,7 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
     # "none" would suggest that there were no retries, or that cut captures were compared and agree
     untold = {"rates", *(["disagreements"] if run is not None and run.manifest.get("captures_cut") else [])}
     for name, table in tables.items():
-        if name == "disagreements" and run is not None and set(store.asked(run).hosts) <= {None}:
+        if name == "disagreements" and not len(table) and run is not None and set(store.asked(run).hosts) <= {None}:
             yield f"\n{TITLES[name]}: not compared, because no capture is named after a host, as 3.pcap is"
         elif name not in untold or len(table):
             yield _table(TITLES[name], ordered(name, table))
