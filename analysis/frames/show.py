@@ -177,7 +177,7 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
     # "none" would suggest that there were no retries, or that cut captures were compared and agree
     untold = {"rates", *(["disagreements"] if run is not None and run.manifest.get("captures_cut") else [])}
     for name, table in tables.items():
-        if name == "disagreements" and not len(table) and run is not None and set(store.asked(run).hosts) <= {None}:
+        if name == "disagreements" and run is not None and set(store.asked(run).hosts) <= {None}:
             yield f"\n{TITLES[name]}: not compared, because no capture is named after a host, as 3.pcap is"
         elif name not in untold or len(table):
             yield _table(TITLES[name], ordered(name, table))
@@ -226,7 +226,7 @@ def of_run(
         told["doubled"] = told["doubled"].filter(pc.is_in(told["doubled"]["capture"], pa.array(sniffers, pa.int64())))
     tables = {**walk(told, ask)._asdict(), "disagreements": store.compare(run, told, ask)}
     _write(tables, out)
-    return tables, _counts(told), _capture_notes(told, ask, _astray(told, ask, run))
+    return tables, _counts(told), _capture_notes(told, ask, [*_astray(told, ask, run), *_strangers(told, ask, run)])
 
 
 def _astray(told: Mapping[str, pa.Table], ask: Asked, run: Run) -> Iterator[str]:
@@ -239,6 +239,17 @@ def _astray(told: Mapping[str, pa.Table], ask: Asked, run: Run) -> Iterator[str]
             yield (
                 f"{ask.captures[row['capture']]} has datagrams from {first:,.0f} to {last:,.0f} s of a run of "
                 f"{run.duration:,.0f} s: its clock was wrong, or it covers other times too; all its frames count"
+            )
+
+
+def _strangers(told: Mapping[str, pa.Table], ask: Asked, run: Run) -> Iterator[str]:
+    """Notes on sniffers that heard another network. What the hosts heard of one is among the disagreements."""
+    heard = told["signals"].group_by("capture", use_threads=False).aggregate([("sender", "distinct")])
+    for row in heard.sort_by("capture").to_pylist():
+        if ask.hosts[row["capture"]] is None and (odd := sorted(set(row["sender_distinct"]) - run.hosts.keys())):
+            yield (
+                f"{ask.captures[row['capture']]} has datagrams of nodes that are not hosts of this run "
+                f"({runs.some(odd)}): their messages, airtime and events count too"
             )
 
 

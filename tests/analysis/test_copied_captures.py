@@ -51,4 +51,4 @@ def test_a_sniffer_alone_does_not_pass_for_agreement_with_the_records(tmp_path):
 
 def test_a_sniffer_alone_shows_nodes_that_are_not_of_the_run(tmp_path):
     text = printed(tmp_path, "walk.pcap", made.pcap([*BEACONS[:9], made.radiotap(7, made.hello(7, 1))], 127))
-    assert "7  datagrams of a node without records" in text
+    assert "walk has datagrams of nodes that are not hosts of this run (7)" in text
