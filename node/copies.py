@@ -6,7 +6,9 @@ counter. A copy is therefore accepted only if its unicast is missing, and its re
 last while unicasts get lost, in the direction in which they do, and end by themselves.
 
 A stranger can let just those unicasts through that have a copy, so that none is ever missed. A link would then carry
-one datagram per timeout. So a node that has to repeat itself again and again also starts copies unasked.
+one datagram per timeout. So a node that has to repeat itself again and again also starts copies unasked, if it hears
+the neighbor in between. One that has left is silent. A stranger cannot make it seem so: a repetition asks for a copy of
+its answer.
 
 On a link that is merely weak, the radio's own repetitions make the unicast the better of the two. It is left out only
 for a challenge or reply beyond the station's rate.
@@ -35,6 +37,7 @@ class _Neighbor:
     luck: Bucket
     asked_at: float = -math.inf  # when it last asked for copies
     repeated_at: float = -math.inf  # when we last repeated a unicast to it
+    heard_since: bool = False  # since that repetition
     served_until: float = -math.inf  # with copies
     missed_at: float = -math.inf  # when a copy last came without its unicast
     recorded_at: float = -math.inf
@@ -56,9 +59,9 @@ class Copies:
         """The next unicast to this node repeats one that got no answer. Those of one instant count once."""
         self.once(to, asking=True)
         now, neighbor = self._env.now(), self._neighbor(to)
-        if 0 < now - neighbor.repeated_at < LASTS:
+        if neighbor.heard_since and 0 < now - neighbor.repeated_at < LASTS:
             neighbor.served_until = now + LASTS
-        neighbor.repeated_at = now
+        neighbor.repeated_at, neighbor.heard_since = now, False
 
     def _neighbor(self, node: NodeId) -> _Neighbor:
         neighbor = self._neighbors.get(node) or _Neighbor(Bucket(*BAD_LUCK, self._env.now()))
@@ -66,7 +69,9 @@ class Copies:
         return neighbor
 
     def accepted(self, sender: NodeId, flags: int) -> None:
-        """Note the header's flags of a new datagram from a proven life."""
+        """Note a new datagram from a proven life, and its header's flags."""
+        if known := self._neighbors.get(sender):
+            known.heard_since = True
         if not flags & (wire.COPY | wire.ASKING):
             return
         now, neighbor = self._env.now(), self._neighbor(sender)

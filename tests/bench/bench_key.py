@@ -1,8 +1,8 @@
 """What the group key costs in `sim`: park-30 without and with it, as it is and with fast hosts.
 
 Run by name: python tests/bench/bench_key.py [--write]
---write puts the table into docs/security.md. Time is virtual, so the machine's load changes nothing. It takes about two
-processor minutes.
+--write puts the tables into docs/security.md. Time is virtual, so the machine's load changes nothing. It takes about
+four processor minutes.
 """
 
 from __future__ import annotations
@@ -11,6 +11,9 @@ import argparse
 import statistics
 import sys
 import tomllib
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -18,10 +21,12 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from emulation.studies import simulators  # noqa: E402
+from node import wire  # noqa: E402
+from node.station import Station  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_key.py --write"
-SEEDS = (1, 2, 3)
+SEEDS = range(1, 7)
 ROWS: dict[str, dict[str, object]] = {
     "park-30": {},
     "at 5 to 15 m/s, 90 s": {"mobility.speed": [5, 15], "mobility.pause": [0, 0], "run.duration": 90},
@@ -31,12 +36,20 @@ HEAD = (
     "| change by seed, points | 95 % latency, ms |\n|---|---|---|---|---|---|---|"
 )
 BYTES = "paid_bytes_per_host_second"
+TAGS, CALLS, HANDSHAKES, COPIES = CAUSES = (
+    "tags",
+    "calls and replies on beacons",
+    "other challenges and replies",
+    "copies",
+)
+REST = "all other bytes"
+CAUSES_HEAD = f"| scenario | {' | '.join(CAUSES)} | together | by seed |\n" + "|---" * (len(CAUSES) + 3) + "|"
+SCENARIO = tomllib.loads((ROOT / "topologies" / "park-30.toml").read_text())
 
 
 def numbers(changes: dict[str, object]) -> dict[str, Any]:
     """Of one run of park-30 with these changes."""
-    tables = tomllib.loads((ROOT / "topologies" / "park-30.toml").read_text())
-    given = {f"{name}.{key}": value for name, table in tables.items() for key, value in table.items()}
+    given = {f"{name}.{key}": value for name, table in SCENARIO.items() for key, value in table.items()}
     result = simulators.done(given | {"run.capture": False} | changes)
     if "failed" in result:
         sys.exit(str(result["failed"]))
@@ -45,10 +58,51 @@ def numbers(changes: dict[str, object]) -> dict[str, Any]:
     return result["numbers"]
 
 
-def line(name: str) -> str:
-    off, on = (
-        [numbers(ROWS[name] | {"run.seed": seed} | key) for seed in SEEDS] for key in ({}, {"node.secret": "emulated"})
-    )
+@contextmanager
+def counting() -> Iterator[Counter[str]]:
+    """The bytes that keyed nodes send meanwhile, after the warm-up and by cause. Records do not tell a copy from its
+    unicast."""
+    sent: Counter[str] = Counter()
+    encoded, handshake = Station._encoded, (wire.Challenge, wire.Reply)
+
+    def counted(station: Station, messages: tuple[wire.Message, ...], *more: Any) -> bytes:
+        datagram = encoded(station, messages, *more)
+        if station.env.now() < SCENARIO["run"]["warm_up"]:
+            return datagram
+        if isinstance(messages[0], handshake):
+            sent[HANDSHAKES] += len(datagram)
+        elif wire.flags_of(datagram) & wire.COPY:
+            sent[COPIES] += len(datagram)
+        else:
+            tag = wire.overhead(tagged=True) - wire.overhead()
+            riders = sum(wire.encoded_size(one) for one in messages if isinstance(one, handshake))
+            sent.update({TAGS: tag, CALLS: riders, REST: len(datagram) - tag - riders})
+        return datagram
+
+    Station._encoded = counted
+    try:
+        yield sent
+    finally:
+        Station._encoded = encoded
+
+
+def causes_line(name: str, runs: list[Counter[str]]) -> str:
+    def share(causes: tuple[str, ...], of: list[Counter[str]]) -> str:
+        return f"{100 * sum(one[cause] for one in of for cause in causes) / sum(one[REST] for one in of):.1f}"
+
+    cells = [share((cause,), runs) for cause in CAUSES]
+    cells += share(CAUSES, runs), ", ".join(share(CAUSES, [one]) for one in runs)
+    return f"| {name} | {' % | '.join(cells)} % |\n"
+
+
+def lines(name: str) -> tuple[str, str]:
+    """The scenario's row in each table."""
+    off, on, causes = [], [], []
+    for seed in SEEDS:
+        off.append(numbers(ROWS[name] | {"run.seed": seed}))
+        with counting() as sent:
+            on.append(numbers(ROWS[name] | {"run.seed": seed, "node.secret": "emulated"}))
+        causes.append(sent)
 
     def both(key: str, form: str, scale: float = 1) -> str:
         return " → ".join(format(scale * statistics.mean(one[key] for one in runs), form) for runs in (off, on))
@@ -62,14 +116,15 @@ def line(name: str) -> str:
         ", ".join(f"{100 * (new['ratio_to_bound'] - old['ratio_to_bound']):+.2f}" for old, new in zip(off, on)),
         both("latency_p95", ",.0f", 1000),
     )
-    return f"| {' | '.join(map(str, cells))} |\n"
+    return f"| {' | '.join(map(str, cells))} |\n", causes_line(name, causes)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--write", action="store_true")
     args = parser.parse_args()
-    text = f"{measured.stamp(load=False)}\n{HEAD}\n" + "".join(map(line, ROWS))
+    compared, causes = map("".join, zip(*map(lines, ROWS)))
+    text = f"{measured.stamp(load=False)}\n{HEAD}\n{compared}\n{CAUSES_HEAD}\n{causes}"
     print(text, end="")
     if args.write:
         measured.write(PAGE, COMMAND, text)

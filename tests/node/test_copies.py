@@ -86,6 +86,21 @@ def test_a_single_repetition_starts_no_lasting_copies():
     assert world.unharmed_by(10, 0.1) and not world.copies(mark)
 
 
+@pytest.mark.parametrize("left", [False, True])
+def test_repetitions_start_copies_unasked_unless_the_neighbor_has_left(left):
+    world = Diverted()
+    station = world.sim.brokers[1].station
+    if left:
+        world.cut((1, 2))
+    for _ in range(2):
+        station.repeating(2)
+        station.unicast(2, wire.Relay(1, wire.Routed((1, 2), wire.Resync(0))))
+        world.run(0.05)
+    mark = len(world.tape)
+    station.unicast(2, wire.Reset(1))
+    assert len(world.copies(mark)) == (not left)
+
+
 def test_strangers_to_each_other_form_a_tree_and_a_device_roams_while_everything_is_diverted():
     world = Diverted(EVERY)
     world.run(3.0)
