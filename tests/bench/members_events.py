@@ -8,11 +8,14 @@ from __future__ import annotations
 
 import gc
 import json
+import sys
 from collections.abc import Callable
 from functools import partial
+from itertools import count, islice
 from random import Random
 
 from node import wire
+from node.channel import ALL_EVENTS
 from node.exchange.colors import Colors, Place
 from node.filters import parse
 from node.ids import LinkId, Peer
@@ -22,11 +25,13 @@ from node.roaming.handoff import PART_EVENTS, Handoff
 from node.roaming.session import Phase, Session
 from node.roaming.sessions import MAX_SESSIONS
 from node.routing.duplicates import MAX_SOURCES
+from node.seams import COLORS, Coloring
+from node.shell import garbage
 from tests.bench.members_inputs import SETTINGS, Stopwatch, Victim
 from tests.node.crowd import colliding
 
 DEVICE, HOLDERS, BUFFERED = 1000, 8, 6400
-WAITED = 128
+WAITED, LINKS = 128, 64
 STEP = "timed"
 
 
@@ -159,6 +164,77 @@ def released(watch: Stopwatch, exchange: bool, devices: int = MAX_SESSIONS) -> N
     )
 
 
+def recolored(victim: Victim, turns: int = 1, exchanged: bool = False) -> None:
+    """What a RECOLOR does to the routing. A join makes three turns."""
+    now = victim.coloring
+    links = (*now.links[1:], tuple(victim.links))
+    victim.coloring = Coloring(now.turn + turns, (now.color + turns) % COLORS, links, exchanged)
+    victim.broker.routing.tree_changed()
+
+
+def overtaken(watch: Stopwatch, devices: int = MAX_SESSIONS) -> None:
+    """The next RECOLOR comes while events that all devices want still wait at their publisher."""
+    victim, events = broker_for(watch, order="causal", **SETTINGS["colored, covering"]), small(9, WAITED)
+    recolored(victim, exchanged=True)
+    sessions = [away(victim, DEVICE + number, []) for number in range(devices)]
+    for event in events:
+        victim.broker.routing.publish(event)
+    victim.do("", lambda: None, 0.1)
+    assert not sessions[0].buffer
+    victim.do(STEP, partial(recolored, victim), 0.01 * WAITED + 0.1)
+    assert all([one.event for one in session.buffer.events()] == events for session in sessions)
+
+
+def more_links(victim: Victim, many: int) -> list[LinkId]:
+    links = [LinkId.between(0, far, far) for far in range(100, 100 + many)]
+    for link in links:
+        victim.broker.gained(link)
+    victim.links += links
+    return links
+
+
+def overtaken_on_links(watch: Stopwatch, many: int = LINKS) -> None:
+    """Likewise, but the events wait for links that are new in the tree."""
+    victim = broker_for(watch, order="fifo", **SETTINGS["colored, covering"])
+    links, routing = more_links(victim, many), victim.broker.routing
+    for _ in range(2):
+        recolored(victim)
+    for link in links:
+        routing.current.inner.subscribed(link, [parse("*")], None)
+    victim.do("", lambda: None, 0.1)
+    before = [victim.broker.links.sent_position(link) for link in links]
+    for event in small(9, WAITED):
+        routing.publish(event)
+    assert before == [victim.broker.links.sent_position(link) for link in links]
+    victim.do(STEP, partial(recolored, victim), 1.0)
+    assert all(victim.broker.links.sent_position(link) >= at + WAITED for link, at in zip(links, before))
+
+
+def links_end(watch: Stopwatch, many: int) -> None:
+    """The links take different events until their queues are full, and end together."""
+    victim = broker_for(watch)
+    links, channels = more_links(victim, many), victim.broker.links
+    for link in links:
+        for event in small(link.high, ALL_EVENTS // many):
+            channels.send([link], event)
+    victim.links = victim.links[:-many]
+    victim.do("", lambda: None, 0.01)
+    victim.do(STEP, lambda: [victim.broker.lost(link, "reset") for link in links], 1.0)
+    assert not channels._footprints.events
+
+
+def collects(watch: Stopwatch, blocks: int) -> None:
+    """The full collection of garbage that a real node runs when it has gained so many blocks of memory."""
+    gc.freeze()  # what the other rows have left
+    start, victim, numbers = sys.getallocatedblocks(), broker_for(watch), count()
+    while sys.getallocatedblocks() - start < blocks:
+        for number in islice(numbers, 64):
+            victim.broker.routing.table.add(victim.links[0], parse(f"x = {number}"))
+    gc.collect(1)
+    watch.timed(STEP, gc.collect)
+    gc.unfreeze()
+
+
 def new_sources(watch: Stopwatch) -> None:
     victim = broker_for(watch)
     events = [small(source, 1)[0] for source in range(9, 9 + MAX_SOURCES + 128)]
@@ -197,6 +273,7 @@ ROWS: dict[str, Callable[[Stopwatch], None]] = {
     f"the same with {HOLDERS} former brokers": partial(returns, holders=HOLDERS),
     "the same with twice as much from each, in no order": partial(returns, holders=HOLDERS, mixed=True),
     "the same after the device is served": partial(returns, holders=HOLDERS, late=True),
+    "the same with twice as much, in no order": partial(returns, holders=HOLDERS, late=True, mixed=True),
     "a device turns back before its full buffer is fetched": turns_back,
     "64 requests for parts of a full buffer come at once": fetches,
     f"large events push small ones out of {MAX_SESSIONS} buffers": evicts,
@@ -205,9 +282,15 @@ ROWS: dict[str, Callable[[Stopwatch], None]] = {
         released, exchange=True
     ),
     "the same in the colored tree": partial(released, exchange=False),
+    "the same, and the next RECOLOR comes first": overtaken,
+    f"the same, but {LINKS} new links want them": overtaken_on_links,
+    "a link ends with a full queue of small events": partial(links_end, many=1),
+    f"{LINKS} links end together, with {ALL_EVENTS:,} events in all": partial(links_end, many=LINKS),
     "64 events of new sources meet a full duplicate filter": new_sources,
     "64 events meet a full cache, all with ids of one hash": fills_the_cache,
     "1,024 losses meet a full list of them, likewise": fills_the_losses,
+    "no input: the full collection of garbage in a small heap": partial(collects, blocks=garbage.SMALL),
+    "no input: the same after filters have taken a million blocks": partial(collects, blocks=garbage.SPARE),
 }
 
 
