@@ -217,12 +217,14 @@ class Broker:
         for link in list(self.routing.links):
             self.station.unicast(link.far_end(self.me.node), wire.Reset(link.nonce))
         self.sessions.stop()
+        self.links.drops.flush()
         self.neighbors.stop()
         self.station.stop()
 
     def flush_records(self) -> None:
         """The world ends here, in the midst of this life: record what was counted since the last record."""
         self.sessions.drops.flush()
+        self.links.drops.flush()
         self.station.flush_records()
 
     def inject(self, order: Injection) -> None:

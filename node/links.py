@@ -35,6 +35,7 @@ from node.ids import LinkId, NodeId, Peer
 from node.intake import Intake
 from node.memory import Memory
 from node.seams import HopMessages, LinkNotices, Neighborhood, Radio
+from node.spool import Spool
 from node.turnstile import Turnstile
 
 # bytes of messages in one datagram; more than 23 of them take two bytes to count
@@ -83,6 +84,7 @@ class Links:
         self._failing: dict[Channel, str] = {}
         self._footprints = Footprints()
         self.intake = Intake(self._env)
+        self.drops: Spool[str] = Spool(self._env)  # the ids of events that were lost with their link
         self._resuming = Turnstile(self._env)
         self._flush_set = False
         self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
@@ -121,9 +123,11 @@ class Links:
         del self._channels[channel.far, link.nonce]
         self._ready.pop(channel, None)
         self._failing.pop(channel, None)
-        for event in channel.undelivered_events():
-            self._env.record("event_dropped", event=event, link=str(link), reason="link_lost")
+        self.drops.write(channel.undelivered_events(), partial(self._record_lost, link))
         channel.end()
+
+    def _record_lost(self, link: LinkId, event: str) -> None:
+        self._env.record("event_dropped", event=event, link=str(link), reason="link_lost")
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         """Queue a message in the channels of these links. What finds no room is recorded.
@@ -149,7 +153,7 @@ class Links:
             channel = self._links.get(link)
             if channel is None or channel.closed:
                 if event is not None:
-                    self._env.record("event_dropped", event=event, link=str(link), reason="link_lost")
+                    self._record_lost(link, event)
                 continue
             queued = self._once_bytes if once else channel.queued_bytes
             full = queued + size > limit or event is not None and channel.has_its_share(len(self._links))

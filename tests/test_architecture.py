@@ -105,6 +105,7 @@ NOUNS = {
     "node.routing.effort",
     "node.routing.table",
     "node.seams",
+    "node.spool",
     "node.state",
     "node.trees",
     "node.turnstile",

@@ -252,7 +252,7 @@ MUTANTS = [
     _in(
         "links",
         "dropped in silence",
-        'self._env.record("event_dropped", event=event, link=str(link), reason="link_lost")\n        channel.end()',
+        "self.drops.write(channel.undelivered_events(), partial(self._record_lost, link))\n        channel.end()",
         "pass\n        channel.end()",
         "events lost with a link are not recorded",
     ),

@@ -127,8 +127,8 @@ def test_the_queues_of_many_links_together_hold_few_events_and_a_short_one_keeps
         channels.send([field.brokers[1].tree.links[2]], event(number))
     for link in crowd:
         channels.close(link)
-    assert len(field.of_kind("event_dropped")) == (each + 10) * len(crowd)
     field.run(1.0)
+    assert len(field.of_kind("event_dropped")) == (each + 10) * len(crowd)
     assert channels._footprints.events == 0 and not field.of_kind("link_lost")
 
 

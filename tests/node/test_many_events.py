@@ -6,12 +6,12 @@ from collections import Counter
 
 import pytest
 
-from node import intake, wire
+from node import intake, spool, wire
 from node.allowance import BREATH, COUNTER, STEPS
 from node.event import Held
 from node.filters import Filter, weight
 from node.ids import Peer
-from node.roaming import buffer, drops, proofs, sessions
+from node.roaming import buffer, proofs, sessions
 from node.roaming.buffer import Entry
 from node.roaming.session import Session
 from node.routing.table import parts
@@ -20,7 +20,7 @@ from tests.bench.members_events import DEVICE, away, small
 from tests.bench.members_inputs import SETTINGS, Stopwatch, Victim
 from tests.node.test_slices import MANY
 
-EVENTS = small(9, 3 * drops.AT_ONCE)
+EVENTS = small(9, 3 * spool.AT_ONCE)
 
 
 def dropped(victim: Victim) -> list[tuple[float, int]]:
@@ -40,7 +40,7 @@ def test_many_dropped_events_are_all_recorded_in_order_and_in_slices(way):
     assert len(session.buffer) == (way == "bytes")
     victim.world.run(0.1)
     times, numbers = zip(*dropped(victim))
-    assert numbers == tuple(range(len(EVENTS))) and max(Counter(times).values()) == drops.AT_ONCE
+    assert numbers == tuple(range(len(EVENTS))) and max(Counter(times).values()) == spool.AT_ONCE
 
 
 @pytest.mark.parametrize("end", ["stop", "flush_records"])
@@ -52,10 +52,26 @@ def test_the_records_that_wait_are_written_before_the_end(end):
 
 
 def test_the_records_that_wait_are_bounded(monkeypatch):
-    monkeypatch.setattr(drops, "WAITING", 10)
+    monkeypatch.setattr(spool, "WAITING", 10)
     victim = Victim(Stopwatch())
     victim.broker.sessions.end(away(victim, DEVICE, EVENTS), "left")
     assert len(dropped(victim)) == len(EVENTS) - 10
+
+
+@pytest.mark.parametrize("end", ["", "stop", "flush_records"])
+def test_the_events_of_links_that_end_are_all_recorded_in_order_and_in_slices(end):
+    victim = Victim(Stopwatch())
+    for event in EVENTS:
+        victim.broker.links.send(victim.links[:2], event)
+    for link in victim.links[:2]:
+        victim.broker.lost(link, "reset")
+    assert len(victim.world.of_kind("event_dropped")) == spool.AT_ONCE
+    getattr(victim.broker, end)() if end else victim.world.run(0.1)
+    records = victim.world.of_kind("event_dropped")
+    assert [(one["link"], one["event"], one["reason"]) for one in records] == [
+        (str(link), f"9.1.{event.sequence}", "link_lost") for link in victim.links[:2] for event in EVENTS
+    ]
+    assert end or max(Counter(one["t"] for one in records).values()) == spool.AT_ONCE
 
 
 def test_a_sweep_expires_only_so_many_events(monkeypatch):
