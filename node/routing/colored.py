@@ -26,7 +26,7 @@ from node.routing.forwarding import SubscriptionForwarding
 from node.routing.rewriting import Rewriting
 from node.routing.strategy import Strategy, Surroundings
 from node.routing.table import FilterHash, Hop, SubscriptionTable
-from node.routing.waiting import Waiting
+from node.routing.waiting import Outlet, Waiting
 from node.seams import COLORS, Colored
 
 CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
@@ -89,6 +89,8 @@ class ColoredRouting(Strategy):
         # s after RECOLOR until no event of the previous color is left: RECOLOR crosses the tree, then the last event
         self.drain = 2 * config.diameter * config.hop_delay_max
         self._waiting: dict[LinkId | None, Waiting] = {}  # None: at the publisher
+        self._home = self.current  # routes the events that have waited at the publisher
+        self._outlet = Outlet(self._env)
         self.link_messages = {wire.InColor: self._colored_received, wire.ForTable: self._control_received}
 
     @property
@@ -139,15 +141,21 @@ class ColoredRouting(Strategy):
 
     def _begin_waiting(self, exchanged: bool) -> None:
         """The thesis waits for a whole period. Then an event that crosses two new links outlives its color."""
+        if self._home not in self.tables:  # a join has discarded it
+            self._home = self.current
+        # The waits are over by now, unless RECOLOR came early or many devices want the events. Those that have not left
+        # their publisher have no color yet, so they can take the new one and keep their pace.
+        rest = self._waiting.pop(None).hand_over() if None in self._waiting else ()
+        self._home = self.current
         for waiting in self._waiting.values():
-            waiting.hurry()  # over by now, unless RECOLOR came early
+            waiting.hurry()
         places: Iterable[LinkId | None] = ()
-        if self._config.order == "causal" and exchanged:
+        if self._config.order == "causal" and (exchanged or rest):
             places = [None]
         elif self._config.order == "fifo":
             places = [link for link in self.current.inner.links if link not in self.old.inner.links]
-        most = self._config.channel_queue
-        self._waiting = {place: Waiting(self._env, self.drain, most, self._intake) for place in places}
+        seconds, most = PAUSE if rest and not exchanged else self.drain, self._config.channel_queue
+        self._waiting = {place: Waiting(self._env, seconds, most, self._intake, self._outlet, rest) for place in places}
 
     # ---- subscriptions --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
@@ -201,7 +209,7 @@ class ColoredRouting(Strategy):
         if not self._is_unpublished(event):
             return
         if None in self._waiting:
-            self._waiting[None].add(size_of(event), partial(self._route_by, self.current, event, None))
+            self._waiting[None].add(size_of(event), lambda: self._route_by(self._home, event, None))
         else:
             self._route_by(self.current, event, None)
 

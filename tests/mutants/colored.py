@@ -79,7 +79,7 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
         ("early messages are dropped", "if not in_a_tree and", "if False and"),
         ("a join does not renew", "if turns == COLORS:", "if False:"),
         ("causal order holds nothing", "places = [None]", "pass"),
-        ("causal order holds in every period", '"causal" and exchanged', '"causal"'),
+        ("causal order holds in every period", '"causal" and (exchanged or rest)', '"causal"'),
         ("FIFO order holds nothing", "if link not in self.old.inner.links]", "if False]"),
         ("events wait for one crossing only", "self.drain = 2 * ", "self.drain = "),
     ],

@@ -14,9 +14,12 @@ from node.ids import Peer
 from node.roaming import buffer, proofs, sessions
 from node.roaming.buffer import Entry
 from node.roaming.session import Session
+from node.routing.backlog import RELEASED
+from node.routing.colored import ColoredRouting
 from node.routing.table import parts
+from node.seams import COLORS
 from tests.bench import members_events
-from tests.bench.members_events import DEVICE, away, small
+from tests.bench.members_events import DEVICE, away, recolored, small
 from tests.bench.members_inputs import SETTINGS, Stopwatch, Victim
 from tests.node.test_slices import MANY
 
@@ -182,17 +185,51 @@ def test_events_that_have_waited_leave_slowly_if_many_devices_want_them(exchange
     assert watch.most <= STEPS // intake.DELIVERY + 32
 
 
-def test_events_that_have_waited_hurry_before_they_outlive_their_color():
-    victim = Victim(Stopwatch(), order="causal", **SETTINGS["colored, covering"])
+def test_events_that_the_next_recolor_meets_keep_that_pace(monkeypatch):
+    monkeypatch.setattr(members_events, "WAITED", 24)
+    watch, deliver = Most(), Session.deliver
+    monkeypatch.setattr(Session, "deliver", lambda *given: watch.work.append(1) or deliver(*given))
+    members_events.overtaken(watch, devices=32)
+    assert watch.most <= STEPS // intake.DELIVERY + 32
+
+
+@pytest.mark.parametrize("exchanged", [False, True])
+def test_events_that_wait_at_their_publisher_neither_outlive_their_color_nor_are_overtaken(exchanged, monkeypatch):
+    victim, sent = Victim(Stopwatch(), order="causal", **SETTINGS["colored, covering"]), []
+    recolored(victim, exchanged=True)
     routing, crowd = victim.broker.routing, [away(victim, DEVICE + number, []) for number in range(32)]
-    routing._begin_waiting(exchanged=True)
+    for table in (routing.current, routing.new):
+        table.inner.subscribed(victim.links[0], [Filter()], None)
+    monkeypatch.setattr(routing, "_send", lambda color, event, *_: sent.append((color, event)))
     for event in EVENTS[:24]:
         routing.publish(event)
-    routing._waiting[None].release()
-    routing._begin_waiting(exchanged=False)
-    assert len(crowd[0].buffer) < 24
-    victim.world.run(1.5 * BREATH)
-    assert len(crowd[0].buffer) == 24
+    recolored(victim, exchanged=exchanged)
+    at_once = len(sent)
+    routing.publish(EVENTS[24])
+    victim.do("", lambda: None, routing.drain - 0.1)
+    assert 0 < at_once < 24 and len(sent) == (at_once if exchanged else 25)
+    victim.do("", lambda: None, 0.3)
+    assert sent == list(zip([routing.old.color] * at_once + [routing.current.color] * 25, EVENTS[:25]))
+    assert all([one.event for one in session.buffer.events()] == EVENTS[:25] for session in crowd)
+
+
+@pytest.mark.parametrize("turns", [1, COLORS])
+def test_an_event_that_waits_survives_the_end_of_its_table(turns):
+    victim, got = Victim(Stopwatch(), order="causal", **SETTINGS["colored, covering"]), []
+    recolored(victim, exchanged=True)
+    victim.broker.attach("program", got.append)
+    victim.broker.subscribe("program", "*")
+    victim.broker.routing.publish(EVENTS[0])
+    recolored(victim, turns)
+    assert got == EVENTS[:1]
+
+
+def test_the_queues_of_many_new_links_take_turns(monkeypatch):
+    monkeypatch.setattr(members_events, "WAITED", 32)
+    watch, send = Most(), ColoredRouting._send
+    monkeypatch.setattr(ColoredRouting, "_send", lambda *given: watch.work.append(1) or send(*given))
+    members_events.overtaken_on_links(watch, 12)
+    assert watch.most == RELEASED
 
 
 def test_covering_halves_the_filters_that_one_input_takes_from_a_channel():
