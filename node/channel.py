@@ -34,6 +34,7 @@ JOINED, JOINED_BYTES = 64, 900  # of filters in a message that was joined from s
 HELD, ALL_HELD = 32 << 10, 16 << 20  # bytes of memory for what waits: of any channel, and beyond that of all
 ALL_EVENTS = 16384  # in all queues together, or one for every 16 bytes of a larger `channel_queue`
 LIGHT = 1200  # bytes of memory up to which a delivered message is remembered as it is
+AT_ONCE = 384  # transmissions of all channels in one input, about; each takes 20 microseconds
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 
@@ -271,6 +272,11 @@ class Channel:
             return True
         self._clear_at, self._drained = now, 0.0
         return False
+
+    def due(self) -> int:
+        """How many parcels `take_lost` and `take` would give."""
+        room = self._window - (self.next_sequence - self.acknowledged_position())
+        return len(self.lost) + min(len(self.queue), room)
 
     def take(self) -> list[Flight]:
         """Parcels that the window lets go now; `transmitted` is to be called for each."""
@@ -522,3 +528,17 @@ class Channel:
         self.lost = []
         self._pieces.clear()
         self.decoded = None
+
+
+def take_ready(ready: dict[Channel, None]) -> list[Channel]:
+    """Take out the first channels, as many as one input has time to send for. A crowd of ids can open all its windows
+    at one moment."""
+    taken, left = [], AT_ONCE
+    for channel in ready:
+        if left <= 0:
+            break
+        taken.append(channel)
+        left -= max(channel.due(), 1)
+    for channel in taken:
+        del ready[channel]
+    return taken

@@ -23,6 +23,14 @@ def id_of(event: AnyEvent) -> EventId:
     return EventId(event[0], event[1], event[2])
 
 
+def event_in(message: wire.Message) -> str | None:
+    """The id of the event that a message is or carries."""
+    inner = message.event if type(message) is wire.Late else message
+    if type(message) is wire.Gray or type(message) is wire.InColor:
+        inner = message.message
+    return str(id_of(inner)) if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
+
+
 def version_of(event: AnyEvent) -> Version:
     """Its id and time of publication. A forger can claim an id in advance, but not the time (routing/duplicates.py).
     As bytes, whose hash is salted: a forger could give thousands of tuples one hash, and make a dict quadratic."""

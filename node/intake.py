@@ -1,8 +1,8 @@
-"""The pace at which a node takes messages in, if each causes much work for devices (docs/security.md).
+"""The pace at which a node takes messages in, if each causes much work for devices or links (docs/security.md).
 
 Anyone can attach under 256 ids, and one datagram can bring dozens of events, or of requests for a device's buffer. So
-deliveries to devices and handoffs share a budget per instant. Once it is spent, a channel pauses (links.py), and what
-comes beside the channels waits here.
+deliveries to devices, handoffs and events for a crowd of links share a budget per instant. Once it is spent, a channel
+pauses (links.py), and what comes beside the channels waits here.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from node.allowance import BREATH, STEPS
 from node.environment import Runtime
 
 DELIVERY = 40  # steps for one event and one device
+LINK, FEW_LINKS = 4, 16  # steps for one event and one link; so many links cost too little to count
 WAITING = 256  # messages
 
 
@@ -26,6 +27,11 @@ class Intake:
     def delivered(self) -> None:
         """An event went to a device."""
         self.spend(DELIVERY)
+
+    def queued(self, links: int) -> None:
+        """An event went into the queues of so many links."""
+        if links > FEW_LINKS:
+            self.spend(LINK * links)
 
     def spend(self, steps: int) -> None:
         now = self._env.now()

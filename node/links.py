@@ -29,8 +29,8 @@ from typing import TypeVar
 from node import wire
 from node.airtime import broadcast_is_cheaper
 from node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
-from node.channel import MOST_TRIES, PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel
-from node.event import id_of
+from node.channel import MOST_TRIES, PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel, take_ready
+from node.event import event_in
 from node.ids import LinkId, NodeId, Peer
 from node.intake import Intake
 from node.memory import Memory
@@ -58,14 +58,6 @@ NEIGHBORS = 256  # whose allowances are remembered, over all links that they eve
 Send = tuple[Channel, Flight]  # one transmission to one neighbor
 S = TypeVar("S", Send, tuple[Channel, None])  # or one that is sent once
 Item = tuple[wire.Message, int, list[Send]]  # a message on its way out, its size at most, what it carries
-
-
-def _event_in(message: wire.Message) -> str | None:
-    """The id of the event that a message is or carries."""
-    inner = message.event if type(message) is wire.Late else message
-    if type(message) is wire.Gray or type(message) is wire.InColor:
-        inner = message.message
-    return str(id_of(inner)) if isinstance(inner, (wire.Event, wire.TaggedEvent)) else None
 
 
 class Links:
@@ -141,7 +133,7 @@ class Links:
         except wire.TooLong:
             for link in links:
                 if link in self._links:
-                    self._overflow(self._links[link], message, _event_in(message))
+                    self._overflow(self._links[link], message, event_in(message))
             return
         size, parcels[-1].seconds = sum(p.size for p in parcels), seconds_of(message)
         event, loose = parcels[0].event, type(message) in LOOSE
@@ -149,6 +141,8 @@ class Links:
         once = loose and not self._config.retransmission and parcels[0].message is not None
         joined: dict[Parcel, Parcel | None] = {}
         stuck = 0
+        if loose:
+            self.intake.queued(len(links))
         for link in links:
             channel = self._links.get(link)
             if channel is None or channel.closed:
@@ -201,7 +195,7 @@ class Links:
     # ---- queueing ---------------------------------------------------------------------------
     @staticmethod
     def _parcels(message: wire.Message) -> list[Parcel]:
-        event, encoded = _event_in(message), wire.encode_message(message)
+        event, encoded = event_in(message), wire.encode_message(message)
         size = len(encoded)
         if size <= PIECE:
             return [Parcel(message, b"", True, size, event)]
@@ -242,7 +236,9 @@ class Links:
         failing, self._failing = self._failing, {}
         for channel, reason in failing.items():
             self._fail(channel, reason)
-        ready, self._ready = self._ready, {}
+        ready = take_ready(self._ready)
+        if self._ready:  # the others follow behind the timers that are due
+            self._wake(next(iter(self._ready)))
         now = self._env.now()
         fresh: dict[Parcel, list[Send]] = {}
         outgoing: dict[tuple[NodeId, ...], list[Item]] = {}  # by addressees; several: a broadcast
@@ -394,7 +390,7 @@ class Links:
                 if type(message.message) not in LOOSE:
                     self._station.dropped("misplaced")  # beside the channel nothing else keeps its order
                 elif channel and not self.intake.take(partial(self._hand_on, channel, message.message)):
-                    self._overflow(channel, message.message, _event_in(message.message))
+                    self._overflow(channel, message.message, event_in(message.message))
                 return
 
     def _hand_on(self, channel: Channel, message: wire.Message) -> None:

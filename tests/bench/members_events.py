@@ -31,7 +31,7 @@ from tests.bench.members_inputs import SETTINGS, Stopwatch, Victim
 from tests.node.crowd import colliding
 
 DEVICE, HOLDERS, BUFFERED = 1000, 8, 6400
-WAITED, LINKS = 128, 64
+WAITED, LINKS, CROWD = 128, 64, 250
 STEP = "timed"
 
 
@@ -210,6 +210,18 @@ def overtaken_on_links(watch: Stopwatch, many: int = LINKS) -> None:
     assert all(victim.broker.links.sent_position(link) >= at + WAITED for link, at in zip(links, before))
 
 
+def fans_out(watch: Stopwatch, many: int = CROWD) -> None:
+    """A gap in a channel is filled, and the events behind it are wanted by a crowd of links."""
+    victim = broker_for(watch)
+    links, channels = more_links(victim, many), victim.broker.links
+    for link in links:
+        victim.broker.routing.subscribed(link, [parse("*")], None)
+    victim.do("", lambda: None, 0.05)
+    before = [channels.sent_position(link) for link in links]
+    victim.receive(STEP, victim.links[0], small(9, 64))
+    assert [channels.acknowledged_position(link) - 64 for link in links] == before
+
+
 def links_end(watch: Stopwatch, many: int) -> None:
     """The links take different events until their queues are full, and end together."""
     victim = broker_for(watch)
@@ -284,6 +296,7 @@ ROWS: dict[str, Callable[[Stopwatch], None]] = {
     "the same in the colored tree": partial(released, exchange=False),
     "the same, and the next RECOLOR comes first": overtaken,
     f"the same, but {LINKS} new links want them": overtaken_on_links,
+    f"64 events come at once, and {CROWD} links want them": fans_out,
     "a link ends with a full queue of small events": partial(links_end, many=1),
     f"{LINKS} links end together, with {ALL_EVENTS:,} events in all": partial(links_end, many=LINKS),
     "64 events of new sources meet a full duplicate filter": new_sources,

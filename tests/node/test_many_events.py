@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from node import intake, spool, wire
+from node import channel, intake, spool, wire
 from node.allowance import BREATH, COUNTER, STEPS
 from node.event import Held
 from node.filters import Filter, weight
@@ -230,6 +230,24 @@ def test_the_queues_of_many_new_links_take_turns(monkeypatch):
     monkeypatch.setattr(ColoredRouting, "_send", lambda *given: watch.work.append(1) or send(*given))
     members_events.overtaken_on_links(watch, 12)
     assert watch.most == RELEASED
+
+
+def test_events_for_a_crowd_of_links_are_queued_a_few_at_a_time(monkeypatch):
+    watch, add = Most(), channel.Channel.add
+    monkeypatch.setattr(channel.Channel, "add", lambda *given: watch.work.append(1) or add(*given))
+    members_events.fans_out(watch, 32)
+    assert watch.most <= STEPS // intake.LINK + 32
+
+
+def test_many_channels_whose_windows_open_together_send_in_turns(monkeypatch):
+    watch, transmitted = Most(), channel.Channel.transmitted
+    monkeypatch.setattr(channel.Channel, "transmitted", lambda *given: watch.work.append(1) or transmitted(*given))
+    victim = Victim(watch)
+    links, channels = members_events.more_links(victim, 16), victim.broker.links
+    for event in EVENTS[:64]:
+        channels.send(links, event)
+    victim.do("", lambda: None, 0.02)  # two windows, so none may wait for a timeout
+    assert watch.most == channel.AT_ONCE and all(channels.acknowledged_position(link) == 64 for link in links)
 
 
 def test_covering_halves_the_filters_that_one_input_takes_from_a_channel():
