@@ -9,14 +9,16 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from itertools import accumulate, islice, takewhile
+from itertools import accumulate, filterfalse, islice, takewhile
 from operator import attrgetter, ge, itemgetter
+from typing import TypeVar
 
 from node import wire
 from node.event import Held, Version, version_of
 from node.footprint import footprint_of
+from node.routing.backlog import Job
 
 ON_THE_AIR = 16384  # bytes handed to a channel and not acknowledged, before more are
 MANY_ON_THE_AIR = 256  # likewise events, because one input hands them all over
@@ -24,7 +26,9 @@ ROOM = 1024  # bytes that whatever carries an event may add to it
 LARGEST = wire.MAX_MESSAGE - ROOM  # bytes of an event that can be carried
 OWN_FOOTPRINT = 64 << 10  # bytes of memory that a buffer may take, whatever the others do
 FOOTPRINT = 32 << 20  # likewise for the events of all devices, in each of: sessions, handoffs to here, and from here
+PIECE = 512  # events between two pauses of a merge
 
+T = TypeVar("T")
 Dropped = Callable[[list["Entry"], str], object]  # told of the events that are dropped, and why: bytes, age
 _SIZE, _FOOTPRINT, _VERSION = attrgetter("size"), attrgetter("footprint"), attrgetter("version")
 _SOURCE = itemgetter(slice(4))  # of a version
@@ -61,6 +65,17 @@ class Entry:
         self.late = late
         self.serial = 0  # 0: not sent so far
         self.end = 0
+
+
+class Plan:
+    """How a buffer is to be merged with earlier events."""
+
+    def __init__(self) -> None:
+        self.own: list[Entry] = []  # what the buffer held when the plan was begun
+        self.excess = 0  # of the earlier events, so many of the first have no room
+        self.versions: dict[Version, Entry] = {}  # all others, each once
+        self.twice = 0
+        self.merged: list[Entry] = []  # the same in their order
 
 
 class Buffer:
@@ -153,27 +168,48 @@ class Buffer:
                 kept.append(entry)
         self._entries = kept
 
-    def put_before(self, earlier: Sequence[Entry], now: float) -> int:
+    def put_before(self, earlier: Sequence[Entry], now: float, plan: Plan | None = None) -> int:
         """Merge with what came earlier, each event once, those of one publisher in order; how many were there
-        twice. Nothing must be on the air."""
-        earlier = self._newest(earlier)  # the others would not stay anyway, and sorting takes long
-        for entry in earlier:
-            entry.since, entry.late = now, False
-        both = [*earlier, *self.clear()]
-        merged = in_order(dict(zip(map(_VERSION, both), both)))
-        self.extend(self._newest(merged))
+        twice. Nothing must be on the air. `plan`: one that `planning` has filled for these events."""
+        if plan is None:
+            for _ in self.planning(earlier, now, plan := Plan()):
+                pass
+        if plan.excess:
+            self._dropped(list(earlier[: plan.excess]), "bytes")
+        merged, twice = plan.merged, plan.twice
+        if (own := self.clear()) != plan.own:  # events have come or gone since
+            before, now_there = set(plan.own), set(own)
+            come = [entry for entry in own if entry not in before]
+            fresh = [entry for entry in come if entry.version not in plan.versions]
+            merged = [*filterfalse((before - now_there).__contains__, merged), *fresh]
+            twice += len(come) - len(fresh)
+        if excess := self._excess(merged):
+            self._dropped(merged[:excess], "bytes")
+        self.extend(merged[excess:])
         for entry in self._entries:
             entry.serial = 0
-        return len(both) - len(merged)
+        return twice
 
-    def _newest(self, entries: Sequence[Entry]) -> list[Entry]:
-        """The last ones, as many as an empty buffer holds. The others are dropped unread: they lie all over the memory,
+    def planning(self, earlier: Sequence[Entry], now: float, plan: Plan) -> Job:
+        """The long part of `put_before`. It leaves the buffer alone, so it can pause or be given up."""
+        plan.own, plan.excess = list(self._entries), self._excess(earlier)
+        yield len(earlier) // 4
+        for some in pieces(earlier[plan.excess :]):  # the others would not stay anyway
+            for entry in some:
+                entry.since, entry.late = now, False
+            plan.versions.update(zip(map(_VERSION, some), some))
+            yield len(some) // 2
+        for some in pieces(plan.own):
+            plan.versions.update(zip(map(_VERSION, some), some))
+            yield len(some) // 2
+        plan.twice = len(earlier) - plan.excess + len(plan.own) - len(plan.versions)
+        yield from in_order(plan.versions, plan.merged)
+
+    def _excess(self, entries: Sequence[Entry]) -> int:
+        """How many must go for the last ones to fit an empty buffer. Those stay unread: they lie all over the memory,
         so each pass over them takes milliseconds."""
         sums = accumulate(map(_SIZE, reversed(entries)))
-        excess = len(entries) - len(list(takewhile(partial(ge, self._most), sums)))
-        if excess:
-            self._dropped(list(entries[:excess]), "bytes")
-        return list(entries[excess:])
+        return len(entries) - len(list(takewhile(partial(ge, self._most), sums)))
 
     def clear(self) -> list[Entry]:
         """Take everything out."""
@@ -199,12 +235,23 @@ class Buffer:
         self._pool.taken += footprint
 
 
-def in_order(entries: dict[Version, Entry]) -> list[Entry]:
-    """The same events, those of each publisher in the order of their numbers, at the places of that publisher's."""
-    sources = list(map(_SOURCE, entries))
-    versions: defaultdict[bytes, list[Version]] = defaultdict(list)
-    for source, version in zip(sources, entries):
-        versions[source].append(version)
-    for own in versions.values():
+def pieces(items: Sequence[T], size: int = PIECE) -> Iterator[Sequence[T]]:
+    return (items[at : at + size] for at in range(0, len(items), size))
+
+
+def in_order(entries: dict[Version, Entry], found: list[Entry]) -> Job:
+    """Fill `found` with the same events, those of each publisher in the order of their numbers, at the places of that
+    publisher's."""
+    of_source: defaultdict[bytes, list[Version]] = defaultdict(list)
+    places: list[list[Version]] = []
+    for versions in pieces(list(entries)):
+        for source, version in zip(map(_SOURCE, versions), versions):
+            places.append(own := of_source[source])
+            own.append(version)
+        yield len(versions) // 2
+    for own in of_source.values():
         own.sort(reverse=True)
-    return [entries[versions[source].pop()] for source in sources]
+        yield (1 + len(own)) // 2
+    for some in pieces(places):
+        found += [entries[own.pop()] for own in some]
+        yield len(some) // 2

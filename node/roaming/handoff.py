@@ -15,6 +15,7 @@ broker's STOP, which each holder answers from the beginning; nothing here fails 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import chain
 from typing import Protocol
 
 from node import wire
@@ -27,10 +28,12 @@ from node.intake import Intake
 from node.memory import Memory, Once
 from node.quota import Quota
 from node.roaming import identity, proofs
-from node.roaming.buffer import OWN_FOOTPRINT, Entry, most_footprint
+from node.roaming.buffer import OWN_FOOTPRINT, Entry, Plan, most_footprint, pieces
 from node.roaming.drops import Drops
+from node.roaming.fetching import Handoff, Holder
 from node.roaming.session import Session
 from node.routes import Route, between, has_come, place
+from node.routing.backlog import STEPS, Backlog, Budget, Job, Unlimited
 from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
 from node.turnstile import Turnstile
 
@@ -45,48 +48,8 @@ STOPPED = 256  # devices for which events are held that the new broker has not t
 HANDINGS, HANDED_A_SECOND = 4, 8192  # times that held events may be handed over; then bytes, as in `_effort`
 EVENT = 256  # bytes that each counts more, for the work
 STEP = 12  # such bytes that make one step of the intake when events are handed over; moving a whole event takes one
+AT_ONCE = 2048  # events; a longer merge takes several inputs
 AGAIN_LAST = 16.0  # s between two STOPs of one handoff, at most
-
-
-class Holder:
-    """One former broker, as the new one sees it."""
-
-    __slots__ = ("broker", "bytes", "events", "footprint", "outcome", "serial", "session", "ticket")
-
-    def __init__(self, broker: NodeId, session: int, ticket: bytes) -> None:
-        self.broker = broker
-        self.ticket = ticket
-        self.session = session
-        self.events: list[Entry] = []
-        self.serial = 0  # of the next event; rejected ones count too
-        self.bytes = self.footprint = 0
-        self.outcome = ""  # fetched, unknown, abandoned; empty: not known yet
-
-
-class Handoff:
-    """What the new broker of a device is about."""
-
-    def __init__(self, session: Session, now: float, pause: float) -> None:
-        self.session = session
-        self.began = now
-        # the move as the device vouched for it; the session may go on to a later one meanwhile
-        self.stop = wire.Stop(
-            session.device, session.epoch, session.turn, 0, session.holders, session.signature, (), (), ()
-        )
-        self.holders = {node: Holder(node, held, session.tickets[node]) for node, held, _ in session.holders}
-        self.requests: dict[int, list[Route]] = {}  # the STOPs so far, by number: their ways; none for the whole tree
-        self.disputed = False  # a broker that the device did not name knows another one by its id
-        self.asked_all = False  # a STOP went through the whole tree
-        self.pause = pause  # s until the next
-
-    @property
-    def open(self) -> list[Holder]:
-        return [holder for holder in self.holders.values() if not holder.outcome]
-
-    def expects(self, message: wire.Handed) -> bool:
-        """Whether it answers one of our STOPs. If that took certain ways, it must have come back along one of them."""
-        ways, back = self.requests.get(message.request), message.route[::-1]
-        return ways is not None and (not ways or any(way[: len(back)] == back for way in ways))
 
 
 def _effort(events: Sequence[Entry]) -> int:
@@ -173,7 +136,8 @@ class Handoffs:
 
     def forget(self, session: Session) -> None:
         """The session ends, or begins another handoff: what was fetched in part is still where it was."""
-        self._open.pop(session.device, None)
+        if (handoff := self._open.pop(session.device, None)) is not None:
+            handoff.merges = Backlog()
 
     def _ask(self, handoff: Handoff) -> None:
         """Now, and again after a while."""
@@ -231,7 +195,7 @@ class Handoffs:
 
     def _waited(self, handoff: Handoff) -> None:
         if self._is_waiting(handoff):
-            self._merge(handoff.session, [])  # a replay may have brought events out of order
+            self._begin_merge(handoff, None, self._sorting(handoff.session))  # a replay may have upset the order
             self._finish(handoff, bool(handoff.open))
 
     def _is_waiting(self, handoff: Handoff) -> bool:
@@ -313,9 +277,11 @@ class Handoffs:
                 return
         serial, session = holder.serial, handoff.session
         proof = proofs.of_fetch(holder.ticket, session.device, message.request, serial, self._me, holder.broker)
-        self._pass_on(wire.Fetch(session.device, message.request, serial, proof, tuple(reversed(message.route))), 0)
+        fetch = wire.Fetch(session.device, message.request, serial, proof, tuple(reversed(message.route)))
         if whole:
-            self._settle(handoff, holder, "fetched")
+            self._settle(handoff, holder, "fetched", fetch)
+        else:
+            self._pass_on(fetch, 0)
 
     def _is_crowded(self, handoff: Handoff) -> bool:
         """Whether all fetched events take too much memory, and those of this handoff more than their share."""
@@ -326,33 +292,69 @@ class Handoffs:
         most = most_footprint(self._config.client_buffer)
         return taken(handoff) > OWN_FOOTPRINT and sum(map(taken, self._open.values())) > most
 
-    def _settle(self, handoff: Handoff, holder: Holder, outcome: str) -> None:
-        """Nothing more will come of this holder. It discards its events now, so they enter the session at once: the
-        handoff may be forgotten before the other holders have answered."""
-        session = handoff.session
+    def _settle(self, handoff: Handoff, holder: Holder, outcome: str, fetch: wire.Fetch | None = None) -> None:
+        """Nothing more will come of this holder. `fetch` tells it so."""
         holder.outcome = outcome
-        if session.is_served:  # too late to put it before what the new routes brought
-            self._intake.spend(len(holder.events))
-            duplicates = session.deliver_all(holder.events, late=True)
-        else:
-            duplicates = self._merge(session, holder.events)
-        self._record(handoff, holder, duplicates, late=session.is_served)
-        holder.events = []
-        if session.link is not None:
-            self._channels.send([session.link], wire.Settled(holder.broker, holder.session))
+        self._begin_merge(handoff, holder, self._entering(handoff, holder, fetch))
         if not handoff.open:
             self._finish(handoff, False)
 
-    def _merge(self, session: Session, earlier: list[Entry]) -> int:
+    def _entering(self, handoff: Handoff, holder: Holder, fetch: wire.Fetch | None) -> Job:
+        """The holder discards its events on `fetch`. So that leaves in the input in which the last of them enter the
+        session: the handoff may be forgotten at any other time."""
+        session, duplicates = handoff.session, 0
+        if late := session.is_served:  # too late to put it before what the new routes brought
+            *first, last = list(pieces(holder.events, AT_ONCE)) or [()]
+            for some in first:
+                duplicates += self._deliver(session, some)
+                yield STEPS
+        else:
+            yield from self._planning(session, holder.events, plan := Plan())
+        if fetch is not None:
+            self._pass_on(fetch, 0)
+        duplicates += self._deliver(session, last) if late else self._merge(session, holder.events, plan)
+        self._record(handoff, holder, duplicates, late)
+        holder.events = []
+        if session.link is not None:
+            self._channels.send([session.link], wire.Settled(holder.broker, holder.session))
+
+    def _sorting(self, session: Session) -> Job:
+        yield from self._planning(session, [], plan := Plan())
+        self._merge(session, [], plan)
+
+    def _planning(self, session: Session, earlier: list[Entry], plan: Plan) -> Job:
+        """A long merge begins and ends in inputs of its own; a short one does not pause."""
+        job = session.buffer.planning(earlier, self._env.now(), plan)
+        if len(earlier) + len(session.buffer) <= AT_ONCE:
+            Unlimited(self._env).run(job)
+        else:
+            yield from chain([STEPS], job, [STEPS])
+
+    def _merge(self, session: Session, earlier: list[Entry], plan: Plan) -> int:
         self._intake.spend(len(earlier) + len(session.buffer))
-        return session.merge(earlier)
+        return session.merge(earlier, plan)
+
+    def _deliver(self, session: Session, events: Sequence[Entry]) -> int:
+        self._intake.spend(len(events))
+        return session.deliver_all(events, late=True)
+
+    def _begin_merge(self, handoff: Handoff, holder: Holder | None, job: Job) -> None:
+        handoff.merges.queue(holder, job)
+        if len(handoff.merges) == 1:
+            self._advance(handoff)
+
+    def _advance(self, handoff: Handoff) -> None:
+        """One slice of one merge."""
+        handoff.merges.advance_first(Budget(self._env))
+        if handoff.merges:
+            self._timers.call_later(BREATH, lambda: self._advance(handoff))
 
     def _finish(self, handoff: Handoff, waited: bool) -> None:
         """Serve the device. That sends many events, so after a long merge it gets an input of its own."""
         session = handoff.session
         if not self._is_waiting(handoff):
             return
-        if self._intake.is_spent:
+        if self._intake.is_spent or handoff.merges:
             self._timers.call_later(BREATH, lambda: self._finish(handoff, waited))
             return
         self._env.record(

@@ -6,6 +6,7 @@ knows a session as a hop by its name, as it knows a local client; so subscriptio
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import auto
 from functools import partial
 
@@ -15,7 +16,7 @@ from node.event import Held, Version, version_of
 from node.filters import Filter
 from node.ids import PREFIX, Epoch, LinkId, NodeId
 from node.memory import Once
-from node.roaming.buffer import Buffer, Entry, Pool
+from node.roaming.buffer import Buffer, Entry, Plan, Pool
 from node.roaming.drops import Drops
 from node.routes import Route
 from node.seams import DeviceChannels, Host
@@ -108,7 +109,7 @@ class Session:
         self.pump()
         return True
 
-    def deliver_all(self, entries: list[Entry], late: bool) -> int:
+    def deliver_all(self, entries: Sequence[Entry], late: bool) -> int:
         """Like `deliver` for each; how many of them it would have turned away."""
         now, fresh = self._env.now(), []
         for entry in entries:
@@ -120,11 +121,11 @@ class Session:
         self.pump()
         return len(entries) - len(fresh)
 
-    def merge(self, earlier: list[Entry]) -> int:
+    def merge(self, earlier: list[Entry], plan: Plan | None = None) -> int:
         """Put what the holders had before all that came here; how many of those came here too."""
         for one in earlier[-RECENT:]:
             self._recent.remember(one.version, None)
-        return self.buffer.put_before(earlier, self._env.now())
+        return self.buffer.put_before(earlier, self._env.now(), plan)
 
     def pump(self) -> None:
         """Hand to the channel what it has room for."""

@@ -122,6 +122,13 @@ class Backlog:
     def advance(self, budget: Budget) -> bool:
         """Work until all jobs are done (True) or the budget is spent (False)."""
         while self._running or self._waiting:
+            if not self.advance_first(budget):
+                return False
+        return True
+
+    def advance_first(self, budget: Budget) -> bool:
+        """Likewise for the first job alone."""
+        if self._running or self._waiting:
             self._running = self._running or self._waiting.popitem(last=False)[1]
             if not budget.run(self._running):
                 return False

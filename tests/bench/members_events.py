@@ -21,7 +21,8 @@ from node.filters import parse
 from node.ids import LinkId, Peer
 from node.recovery import lost
 from node.roaming import proofs
-from node.roaming.handoff import PART_EVENTS, Handoff
+from node.roaming.fetching import Handoff
+from node.roaming.handoff import PART_EVENTS
 from node.roaming.session import Phase, Session
 from node.roaming.sessions import MAX_SESSIONS
 from node.routing.duplicates import MAX_SOURCES
@@ -70,9 +71,9 @@ def fetching(watch: Stopwatch, holders: int) -> tuple[Victim, Handoff]:
     return victim, handoff
 
 
-def returns(watch: Stopwatch, holders: int, late: bool = False, mixed: bool = False) -> None:
+def returns(watch: Stopwatch, holders: int, late: bool = False, mixed: int = 0) -> None:
     """Each former broker hands over another full buffer. `late`: the device is served by then. `mixed`: they hand over
-    nearly twice as much, which is the most they may, from many sources and in no order."""
+    nearly twice as much, which is the most they may, from so many sources and in no order."""
     victim, handoff = fetching(watch, holders)
     handoffs, session = victim.broker.sessions.handoffs, handoff.session
     if late:
@@ -80,7 +81,8 @@ def returns(watch: Stopwatch, holders: int, late: bool = False, mixed: bool = Fa
     for number, holder in enumerate(handoff.holders.values()):
         events = small(9 + number, BUFFERED)
         if mixed:
-            events = [one for source in range(24) for one in small(source, BUFFERED // 13, number * BUFFERED // 13)]
+            each = BUFFERED * 24 // 13 // mixed
+            events = [one for source in range(mixed) for one in small(source, each, number * each)]
             Random(number).shuffle(events)
             events = [one._replace(attributes={}) for one in events]  # in memory, they lie in the order of arrival
         for at in range(0, len(events), PART_EVENTS):
@@ -88,6 +90,8 @@ def returns(watch: Stopwatch, holders: int, late: bool = False, mixed: bool = Fa
             handed = wire.Handed(DEVICE, 1, "events", at, last, part, b"", (holder.broker, 1, 0))
             victim.world.time += 1e-6
             victim.do(STEP, partial(handoffs._take, handoff, holder, handed), 0.0)
+        victim.do(STEP, lambda: None, 0.03)
+        session.deliver(small(8, 1, number)[0]._replace(epoch=2))  # the buffer changes during the merge
         victim.do(STEP, lambda: None, 0.5)  # less than the channel would pause for the next one's parts
     victim.do(STEP, lambda: None, 2.5)
     assert session.is_served and len(session.buffer) > BUFFERED / 2
@@ -283,9 +287,10 @@ def fills_the_losses(watch: Stopwatch) -> None:
 ROWS: dict[str, Callable[[Stopwatch], None]] = {
     "a device returns to a full buffer, and one former broker hands over as much": partial(returns, holders=1),
     f"the same with {HOLDERS} former brokers": partial(returns, holders=HOLDERS),
-    "the same with twice as much from each, in no order": partial(returns, holders=HOLDERS, mixed=True),
+    "the same with twice as much from each, in no order": partial(returns, holders=HOLDERS, mixed=24),
+    "the same, all from one publisher": partial(returns, holders=2, mixed=1),
     "the same after the device is served": partial(returns, holders=HOLDERS, late=True),
-    "the same with twice as much, in no order": partial(returns, holders=HOLDERS, late=True, mixed=True),
+    "the same with twice as much, in no order": partial(returns, holders=HOLDERS, late=True, mixed=24),
     "a device turns back before its full buffer is fetched": turns_back,
     "64 requests for parts of a full buffer come at once": fetches,
     f"large events push small ones out of {MAX_SESSIONS} buffers": evicts,

@@ -192,8 +192,8 @@ MUTANTS = [
     _in(
         "handoff",
         "late is not late",
-        "holder.events, late=True)",
-        "holder.events, late=False)",
+        "(events, late=True)",
+        "(events, late=False)",
         "what comes after the wait seems in order",
     ),
     _in(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from random import Random
 
 import pytest
 
@@ -12,7 +13,8 @@ from node.event import Held
 from node.filters import Filter, weight
 from node.ids import Peer
 from node.roaming import buffer, proofs, sessions
-from node.roaming.buffer import Entry
+from node.roaming.buffer import Entry, Plan
+from node.roaming.fetching import Handoff
 from node.roaming.session import Session
 from node.routing.backlog import RELEASED
 from node.routing.colored import ColoredRouting
@@ -124,12 +126,14 @@ class Most(Stopwatch):
         self.most = max(self.most, len(self.work))
 
 
-@pytest.mark.parametrize("mixed", [False, True])
+@pytest.mark.parametrize("mixed", [0, 24])
 def test_one_input_sorts_two_buffers_at_most_however_many_former_brokers_hand_over(mixed, monkeypatch):
     monkeypatch.setattr(members_events, "BUFFERED", 208)
     monkeypatch.setattr(members_events, "broker_for", lambda watch: Victim(watch, client_buffer=4096))
     watch, in_order = Most(), buffer.in_order
-    monkeypatch.setattr(buffer, "in_order", lambda entries: watch.work.extend(entries) or in_order(entries))
+    monkeypatch.setattr(
+        buffer, "in_order", lambda entries, found: watch.work.extend(entries) or in_order(entries, found)
+    )
     members_events.returns(watch, 8, mixed=mixed)
     assert 208 < watch.most <= 2 * 4096 // len(wire.encode_message(EVENTS[0]))
 
@@ -144,11 +148,76 @@ def test_what_a_merge_has_no_room_for_is_the_oldest_and_is_recorded():
     assert 4096 - 32 < session.buffer.bytes <= 4096
 
 
+def handed_over(monkeypatch, late: bool = False) -> tuple[Victim, Handoff, list[float]]:
+    """The last part has just come, and the merge is long. The list gets the time of each FETCH."""
+    monkeypatch.setattr(members_events, "BUFFERED", 256)
+    monkeypatch.setattr(members_events, "broker_for", Victim)
+    monkeypatch.setattr("node.roaming.handoff.AT_ONCE", 128)
+    victim, handoff = members_events.fetching(Stopwatch(), 1)
+    fetcher, holder, fetched = victim.broker.sessions.handoffs, handoff.open[0], []
+    if late:
+        fetcher._finish(handoff, True)
+    monkeypatch.setattr(fetcher, "_pass_on", lambda *_: fetched.append(victim.world.time))
+    events = small(9, 260)  # the buffer begins with the last four
+    Random(0).shuffle(events)
+    fetcher._take(handoff, holder, wire.Handed(DEVICE, 1, "events", 0, True, tuple(events), b"", (holder.broker, 0)))
+    return victim, handoff, fetched
+
+
+@pytest.mark.parametrize("late", [False, True])
+def test_a_former_broker_keeps_its_events_until_all_have_entered_the_session(late, monkeypatch):
+    victim, handoff, fetched = handed_over(monkeypatch, late)
+    assert not fetched and len(handoff.session.buffer) <= 256 + 128
+    victim.world.run(0.1)
+    (record,) = victim.world.of_kind("handoff")
+    assert fetched == [record["t"]] and (record["events"], record["duplicates"], record["late"]) == (260, 4, late)
+    numbers = [one.event.sequence for one in handoff.session.buffer.events()]
+    assert (sorted(numbers) if late else numbers) == list(range(512)) and handoff.session.is_served
+
+
+@pytest.mark.parametrize("late", [False, True])
+def test_a_device_that_leaves_during_a_long_merge_leaves_its_events_at_the_former_broker(late, monkeypatch):
+    victim, handoff, fetched = handed_over(monkeypatch, late)
+    victim.broker.sessions.release(handoff.session, "stopped")
+    victim.world.run(0.1)
+    assert not fetched and not handoff.session.buffer and not handoff.merges
+
+
+def test_the_wait_for_former_brokers_does_not_end_in_the_midst_of_a_merge(monkeypatch):
+    victim, handoff, _ = handed_over(monkeypatch)
+    victim.world.run(1.5 * BREATH)
+    victim.broker.sessions.handoffs._waited(handoff)
+    victim.world.run(0.2)
+    assert [one["events"] for one in victim.world.of_kind("handoff_waited")] == [512]
+    assert [one.event.sequence for one in handoff.session.buffer.events()] == list(range(512))
+
+
+def test_a_merge_follows_what_has_come_and_gone_since_it_was_planned():
+    gone, entries = [], lambda *numbers: [Entry(Held(EVENTS[number]), number) for number in numbers]
+    waiting, earlier, plan = buffer.Buffer(4096, 10.0, lambda some, why: gone.extend(some)), entries(3, 1, 6), Plan()
+    waiting.extend(entries(4, 5, 6))
+    list(waiting.planning(earlier, 14.0, plan))
+    waiting.expire(14.0)
+    waiting.extend(entries(3, 7))
+    assert waiting.put_before(earlier, 14.0, plan) == 2
+    assert [one.event.sequence for one in [*waiting.events(), *gone]] == [1, 3, 5, 6, 7, 4]
+    assert waiting.bytes == sum(one.size for one in entries(1, 3, 5, 6, 7))
+
+
+def test_the_plan_of_a_merge_is_charged_for_each_event_in_short_steps():
+    earlier = [Entry(Held(one)) for source in range(8) for one in small(source, buffer.PIECE)]
+    steps = list(buffer.Buffer(1 << 20, 10.0, print).planning(earlier, 0.0, Plan()))
+    assert sum(steps) >= 2 * len(earlier) and max(steps) <= len(earlier) // 4
+
+
 def test_a_device_is_served_a_moment_after_a_long_merge(monkeypatch):
     monkeypatch.setattr(members_events, "broker_for", Victim)
     victim, handoff = members_events.fetching(Stopwatch(), 1)
     victim.broker.sessions.handoffs._settle(handoff, handoff.open[0], "fetched")
     assert not handoff.session.is_served
+    while handoff.merges:
+        assert not handoff.session.is_served
+        victim.world.run(BREATH)
     victim.world.run(2 * BREATH)
     assert handoff.session.is_served and [one["waited"] for one in victim.world.of_kind("handoff_waited")] == [False]
 

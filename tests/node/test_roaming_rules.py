@@ -9,7 +9,8 @@ from node.roaming import proofs
 from node.roaming.beacons import BARRED_FIRST, BARRED_LAST
 from node.roaming.buffer import MANY_ON_THE_AIR, ON_THE_AIR, Buffer, Entry
 from node.roaming.device import HOLDERS, Attachment, Holding
-from node.roaming.handoff import PART_EVENTS, Handoff, Stopped
+from node.roaming.fetching import Handoff
+from node.roaming.handoff import PART_EVENTS, Stopped
 from node.roaming.session import Phase
 from tests.node.roaming_world import DEVICE, attached, begun, published
 
