@@ -34,7 +34,7 @@ JOINED, JOINED_BYTES = 64, 900  # of filters in a message that was joined from s
 HELD, ALL_HELD = 32 << 10, 16 << 20  # bytes of memory for what waits: of any channel, and beyond that of all
 ALL_EVENTS = 16384  # in all queues together, or one for every 16 bytes of a larger `channel_queue`
 LIGHT = 1200  # bytes of memory up to which a delivered message is remembered as it is
-AT_ONCE = 384  # transmissions of all channels in one input, about; each takes 20 microseconds
+AT_ONCE = 256  # transmissions of all channels in one input, about; each takes 20 microseconds
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 

@@ -176,19 +176,19 @@ class Buffer:
                 pass
         if plan.excess:
             self._dropped(list(earlier[: plan.excess]), "bytes")
-        merged, twice = plan.merged, plan.twice
-        if (own := self.clear()) != plan.own:  # events have come or gone since
-            before, now_there = set(plan.own), set(own)
-            come = [entry for entry in own if entry not in before]
-            fresh = [entry for entry in come if entry.version not in plan.versions]
-            merged = [*filterfalse((before - now_there).__contains__, merged), *fresh]
-            twice += len(come) - len(fresh)
+        # Since the plan was begun, events can only have left at the front, and come at the end.
+        own = self.clear()
+        gone = plan.own.index(own[0]) if own and own[0] in plan.own else len(plan.own)
+        come = own[len(plan.own) - gone :]
+        fresh = [entry for entry in come if entry.version not in plan.versions]
+        merged = list(filterfalse(set(plan.own[:gone]).__contains__, plan.merged)) if gone else plan.merged
+        merged += fresh
+        for entry in takewhile(attrgetter("serial"), own):  # those that were sent are the first
+            entry.serial = 0
         if excess := self._excess(merged):
             self._dropped(merged[:excess], "bytes")
         self.extend(merged[excess:])
-        for entry in self._entries:
-            entry.serial = 0
-        return twice
+        return plan.twice + len(come) - len(fresh)
 
     def planning(self, earlier: Sequence[Entry], now: float, plan: Plan) -> Job:
         """The long part of `put_before`. It leaves the buffer alone, so it can pause or be given up."""
@@ -196,7 +196,7 @@ class Buffer:
         yield len(earlier) // 4
         for some in pieces(earlier[plan.excess :]):  # the others would not stay anyway
             for entry in some:
-                entry.since, entry.late = now, False
+                entry.since, entry.late, entry.serial = now, False, 0
             plan.versions.update(zip(map(_VERSION, some), some))
             yield len(some) // 2
         for some in pieces(plan.own):
