@@ -84,6 +84,7 @@ DROPPED = {
     "late": "a reply to a request that has already ended",
     "unasked": "the answer to a request that was not made, or for a link that is not known",
     "many_offers": "a link to a neighboring tree, beyond the number that a leader considers at once",
+    "many_replacements": "a notice that a lost link was replaced, after three that were answered",
     "many_replies": "a route to a new link, beyond the number that a seeking node considers at once",
     "many_scouts": "a SCOUT beyond the rate at which a broker serves them",
     "bad_signal": "a signal strength that no radio can have; the datagram itself is taken",

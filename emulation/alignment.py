@@ -146,6 +146,7 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
         return Aligned({}, {}, {}, [], 0)
     edges, corridors, disagreeing = _edges(lives)
     _drop_namesakes(edges, lives)
+    _drop_recordings(edges, lives)
     groups = _groups(edges)
     walk = max(groups, key=lambda group: _weight(group, groups, lives))
     walks = _walks(groups, walk, lives, edges)
@@ -190,6 +191,32 @@ def _drop_namesakes(edges: dict[LifeId, dict[LifeId, _Edge]], lives: Mapping[Lif
             if a[0] == b[0] and a in own and b in own and (own[a].by, own[b].by) == (ONE_WAY, DATAGRAMS):
                 if min(spans[a][1], spans[b][1]) - max(spans[a][0], spans[b][0]) > APART:
                     del own[a], edges[a][name]
+
+
+def _drop_recordings(edges: dict[LifeId, dict[LifeId, _Edge]], lives: Mapping[LifeId, Life]) -> None:
+    """Remove one-way edges that would join two groups so that a node lives twice at once. One event or datagram of
+    another walk makes such an edge, if somebody plays it again. A group's lives know each other in both ways."""
+    sure = {name: {other: edge for other, edge in own.items() if edge.by != ONE_WAY} for name, own in edges.items()}
+    group_of: dict[LifeId, dict[LifeId, Clock]] = {}  # the clocks of its group, against one of them
+    for group in _groups(sure):
+        clocks = {group[0]: Clock((0.0,), (0.0,), REFERENCE, 0.0)}
+        _spread(group[0], clocks, sure)
+        group_of |= dict.fromkeys(group, clocks)
+
+    def spans(name: LifeId, t: float) -> list[tuple[int, float, float]]:
+        """Each node of this life's group, with its first and last time, counted from `t` of this life."""
+        zero = group_of[name][name].run_time(t)
+        return [
+            (one[0], clock.run_time(lives[one].first) - zero, clock.run_time(lives[one].last) - zero)
+            for one, clock in group_of[name].items()
+        ]
+
+    for a, b in [(a, b) for a in edges for b in edges[a] if a < b and group_of[a] is not group_of[b]]:
+        t, offset = edges[a][b].at[0], edges[a][b].offsets[0]
+        for (node, first, last), (other, begins, ends) in product(spans(a, t), spans(b, t + offset)):
+            if node == other and min(last, ends) - max(first, begins) > APART:
+                del edges[a][b], edges[b][a]
+                break
 
 
 def _twice(

@@ -19,7 +19,7 @@ from pathlib import Path
 import tomli_w
 
 from emulation import clockdoubts, fieldlog, fieldsettings
-from emulation.alignment import WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
+from emulation.alignment import ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
 from emulation.namesakes import Namesakes
 from emulation.records import AppendOnly
@@ -28,7 +28,6 @@ from emulation.sleep import STEP, Jump, Sleeps
 from mobility.stages import stage
 from node.config import NodeConfig
 from node.ids import NodeId
-from node.schema.bounds import LIFE
 from node.schema.secret import STAND_IN
 from node.shell.locks import LOCK
 from node.shell.logs import pieces
@@ -141,6 +140,10 @@ def _gather(sources: Sequence[Path], surveys: dict[NodeId, Survey]) -> _Gathered
         gathered.take(found)
     if not gathered.lives:
         raise CollectError(_no_life(sources, surveys))
+    for name, event, claimed, t in gathered.delivered:  # forged events claim any time, and can outnumber the true ones
+        by, at = gathered.published.get(event, (name, claimed))
+        if by != name and abs(claimed - at) <= ROUNDING:
+            gathered.lives[name].followed[by].append((claimed, t))
     gathered.sleeps = Sleeps(gathered.lives, gathered.jumps)
     for name, life in gathered.lives.items():
         gathered.sleeps.mend(name, life)
@@ -243,6 +246,7 @@ class _Gathered:
     def __init__(self) -> None:
         self.lives: dict[LifeId, Life] = {}
         self.published: dict[str, tuple[LifeId, float]] = {}  # event -> by whose clock, when
+        self.delivered: list[tuple[LifeId, str, float, float]] = []  # where, the event, the time that it claims, when
         self.jumps: dict[LifeId, list[Jump]] = {}
         self.sleeps = Sleeps({}, {})
         self.heard: dict[LifeId, set[LifeId]] = {}  # life -> those that it was a neighbor of, or had datagrams of
@@ -281,9 +285,7 @@ class _Gathered:
             case "published":
                 self.published[record["event"]] = name, t
             case "delivered":
-                other = publisher(record["event"])
-                if other != name and abs(record["published"]) <= LIFE:  # a forged event may claim any time
-                    life.followed[other].append((record["published"], t))
+                self.delivered.append((name, record["event"], record["published"], t))
 
 
 class _Writer:

@@ -56,6 +56,7 @@ _MASK = (1 << WINDOW) - 1
 _RATED = ("challenges", "replies")
 _HANDSHAKE = (wire.Challenge, wire.Reply)
 _BEACONS = (wire.Hello, wire.News, wire.Beat)
+_WITH_HANDSHAKE = frozenset(kind.code for kind in (*_HANDSHAKE, *_BEACONS))
 _BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)
 _RIDER_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))  # a challenge has as many
 
@@ -148,6 +149,17 @@ class Challenges:
         self._crowded_out = 0
         return riders and riders[: max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0) // _RIDER_BYTES]
 
+    def must_read(self, sender: Peer, counter: int, first: int | None, source: bytes) -> bool:
+        """Whether the messages of a datagram matter, if the first has this code. Decoding filters or events takes far
+        longer than checking a tag, and a stranger can play the costliest datagram again and again. Challenges and
+        replies matter even in a datagram that is not new, but they travel only by themselves or with a beacon."""
+        if first is None or first in _WITH_HANDSHAKE:
+            return True
+        life = self._heard_lately(sender)
+        if life is None or not self._is_proven(life):
+            return False
+        return life.is_new(counter, source) and not self._is_disputed(life, counter, source)
+
     def only_counts(self, datagram: wire.Datagram, source: bytes, flags: int) -> str | None:
         """The reason to drop a datagram that has no other effect. It must change nothing: a journal leaves these
         datagrams out, so its replay never asks."""
@@ -160,7 +172,7 @@ class Challenges:
         if life is not None and not self._is_disputed(life, counter, source):
             return None if life.is_new(counter, source) else "copy" if flags & wire.COPY else "stale"
         proves = any(type(one) is wire.Reply and self._awaits(sender.node, source, one.nonce) for one in messages)
-        asks = type(messages[0]) in _HANDSHAKE and any(type(one) is wire.Challenge for one in messages)
+        asks = any(type(one) is wire.Challenge for one in messages) and type(messages[0]) in _HANDSHAKE
         asks = asks and (life is None or counter <= life.counter)
         if proves or asks and self._is_unanswered(sender, counter, False) or self._would_ask(sender.node, source):
             return None
@@ -261,7 +273,7 @@ class Challenges:
         """What to send at once for the challenge in a datagram, if it has one."""
         sender, counter, messages = datagram
         reply = next((wire.Reply(one.nonce) for one in messages if type(one) is wire.Challenge), None)
-        riding = type(messages[0]) not in _HANDSHAKE
+        riding = reply is not None and type(messages[0]) not in _HANDSHAKE
         if reply is None or riding and not proven:  # or every recorded beacon with a call would cost a reply
             return []
         if riding and self._beacon is not None and self._interval < NONCE_ASKED:

@@ -133,9 +133,12 @@ class Station:
             return error.reason
 
     def _open(self, datagram: bytes, source: bytes) -> wire.Datagram:
-        """Raises Malformed."""
+        """Raises Malformed. It leaves out the messages of a datagram that the challenges will drop anyway."""
         if self._keys is not None:
             wire.verify(datagram, self._keys, source, self.me.node)
+            sender, counter, first = wire.glance(datagram)
+            if self._challenges is not None and not self._challenges.must_read(sender, counter, first, source):
+                return wire.Datagram(sender, counter, ())
         opened = self._decode(datagram, self.keyed)
         if len(opened.messages) > 1 and _repeats(opened.messages):
             raise wire.Malformed("misplaced")

@@ -151,6 +151,18 @@ def decode(datagram: bytes, tagged: bool = False) -> Datagram:
     return _make(Datagram, (_make(Peer, (node, epoch)), counter, messages))
 
 
+def glance(datagram: bytes) -> tuple[Peer, int, int | None]:
+    """The sender, the counter and the code of the first message, of a datagram that `verify` has passed. It takes the
+    same time whatever the messages are. The code is None where `decode` would find none."""
+    node, epoch, counter = _LAYOUT.unpack_from(datagram)[3:]
+    try:
+        head = datagram[_LAYOUT.size] - _ARRAY_OF[0]  # from 24 messages on, their number follows in one or two bytes
+        code = codec.read_code(datagram, _LAYOUT.size + 1 + max(head - 23, 0))[1]
+    except codec.UNUSUAL:
+        code = None
+    return _make(Peer, (node, epoch)), counter, code
+
+
 def _header(datagram: bytes, tagged: bool) -> tuple[int, NodeId, int, int]:
     """(flags, sender, epoch, counter) of a datagram whose size and header are right."""
     if len(datagram) > MAX_DATAGRAM:

@@ -480,7 +480,7 @@ def kept_apart(seed: int, lives: int, longest: float) -> float:
         def surrounded(datagram: wire.Datagram, came_from: bytes, flags: int):
             play(10)
             admitted = admit(datagram, came_from, flags)
-            if admitted is None and type(datagram.messages[0]) is wire.Challenge:
+            if admitted is None and datagram.messages and type(datagram.messages[0]) is wire.Challenge:
                 play(lives)
             return admitted
 
