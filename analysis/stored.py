@@ -245,4 +245,12 @@ def growing(run: Run) -> Iterator[Path]:
             ) from None
         raise
     finally:
-        shutil.rmtree(new, ignore_errors=True)
+        discard(new)
+
+
+def discard(folder: Path) -> None:
+    """Remove a folder that tasks write to. After an interrupt they go on, and may add a file until it is gone."""
+    for _ in range(100):  # what cannot be removed stays, and the next command tries again
+        shutil.rmtree(folder, ignore_errors=True)
+        if not os.path.lexists(folder):
+            return

@@ -146,7 +146,7 @@ def growing(out: Path | None) -> Iterator[Path | None]:
         with _writing(out):
             new.rename(out)
     finally:
-        shutil.rmtree(new, ignore_errors=True)
+        stored.discard(new)
 
 
 def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out: Path | None) -> Iterator[str]:

@@ -148,7 +148,7 @@ def frames(context: SparkContext, run: Run) -> Frames:
     except OSError as error:
         raise AnalysisError(f"{run.tables}: cannot be written: {error.strerror}; frames are stored there") from None
     finally:
-        shutil.rmtree(new, ignore_errors=True)
+        stored.discard(new)
     return Frames(rows, dict(malformed), len(files), notes, True)
 
 

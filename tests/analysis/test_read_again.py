@@ -178,3 +178,19 @@ def test_a_summary_is_stale_when_a_metric_from_outside_has_other_code(tmp_path, 
     assert sides._summary(runs.read(analysed(path)), ()) is not None
     monkeypatch.setenv(outside.METRICS[1], str(tmp_path / "second.py"))
     assert sides._summary(runs.read(path), ()) is None
+
+
+@pytest.mark.parametrize("growing", [stored.growing, lambda run: show.growing(run.path / "out")])
+def test_an_interrupt_leaves_nothing_although_tasks_go_on_writing(tmp_path, monkeypatch, growing):
+    run, rmdir = runs.read(Log(2, 60.0).write(tmp_path / "run")), os.rmdir
+    before, late = os.listdir(run.path), ["part-0", "part-1"]
+
+    def overtaken(path, **more):
+        if late:
+            Path(path, late.pop()).touch()
+        rmdir(path, **more)
+
+    with pytest.raises(KeyboardInterrupt), growing(run):
+        monkeypatch.setattr(os, "rmdir", overtaken)
+        raise KeyboardInterrupt
+    assert os.listdir(run.path) == before and not late
