@@ -17,6 +17,7 @@ _OTHERS = 10  # places that others have, from which on one may be told to be far
 _MOST_TIMES = 100_000  # that are looked at
 _READINGS = 12  # of a clock; that so many times have no second above 59 by chance is one case in 400
 _SECONDS = 5  # different ones among them
+_EVEN = 0.8  # or else this share of them follow each other at one interval
 _DATED = 1e9  # from here on, a number has enough digits for a date and a time
 _SEVERAL = 3  # cells, from which on counting is no accident
 _RADIUS, _TROPICAL = 6378137.0, 0.15  # of Web Mercator (m), and the y in radii at which it stretches by 1 %
@@ -145,7 +146,7 @@ def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         or not (dated or times[0] >= 0 and 10_000 <= times[-1] < 240_000)
         or minutes[0] == minutes[-1]
         or not ((seconds < 60) & (minutes % 100 < 60)).all()
-        or len(np.unique(np.floor(seconds))) < _SECONDS
+        or (len(np.unique(np.floor(seconds))) < _SECONDS and not _ticks(times))
     ):
         return
     digits = "a date and a time of day" if dated else "hours, minutes and seconds"
@@ -153,6 +154,13 @@ def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         f"its times could be clock times, with {digits} in one number ({times[0]:.15g} to {times[-1]:.15g}): they "
         "are read in s" + ("; write them as 2020-12-18T06:15:50Z" if dated else ", with a pause after each minute")
     )
+
+
+def _ticks(times: np.ndarray) -> bool:
+    """Whether rising times are evenly spaced only as readings of a clock: 120000, 120030, 120100."""
+    read = times // 10_000 * 3600 + times // 100 % 100 * 60 + times % 100
+    even, as_they_are = (np.unique(np.diff(one).round(3), return_counts=True)[1].max() for one in (read, times))
+    return bool(even > max(as_they_are, _EVEN * (len(times) - 1)))
 
 
 def numbered(line: int, cells: Sequence[str]) -> Iterator[str]:

@@ -136,6 +136,18 @@ def test_times_of_a_clock_are_told(tmp_path):
         assert not any("clock times" in note for note in _notes(tmp_path, _text(walks))), (begin, step)
 
 
+@pytest.mark.parametrize("step", [15, 20, 30, 60])
+@pytest.mark.parametrize(
+    ("name", "head", "row"), [("x.csv", "time,node,x,y\n", "{0},a,{1},5\n"), ("x.tij", "", "{0} 1 2\n")]
+)
+def test_times_of_a_clock_that_is_read_rarely_are_told(tmp_path, step, name, head, row):
+    for as_clock in (True, False):
+        times = [12 * 3600 + 3300 + step * k for k in range(20)]
+        times = [t // 3600 * 10_000 + t // 60 % 60 * 100 + t % 60 for t in times] if as_clock else times
+        (tmp_path / name).write_text(head + "".join(row.format(t, k) for k, t in enumerate(times)))
+        assert any("clock times" in note for note in mobility.read(tmp_path / name).notes) == as_clock
+
+
 @pytest.mark.parametrize(
     ("columns", "told"),
     [([0, 1, 2, 3, 4, 5], True), ([1, 2, 3, 4, 5, 6], True), ([0, 1, 2, 4, 5, 6], False), ([0, 1, 2], False)],

@@ -178,7 +178,7 @@ class Sightings:
             notes.append(f"contacts of zero length carry no frame ({instants} of {len(found.links)})")
         if last > found.duration:
             notes.append(f"records go on until {last:.15g} s, past the declared duration of {found.duration:.15g} s")
-        if len(times := np.union1d(up, down)):
+        if len(times := np.unique(down) if merges else np.union1d(up, down)):  # a slot's start is not in the file
             notes += marks.clock([Trajectory(times, np.zeros((len(times), 2)))])
         if len(up) >= _MANY and len(others) > 2 * (starts := len(np.unique(up))):
             found_here = f"{len(up)} contacts of {len(names)} hosts begin at only {starts} different times"
