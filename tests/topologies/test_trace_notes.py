@@ -234,3 +234,26 @@ def test_a_host_that_never_appears_is_not_also_called_out_of_range(tmp_path):
     text = "time,node,x,y\n0,0,0,0\n50,0,50,0\n0,1,900,0\n50,1,950,0\n40,2,0,0\n50,2,9,0\n"
     notes = "\n".join(_told(tmp_path, "x.csv", text, 'absent = "down"'))
     assert "host 2 is absent during the whole run" in notes and "hosts 0, 1 are out of range" in notes
+
+
+@pytest.mark.parametrize(
+    ("off", "told"),
+    [
+        ({20: 200}, True),
+        ({20: 90, 21: 95, 22: 90}, True),
+        ({20: 15}, False),
+        (dict.fromkeys(range(20, 121), 90), False),
+    ],
+    ids=["one fix", "three fixes", "noise", "no way back"],
+)
+def test_wrong_fixes_below_the_speed_of_a_teleport_are_told(tmp_path, off, told):
+    rows = (f"{t},{h},{t * 4},{30 * h + 5 + h * off.get(t, 0)}\n" for t in range(121) for h in (0, 1))
+    found = _told(tmp_path, "x.csv", "time_s,node,x_m,y_m\n" + "".join(rows), duration=120)
+    assert any("dart off and come back (1, the first: host 1 at 19 s" in note for note in found) == told
+    assert len(found) == told
+
+
+@pytest.mark.parametrize("second", [0, 40])
+def test_hosts_that_all_begin_at_the_origin_are_told(tmp_path, second):
+    found = _told(tmp_path, "x.movements", f"0 0 0 120 100 9\n0 {second} 0 120 20 80\n")
+    assert any("all hosts begin at 0, 0" in note for note in found) == (not second)

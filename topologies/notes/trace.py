@@ -20,6 +20,9 @@ from topologies.scenario import Scenario
 FASTEST = 300.0  # m/s; beyond, seconds or meters are meant otherwise
 SLOWEST = 0.01  # m/s; if nobody is faster, milliseconds or kilometers are more likely
 FAST, SLOW = 40.0, 0.1  # m/s of more than half of all way: then minutes or centimeters, or kilometers, are more likely
+SPIKE_SPEED, SPIKE_WAY = 20.0, 50.0  # m/s and m, at least, of a move to a wrong fix ...
+SPIKE_TIMES, SPIKE_FIXES = 10.0, 5  # ... which is so many times as fast as the move before; wrong fixes in a row
+SPIKE_SHARE = 0.1  # of a host's moves that may be so fast; with more it is a vehicle
 COUNTRY = 12.0  # degrees from end to end
 SMALLEST = 1.0  # m; all the way of all hosts within less is more likely degrees
 SMALL = 10.0  # m; within less it is a room, or more likely kilometers
@@ -50,7 +53,7 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     yield from _two_clocks(scenario, start)
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
     yield from (f"mobility.trace: {note}" for note in _ways(moved))
-    yield from (f"mobility.trace: {note}" for note in _twins(moved))
+    yield from (f"mobility.trace: {note}" for note in (*_twins(moved), *_own_origins(whole)))
 
 
 def _is_copy(motion: Trace) -> bool:
@@ -251,9 +254,42 @@ def _ways(moved: Movement) -> Iterator[str]:
             f"({3.6 * typical:.3g} km/h); expected times in s, not {'min' if typical > FAST else 'ms'}, and places "
             f"in m, not {'cm' if typical > FAST else 'km'}"
         )
+    else:
+        yield from _spikes(moved, legs, speeds)
     low = np.min([t.points.min(axis=0)[:2] for t in moved.trajectories], axis=0)
     high = np.max([t.points.max(axis=0)[:2] for t in moved.trajectories], axis=0)
     yield from within(low, high)
+
+
+def _spikes(moved: Movement, legs: _Legs, speeds: np.ndarray) -> Iterator[str]:
+    """Hosts that dart off and come back, as with a phone's fix by a cell tower; slower than any teleport."""
+    fast = np.flatnonzero((speeds >= SPIKE_SPEED) & (legs.way >= SPIKE_WAY))
+    own, quick = (np.bincount(hosts, minlength=len(moved)) for hosts in (legs.host, legs.host[fast]))
+    fast = fast[(quick <= SPIKE_SHARE * own)[legs.host[fast]] & (fast > 0) & (fast < len(speeds) - 1)]
+    there, back = fast[:-1], fast[1:]
+    apart = np.linalg.norm(legs.step[there] + legs.step[back], axis=1)
+    spikes = there[
+        (back - there <= SPIKE_FIXES)
+        & (legs.host[there - 1] == legs.host[back + 1])
+        & (apart < legs.way[there] / 2)
+        & np.isclose(legs.took[[there, back, back + 1]], legs.took[there - 1], rtol=0.2).all(axis=0)  # not waypoints
+        & (speeds[there] > SPIKE_TIMES * speeds[there - 1])
+        & (speeds[back] > SPIKE_TIMES * speeds[back + 1])
+    ]
+    if len(spikes):
+        first = spikes[legs.begin[spikes].argmin()]
+        yield (
+            f"hosts dart off and come back ({len(spikes):,}, the first: host {moved.names[legs.host[first]]} at "
+            f"{legs.begin[first]:.6g} s, {legs.way[first]:,.0f} m in {legs.took[first]:.3g} s); if these are position "
+            "errors, remove them, or set max_speed and teleports"
+        )
+
+
+def _own_origins(whole: Movement) -> Iterator[str]:
+    """Devices that measure from where they were switched on, as robots do."""
+    if len(whole.trajectories) > 1 and not any(way.points[0].any() for way in whole.trajectories):
+        if sum(bool(way.points.any()) for way in whole.trajectories) > 1:
+            yield "all hosts begin at 0, 0; if each measures from its own start, add that place to its positions"
 
 
 def _typical(speeds: np.ndarray, way: np.ndarray) -> float:
@@ -295,6 +331,7 @@ class _Legs(NamedTuple):
     begin: np.ndarray  # s
     took: np.ndarray  # s
     way: np.ndarray  # m
+    step: np.ndarray  # m along each axis
 
 
 def _legs(movement: Movement) -> _Legs:
@@ -307,6 +344,5 @@ def _legs(movement: Movement) -> _Legs:
             [t.points[:, axis] if axis < t.points.shape[1] else np.zeros(len(t.times)) for t in movement.trajectories]
         )
     own = host[1:] == host[:-1]  # the others lead from one host to the next
-    return _Legs(
-        host[:-1][own], times[:-1][own], np.diff(times)[own], np.linalg.norm(np.diff(points, axis=0), axis=1)[own]
-    )
+    steps = np.diff(points, axis=0)[own]
+    return _Legs(host[:-1][own], times[:-1][own], np.diff(times)[own], np.linalg.norm(steps, axis=1), steps)
