@@ -3,7 +3,7 @@
 IEEE 802.11 in ad hoc mode, as far as a broker can tell the difference: a frame occupies the air
 around its sender for its airtime, a sender waits until the channel around it is idle and then
 backs off (distributed coordination function), broadcasts go out once at the base rate, unicasts
-at the data rate with acknowledgement and retries whose outcome nobody above is told. Two frames
+at the data rate with acknowledgement and retries. Two frames
 that overlap at a receiver are both lost there: hidden terminals, and senders that begin within
 the slot in which they cannot sense each other yet. There is no capture effect.
 

@@ -2,8 +2,8 @@
 
 cugola-murphy-picco-mobile-environment, section 6: a core mediates among exchangeable parts that
 do not see each other. What parts may call of each other, and the rule, is in `seams`. Inputs:
-`datagram_received`, the client operations, `start`, `stop`, `flush_records`, `inject`; they are handled one
-at a time, so nothing called back from here may come in again.
+`datagram_received`, `unicast_ended`, the client operations, `start`, `stop`, `flush_records`, `inject`; they are
+handled one at a time, so nothing called back from here may come in again.
 """
 
 from __future__ import annotations
@@ -260,6 +260,10 @@ class Broker:
             else:
                 handler(sender, message)
         return True
+
+    def unicast_ended(self, to: NodeId, acknowledged: bool) -> None:
+        """Whether that host's radio acknowledged a unicast. Not every radio reports that."""
+        self.station.unicast_ended(to, acknowledged)
 
     def _misplaced(self, sender: Peer, message: wire.Message) -> None:
         if sender.node in self.neighbors.two_way:

@@ -155,7 +155,7 @@ class Footprints:
 class Flight:
     """A parcel sent and not acknowledged."""
 
-    __slots__ = ("broadcast", "first_order", "floor", "order", "parcel", "sent_at", "sequence", "tries")
+    __slots__ = ("broadcast", "first_at", "first_order", "floor", "order", "parcel", "sent_at", "sequence", "tries")
 
     def __init__(self, parcel: Parcel, sequence: int, floor: int) -> None:
         self.parcel = parcel
@@ -166,6 +166,7 @@ class Flight:
         self.first_order = 0
         self.tries = 0
         self.broadcast = False  # how it went out first
+        self.first_at = 0.0  # and when
 
 
 class Channel:
@@ -190,6 +191,7 @@ class Channel:
         self.floor = 0  # the highest `expected` of an ACK
         # the latest that were acknowledged: sequence number, floor, event
         self._acknowledged: deque[tuple[int, int, str | None]] = deque(maxlen=2 * SPAN)
+        self.unicast_at: list[float] = []  # when the unicasts that the latest ACK told first went out
         self.next_sequence = 0
         self.queued_bytes = 0  # waiting and in flight
         self.queued_seconds = 0.0  # of the far end's allowance, likewise
@@ -297,6 +299,7 @@ class Channel:
         if flight.tries == 0:
             flight.first_order = self._orders
             flight.broadcast = broadcast
+            flight.first_at = now
         flight.tries += 1
         flight.sent_at = now
 
@@ -324,6 +327,7 @@ class Channel:
         if not told:
             return False
         self.floor = max(self.floor, expected)
+        self.unicast_at = [flights[s].first_at for s in told if not flights[s].broadcast]
         latest: Flight | None = None
         for sequence in told:
             flight = flights.pop(sequence)

@@ -9,14 +9,15 @@ The file is JSON Lines. A life begins with a header line `{"journal": 1, "versio
 "config", "random", "t"}`, and "parts" for those from outside the checkout (by key the name and the SHA-256 of its text,
 or a replay refuses). "code" is a digest of the node's sources; a replay with other sources says so.
 
-Then comes one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so
-that a missing one shows, and `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal:
-dBm, if the radio reported it; source: base64, if the world has sources), rekey, timer (number: timers count from 0 in
-the order they were set), attach, detach, subscribe, unsubscribe, advertise, unadvertise, publish. Behind an input
-stands an `untaken` (client, event) for each event that it brought to a client that had no room for it. A node that
-returns appends its next life. Of group keys that the node was given, the header and `rekey` hold only the numbers
-("keys", "sending") and a short tag each ("checks"); the config's secret counts as key 0, and is not stored either. For
-signed events, the header and the input `signing` hold the "roster", but not the signing key.
+Then comes one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so that a
+missing one shows, and `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal: dBm, if
+the radio reported it; source: base64, if the world has sources), ended (to, acknowledged: the radio's report on a
+unicast), rekey, timer (number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe,
+advertise, unadvertise, publish. Behind an input stands an `untaken` (client, event) for each event that it brought to a
+client that had no room for it. A node that returns appends its next life. Of group keys that the node was given, the
+header and `rekey` hold only the numbers ("keys", "sending") and a short tag each ("checks"); the config's secret counts
+as key 0, and is not stored either. For signed events, the header and the input `signing` hold the "roster", but not the
+signing key.
 
 Nor does a journal hold the life's entropy, so a replay cannot open the keys of devices. It takes the verdicts from the
 journal instead: behind an input stands a `disproved` (number: a life's checks count from 0) for each key or proof that
@@ -209,6 +210,10 @@ class JournaledBroker(Broker):
             **({"source": binary_out(source)} if source else {}),
         )
         return super().datagram_received(datagram, signal, source)
+
+    def unicast_ended(self, to: NodeId, acknowledged: bool) -> None:
+        self._input("ended", to=to, acknowledged=acknowledged)
+        super().unicast_ended(to, acknowledged)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         self._input("attach", client=client)
@@ -452,6 +457,10 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
         if len(source) > 255:
             raise ValueError("the source is longer than 255 bytes")
         return partial(broker.datagram_received, binary_in("data", line["data"]), signal, source)
+    if kind == "ended":
+        if type(line["to"]) is not int or type(line["acknowledged"]) is not bool:
+            raise ValueError("this is no report on a unicast")
+        return partial(broker.unicast_ended, line["to"], line["acknowledged"])
     if kind == "junk":
         return partial(_count_junk, broker, _junk(line))
     if kind == "rekey" and broker.station.keyed:

@@ -18,6 +18,7 @@ KEYS = {
     "flush": (),
     "inject": Injection._fields,
     "datagram": ("data", "signal", "source"),
+    "ended": ("to", "acknowledged"),
     "junk": ("dropped",),
     "rekey": ("keys", "sending", "checks"),
     "signing": ("roster",),

@@ -579,6 +579,7 @@ class Links:
             self._env.record("refused", what=f"seconds of waiting changes on link {channel.link}", limit=int(CLOGGED))
             self._fail(channel, "overflow")
         elif channel.acknowledged(message.expected, message.beyond, self._env.now()):
+            self._station.answered(channel.far, channel.unicast_at)
             if channel.lost or channel.queue:
                 self._wake(channel)
             else:

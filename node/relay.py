@@ -37,11 +37,14 @@ Failed = Callable[[], None]
 class _Flight:
     """A message on its way over one hop."""
 
-    __slots__ = ("failed", "relay", "timer", "to", "tries", "waits")
+    __slots__ = ("failed", "relay", "sent_at", "timer", "to", "tries", "waits")
 
-    def __init__(self, to: NodeId, relay: wire.Relay, failed: Failed | None, waits: tuple[float, ...]) -> None:
+    def __init__(
+        self, to: NodeId, relay: wire.Relay, failed: Failed | None, waits: tuple[float, ...], now: float
+    ) -> None:
         self.to = to
         self.relay = relay
+        self.sent_at = now  # first
         self.tries = 0
         self.waits = waits
         self.timer: Timer | None = None
@@ -85,7 +88,7 @@ class Relay:
         long is counted and dropped. That is not the neighbor's fault, so `failed` is not called.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
-        flight = _Flight(to, wire.Relay(self._number, message), failed, WAITS[:tries])
+        flight = _Flight(to, wire.Relay(self._number, message), failed, WAITS[:tries], self._env.now())
         if not wire.fits(flight.relay):
             self._station.dropped("oversize")
             return
@@ -124,7 +127,9 @@ class Relay:
         wait = flight.waits[flight.tries] * self._env.random.uniform(0.85, 1.15)
         flight.tries += 1
         flight.timer = self._env.call_later(wait, lambda: self._try(flight))
-        if self._unanswered.get(flight.to, 0) > DEAF and not self._to_the_deaf.take(1, self._env.now()):
+        # an attacker can use up the common rate, and an honest neighbor would then never get the try that clears it
+        limited = self._unanswered.get(flight.to, 0) > DEAF and not self._station.vouches_for(flight.to)
+        if limited and not self._to_the_deaf.take(1, self._env.now()):
             return
         if flight.tries > 1:
             self._station.repeating(flight.to)
@@ -144,6 +149,7 @@ class Relay:
             return  # of a repetition, mostly
         del self._flights[message.number]
         self._unanswered.pop(sender.node, None)
+        self._station.answered(sender.node, [flight.sent_at])
         if flight.timer is not None:
             flight.timer.cancel()
 

@@ -16,7 +16,7 @@ tests/test_architecture.py checks:
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
 from node import wire
@@ -87,6 +87,12 @@ class Radio(Sender, Protocol):
 
     def repeating(self, to: NodeId) -> None:
         """The next unicast to this neighbor repeats one that got no answer. With a key, it gets a copy by broadcast."""
+
+    def answered(self, by: NodeId, unicast_at: Iterable[float]) -> None:
+        """This neighbor has acknowledged messages that were first unicast at these times, so its radio should have."""
+
+    def vouches_for(self, to: NodeId) -> bool:
+        """Whether the station limits unicasts by its radio's reports now, and has room for one to this neighbor."""
 
 
 # ---- the ways to others ------------------------------------------------------------------------------

@@ -6,13 +6,14 @@ counted as traffic.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from node import __version__, wire
 from node.bucket import Bucket
 from node.challenge import Challenges
 from node.config import NodeConfig
 from node.copies import Copies
+from node.deafness import Deafness
 from node.environment import Environment
 from node.ids import Epoch, NodeId, Peer
 from node.keyring import Keyring
@@ -24,7 +25,7 @@ ONLY_COUNTED = (*wire.REASONS, "own", "stale", "unproven")  # what `only_counts`
 MOST_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
 ANSWERS = 16, 8  # to all hosts that are no partners, at once and per second
 # Answers by unicast, to partners and others together; further ones are broadcast. The radio repeats a unicast that
-# nobody acknowledges for about 14 ms, all else waits behind it, and the node is not told. So even if none is
+# nobody acknowledges for about 14 ms, all else waits behind it, and not every radio tells. So even if none is
 # acknowledged, they take a third of the radio's time, and hold up a beacon for less than makes a neighbor suspicious.
 UNICAST_ANSWERS = 8, 24
 SELDOM = 8, 0.1  # so many more, for the burst of a repair, which needs the radio's repetitions most
@@ -32,6 +33,7 @@ TWICE = 128, 16  # broadcast answers that go out twice, because a lost one stall
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
 _BATCHED = frozenset(kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Reply))
+_ADDRESSED = (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset)  # all but their addressee pass them over
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 Heard = Callable[[Peer, int, bytes], bool]
@@ -63,6 +65,7 @@ class Station:
         self._keys = keys or Keyring.of_text(config.secret)
         self.keyed = self._keys is not None
         self._copies = Copies(env)
+        self._deafness = Deafness(env)
         self._challenges = (
             None if self._keys is None else Challenges(self, self._keys.sender, self._copies.once, relies_on)
         )
@@ -148,6 +151,15 @@ class Station:
         """Count something received that was turned away."""
         self.traffic.dropped(reason)
 
+    def unicast_ended(self, to: NodeId, acknowledged: bool) -> None:
+        """The radio's report on one unicast."""
+        if self.running:
+            self._deafness.ended(to, acknowledged)
+
+    def answered(self, by: NodeId, unicast_at: Iterable[float]) -> None:
+        """This neighbor has acknowledged messages that were first unicast at these times."""
+        self._deafness.answered(by, unicast_at)
+
     # ---- what goes out --------------------------------------------------------------------------
     def broadcast(self, *messages: wire.Message) -> None:
         """One datagram with these messages to all in radio range."""
@@ -157,7 +169,15 @@ class Station:
             self.env.broadcast(datagram)
 
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
-        """One datagram with these messages to one radio neighbor."""
+        """One datagram with these messages to one radio neighbor. A wary node may broadcast it instead. Without a key,
+        that works only for messages that name their addressee; others are then as if lost."""
+        if self._deafness.holds_back(to):
+            if self.keyed:
+                self._copy_alone(to, messages)
+            elif isinstance(messages[0], _ADDRESSED):
+                self.broadcast(*messages)
+            return
+        self._deafness.sending(to)
         copied, asking = self._copies.take(to) if self.keyed else (False, False)
         marks = wire.ASKING if asking else 0
         if datagram := self._datagram(messages, to, marks):
@@ -174,7 +194,7 @@ class Station:
 
     def acknowledge(self, to: NodeId, *messages: wire.Message) -> None:
         """What a neighbor can provoke at will, and all others pass over."""
-        if self._may_answer_by_unicast():
+        if self._may_answer_by_unicast(to):
             self.unicast(to, *messages)
             return
         self.broadcast(*messages)
@@ -183,9 +203,12 @@ class Station:
 
     def handshake(self, to: NodeId, *messages: wire.Message) -> None:
         """Likewise for a challenge or a reply. Others would answer its broadcast, so it goes as a copy alone."""
-        if self._may_answer_by_unicast():
+        if self._may_answer_by_unicast(to):
             self.unicast(to, *messages)
-            return
+        else:
+            self._copy_alone(to, messages)
+
+    def _copy_alone(self, to: NodeId, messages: tuple[wire.Message, ...]) -> None:
         _, asking = self._copies.take(to)
         if datagram := self._datagram(messages, to, wire.COPY | (wire.ASKING if asking else 0)):
             self.env.broadcast(datagram)
@@ -195,9 +218,13 @@ class Station:
         if self.keyed:
             self._copies.repeating(to)
 
-    def _may_answer_by_unicast(self) -> bool:
+    def vouches_for(self, to: NodeId) -> bool:
+        """Whether this node is wary, and still has room for a unicast to this neighbor."""
+        return self._deafness.is_wary and not self._deafness.holds_back(to)
+
+    def _may_answer_by_unicast(self, to: NodeId) -> bool:
         now, (usual, seldom) = self.env.now(), self._unicast_answers
-        return usual.take(1, now) or seldom.take(1, now)
+        return (usual.take(1, now) or seldom.take(1, now)) and not self._deafness.holds_back(to)
 
     def _may_send(self) -> bool:
         """Whether the counter of datagrams goes on. Once it does not the node is silent, and the others repair."""

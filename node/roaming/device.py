@@ -192,6 +192,10 @@ class Device:
                 handler(sender, message)
         return True
 
+    def unicast_ended(self, to: NodeId, acknowledged: bool) -> None:
+        """Whether that host's radio acknowledged a unicast. Not every radio reports that."""
+        self.station.unicast_ended(to, acknowledged)
+
     def relies_on(self, node: NodeId) -> bool:
         """Whether it is the broker that this device is at, or asks. Asking changes nothing."""
         return self._at is not None and self._at.broker.node == node

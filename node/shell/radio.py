@@ -29,6 +29,7 @@ from node.settings import Settings
 from node.shell import DaemonError, say
 from node.shell.interface import Bell, Look, is_unicast, look, managed, named
 from node.shell.kinds import CROWDED
+from node.shell.outcomes import Outcomes, ask_for_outcomes
 from node.shell.room import Room, look_up
 from node.shell.signals import Signals, stations
 from node.shell.turns import OF_ONE, Turns
@@ -70,6 +71,9 @@ class Receiver(Protocol):
         """Handle a datagram that the radio received, with its signal (dBm) if that is known. Returns whether it was
         accepted."""
 
+    def unicast_ended(self, to: NodeId, acknowledged: bool, /) -> None:
+        """Handle the driver's report on a unicast."""
+
     def relies_on(self, node: NodeId, /) -> bool:
         """Whether that node is a partner, which keeps its address and has its own share of the turns."""
 
@@ -94,6 +98,7 @@ class Radio:
         self._echoes: dict[bytes, None] = {}
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
         self._room = Room()
+        self._outcomes = Outcomes()
         self._scope: tuple[int, ...] = ()
         self._seen = look(self.interface, self._family)
         self._check(self._seen)
@@ -118,6 +123,7 @@ class Radio:
         if address is None:
             self.unsent += 1
         elif self._seen is None or self._room.admits(self._socket, self._seen.number, address):
+            self._outcomes.expect(to, datagram)
             self._send(datagram, address)
         else:
             self.unsent += 1
@@ -162,6 +168,9 @@ class Radio:
         """Pass received datagrams to the broker, for one turn. Returns False after an error of an earlier datagram, or
         if the interface went down."""
         worked = self._fetch(port, broker)
+        for to, acknowledged in self._outcomes.take(self._socket):  # before the answers to these unicasts
+            port.tick()
+            broker.unicast_ended(to, acknowledged)
         now = port.tick()
         end = now + TURN
         while self._waiting and now <= end:
@@ -336,6 +345,7 @@ class Radio:
                 opened.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, self.interface.encode() + b"\0")
             except PermissionError:
                 pass  # older kernels keep this for root; the addresses do without
+            ask_for_outcomes(opened)
             opened.bind(("", self._port))
         except OSError as error:
             opened.close()

@@ -1,8 +1,8 @@
 """What an attacker whose radio acknowledges nothing does to a chain of three brokers in `sim`.
 
 Run by name: python tests/bench/bench_airtime.py [--write]
---write puts the table into docs/security.md. Time is virtual, so the machine's load changes nothing. It takes under a
-processor minute.
+--write puts the table into docs/security.md. Time is virtual, so the machine's load changes nothing. It takes about two
+processor minutes.
 """
 
 from __future__ import annotations
@@ -10,16 +10,14 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Callable, Sequence
-from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from node import wire  # noqa: E402
 from tests.bench import measured  # noqa: E402
-from tests.node.deaf import FIRST, Chain  # noqa: E402
+from tests.node.deaf import Chain  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_airtime.py --write"
 SECONDS, SEEDS = 60, (1, 2, 3)
@@ -36,19 +34,8 @@ class Row(NamedTuple):
     begin: Callable[[Chain], None]
 
 
-def relayed(chain: Chain) -> None:
-    """The messages go to a second id of the attacker, so its RELAY_ACK keep that id from seeming deaf."""
-    env = chain.victim.station.env
-    unicast = env.unicast
-
-    def overheard(to: int, datagram: bytes) -> None:
-        unicast(to, datagram)
-        for one in wire.decode(datagram).messages:
-            if to >= FIRST - 1 and type(one) is wire.Relay:
-                chain.clock.call_at(chain.clock.time + 0.001, partial(chain.say, to, wire.RelayAck(one.number)))
-
-    env.unicast = overheard
-    chain.ask("routed", 1, 0.005)
+def relayed(ids: int, pause: float = 0.005, at_once: int = 1) -> Callable[[Chain], None]:
+    return lambda chain: chain.have_relayed(ids, pause, at_once)
 
 
 ROWS = (
@@ -58,7 +45,14 @@ ROWS = (
     Row("a stranger plays 64 recorded challenges every 4 s", True, "600", "40 to 54", lambda chain: chain.play(4, 64)),
     Row("a neighbor sends 200 JOIN a second", False, "1", "4", lambda chain: chain.ask("join", 1, 0.005)),
     Row("50 ids send as many JOIN", False, "1", "4", lambda chain: chain.ask("join", 50, 0.005)),
-    Row("a neighbor has 200 messages a second relayed to it, and sends their RELAY_ACK", False, "", "", relayed),
+    Row("a neighbor has 200 messages a second relayed to it, and sends their RELAY_ACK", False, "4", "4", relayed(2)),
+    Row("the same under 50 ids", False, "", "", relayed(50)),
+    Row("a member does that under 50 ids", True, "", "", relayed(50)),
+    Row("50 ids have 100 relayed at once, every 2 s", False, "", "", relayed(50, 2, 100)),
+    Row("a child attracts 200 events a second, and sends their ACK", False, "", "", lambda chain: chain.attract(1)),
+    Row("20 children share these events", True, "", "", lambda chain: chain.attract(20)),
+    Row("a flickering member has 200 a second relayed", True, "", "", lambda chain: chain.flicker(0.005, 1)),
+    Row("a flickering member has 60 relayed at once, every 3 s", True, "", "", lambda chain: chain.flicker(3, 60)),
 )
 
 

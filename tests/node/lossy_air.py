@@ -155,6 +155,12 @@ class Host:
 
     acknowledge = handshake = unicast
 
+    def answered(self, by: NodeId, unicast_at: object) -> None:
+        """This radio reports no outcomes to compare it with."""
+
+    def vouches_for(self, to: NodeId) -> bool:
+        return False
+
     def repeating(self, to: NodeId) -> None:
         """Without a key, nothing gets a copy."""
 

@@ -84,6 +84,12 @@ class Core:
         for node in sorted(self.world.adjacent[self.me.node]):
             self.world.datagram(self, node, messages)
 
+    def answered(self, by, unicast_at):
+        """This radio reports no outcomes to compare it with."""
+
+    def vouches_for(self, to):
+        return False
+
     def repeating(self, to):
         """Without a key, nothing gets a copy."""
 

@@ -41,6 +41,12 @@ class Core:
             timer.action()
         return sum(delay for delay, _ in live)
 
+    def answered(self, by, unicast_at):
+        """This radio reports no outcomes to compare it with."""
+
+    def vouches_for(self, to):
+        return False
+
     def repeating(self, to):
         """Without a key, nothing gets a copy."""
 

@@ -48,6 +48,9 @@ class Liar:
     def datagram_received(self, datagram: bytes, *_: object) -> None:
         self.heard += wire.decode(datagram).messages
 
+    def unicast_ended(self, *_: object) -> None:
+        """It does not care."""
+
     def flush_records(self) -> None:
         """It has none."""
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 from collections import Counter, defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
 from emulation import chance
@@ -130,6 +130,12 @@ class Broker:
     acknowledge = handshake = unicast
 
     def answer(self, to: NodeId, message: wire.Message) -> bool:
+        raise NotImplementedError("the overlay has no radio")
+
+    def answered(self, by: NodeId, unicast_at: Iterable[float]) -> None:
+        raise NotImplementedError("the overlay has no radio")
+
+    def vouches_for(self, to: NodeId) -> bool:
         raise NotImplementedError("the overlay has no radio")
 
     def repeating(self, to: NodeId) -> None:

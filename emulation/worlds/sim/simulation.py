@@ -81,7 +81,16 @@ class Simulation:
         self._epochs = [0] * len(movement.names)
         self.started: list[Callable[[int, Broker], None]] = []  # told of every start of a node
         self.medium = Medium(
-            self.clock, movement, radio, seed, self._deliver, world_record, end=end, capture=capture, off=off
+            self.clock,
+            movement,
+            radio,
+            seed,
+            self._deliver,
+            world_record,
+            end=end,
+            capture=capture,
+            off=off,
+            done=self._done if radio.retries else None,  # without retries, a failure blocks nobody
         )
 
     def start(self, host: int) -> None:
@@ -138,6 +147,10 @@ class Simulation:
         found = wire.decode(datagram, tagged)
         self._decoded = datagram, tagged, found
         return found
+
+    def _done(self, frame: Frame) -> None:
+        if frame.destination is not None and (broker := self.brokers[frame.sender]) is not None:
+            broker.unicast_ended(frame.destination, frame.acknowledged)
 
     def _deliver(self, receiver: int, frame: Frame) -> None:
         broker = self.brokers[receiver]
