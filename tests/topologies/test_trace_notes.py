@@ -237,20 +237,26 @@ def test_a_host_that_never_appears_is_not_also_called_out_of_range(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("off", "told"),
+    ("off", "moves"),
     [
-        ({20: 200}, True),
-        ({20: 90, 21: 95, 22: 90}, True),
-        ({20: 15}, False),
-        (dict.fromkeys(range(20, 121), 90), False),
+        ({20: 200}, 2),
+        ({20: 90, 21: 95, 22: 90}, 2),
+        (dict.fromkeys(range(20), 90), 1),
+        ({20: 15}, 0),
+        ({t: 60 * min(t - 19, 4) for t in range(20, 121)}, 0),
     ],
-    ids=["one fix", "three fixes", "noise", "no way back"],
+    ids=["one fix", "three fixes", "cold start", "noise", "ride"],
 )
-def test_wrong_fixes_below_the_speed_of_a_teleport_are_told(tmp_path, off, told):
+def test_wrong_fixes_below_the_speed_of_a_teleport_are_told(tmp_path, off, moves):
     rows = (f"{t},{h},{t * 4},{30 * h + 5 + h * off.get(t, 0)}\n" for t in range(121) for h in (0, 1))
     found = _told(tmp_path, "x.csv", "time_s,node,x_m,y_m\n" + "".join(rows), duration=120)
-    assert any("dart off and come back (1, the first: host 1 at 19 s" in note for note in found) == told
-    assert len(found) == told
+    assert [f"position errors ({moves}, the first: host 1 at 19 s" in note for note in found] == [True] * bool(moves)
+
+
+def test_the_leap_after_a_frozen_fix_is_told(tmp_path):
+    rows = (f"{t},{h},{2 * (20 if h and 20 < t < 60 else t)},{30 * h + 5}\n" for t in range(121) for h in (0, 1))
+    [note] = _told(tmp_path, "x.csv", "time_s,node,x_m,y_m\n" + "".join(rows), duration=120)
+    assert "host 1 at 59 s, 80 m in 1 s" in note
 
 
 @pytest.mark.parametrize("second", [0, 40])

@@ -23,6 +23,7 @@ FAST, SLOW = 40.0, 0.1  # m/s of more than half of all way: then minutes or cent
 SPIKE_SPEED, SPIKE_WAY = 20.0, 50.0  # m/s and m, at least, of a move to a wrong fix ...
 SPIKE_TIMES, SPIKE_FIXES = 10.0, 5  # ... which is so many times as fast as the move before; wrong fixes in a row
 SPIKE_SHARE = 0.1  # of a host's moves that may be so fast; with more it is a vehicle
+SPIKE_LEAP = 10.0  # s that such a move without a way back takes at most; a longer one may be a short ride
 COUNTRY = 12.0  # degrees from end to end
 SMALLEST = 1.0  # m; all the way of all hosts within less is more likely degrees
 SMALL = 10.0  # m; within less it is a room, or more likely kilometers
@@ -262,26 +263,31 @@ def _ways(moved: Movement) -> Iterator[str]:
 
 
 def _spikes(moved: Movement, legs: _Legs, speeds: np.ndarray) -> Iterator[str]:
-    """Hosts that dart off and come back, as with a phone's fix by a cell tower; slower than any teleport."""
+    """Moves that are slower than a teleport, but do not fit those around them: to a fix by a cell tower and back, or
+    the one leap after a cold start or a frozen fix."""
     fast = np.flatnonzero((speeds >= SPIKE_SPEED) & (legs.way >= SPIKE_WAY))
     own, quick = (np.bincount(hosts, minlength=len(moved)) for hosts in (legs.host, legs.host[fast]))
     fast = fast[(quick <= SPIKE_SHARE * own)[legs.host[fast]] & (fast > 0) & (fast < len(speeds) - 1)]
+
+    def sudden(first: np.ndarray, last: np.ndarray) -> np.ndarray:
+        before = np.where(legs.way[first - 1] > 0, first - 1, first)  # a rest is one leg, however many fixes it has
+        return np.asarray(
+            (legs.host[first - 1] == legs.host[last + 1])
+            & np.isclose(legs.took[[first, last, last + 1]], legs.took[before], rtol=0.2).all(axis=0)  # of a logger
+            & (speeds[first] > SPIKE_TIMES * speeds[first - 1])
+            & (speeds[last] > SPIKE_TIMES * speeds[last + 1])
+        )
+
     there, back = fast[:-1], fast[1:]
-    apart = np.linalg.norm(legs.step[there] + legs.step[back], axis=1)
-    spikes = there[
-        (back - there <= SPIKE_FIXES)
-        & (legs.host[there - 1] == legs.host[back + 1])
-        & (apart < legs.way[there] / 2)
-        & np.isclose(legs.took[[there, back, back + 1]], legs.took[there - 1], rtol=0.2).all(axis=0)  # not waypoints
-        & (speeds[there] > SPIKE_TIMES * speeds[there - 1])
-        & (speeds[back] > SPIKE_TIMES * speeds[back + 1])
-    ]
-    if len(spikes):
+    undone = np.linalg.norm(legs.step[there] + legs.step[back], axis=1) < legs.way[there] / 2
+    returns = sudden(there, back) & undone & (back - there <= SPIKE_FIXES)
+    leaps = fast[sudden(fast, fast) & (legs.took[fast] <= SPIKE_LEAP)]
+    if len(spikes := np.unique(np.concatenate((there[returns], back[returns], leaps)))):
         first = spikes[legs.begin[spikes].argmin()]
         yield (
-            f"hosts dart off and come back ({len(spikes):,}, the first: host {moved.names[legs.host[first]]} at "
-            f"{legs.begin[first]:.6g} s, {legs.way[first]:,.0f} m in {legs.took[first]:.3g} s); if these are position "
-            "errors, remove them, or set max_speed and teleports"
+            f"sudden moves look like position errors ({len(spikes):,}, the first: host {moved.names[legs.host[first]]} "
+            f"at {legs.begin[first]:.6g} s, {legs.way[first]:,.0f} m in {legs.took[first]:.3g} s), but hosts follow "
+            "them; remove the wrong records, or set max_speed and teleports"
         )
 
 
