@@ -77,9 +77,7 @@ def lost(outcomes):
 
 @pytest.fixture(autouse=True)
 def paused(browser):
-    if browser.find_element(By.ID, "play").text == "Pause":
-        browser.find_element(By.ID, "play").click()
-    browser.execute_script("run.setSpeed(10)")
+    browser.execute_script("run.setPlaying(false); run.setSpeed(10)")
 
 
 def picture(browser) -> str:
@@ -141,13 +139,14 @@ def test_the_slider_moves_time_and_the_drawing(browser):
 
 @pytest.mark.real_time
 def test_play_moves_on_and_pause_stops(browser):
+    browser.execute_script("run.setSpeed(0.1)")  # or it can reach the end first, and the second click plays it again
     move_slider(browser, 0)
     button = browser.find_element(By.ID, "play")
     button.click()
     until = time.monotonic() + 300
-    while clock(browser) < 1.0 and time.monotonic() < until:
+    while clock(browser) < 0.1 and time.monotonic() < until:
         time.sleep(0.05)
-    assert clock(browser) >= 1.0
+    assert clock(browser) >= 0.1
     button.click()
     stopped = clock(browser)
     time.sleep(0.3)
