@@ -282,6 +282,8 @@ ODD = [  # what is odd about it, the key that the note begins with
     ({"tail": "[node]\nleader_interval = 60"}, "node.leader_interval: 60 s in a run of 60 s"),
     ({"run": "warm_up = 20", "tail": "[node]\ntraffic_interval = 30"},
      "node.traffic_interval: 30 s, but 40 s are measured"),
+    ({"tail": "[node]\ntraffic_interval = 20\n" + fault(35, 1, "crash")},
+     "node.traffic_interval: a host that crashes has not recorded up to 20 s of its traffic"),
     ({"tail": FLOW + fault(7, 0, "crash") + fault(21, 0, "start")},
      "workload.publish[0]: 3 of its events are due while host 0 is down"),
     ({"tail": "".join(f"[[radio.links]]\nfrom = {a}\nto = {1 - a}\nloss = 1\n" for a in (0, 1)) + '[[faults]]\nat = '

@@ -13,6 +13,7 @@ from topologies.notes.words import named
 from topologies.scenario import Scenario
 
 MOST_COARSE = 0.1  # share of the measured time that one record of traffic may span
+MOST_UNCOUNTED = 0.03  # share of all hosts' time whose traffic crashes may take with them
 _NEVER = {  # what does not come to pass where a timer of [node] is as long as the run
     "leader_interval": "leaders are hardly announced, and trees that meet hardly merge",
     "request_wait": "a host that seeks a tree waits for replies until the end and joins none",
@@ -56,6 +57,13 @@ def _node(scenario: Scenario) -> Iterator[str]:
             f"node.traffic_interval: {node.traffic_interval:g} s, but {duration - warm_up:g} s are measured: "
             f"traffic counts at the end of such an interval, so part of the warm-up ({warm_up:g} s) counts as sent "
             "after it"
+        )
+    crashes = sum(isinstance(fault, HostFault) and fault.action == "crash" for fault in scenario.faults)
+    is_coarser = node.traffic_interval > type(node).model_fields["traffic_interval"].default
+    if is_coarser and crashes * node.traffic_interval > MOST_UNCOUNTED * len(scenario.names) * duration:
+        yield (
+            f"node.traffic_interval: a host that crashes has not recorded up to {node.traffic_interval:g} s of its "
+            "traffic, so the overhead is too low; use a shorter interval"
         )
 
 
