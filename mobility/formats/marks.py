@@ -141,18 +141,21 @@ def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     times = np.unique(np.concatenate([t.times[:_MOST_TIMES] for t in trajectories[: _MOST_TIMES // 100]]))
     minutes, seconds = np.floor(times / 100), times % 100
     dated = times[0] >= _DATED
+    short = 100 <= times[0] and times[-1] < 2400 and not (times % 1).any()  # 0905, which takes more evidence
+    short = short and len(times) >= 2 * _READINGS and len(np.unique(minutes)) >= _SEVERAL
     if (
         len(times) < _READINGS
-        or not (dated or times[0] >= 0 and 10_000 <= times[-1] < 240_000)
+        or not (dated or short or times[0] >= 0 and 10_000 <= times[-1] < 240_000)
         or minutes[0] == minutes[-1]
         or not ((seconds < 60) & (minutes % 100 < 60)).all()
         or (len(np.unique(np.floor(seconds))) < _SECONDS and not _ticks(times))
     ):
         return
-    digits = "a date and a time of day" if dated else "hours, minutes and seconds"
+    digits = "a date and a time of day" if dated else "hours and minutes" if short else "hours, minutes and seconds"
+    pause = f", with a pause after each {'hour' if short else 'minute'}"
     yield (
         f"its times could be clock times, with {digits} in one number ({times[0]:.15g} to {times[-1]:.15g}): they "
-        "are read in s" + ("; write them as 2020-12-18T06:15:50Z" if dated else ", with a pause after each minute")
+        "are read in s" + ("; write them as 2020-12-18T06:15:50Z" if dated else pause)
     )
 
 

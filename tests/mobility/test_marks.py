@@ -148,6 +148,15 @@ def test_times_of_a_clock_that_is_read_rarely_are_told(tmp_path, step, name, hea
         assert any("clock times" in note for note in mobility.read(tmp_path / name).notes) == as_clock
 
 
+@pytest.mark.parametrize(("hour", "count", "told"), [(100, 15, True), (60, 15, False), (100, 8, False)])
+def test_hours_and_minutes_in_one_number_are_told(tmp_path, hour, count, told):
+    at = [f"{(540 + 7 * k) // 60 * hour + (540 + 7 * k) % 60:04}" for k in range(2 * count)]
+    (tmp_path / "x.contacts").write_text("".join(f"ann bob {a} {b}\n" for a, b in zip(at[::2], at[1::2], strict=True)))
+    notes = mobility.read(tmp_path / "x.contacts").notes
+    assert any("with hours and minutes in one number (900 to 1223)" in note for note in notes) == told
+    assert any("clock times" in note for note in notes) == told
+
+
 @pytest.mark.parametrize(
     ("columns", "told"),
     [([0, 1, 2, 3, 4, 5], True), ([1, 2, 3, 4, 5, 6], True), ([0, 1, 2, 4, 5, 6], False), ([0, 1, 2], False)],
