@@ -263,3 +263,10 @@ def test_the_leap_after_a_frozen_fix_is_told(tmp_path):
 def test_hosts_that_all_begin_at_the_origin_are_told(tmp_path, second):
     found = _told(tmp_path, "x.movements", f"0 0 0 120 100 9\n0 {second} 0 120 20 80\n")
     assert any("all hosts begin at 0, 0" in note for note in found) == (not second)
+
+
+@pytest.mark.parametrize("unit", [1, 1000])
+def test_contacts_that_change_only_after_the_run_are_told(tmp_path, unit):
+    text = "".join(f"{pair} {up * unit} {down * unit}\n" for pair, up, down in (("a b", 0, 20), ("b c", 5, 40)))
+    told = "no contact begins or ends in this run: the next change is at 5000 s of it; expected times in s, not ms"
+    assert (f"mobility.trace: {told}" in _told(tmp_path, "x.contacts", text)) == (unit > 1)

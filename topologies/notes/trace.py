@@ -154,8 +154,18 @@ def _contact_times(links: np.recarray, start: float, end: float) -> Iterator[str
     elif ahead[0] > (start + end) / 2:
         first = f"{ahead[0]:.15g}"
         yield f"no hosts are in contact until {first} s of it; use mobility.start = {first} to begin there"
+    elif (links.up >= end).any() and (change := _next_change(links, start)) >= end:
+        yield (
+            f"no contact begins or ends in this run: the next change is at {change:.15g} s of it; expected times in "
+            "s, not ms"
+        )
     elif (last := links.down[links.up < end].max()) < (start + end) / 2:
         yield f"no hosts are in contact after {last:.15g} s of it, so for {end - last:.15g} s of the run"
+
+
+def _next_change(links: np.recarray, after: float) -> float:
+    times = np.concatenate((links.up, links.down))
+    return float(times[times > after].min())
 
 
 def _two_clocks(scenario: Scenario, start: float) -> Iterator[str]:
