@@ -24,6 +24,7 @@ _RADIUS, _TROPICAL = 6378137.0, 0.15  # of Web Mercator (m), and the y in radii 
 _UTM = (1e5, 0.0), (9e5, 1e7)  # m: its x and y are within these
 _APART, _SOON = 10.0, 30.0  # a change of receivers is a step of at least so many m, in at most so many s
 _RETURNS, _UNDONE = 12, 0.5  # such steps in a row, each of which undoes the one before but for this share
+_FIXES, _DECIMALS = 50, 3  # so many fixes with no more decimals are not written by hand
 DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 
 
@@ -188,6 +189,19 @@ def mercator(trajectories: Sequence[Trajectory], confirmable: bool) -> Iterator[
         yield (
             f"x and y are read as lengths, {found}; if they are Web Mercator, distances are {math.cosh(y):.2f} times "
             f"too long (at {place}), so give degrees instead" + '; otherwise set coordinates = "meters"' * confirmable
+        )
+
+
+def rounded(degrees: np.ndarray, hosts: np.ndarray) -> Iterator[str]:
+    """Degrees (k, 2) that a spreadsheet or an anonymizer has rounded, so that hosts stand and then hop. `hosts`: whose
+    they are; a host's fixes follow each other in time."""
+    if len(degrees) < _FIXES or np.abs(degrees - degrees.round(_DECIMALS)).max() > 1e-9:
+        return
+    moves = np.diff(degrees, axis=0)[np.diff(hosts) == 0].any(axis=1)
+    if 0 < moves.sum() < 0.9 * len(moves):
+        yield (
+            f"its degrees have at most {_DECIMALS} decimals, so places and distances are rounded to about 100 m or "
+            "more; export them with 5 decimals or more"
         )
 
 

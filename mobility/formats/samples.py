@@ -108,6 +108,9 @@ class Samples:
         order = self._ordered(table, sort)
         if not jumps:
             order = self._distinct(table, order)
+        if degrees:
+            fixes = table[order[table[order, _KIND] != _GONE]]
+            self.notes += marks.rounded(fixes[:, _X:_Z], fixes[:, _HOST])
         origin = self._project(table) if degrees else None
         mixed = self._mixed(table, order) if self._source.options.unsorted else []
         if not degrees and not self._source.options.coordinates:

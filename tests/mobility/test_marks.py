@@ -245,3 +245,10 @@ def test_the_columns_of_disaster_area_are_its_own(tmp_path):
 def test_comments_that_could_be_names_of_hosts_are_told(tmp_path, labels, told):
     text = "".join(f"# {label}\n{_text([walk])}" for label, walk in zip(labels, _walks()))
     assert any("the first: line 1): comment" in note for note in _notes(tmp_path, text)) == told
+
+
+@pytest.mark.parametrize(("decimals", "speed", "told"), [(3, 1, True), (2, 1, True), (5, 1, False), (3, 0, False)])
+def test_rounded_degrees_are_told(tmp_path, decimals, speed, told):
+    rows = (f"{t},{48.1 + speed * t * 1e-5:.{decimals}f},11.5\n" for t in range(0, 1800, 30))
+    (tmp_path / "x.csv").write_text("time_s,lat,lon\n" + "".join(rows))
+    assert any("at most 3 decimals" in note for note in mobility.read(tmp_path / "x.csv").notes) == told
