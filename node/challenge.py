@@ -56,7 +56,6 @@ _MASK = (1 << WINDOW) - 1
 _RATED = ("challenges", "replies")
 _HANDSHAKE = (wire.Challenge, wire.Reply)
 _BEACONS = (wire.Hello, wire.News, wire.Beat)
-_WITH_HANDSHAKE = frozenset(kind.code for kind in (*_HANDSHAKE, *_BEACONS))
 _BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)
 _RIDER_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))  # a challenge has as many
 
@@ -149,16 +148,20 @@ class Challenges:
         self._crowded_out = 0
         return riders and riders[: max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0) // _RIDER_BYTES]
 
-    def must_read(self, sender: Peer, counter: int, first: int | None, source: bytes) -> bool:
-        """Whether the messages of a datagram matter, if the first has this code. Decoding filters or events takes far
-        longer than checking a tag, and a stranger can play the costliest datagram again and again. Challenges and
-        replies matter even in a datagram that is not new, but they travel only by themselves or with a beacon."""
-        if first is None or first in _WITH_HANDSHAKE:
-            return True
-        life = self._heard_lately(sender)
-        if life is None or not self._is_proven(life):
+    def must_read(self, datagram: bytes, sender: Peer, counter: int, first: int | None, source: bytes) -> bool:
+        """Whether the messages of a datagram matter, if the first has this code. Decoding takes far longer than
+        checking a tag, and a stranger can play the costliest datagram again and again. Of a datagram that is not new,
+        only two things matter: an unanswered challenge, which comes first, and a reply that is awaited."""
+        if sender == self._station.me:
             return False
-        return life.is_new(counter, source) and not self._is_disputed(life, counter, source)
+        life = self._heard_lately(sender)
+        if life is not None and self._is_proven(life) and not self._is_disputed(life, counter, source):
+            return life.is_new(counter, source)
+        if first is None or first == wire.Challenge.code and self._is_unanswered(sender, counter, False):
+            return True
+        question = self._questions.get((sender.node, source))
+        nonces = self._call.nonce, question and question.nonce
+        return any(nonce and nonce in datagram and self._awaits(sender.node, source, nonce) for nonce in nonces)
 
     def only_counts(self, datagram: wire.Datagram, source: bytes, flags: int) -> str | None:
         """The reason to drop a datagram that has no other effect. It must change nothing: a journal leaves these

@@ -33,7 +33,7 @@ TWICE = 128, 16  # broadcast answers that go out twice, because a lost one stall
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
 _BATCHED = frozenset(kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Reply))
-_ADDRESSED = (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset)  # all but their addressee pass them over
+_ADDRESSED = (wire.Data, wire.Fragment, wire.Once, wire.Ack)  # all but their addressee pass them over
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 Heard = Callable[[Peer, int, bytes], bool]
@@ -140,7 +140,7 @@ class Station:
         if self._keys is not None:
             wire.verify(datagram, self._keys, source, self.me.node)
             sender, counter, first = wire.glance(datagram)
-            if self._challenges is not None and not self._challenges.must_read(sender, counter, first, source):
+            if self._challenges and not self._challenges.must_read(datagram, sender, counter, first, source):
                 return wire.Datagram(sender, counter, ())
         opened = self._decode(datagram, self.keyed)
         if len(opened.messages) > 1 and _repeats(opened.messages):
@@ -193,9 +193,12 @@ class Station:
         return allowed
 
     def acknowledge(self, to: NodeId, *messages: wire.Message) -> None:
-        """What a neighbor can provoke at will, and all others pass over."""
+        """What a neighbor can provoke at will, and all others pass over. Without a key, a RESET is not broadcast but
+        as if lost: it names only a nonce, so whoever asks with that of another's link would have this node end it."""
         if self._may_answer_by_unicast(to):
             self.unicast(to, *messages)
+            return
+        if type(messages[0]) is wire.Reset and not self.keyed:
             return
         self.broadcast(*messages)
         if self._twice.take(1, self.env.now()):

@@ -1,6 +1,6 @@
 """The filter language, matching, covering and merging of filters."""
 
-from node.filters.covering import cost, covers, like_interval, merge, never, overlaps, weight
+from node.filters.covering import cost, covers, like_interval, merge, never, overlap_cost, overlaps, weight
 from node.filters.index import Index
 from node.filters.language import (
     Attributes,
@@ -29,6 +29,7 @@ __all__ = [
     "merge",
     "mergers",
     "never",
+    "overlap_cost",
     "overlaps",
     "parse",
     "weight",

@@ -315,7 +315,12 @@ _BOOLEANS = {True: (True,), False: (False,)}
 
 
 def key_of(value: Value) -> Hashable:
-    """A value among others in a dictionary."""
+    """A value among others in a dictionary. A number stands there as text, whose hash is salted: a member could
+    otherwise fill the very places that a lookup tries one after the other."""
+    if type(value) is int:
+        return (hex(value),)
+    if type(value) is float:
+        return (hex(int(value)) if value.is_integer() else value.hex(),)
     return _BOOLEANS[value] if type(value) is bool else value
 
 

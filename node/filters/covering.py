@@ -46,6 +46,17 @@ def cost(f: Filter, g: Filter) -> int:
     return 4 + 2 * len(f.constraints) * len(g.constraints) + size // 16 + searching(f.scan + g.scan, size)
 
 
+def overlap_cost(f: Filter, g: Filter) -> int:
+    """Likewise for `overlaps`, which also holds the constraints of each filter against each other, however short the
+    other filter is. A cache may spare it that, but steps must not depend on what a process has seen before."""
+    return cost(f, g) + _own_cost(f) + _own_cost(g)
+
+
+def _own_cost(f: Filter) -> int:
+    more = len(f.constraints) - 1
+    return 0 if more < 2 else more * more + len(f.key) // 4 + searching(f.scan, len(f.key))
+
+
 def weight(f: Filter) -> int:
     """What it takes to enter a filter into a table or to remove it, in the same steps."""
     return 16 + len(f.key) // 2
@@ -112,9 +123,9 @@ def overlaps(f: Filter, g: Filter) -> bool:
 @cached(24 << 20)  # routing compares every subscription with every advertisement
 def _by_name(f: Filter) -> dict[str, tuple[Constraint, ...]] | None:
     """The constraints of f by attribute; None if f can never match."""
-    if contradiction(f):
-        return None
-    return {name: tuple(together) for name, together in groupby(f.constraints, lambda one: one.name)}
+    found = {name: tuple(together) for name, together in groupby(f.constraints, lambda one: one.name)}
+    # `contradiction` says the same, but takes ten times as long to name the culprits
+    return None if any(map(_exclude, found.values())) else found
 
 
 def _compatible(together: Sequence[Constraint]) -> bool:

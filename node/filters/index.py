@@ -23,7 +23,7 @@ class Index:
     """Filters and the hops that want their events. A hop is any hashable; each pair counts once."""
 
     def __init__(self) -> None:
-        self._entries: dict[Filter, Entry] = {}
+        self._entries: dict[bytes, Entry] = {}  # by the filter's key; its own hash has no salt (see `key_of`)
         self._clusters: dict[Constraint, _Cluster] = {}  # by access predicate
         # the same by attribute and value: each `in` stands under all of its values
         self._equal: dict[str, dict[Hashable, dict[Constraint, _Cluster]]] = {}
@@ -35,9 +35,9 @@ class Index:
 
     def add(self, filter: Filter, hop: Hashable) -> bool:
         """Put a filter in for a hop; False if it was there."""
-        entry = self._entries.get(filter)
+        entry = self._entries.get(filter.key)
         if entry is None:
-            entry = self._entries[filter] = Entry(filter, self._access_of(filter))
+            entry = self._entries[filter.key] = Entry(filter, self._access_of(filter))
             entry.hops[hop] = None
             self._reach(entry.access).add(entry)
             return True
@@ -50,11 +50,11 @@ class Index:
 
     def remove(self, filter: Filter, hop: Hashable) -> bool:
         """Take a filter out for a hop; False if it was not there."""
-        entry = self._entries.get(filter)
+        entry = self._entries.get(filter.key)
         if entry is None or hop not in entry.hops:
             return False
         if len(entry.hops) == 1:
-            del self._entries[filter]
+            del self._entries[filter.key]
             cluster = self._reach(entry.access)
             cluster.remove(entry)
             if entry.access is not None and not cluster.size:

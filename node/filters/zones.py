@@ -19,12 +19,14 @@ from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import pairwise
 
 from node.filters.caching import Cached
-from node.filters.covering import cost, overlaps
+from node.filters.covering import overlap_cost, overlaps
 from node.filters.language import Constraint, Filter, Value
 from node.filters.meter import searching
 
 Zone = frozenset[Filter]
-Shares = dict[int, float]  # of the event space, by a set of filters as bits
+# Of the event space, by a set of filters as bits. The bits are kept as bytes, whose hash is salted. That of an integer
+# is its remainder by 2**61 - 1, so a member could give all sets one hash.
+Shares = dict[bytes, float]
 Size = Generator[int, None, float]
 NOWHERE: Zone = frozenset()
 
@@ -32,6 +34,7 @@ POINT = 2.0**-20  # the length of a single value
 HORIZON = 2.0**40  # numbers beyond it count only as single values
 AXIS = 6 * HORIZON  # the length of all values of an attribute
 MAX_STEPS = 200_000  # of one measurement; the size of a union of boxes is hard to compute in general
+WIDE = 512  # filters; with each so many, a cell counts a step more, for its time and its memory
 
 _overlaps = Cached(overlaps, 32 << 20)
 
@@ -53,15 +56,15 @@ def measuring(x: Zone, y: Zone, without: Zone = NOWHERE) -> Size:
     if not in_y:
         return 0.0
     # Cut the space along one attribute after another. Cells that the same filters still match are kept as one.
-    cells = {(1 << len(filters)) - 1: 1.0}
+    cells, each = {_packed((1 << len(filters)) - 1): 1.0}, 1 + len(filters) // WIDE
     for constraints in (yield from _by_attribute(filters)):
         slices, steps = yield from _slices(constraints, steps)
-        steps = _spend(steps, len(slices) * len(cells))
-        cells = yield from _cut(cells, slices, in_x, in_y)
+        steps = _spend(steps, len(slices) * len(cells) * each)
+        cells = yield from _cut(cells, slices, in_x, in_y, each)
     sizes = []
     for matching, size in cells.items():
-        yield 1
-        if not matching & ~(in_x | in_y):
+        yield each
+        if not int.from_bytes(matching) & ~(in_x | in_y):
             sizes.append(size)
     return min(math.fsum(sizes), 1.0)
 
@@ -71,22 +74,27 @@ def overlapping(filters: Iterable[Filter], others: Sequence[Filter]) -> Generato
     found = []
     for f in filters:
         for g in others:
-            yield cost(f, g)
+            yield overlap_cost(f, g)
             if _overlaps(f, g):
                 found.append(f)
                 break
     return found
 
 
-def _cut(cells: Shares, slices: Shares, in_x: int, in_y: int) -> Generator[int, None, Shares]:
+def _cut(cells: Shares, slices: Shares, in_x: int, in_y: int, each: int) -> Generator[int, None, Shares]:
     cut: Shares = defaultdict(float)
     for failed, width in slices.items():
+        others = ~int.from_bytes(failed)
         for matching, size in cells.items():
-            yield 1
-            left = matching & ~failed
+            yield each
+            left = int.from_bytes(matching) & others
             if left & in_x and left & in_y:
-                cut[left] += size * width
+                cut[_packed(left)] += size * width
     return cut
+
+
+def _packed(bits: int) -> bytes:
+    return bits.to_bytes((bits.bit_length() + 7) // 8)
 
 
 def _spend(steps: int, more: int) -> int:
@@ -139,5 +147,5 @@ def _slices(constraints: dict[Constraint, int], steps: int) -> Generator[int, No
                 yield search
             if not constraint.test(value):
                 failed |= filters
-        slices[failed] += length / AXIS
+        slices[_packed(failed)] += length / AXIS
     return slices, steps

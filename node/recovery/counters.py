@@ -103,6 +103,8 @@ class Numbers:
     def heard(self, counter: Counter, number: int) -> range | None:
         """Numbers skipped on the way to this one; empty for the first, which is the baseline; None for a number that
         is not new. One that is far behind is new too: of the two the higher was forged, or the source forgot."""
+        if not counter[0]:  # no filter has it, and empty bytes alone have no salt in their hash (see `bits.key_of`)
+            return None
         highest = self._highest.pop(counter, None)
         if highest is not None and highest - GAP < number <= highest:
             self._highest[counter] = highest

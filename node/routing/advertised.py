@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from node import wire
-from node.filters import Filter, cost, overlaps
+from node.filters import Filter, overlap_cost, overlaps
 from node.ids import LinkId, NodeId
 from node.reconcile import Everything
 from node.routing.advertisements import AdvertisementForwarding
@@ -64,12 +64,12 @@ class AdvertisedForwarding(SubscriptionForwarding):
     def _pulling(self, link: LinkId, state: Told, offered: Filter, since: float | None) -> Job:
         jobs = Comparing(self, link, state)
         for wanted in self.table.distinct():
-            yield cost(wanted, offered)
+            yield overlap_cost(wanted, offered)
             if overlaps(wanted, offered):
                 yield from jobs.offer(wanted, since, offered=True)
         if since is not None:
             for told in list(state.filters.values()):
-                yield cost(told, offered)
+                yield overlap_cost(told, offered)
                 if overlaps(told, offered):
                     state.ask(told.hash, since)
             if state.sheltered:
@@ -94,7 +94,7 @@ class AdvertisedForwarding(SubscriptionForwarding):
         advertisements = [] if link in table.lost else list(table.filters_of(link).values())
         yield len(advertisements) // 64
         for offered in advertisements:
-            yield cost(wanted, offered)
+            yield overlap_cost(wanted, offered)
             if overlaps(wanted, offered):
                 return True
         return False

@@ -68,7 +68,7 @@ class SubscriptionTable:
         self.programs, self.devices, self.links = Index(), Index(), Index()  # hops by what an event matches
         self.effort: Effort | None = None  # a strategy sets it; without one, all matching is exact
         # entries beyond the first with the same hop and filter; simple forwarding gives each its own hash
-        self._repeats: dict[tuple[Hop, Filter], int] = {}
+        self._repeats: dict[tuple[Hop, bytes], int] = {}
         self._by_filter: Index | None = None  # answers with hashes; made when first asked
         self.lost: set[LinkId] = set()  # closed links whose entries are still being removed; they match nothing
         self.leaving: dict[Hop, dict[FilterHash, Filter]] = {}  # retired; `hops_of` still lists them
@@ -111,7 +111,7 @@ class SubscriptionTable:
         self._own(hop, known)
         self._weigh(hop, known.footprint)
         if not self._index_of(hop).add(known, hop):
-            self._repeats[hop, known] = self._repeats.get((hop, known), 0) + 1
+            self._repeats[hop, known.key] = self._repeats.get((hop, known.key), 0) + 1
         return True
 
     def _weigh(self, hop: Hop, more: int) -> None:
@@ -158,11 +158,11 @@ class SubscriptionTable:
                 self._by_filter.remove(known, key)
             if self.cover is not None:
                 self.cover.discard(known)
-        repeats = self._repeats.pop((hop, known), 0) if self._repeats else 0
+        repeats = self._repeats.pop((hop, known.key), 0) if self._repeats else 0
         if not repeats:
             self._index_of(hop).remove(known, hop)
         elif repeats > 1:
-            self._repeats[hop, known] = repeats - 1
+            self._repeats[hop, known.key] = repeats - 1
         return known
 
     def filters_of(self, hop: Hop) -> Mapping[FilterHash, Filter]:

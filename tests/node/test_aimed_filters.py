@@ -9,7 +9,7 @@ from itertools import permutations
 import pytest
 
 from node import wire
-from node.filters import Constraint, Filter, cost, covers, language, overlaps, parse
+from node.filters import Constraint, Filter, cost, covers, language, overlap_cost, overlaps, parse
 from node.recovery.counters import HEARD
 from node.routing import backlog
 from node.routing.backlog import Budget
@@ -113,6 +113,13 @@ DEAR = {
 def test_a_comparison_takes_about_what_it_is_charged(compare, pair):
     f, g = DEAR[pair]
     assert lines(lambda: compare(f, g)) < 40 * cost(f, g)
+
+
+@pytest.mark.parametrize("op", ["!=", "<", "suffix"])
+def test_an_overlap_with_the_shortest_filter_pays_for_all_of_the_other(op):
+    """Each filter is first held against itself, to see whether it can match at all."""
+    crowded = Filter(Constraint("a", op, ["y" * (n + 1) if op == "suffix" else 7000 + n]) for n in range(16))
+    assert lines(lambda: overlaps(crowded, Filter())) < 10 * overlap_cost(crowded, Filter())
 
 
 @pytest.mark.parametrize("length", [32, 33, 34, 1000])

@@ -11,7 +11,7 @@ from tests.node.sealed import SEAL
 
 
 @pytest.mark.parametrize("when", ["at once", "after the proof has ended"])
-def test_filters_and_events_are_decoded_only_if_they_are_new(when):
+def test_filters_events_and_beacons_are_decoded_only_if_they_are_new(when):
     world, tape = Field(secret="emulated"), []
     transmit = world.transmit
     world.transmit = lambda *frame: (tape.append(frame), transmit(*frame))[1]
@@ -35,7 +35,20 @@ def test_filters_and_events_are_decoded_only_if_they_are_new(when):
         station._decode = decode
         station.only_counts(datagram, world.source(sender))  # as with a journal
         assert not world.brokers[to].datagram_received(datagram, None, world.source(sender))
-    assert not [one for one in read if type(one) is wire.Data]
+    assert not read
+
+
+def test_a_recorded_challenge_is_decoded_until_it_is_answered_and_a_reply_never():
+    """A stranger can have a beacon filled with a hundred replies, which take thirty times as long as its tag."""
+    world, read = Field(secret="emulated"), []
+    station, gone = world.brokers[1].station, Peer(9, 1)
+    station._decode = lambda *given: read.append(opened := wire.decode(*given)) or opened
+    seal = wire.Seal(station.keys.sender, b"gone")
+    replies = [wire.Reply(bytes([n]) * 8) for n in range(100)]
+    tapes = [hello(1), *replies], [replies[0], hello(1)], [wire.Challenge(bytes(8))]
+    for counter, messages in [*enumerate(tapes, 1)] * 3:
+        assert not world.brokers[1].datagram_received(wire.encode(gone, counter, messages, seal), None, seal.source)
+    assert [one.counter for one in read] == [3]
 
 
 @pytest.mark.parametrize("riders", [0, 22, 23, 100])

@@ -221,7 +221,7 @@ def test_of_few_hops_a_block_knows_what_each_wants_and_of_many_it_keeps_nothing(
     for number, one in enumerate(filters):
         index.add(one, "a")
         index.add(one, "b" if number == 40 else "a")
-    block = index._entries[filters[0]].block
+    block = index._entries[filters[0].key].block
     assert set(block._hops) == {"a", "b"}
     assert index.match({"x": 40}) == {"a"} and index.match({"x": 41}) == {"a", "b"}
     index.remove(filters[40], "b")
