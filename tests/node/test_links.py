@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from node import wire
@@ -92,9 +92,10 @@ def open_links(host: Host) -> set[LinkId]:
 
 @settings(max_examples=40, **SLOW)
 @given(seed=st.integers(0, 10**6), size=st.integers(0, 32768), loss=st.sampled_from([0.0, 0.2]))
+@example(seed=204, size=9997, loss=0.2)
 def test_large_messages_round_trip(seed, size, loss):
     air = Air(seed, loss, (0.001, 0.01))
-    a, b, link = pair(air)
+    a, b, link = pair(air, channel_give_up=30.0)  # by default, a channel may give up on a run of bad luck
     payload = air.random.randbytes(size)
     sent = [event(0), event(1, payload), event(2)]
     for message in sent:
