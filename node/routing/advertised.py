@@ -20,7 +20,8 @@ from node.routing.advertisements import AdvertisementForwarding
 from node.routing.backlog import Job
 from node.routing.comparing import Comparing, Question
 from node.routing.damage import Damage, Entries
-from node.routing.forwarding import MAX_DIGESTS, SubscriptionForwarding
+from node.routing.forwarding import SubscriptionForwarding
+from node.routing.resync import MAX_DIGESTS
 from node.routing.strategy import Surroundings
 from node.routing.table import FilterHash
 from node.routing.told import Told

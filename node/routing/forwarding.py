@@ -44,7 +44,6 @@ from node.seams import Digest
 
 OWN_MESSAGE = 64  # steps to send a client's withdrawal by itself
 REVIEW = 6  # steps to withdraw a filter from one link
-MAX_DIGESTS = 16  # in a HELLO
 MANY_TO_TELL, MANY_TO_REMOVE = 1024, 256  # filters; beyond these, a new or lost link is handled in slices
 
 
@@ -78,7 +77,6 @@ class SubscriptionForwarding(Replaying):
         self.unsent: dict[LinkId, Told] = {}  # what `flush` sends
         self._rider: LinkId | None = None
         self._ridden: set[LinkId] = set()
-        self._turn = 0
         self._resync = Resync(around.station, self._channels, self.table, self)
         self.link_messages |= {
             wire.Sub: self._sub_received,
@@ -366,11 +364,7 @@ class SubscriptionForwarding(Replaying):
 
     def digests(self) -> list[Digest]:
         """For the next HELLO: (neighbor, nonce, channel position, digest of what it was told)."""
-        links = list(self.links.items())
-        if len(links) > MAX_DIGESTS:  # a beacon has no room for all: take turns
-            self._turn = (self._turn + MAX_DIGESTS) % len(links)
-            links = (links + links)[self._turn : self._turn + MAX_DIGESTS]
-        return [(link.far_end(self._me), link.nonce, state.position, state.digest) for link, state in links]
+        return self._resync.digests()
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
@@ -501,7 +495,7 @@ class SubscriptionForwarding(Replaying):
         """The filter became wanted on the link."""
         if self.holding.back and self.is_held(link, key):
             return
-        if not self._compares:
+        if not self._needs_job(state, key):
             if key not in state.filters:
                 self.tell(link, state, wanted, since)
         elif key not in state.filters or state.backlog:  # a job may be about to withdraw it
@@ -530,7 +524,7 @@ class SubscriptionForwarding(Replaying):
     def less_wanted(self, link: LinkId, state: Told, key: FilterHash) -> None:
         """The filter is no longer wanted on the link."""
         self.holding.no_more_wanted(link, key)
-        if self._compares:
+        if self._needs_job(state, key):
             if key in state.filters or key in state.excess:
                 self._begin(link, state, key, Comparing(self, link, state).review(key))
             else:
@@ -540,6 +534,9 @@ class SubscriptionForwarding(Replaying):
             self.unsent[link] = state
 
     # ---- work in slices -------------------------------------------------------------------------------
+    def _needs_job(self, state: Told, key: FilterHash) -> bool:
+        return self._compares or key in state.backlog or self._slices_links and state.pace.is_used_up(self._env.now())
+
     def _begin(
         self, link: LinkId, state: Told, subject: Hashable, job: Job, urgent: bool = False, since: float | None = None
     ) -> None:
@@ -597,4 +594,5 @@ class SubscriptionForwarding(Replaying):
             state.position = self._channels.sent_position(link)
             state.pace.sent(range(before[link], state.position), self._env.now())
             if state.is_behind():
+                state.pace.report(link, self._env)
                 self._behind[link] = state

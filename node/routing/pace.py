@@ -3,26 +3,34 @@
 With covering or advertisements, one short message can make a broker withdraw a whole table, and the next can make it
 tell all of it again. The sender's allowance counts only the two. So jobs wait while the link has not taken what they
 sent, or while they would use up the broker's own allowance at the far end. The umbrella stands in meanwhile.
+
+Changes without comparisons can use up that allowance, too: a SNAPSHOT causes a SUB and an UNSUB, and the changes of
+several neighbors add up. From then on they also become jobs, and leave in batches.
 """
 
 from __future__ import annotations
 
+import math
 from collections import deque
 
-from node.allowance import FILTERS, FILTERS_A_SECOND
+from node.allowance import FILTERS, FILTERS_A_SECOND, PAUSE
 from node.bucket import Bucket
+from node.environment import Runtime
+from node.ids import LinkId
 
 UNACKNOWLEDGED = 64  # messages about filters
 LONG = 256  # bytes of filters; a message with more may be far longer than the one that caused it
 SHARE = 0.75  # of the allowance
+DEBT = 48  # messages beyond that share; further ones are not counted
 
 
 class Pace:
-    __slots__ = ("_bucket", "_latest", "bytes")
+    __slots__ = ("_bucket", "_latest", "_recorded", "bytes")
 
     def __init__(self) -> None:
         self._bucket: Bucket | None = None
         self._latest: deque[int] = deque(maxlen=UNACKNOWLEDGED)
+        self._recorded = -math.inf  # s
         self.bytes = 0  # of the filters that are being sent
 
     def sent(self, positions: range, now: float) -> None:
@@ -30,11 +38,20 @@ class Pace:
         if len(positions) > 1 or self.bytes > LONG:  # one short one for one is no more than came in
             self._latest.extend(positions)
         self._bucket = self._bucket or Bucket(int(SHARE * FILTERS), SHARE * FILTERS_A_SECOND, now)
-        if self._bucket.holds(0, now):  # changes that need no job never wait here, and must not pile up a debt
+        if self._bucket.holds(-DEBT, now):  # requests for replay never wait here, and must not pile up a debt
             self._bucket.charge(len(positions), now)
+
+    def is_used_up(self, now: float) -> bool:
+        """Whether the link has had its share of the allowance."""
+        return self._bucket is not None and not self._bucket.holds(0, now)
+
+    def report(self, link: LinkId, env: Runtime) -> None:
+        """Record that changes wait, but not each time. The umbrella's events would else seem to be the protocol's."""
+        if self.is_used_up(now := env.now()) and now - self._recorded >= PAUSE:
+            self._recorded = now
+            what = f"changes of filters a second over link {link}, which is asked for all events meanwhile"
+            env.record("refused", what=what, limit=int(SHARE * FILTERS_A_SECOND))
 
     def must_wait(self, acknowledged: int, now: float) -> bool:
         """`acknowledged`: the channel's position below which everything has arrived."""
-        if self._bucket is not None and not self._bucket.holds(0, now):
-            return True
-        return len(self._latest) == UNACKNOWLEDGED and self._latest[0] >= acknowledged
+        return self.is_used_up(now) or len(self._latest) == UNACKNOWLEDGED and self._latest[0] >= acknowledged

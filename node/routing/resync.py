@@ -22,6 +22,7 @@ from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, SubscriptionTab
 from node.routing.told import UMBRELLA, Told
 from node.seams import Channels, Digest, Host
 
+MAX_DIGESTS = 16  # in a HELLO
 FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...
 LAST_PAUSE = 20.0  # s ... up to this; a forger can stretch the pause, and healing then takes two of them
 ANSWER_PAUSE = 2.0  # s between two snapshots sent over a link
@@ -74,6 +75,7 @@ class Resync:
         self._table = table
         self._routing = routing
         self._links: dict[LinkId, _Link] = {}
+        self._turn = 0
 
     def forget(self, link: LinkId) -> None:
         self._links.pop(link, None)
@@ -89,6 +91,13 @@ class Resync:
         state = self._links.get(link) or self._state(link)
         state.position = self._channels.received_position(link)
         state.snapshot = None
+
+    def digests(self) -> list[Digest]:
+        links = list(self._routing.links.items())
+        if len(links) > MAX_DIGESTS:  # a beacon has no room for all: take turns
+            self._turn = (self._turn + MAX_DIGESTS) % len(links)
+            links = (links + links)[self._turn : self._turn + MAX_DIGESTS]
+        return [(link.far_end(self._me), link.nonce, state.position, state.digest) for link, state in links]
 
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
         me = self._me

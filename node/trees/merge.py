@@ -4,7 +4,8 @@ The order is total, so of two trees always exactly one gives in (in REDS two cou
 node that hears a two-way neighbor of another tree with a leader of lower id offers the crossing to its own
 leader (OFFER, up the tree, collecting the way back); the leader gathers offers for `merge_wait` and joins
 through the best, as in join.py. Refused as busy it tries again after random, growing pauses: the leader of
-lowest id never gives in, so it is never busy for long, and every merge leaves one tree less.
+lowest id never gives in, so it is never busy for long, and every merge leaves one tree less. If offers go on
+all the same, the neighbors take turns (line.py).
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from node.seams import HopMessages
 from node.state import Changes, State, changed
 from node.trees import Surroundings
 from node.trees.join import Join
+from node.trees.line import Line
 from node.trees.position import Position, Standing
 
 DEEP = 62  # depth from which a route to the leader would be too long (join.py)
@@ -76,6 +78,7 @@ class Merge:
         self._heard: dict[NodeId, Heard] = {}  # of two-way neighbors
         # other leader -> window's start, offers passed up
         self._lately: Memory[NodeId, tuple[float, int]] = Memory(HEARD)
+        self._line = Line(self._env, self._config, REPEAT)
         self._leader: NodeId | None = None  # when neighbors were last compared
         self._offers: list[Offer] = []
         self._phase = Phase.IDLE
@@ -87,9 +90,11 @@ class Merge:
     # ---- inputs -------------------------------------------------------------------------------
     def neighbor_down(self, node: NodeId) -> None:
         self._heard.pop(node, None)
+        self._line.remove(node)
 
     def hello_received(self, node: NodeId, hello: wire.Hello) -> None:
         self._heard[node] = Heard(hello.leader, hello.depth, hello.seeking)
+        self._line.add(node)
         self._compare(node)
 
     def changed(self) -> None:
@@ -97,6 +102,7 @@ class Merge:
         standing = self._tree.leader if self._tree.settled else None
         if standing != self._leader:
             self._leader = standing
+            self._line.clear()
             for node in list(self._heard):
                 self._compare(node)
 
@@ -105,8 +111,8 @@ class Merge:
         heard, tree = self._heard[node], self._tree
         if not tree.settled or heard.seeking or node in tree.links or not self._gives_in(heard):
             return
-        if node in self._neighbors.two_way and self._allowed(heard.leader, 1):
-            self._rise(wire.Offer(leader=heard.leader, depth=heard.depth, far=node, hops=()))
+        if node in self._neighbors.two_way:
+            self._consider(node, wire.Offer(leader=heard.leader, depth=heard.depth, far=node, hops=()), 1)
 
     def _gives_in(self, heard: Heard) -> bool:
         """Whether this tree joins the other, not vice versa: by order, unless a route were too long."""
@@ -114,6 +120,15 @@ class Merge:
         if heard.leader == tree.leader or tree.depth >= DEEP:
             return False
         return heard.leader < tree.leader or heard.depth >= DEEP
+
+    def _consider(self, neighbor: NodeId, message: wire.Offer, most: int) -> None:
+        """Let this offer rise if it is among the first, or else that of the neighbor whose turn it is."""
+        self._line.note(neighbor, message)
+        if not self._line.is_stuck:
+            if self._allowed(message.leader, most):
+                self._rise(message)
+        elif self._phase is Phase.IDLE and (due := self._line.take(paced=self._tree.parent is not None)):
+            self._rise(due)
 
     def _allowed(self, leader: NodeId, most: int) -> bool:
         """Whether one more offer toward this leader may go up now."""
@@ -144,8 +159,8 @@ class Merge:
             or not self._tree.is_child(sender.node)
         ):
             self._station.dropped("bad_route")
-        elif self._tree.settled and message.leader != self._tree.leader and self._allowed(message.leader, FORWARDS):
-            self._rise(message)
+        elif self._tree.settled and message.leader != self._tree.leader:
+            self._consider(sender.node, message, FORWARDS)
 
     # ---- the leader that gives in ------------------------------------------------------------------
     def _gather(self, offer: Offer) -> None:
@@ -173,6 +188,7 @@ class Merge:
             self._tree.standing is not Standing.LEADER
             or not self._offers
             or self._tries + self._busy == TRIES + BUSY_TRIES
+            or (self._line.is_stuck and self._env.now() - self._began > self._line.patience)
         ):
             self._end("refused")
             return

@@ -362,4 +362,8 @@ MUTANTS = [
         "if False:",
         "a leader keeps any number of offers",
     ),
+    _in("merge", "no turns", "if not self._line.is_stuck:", "if True:", "a liar who is first takes every try"),
+    _in("line", "no turns for newcomers", "(newcomers or ready)[0]", "ready[0]", "a newcomer waits for a whole crowd"),
+    _in("line", "only newcomers", "self._for_newcomers and not", "not", "ever new ids take every turn"),
+    _in("line", "a turn keeps the place", "del self._waiting[node]", "pass", "the oldest neighbor takes most turns"),
 ]

@@ -20,7 +20,7 @@ from node.journal import JournaledBroker, open_journal, replay
 from node.roaming.client import RoamingClient
 from node.routing.advertised import AdvertisedForwarding
 from node.routing.damage import Damage
-from node.routing.forwarding import MAX_DIGESTS
+from node.routing.resync import MAX_DIGESTS
 from node.routing.table import MAX_FILTERS_PER_LINK, parts
 from tests.node.radio_world import RadioWorld
 from tests.node.tree_world import TreeWorld

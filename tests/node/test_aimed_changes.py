@@ -1,0 +1,79 @@
+"""Neighbors that each keep their allowance must not make a broker exceed its own, so that events wait behind it."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import pytest
+
+from node import allowance, wire
+from node.filters import parse
+from node.routing import pace
+from tests.node.test_aimed import grown, say
+
+
+def snapshot(liar: int, turn: int) -> list[wire.Message]:
+    """Each causes a SUB and an UNSUB."""
+    return [wire.Snapshot(0, True, (parse(f"x{liar} = {turn}"),))]
+
+
+def toggle(liar: int, turn: int) -> list[wire.Message]:
+    one = parse(f"x{liar} = {turn // 2}")
+    return [wire.Unsub((one.hash,)) if turn % 2 else wire.Sub((one,), None)]
+
+
+@pytest.fixture(autouse=True)
+def small_burst(monkeypatch):
+    """So that it is soon used up."""
+    for module in (allowance, pace):
+        monkeypatch.setattr(module, "FILTERS", 64)
+
+
+@pytest.mark.parametrize(
+    ("message", "members", "config"),
+    [
+        (snapshot, 1, {}),
+        (toggle, 2, {}),
+        (toggle, 2, {"forwarding": "covering"}),
+        (snapshot, 1, {"strategy": "hierarchical"}),
+    ],
+    ids=lambda value: getattr(value, "__name__", str(value)),
+)
+def test_events_do_not_wait_behind_the_changes_of_others(message, members, config):
+    """Each event from above has a new subscription just before it."""
+    liars = range(2, 2 + members)
+    world, got = grown((0, 1), *((1, liar) for liar in liars), **config), []
+    for node in (0, 1):
+        world.brokers[node].attach("c", got.append)
+    world.brokers[0].subscribe("c", "up exists")
+    link = world.brokers[1].tree.links[0]
+    before = world.brokers[1].links.sent_position(link)
+    for turn in range(180):
+        for liar in liars:
+            world.at(world.time + liar / 300, partial(say, world, liar, 1, *message(liar, turn)))
+        if turn % 20 == 0:
+            world.brokers[1].subscribe("c", f"down = {turn}")
+        elif turn % 20 == 2:
+            world.brokers[1].publish("c", {"up": turn})
+            world.brokers[0].publish("c", {"down": turn - 2})
+        elif turn % 20 == 4:
+            assert len(got) == 2 * (turn // 20 + 1)
+        world.run(1 / 60)
+    changes = world.brokers[1].links.sent_position(link) - before - len(got) // 2
+    assert changes <= pace.SHARE * (64 + 3 * allowance.FILTERS_A_SECOND) + 4  # one batch may overdraw
+    world.run(2)
+    assert not world.of_kind("link_lost") and not world.of_kind("refused", 0)
+    assert [one["limit"] for one in world.of_kind("refused", 1) if str(link) in one["what"]] == [48]
+    told = world.brokers[0].routing.table.filters_of(link)
+    wanted = {key for key, _ in world.brokers[1].routing.table} - {parse("up exists").hash}
+    assert set(told) == wanted  # without the umbrella
+
+
+def test_the_umbrella_itself_keeps_the_pace():
+    """Each filter is gone before the next slice, so nothing else is left to tell."""
+    world = grown((0, 1), (1, 2), (1, 3))
+    for turn in range(180):
+        liar = 2 + turn % 2
+        say(world, liar, 1, *toggle(liar, 2 * turn), *toggle(liar, 2 * turn + 1))
+        world.run(1 / 60)
+    assert world.of_kind("refused", 1) and not world.of_kind("refused", 0)
