@@ -24,6 +24,7 @@ from topologies.workload import Subscribe
 
 MOST_LOGGED = 1000  # rows of a log that are held against filters
 MOST_PAIRS = 1_000_000  # of these
+ROWS_ENOUGH, EARLY = 20, 0.05  # so many rows within this share of the run are more likely in min
 MOST_DRAWN = 200_000  # events whose times are drawn, to see which of them are due at hosts that are down
 
 
@@ -45,6 +46,11 @@ def of_log(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:
         yield (
             f"workload.log: all of its rows are outside {low:g} to {high:g} s, so none is measured; check "
             "run.window and the times, which are in s"
+        )
+    elif len(rows) >= ROWS_ENOUGH and not late and 0 < rows[-1].time < EARLY * (run.duration - run.deadline):
+        yield (
+            f"workload.log: its last row is at {rows[-1].time:g} s of a run of {run.duration:g} s; expected times "
+            "in s, not min or h"
         )
     missed = Counter(row.host for row in rows if any(begin <= row.time < end for begin, end in spans.get(row.host, ())))
     if missed:

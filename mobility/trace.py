@@ -11,7 +11,7 @@ from pathlib import Path
 from pydantic import ValidationError
 
 from mobility import detect, losses, trouble
-from mobility.formats import marks
+from mobility.formats import marks, units
 from mobility.formats.format import Files, Format, Source, Target
 from mobility.formats.registry import FORMATS
 from mobility.formats.values import quoted
@@ -58,6 +58,8 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
         notes.append(f"hidden files and folders are skipped ({len(hidden)}, the first: {quoted(hidden[0])})")
     if movement.trajectories and not (movement.projected or checked.coordinates):
         notes += marks.mercator(movement.trajectories, chosen.takes("coordinates"))
+    if chosen.folder:  # the other formats come from one program
+        notes += units.notes(movement)
     movement = _heights(movement.replace(notes=notes), path, checked.dimensions)
     if checked.origin:
         movement = movement.replace(origin=Origin(*checked.origin))

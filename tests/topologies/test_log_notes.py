@@ -170,3 +170,9 @@ def test_a_log_may_have_the_clock_of_its_trace_whatever_else_has(tmp_path, rows,
 def test_what_a_file_swallows_is_told(tmp_path, log, tail, told):
     [note] = notes(tmp_path, log, EVERYTHING + tail)
     assert told in note
+
+
+@pytest.mark.parametrize(("unit", "told"), [(1, False), (60, True)])
+def test_a_log_in_minutes_is_told(tmp_path, unit, told):
+    log = "time,host,v\n" + "".join(f"{time / unit},bob,1\n" for time in range(48))
+    assert any("expected times in s, not min" in note for note in notes(tmp_path, log)) == told

@@ -270,3 +270,9 @@ def test_contacts_that_change_only_after_the_run_are_told(tmp_path, unit):
     text = "".join(f"{pair} {up * unit} {down * unit}\n" for pair, up, down in (("a b", 0, 20), ("b c", 5, 40)))
     told = "no contact begins or ends in this run: the next change is at 5000 s of it; expected times in s, not ms"
     assert (f"mobility.trace: {told}" in _told(tmp_path, "x.contacts", text)) == (unit > 1)
+
+
+@pytest.mark.parametrize(("unit", "told"), [(1, False), (3600, True)])
+def test_contacts_in_hours_are_told(tmp_path, unit, told):
+    text = "".join(f"0 1 {start / unit} {(start + 900) / unit}\n" for start in range(0, 200_000, 7200))
+    assert any("last at most 0.25 s" in note for note in _told(tmp_path, "x.contacts", text)) == told

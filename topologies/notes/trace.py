@@ -24,6 +24,7 @@ SPIKE_SPEED, SPIKE_WAY = 20.0, 50.0  # m/s and m, at least, of a move to a wrong
 SPIKE_TIMES, SPIKE_FIXES = 10.0, 5  # ... which is so many times as fast as the move before; wrong fixes in a row
 SPIKE_SHARE = 0.1  # of a host's moves that may be so fast; with more it is a vehicle
 SPIKE_LEAP = 10.0  # s that such a move without a way back takes at most; a longer one may be a short ride
+BRIEF, CONTACTS_ENOUGH = 1.0, 20  # s that the median of at least so many contacts should last
 COUNTRY = 12.0  # degrees from end to end
 SMALLEST = 1.0  # m; all the way of all hosts within less is more likely degrees
 SMALL = 10.0  # m; within less it is a room, or more likely kilometers
@@ -148,6 +149,7 @@ def _contact_times(links: np.recarray, start: float, end: float) -> Iterator[str
     """The same for a contact trace."""
     if len(links) and links.up[0] < 0:
         yield f"the first {-links.up[0]:.15g} s are before 0 and are not replayed"
+    yield from _brief(links)
     ahead = links.up[links.down > start]
     if not len(ahead):
         yield "no hosts are in contact in this run"
@@ -161,6 +163,13 @@ def _contact_times(links: np.recarray, start: float, end: float) -> Iterator[str
         )
     elif (last := links.down[links.up < end].max()) < (start + end) / 2:
         yield f"no hosts are in contact after {last:.15g} s of it, so for {end - last:.15g} s of the run"
+
+
+def _brief(links: np.recarray) -> Iterator[str]:
+    """Contacts that are over before a neighbor is found, as with times in hours or days."""
+    lengths = (links.down - links.up)[links.down > links.up]  # the reader tells of those without a length
+    if len(lengths) >= CONTACTS_ENOUGH and (usual := float(np.median(lengths))) < BRIEF:
+        yield f"half of its contacts last at most {usual:.3g} s; expected times in s, not min, h or days"
 
 
 def _next_change(links: np.recarray, after: float) -> float:
