@@ -25,6 +25,7 @@ _UTM = (1e5, 0.0), (9e5, 1e7)  # m: its x and y are within these
 _APART, _SOON = 10.0, 30.0  # a change of receivers is a step of at least so many m, in at most so many s
 _RETURNS, _UNDONE = 12, 0.5  # such steps in a row, each of which undoes the one before but for this share
 _FIXES, _DECIMALS = 50, 3  # so many fixes with no more decimals are not written by hand
+_MADE_UP = 0.05  # degrees from the equator, or radians across a region
 DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 
 
@@ -203,6 +204,13 @@ def rounded(degrees: np.ndarray, hosts: np.ndarray) -> Iterator[str]:
             f"its degrees have at most {_DECIMALS} decimals, so places and distances are rounded to about 100 m or "
             "more; export them with 5 decimals or more"
         )
+
+
+def radians(degrees: np.ndarray) -> Iterator[str]:
+    """Longitudes and latitudes (k, 2) that all lie in the sea around 0, 0. Those very near it are made up."""
+    size = np.abs(degrees)
+    if (size <= (math.pi, math.pi / 2)).all() and size[:, 1].min() > _MADE_UP and np.ptp(size, axis=0).max() < _MADE_UP:
+        yield "its latitudes and longitudes lie in the Gulf of Guinea; if they are radians, convert them to degrees"
 
 
 def two_receivers(ways: Mapping[str, Trajectory]) -> Iterator[str]:

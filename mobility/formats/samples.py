@@ -110,7 +110,7 @@ class Samples:
             order = self._distinct(table, order)
         if degrees:
             fixes = table[order[table[order, _KIND] != _GONE]]
-            self.notes += marks.rounded(fixes[:, _X:_Z], fixes[:, _HOST])
+            self.notes += (*marks.rounded(fixes[:, _X:_Z], fixes[:, _HOST]), *marks.radians(fixes[:, _X:_Z]))
         origin = self._project(table) if degrees else None
         mixed = self._mixed(table, order) if self._source.options.unsorted else []
         if not degrees and not self._source.options.coordinates:

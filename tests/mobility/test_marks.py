@@ -252,3 +252,9 @@ def test_rounded_degrees_are_told(tmp_path, decimals, speed, told):
     rows = (f"{t},{48.1 + speed * t * 1e-5:.{decimals}f},11.5\n" for t in range(0, 1800, 30))
     (tmp_path / "x.csv").write_text("time_s,lat,lon\n" + "".join(rows))
     assert any("at most 3 decimals" in note for note in mobility.read(tmp_path / "x.csv").notes) == told
+
+
+@pytest.mark.parametrize(("lat", "lon", "told"), [(0.8395, 0.2007, True), (48.1, 0.2007, False), (0.0, 0.0, False)])
+def test_radians_are_told(tmp_path, lat, lon, told):
+    (tmp_path / "x.csv").write_text(f"time_s,lat,lon\n0,{lat},{lon}\n10,{lat + 1e-5},{lon}\n")
+    assert any("if they are radians" in note for note in mobility.read(tmp_path / "x.csv").notes) == told

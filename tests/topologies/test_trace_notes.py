@@ -276,3 +276,10 @@ def test_contacts_that_change_only_after_the_run_are_told(tmp_path, unit):
 def test_contacts_in_hours_are_told(tmp_path, unit, told):
     text = "".join(f"0 1 {start / unit} {(start + 900) / unit}\n" for start in range(0, 200_000, 7200))
     assert any("last at most 0.25 s" in note for note in _told(tmp_path, "x.contacts", text)) == told
+
+
+@pytest.mark.parametrize(("x", "y", "told"), [(440_000, 0, True), (0, 35_000, True), (2000, 2000, False)])
+def test_groups_with_different_origins_are_told(tmp_path, x, y, told):
+    starts = [(0, 0), (x, y), (0, 20), (x, y + 20), (0, 40)]
+    text = "#2D\n" + "".join(f"0 {a} {b} 60 {a + 60} {b}\n" for a, b in starts)
+    assert any("3 hosts and 2 others stay at least" in note for note in _told(tmp_path, "x.movements", text)) == told

@@ -25,6 +25,7 @@ SPIKE_TIMES, SPIKE_FIXES = 10.0, 5  # ... which is so many times as fast as the 
 SPIKE_SHARE = 0.1  # of a host's moves that may be so fast; with more it is a vehicle
 SPIKE_LEAP = 10.0  # s that such a move without a way back takes at most; a longer one may be a short ride
 BRIEF, CONTACTS_ENOUGH = 1.0, 20  # s that the median of at least so many contacts should last
+FAR_APART, FAR_TIMES = 10_000.0, 10.0  # m between two groups of hosts, and times as far as either reaches
 COUNTRY = 12.0  # degrees from end to end
 SMALLEST = 1.0  # m; all the way of all hosts within less is more likely degrees
 SMALL = 10.0  # m; within less it is a room, or more likely kilometers
@@ -55,7 +56,7 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     yield from _two_clocks(scenario, start)
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
     yield from (f"mobility.trace: {note}" for note in _ways(moved))
-    yield from (f"mobility.trace: {note}" for note in (*_twins(moved), *_own_origins(whole)))
+    yield from (f"mobility.trace: {note}" for note in (*_twins(moved), *_own_origins(whole), *_two_sites(whole)))
 
 
 def _is_copy(motion: Trace) -> bool:
@@ -315,6 +316,24 @@ def _own_origins(whole: Movement) -> Iterator[str]:
     if len(whole.trajectories) > 1 and not any(way.points[0].any() for way in whole.trajectories):
         if sum(bool(way.points.any()) for way in whole.trajectories) > 1:
             yield "all hosts begin at 0, 0; if each measures from its own start, add that place to its positions"
+
+
+def _two_sites(whole: Movement) -> Iterator[str]:
+    """Groups of hosts whose lengths count from different origins. A single such host is told as out of range."""
+    if whole.projected or whole.links is not None or len(whole) < 4:
+        return
+    lows, highs = (np.array([of(way.points[:, :2], axis=0) for way in whole.trajectories]) for of in (np.min, np.max))
+    for axis in (0, 1):
+        order = np.argsort(lows[:, axis])
+        low, high = lows[order, axis], np.maximum.accumulate(highs[order, axis])
+        k = 2 + int(np.argmax(low[2:-1] - high[1:-2]))  # the first host beyond the widest gap
+        if (gap := low[k] - high[k - 1]) > max(FAR_APART, FAR_TIMES * max(high[k - 1] - low[0], high[-1] - low[k])):
+            yield (
+                f"{k} hosts and {len(whole) - k} others stay at least {gap / 1000:,.0f} km apart (such as "
+                f"{whole.names[order[0]]} and {whole.names[order[k]]}); check that all have the same origin, UTM zone "
+                "and order of x and y"
+            )
+            return
 
 
 def _typical(speeds: np.ndarray, way: np.ndarray) -> float:
