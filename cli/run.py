@@ -317,6 +317,8 @@ def _run(args: Arguments, file: Path) -> int:
     shown = _display(args, scenario, out)
     path, manifest = _record(scenario, out, shown, args.virtual_time)
     print(_told(path, manifest))
+    if "trace_units" in manifest:
+        print(f"In {manifest['trace']}, {manifest['trace_units']}")
     print(_judged(manifest), end="", file=sys.stderr, flush=True)
     if manifest["outcome"] == "disk_full" and shutil.disk_usage(path).free < ROOM:
         print(f"There is no room for a report: free some space, then: roamcast analyse {path}")

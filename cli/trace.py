@@ -155,6 +155,8 @@ def _write(args: Arguments, movement: Movement, keep: Path | None = None) -> Non
         losses = mobility.write(movement, args.target, args.to, step=args.sample, radius=args.range, keep=keep)
     except mobility.TraceError as error:
         raise UserError(f"{error.path}: {tracetext.with_output_flags(error.problem)}") from None
+    if movement.units:  # the new file may state them as a fact
+        print(f"units: {movement.units}")
     for line in (*tracetext.remarks(movement), *(f"loss: {tracetext.with_flags(str(loss))}" for loss in losses)):
         print(line)
     print(f"wrote {args.target}")

@@ -55,6 +55,7 @@ def facts(
     names = ", ".join(movement.names[:NAMES_SHOWN]) + (", ..." if len(movement) > NAMES_SHOWN else "")
     rows = {
         "format": format + ("" if movement.links is None else " (contacts, no positions)"),
+        "units": movement.units,
         "hosts": f"{len(movement):,} ({names})",
         "duration": f"{movement.duration:.12g} s" + (f" ({movement.lasts})" if movement.lasts else ""),
     }

@@ -127,6 +127,8 @@ def _about(scenario: Scenario, movement: mobility.Movement) -> dict[str, object]
     found: dict[str, object] = {}
     if isinstance(scenario.mobility, Trace):
         found["trace"] = Path(scenario.mobility.trace).name
+    if (trace := scenario.trace()) is not None:
+        found["trace_units"] = trace.units
     if movement.origin is not None:
         found["origin"] = movement.origin._asdict()
     if never_up := churn(scenario.faults, movement).never_up():

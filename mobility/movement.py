@@ -39,6 +39,7 @@ class Movement:
 
     notes: what the reader of a trace assumed or ignored, one sentence each.
     lasts: where the duration comes from, and how to declare a longer one; "" without a trace.
+    units: the units in which the trace's numbers were read, as a sentence; "" without a trace.
     tail: s at the end of `duration` in which the last legs only run out, if the trace does not say when it ends.
     origin: where x = y = 0 is on Earth, if that is known.
     projected: the trace was in degrees, so its axes are known to fit the origin.
@@ -56,6 +57,7 @@ class Movement:
         notes: Sequence[str] = (),
         lasts: str = "",
         *,
+        units: str = "",
         tail: float = 0.0,
         origin: Origin | None = None,
         projected: bool = False,
@@ -71,7 +73,7 @@ class Movement:
         self.trajectories = list(trajectories)
         self.duration = float(duration)
         self.notes = tuple(notes)
-        self.lasts, self.tail = lasts, tail
+        self.lasts, self.units, self.tail = lasts, units, tail
         self.origin, self.projected = origin, projected
         self.unplaced = tuple(unplaced)
         self.trouble = tuple(trouble)
@@ -168,7 +170,7 @@ class Movement:
 
     def replace(self, **changes: Any) -> Movement:
         """A copy with some of the constructor's arguments changed."""
-        kept = "names trajectories duration notes lasts tail origin projected links unplaced trouble".split()
+        kept = "names trajectories duration notes lasts units tail origin projected links unplaced trouble".split()
         return Movement(**{name: getattr(self, name) for name in kept} | changes)
 
     def _seek(self, t: float) -> None:

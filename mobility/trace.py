@@ -60,7 +60,7 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
         notes += marks.mercator(movement.trajectories, chosen.takes("coordinates"))
     if chosen.folder:  # the other formats come from one program
         notes += units.notes(movement)
-    movement = _heights(movement.replace(notes=notes), path, checked.dimensions)
+    movement = _heights(movement.replace(notes=notes, units=chosen.units(checked)), path, checked.dimensions)
     if checked.origin:
         movement = movement.replace(origin=Origin(*checked.origin))
     return trouble.resolve(movement, chosen, source)

@@ -125,3 +125,8 @@ class Format:
         """Whether a reader option applies to this format."""
         of_positions = () if self.holds.motion == "contacts" else ("dimensions", "origin", "teleports", "max_speed")
         return option in ("time_zero", *of_positions, *self.options)
+
+    def units(self, options: Options) -> str:
+        """What a bare number means. Few files say it, and no reader can tell minutes from s, or feet from m."""
+        times = f"times without a unit are read as {options.time_unit or 's'}"
+        return times if self.holds.motion == "contacts" else f"{times}, and lengths as {options.length_unit or 'm'}"

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import mobility
-from analysis import traceplot
+from analysis import run, setting, traceplot
 from cli import tracetext
 from mobility import statistics
 from tests.cli.command import ROOT, here
@@ -69,6 +69,20 @@ def test_the_printed_table_works_in_a_scenario_once_its_choices_are_made(trace, 
         (tmp_path / "x.toml").write_text(text)
         done = here("check", "x.toml", cwd=tmp_path)
         assert done.returncode == code, done.stderr
+
+
+def test_the_units_that_were_assumed_are_said_wherever_a_trace_is_used(trace, tmp_path):
+    (tmp_path / "x.contacts").write_text("0 1 0 1\n")
+    (tmp_path / "x.toml").write_text('[run]\nduration = 12\n[mobility]\ntrace = "x.contacts"\ntime_unit = "min"\n')
+    said = "times without a unit are read as min"
+    for done in (
+        trace("inspect", "x.contacts", "--time-unit", "min"),
+        trace("convert", "x.contacts", "x.conn", "--time-unit", "min"),
+        here("check", "x.toml", cwd=tmp_path),
+        here("run", "x.toml", "--no-analysis", "--no-capture", "--out", "run", cwd=tmp_path),
+    ):
+        assert f"{said}\n" in done.stdout, done.stderr
+    assert dict(setting.facts(run.read(tmp_path / "run")))["units of the trace"] == said
 
 
 def test_a_contact_trace_in_unix_time_has_statistics():

@@ -214,6 +214,14 @@ def test_fuzzed_files_give_a_movement_or_a_sentence(example, edits):
         assert all(format.recognize(head) in Match for format in FORMATS.values())
 
 
+def test_every_format_says_in_which_units_it_reads_bare_numbers(example):
+    format = FORMATS[example.options["format"]]
+    lengths = ", and lengths as m" * (example.whole.links is None)
+    assert example.whole.units == f"times without a unit are read as s{lengths}"
+    for option, unit in {"time_unit": "min", "length_unit": "ft"}.items():
+        assert not format.takes(option) or f" as {unit}" in format.units(mobility.Options(**{option: unit}))
+
+
 def test_options_of_other_formats_are_refused(example):
     name = example.options["format"]
     assert set(FORMATS[name].options) <= set(mobility.Options.model_fields)
