@@ -6,9 +6,9 @@ is the offset and the datagram's delay. In the other direction the delay counts 
 between the smallest b - a of one direction and the largest of the other; their middle is taken, per minute, and half
 of the gap is how wrong it may be (the symmetric-delay argument of NTP, RFC 5905, section 8, over broadcasts).
 
-A record that is wrong makes a bound that contradicts the others. In each window of time the offset is sought that
-contradicts the fewest (Marzullo's algorithm, which NTP uses to tell truechimers from falsetickers, RFC 5905, section
-11.2.1); the bounds that it contradicts are thrown out and named (agreeing.py).
+A record that is wrong or forged makes a bound that contradicts the others. In each window of time the likeliest offset
+is sought (after Marzullo's algorithm, RFC 5905, section 11.2.1); the bounds that it contradicts are thrown out and
+named (agreeing.py). Where those may be the true ones, the stated error covers them (`Aligned.doubts`).
 
 Hosts move, so a pair may hear each other for only a part of the walk, and its clocks drift apart afterwards. Each
 minute is therefore aligned again, along the pairs that were in touch then (`_followed`). The error that a clock
@@ -35,13 +35,12 @@ from typing import NamedTuple
 import numpy as np
 
 from emulation import clockbounds
-from emulation.agreeing import FEW, agreeing, timely
+from emulation.agreeing import SLACK, Delays, agreeing, first_and_last
 from emulation.clockbounds import DRIFT as DRIFT
 from emulation.clockbounds import WANDER, Bound, Corridor, Pair
 from emulation.clockbounds import LifeId as LifeId
 
 MINUTE = 60.0  # s of one estimate
-MANY = 0.1  # share of the bounds that, if thrown out, leaves the rest in doubt
 APART = 1.0  # s by which the wall clock of two lives of a node may let them overlap
 BORN = 1_672_531_200.0  # unix time: the first day of 2023. No life of this software began before
 ROUNDING = 1e-3  # s by which a datagram may seem to arrive before it was sent, on one machine
@@ -129,6 +128,7 @@ class Aligned(NamedTuple):
     disagreeing: Disagreeing
     walks: list[Walk]  # that could be chosen, by their numbers
     walk: int  # the number of the one that was
+    doubts: dict[Pair, float]  # s by which records of two lives contradict others, if nothing tells which are true
 
 
 class NoSuchWalk(Exception):
@@ -143,8 +143,8 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
     """A clock for each life that can be placed. Time 0 of the run is when the first of them begins. `number`: of the
     walk; None for the one of the most nodes (`_weight`). Raises NoSuchWalk."""
     if not lives:
-        return Aligned({}, {}, {}, [], 0)
-    edges, corridors, disagreeing = _edges(lives)
+        return Aligned({}, {}, {}, [], 0, {})
+    edges, corridors, disagreeing, doubts = _edges(lives)
     _drop_namesakes(edges, lives)
     _drop_recordings(edges, lives)
     groups = _groups(edges)
@@ -168,7 +168,12 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
             root, offset = placed
             clocks[root] = Clock((0.0,), (offset,), WALL, math.nan)
             _spread(root, clocks, edges)
-    clocks = _proved(_followed(clocks, edges), edges, corridors, lives)
+    seconds = next(one.seconds for one in walks if one.lives == walk)
+    followed = _followed(clocks, edges)
+    misfits = _misfits(followed, edges, WANDER * seconds) | _misfits(clocks, edges, DRIFT * seconds)
+    for name, clock in followed.items() if misfits else ():  # any pair on the ways between those may be the false one
+        followed[name] = clock._replace(wrong=clock.wrong + max(misfits.values()) * (clock.by == DATAGRAMS))
+    clocks = _proved(followed, edges, corridors, lives)
     for group, twice in _twice(groups, clocks, lives):
         for name in group:
             del clocks[name]
@@ -179,7 +184,8 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
             )
     start = min(clock.run_time(lives[name].first) for name, clock in clocks.items())
     clocks = {name: clock._replace(offsets=tuple(o - start for o in clock.offsets)) for name, clock in clocks.items()}
-    return Aligned(clocks, left_out, disagreeing, walks, next(one.number for one in walks if one.lives == walk))
+    number = next(one.number for one in walks if one.lives == walk)
+    return Aligned(clocks, left_out, disagreeing, walks, number, doubts | misfits)
 
 
 def _drop_namesakes(edges: dict[LifeId, dict[LifeId, _Edge]], lives: Mapping[LifeId, Life]) -> None:
@@ -433,6 +439,20 @@ def _in_touch(
                     heapq.heappush(waiting, (*way, other, name, Clock(edge.at, edge.offsets, "", 0.0).offset(t)))
 
 
+def _misfits(
+    clocks: Mapping[LifeId, Clock], edges: Mapping[LifeId, Mapping[LifeId, _Edge]], drift: float
+) -> dict[Pair, float]:
+    """Pairs whose own estimate differs from their clocks by more than all errors and `drift` (s), and by how much (s)
+    the clocks can then be off. A meeting that is forged as a whole contradicts only the ways over other lives."""
+    found = {}
+    for a, b, edge in ((a, b, edge) for a in clocks for b, edge in edges[a].items() if a < b and edge.by == DATAGRAMS):
+        met = zip(edge.at, edge.turned().at, strict=True)
+        apart = max(abs(clocks[b].run_time(there) - clocks[a].run_time(t)) for t, there in met)
+        if apart > edge.wrong + clocks[a].wrong + clocks[b].wrong + drift + SLACK:
+            found[a, b] = apart + edge.wrong + drift + SLACK
+    return found
+
+
 def _proved(
     clocks: Mapping[LifeId, Clock],
     edges: Mapping[LifeId, Mapping[LifeId, _Edge]],
@@ -476,10 +496,13 @@ def _shifted(clock: Clock, knots: Mapping[float, float]) -> Clock:
     return clock._replace(at=tuple(at), offsets=tuple(clock.offset(t) + shift.offset(t) for t in at))
 
 
-def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edge]], dict[Pair, Corridor], Disagreeing]:
+def _edges(
+    lives: Mapping[LifeId, Life],
+) -> tuple[dict[LifeId, dict[LifeId, _Edge]], dict[Pair, Corridor], Disagreeing, dict[Pair, float]]:
     edges: dict[LifeId, dict[LifeId, _Edge]] = {name: {} for name in lives}
     corridors: dict[Pair, Corridor] = {}
     disagreeing: Disagreeing = {}
+    doubts: dict[Pair, float] = {}
     pairs = {
         tuple(sorted((name, other)))
         for name, life in lives.items()
@@ -489,24 +512,25 @@ def _edges(lives: Mapping[LifeId, Life]) -> tuple[dict[LifeId, dict[LifeId, _Edg
     shared = _one_machine(lives)
     for a, b in sorted(pairs | shared.keys()):
         forth, back = _bounds(lives[a], a, lives[b], False), _bounds(lives[b], b, lives[a], True)
-        highest, lowest, thrown = agreeing(timely(*forth), [(t, -difference) for t, difference in timely(*back)])
+        highest, lowest, thrown, doubt = agreeing(forth, back)
         if thrown:
             disagreeing[a, b] = len(thrown), max(thrown)
         edge = _estimate(highest, lowest)
         if edge is not None and edge.by == ONE_WAY and not forth[0] and not back[0]:
             edge = edge._replace(wrong=math.inf)  # an event may have waited for any time
-        if edge is not None and len(thrown) >= max(FEW, MANY * (len(highest) + len(lowest))):
-            edge = edge._replace(wrong=max(edge.wrong, *thrown))  # no bad records, but a clock that is being slewed
         top, floor = min((x for _, x in highest), default=math.inf), max((x for _, x in lowest), default=-math.inf)
         # clones of a running virtual machine have the same id, so the datagrams have to agree
         if (a, b) in shared and floor - ROUNDING <= shared[a, b] <= top + ROUNDING:
             edge = _Edge((0.0,), (shared[a, b],), 0.0, MACHINE)
             corridors[a, b] = Corridor([(0.0, shared[a, b])], [(0.0, shared[a, b])], fixed=True)
-        elif highest and lowest:
-            corridors[a, b] = Corridor(highest, lowest)
+        elif edge is not None:
+            if doubt:
+                edge, doubts[a, b] = edge._replace(wrong=edge.wrong + doubt), doubt
+            if highest and lowest:
+                corridors[a, b] = Corridor([(t, x + doubt) for t, x in highest], [(t, x - doubt) for t, x in lowest])
         if edge is not None:
             edges[a][b], edges[b][a] = edge, edge.turned()
-    return edges, corridors, disagreeing
+    return edges, corridors, disagreeing, doubts
 
 
 def _one_machine(lives: Mapping[LifeId, Life]) -> dict[Pair, float]:
@@ -528,10 +552,10 @@ def delays(sender: Life, name: LifeId, hearer: Life, there: bool = False) -> lis
 
 def datagrams(sender: Life, name: LifeId, hearer: Life) -> list[tuple[float, float]]:
     """When each datagram that both recorded was sent, and when it was heard, by their own clocks."""
-    return [(sender.sent[counter], t) for counter, t in hearer.heard.get(name, ()) if counter in sender.sent]
+    return [(sender.sent[n], t) for n, t in first_and_last(hearer.heard.get(name, ())) if n in sender.sent]
 
 
-def _bounds(sender: Life, name: LifeId, hearer: Life, there: bool) -> tuple[list[Bound], list[Bound]]:
+def _bounds(sender: Life, name: LifeId, hearer: Life, there: bool) -> Delays:
     """The `delays` of datagrams, and those of events."""
     sampled, events = (
         [(heard if there else sent, heard - sent) for sent, heard in both]

@@ -35,6 +35,22 @@ def notes(lives: Mapping[LifeId, Life], aligned: Aligned) -> Iterator[str]:
             )
 
 
+def disputes(aligned: Aligned) -> Iterator[str]:
+    """Samples that contradict each other: those that were left out, and where nothing tells which are true."""
+    for (a, b), (count, worst) in aligned.disagreeing.items():
+        yield (
+            f"{count:,} {'record' if count == 1 else 'records'} of when nodes {a[0]} and {b[0]} heard each other left "
+            f"out of the alignment of their clocks: up to {worst:.3g} s off from the rest"
+        )
+    for (a, b), doubt in aligned.doubts.items():
+        if {a, b} <= aligned.clocks.keys():
+            yield (
+                f"the records of when nodes {a[0]} and {b[0]} heard each other contradict each other or those of other "
+                "nodes, and nothing proves which are true: datagrams were forged, or a clock jumped or was slewed; "
+                f"clocks that depend on them may be off by {doubt:,.2f} s, and their error bounds, if any, include that"
+            )
+
+
 def _jumps(name: LifeId, clock: Clock) -> Iterator[str]:
     """Where the offset changes faster than clocks drift, nothing tells when it did."""
     knots = pairwise(zip(clock.at, clock.offsets, strict=True))

@@ -481,11 +481,7 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sle
     for why, count in Counter(why for found in surveys.values() for why in found.wrong.values() if why).items():
         nodes = [node for node, found in surveys.items() if why in found.wrong.values()]
         yield f"{_count(count, 'line')} of {_of(nodes)} left out: {why}"
-    for (a, b), (count, worst) in aligned.disagreeing.items():
-        yield (
-            f"{_count(count, 'record')} of when nodes {a[0]} and {b[0]} heard each other left out of the alignment "
-            f"of their clocks: up to {worst:.3g} s off from the rest"
-        )
+    yield from clockdoubts.disputes(aligned)
     if writer.moved:
         yield (
             f"{_count(writer.moved, 'delivery', 'deliveries')} moved to the time of publication: clocks that are "

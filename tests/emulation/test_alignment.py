@@ -221,7 +221,7 @@ def test_a_life_that_heard_an_earlier_life_with_the_same_epoch_is_not_of_the_wal
 
 
 def test_nobody_needs_no_clock():
-    assert align({}) == ({}, {}, {}, [], 0)
+    assert align({}) == ({}, {}, {}, [], 0, {})
 
 
 # ---- records that are wrong

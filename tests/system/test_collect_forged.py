@@ -37,3 +37,12 @@ def test_a_recording_of_another_walk_does_not_join_the_two(tmp_path, replayed):
     cards = write(tmp_path / "in", n0=with_records(a_life(0, 1), replayed), n1=one + a_life(1, 0), n2=two)
     found = collect([cards], tmp_path / "run")
     assert set(found.clocks) == {(0, 100), (1, 100)} and set(found.lives_left_out) == {(1, 7), (2, 7)}
+
+
+def test_forged_datagrams_that_outnumber_the_true_samples_move_no_clock_and_widen_its_bound(tmp_path):
+    sent = [record(30 + k / 10, 1, "datagram_sent", counter=32 * k) for k in range(1, 200)]
+    early = [record(10 + k / 10, 0, "datagram_heard", other=1, epoch=100, counter=32 * k) for k in range(1, 200)]
+    cards = write(tmp_path / "in", n0=with_records(a_life(0, 1), *early), n1=with_records(a_life(1, 0), *sent))
+    found = collect([cards], tmp_path / "run")
+    assert found.clocks[1, 100].offset(30) == pytest.approx(found.clocks[0, 100].offset(30), abs=0.01)
+    assert found.clocks[1, 100].wrong > 20 and any("nothing proves which are true" in note for note in found.notes)
