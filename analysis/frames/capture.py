@@ -80,6 +80,7 @@ class Packet(NamedTuple):
     fault: str | None = None  # what is wrong with it
     checked: bool = False  # it ends in its check sequence
     dropped: int = 0  # packets that the capturing host missed just before it
+    interface: int = 0  # its number in its section of pcapng
 
 
 class Captured(NamedTuple):
@@ -499,6 +500,7 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
         fault,
         face.checked or bool(flags >> 5 & 15),
         dropped,
+        number,
     )
 
 

@@ -20,6 +20,7 @@ import node.schema as schema
 from analysis.frames.air import airtimes, to_all
 
 BEACON, HEARD, SEQUENCE, ACK, EXPECTED = "HELLO", "heard", "sequence", "ACK", "expected"
+INTERVAL, HEARING, BEYOND = "interval", "hearing", "beyond"
 BEACONS = (BEACON, "NEWS", "BEAT")  # the two last are short: what they leave out is as in the one before
 REPLY = "REPLY"  # to a challenge; a beacon behind it is the latest one again
 SLOT = 10**10  # ns of a sniffer's capture that are one row of `busy`
@@ -29,6 +30,7 @@ COLUMNS = (
     "size",
     "time",
     "length",
+    "interface",
     "link",
     "kind",
     "signal",
@@ -79,7 +81,8 @@ FLAT = {
             ("received", _FLAG),
         ]
     ),
-    "beacons": pa.schema([("frame", _WHOLE), ("sender", _WHOLE), ("number", _WHOLE), ("lists", _FLAG)]),
+    # `interval` (ms): only whole beacons state it; `hearing`: how many nodes it hears, if it lists any or all of them
+    "beacons": pa.schema([(name, _WHOLE) for name in ("frame", "sender", "number", "interval", "hearing")]),
     "named": pa.schema([("frame", _WHOLE), ("sender", _WHOLE), ("named", _WHOLE)]),
     "addressed": pa.schema(
         [
@@ -91,8 +94,8 @@ FLAT = {
             ("event", _TEXT),
         ]
     ),
-    # `sender` opened the channel of which `node` has all below `expected`
-    "acknowledged": pa.schema([("sender", _WHOLE), ("node", _WHOLE), ("nonce", _WHOLE), ("expected", _WHOLE)]),
+    # `sender` opened the channel of which `node` has all below `expected`, and the number `also`
+    "acknowledged": pa.schema([(name, _WHOLE) for name in ("sender", "node", "nonce", "expected", "also")]),
 }
 _OTHERS = pa.schema([("capture", _WHOLE), ("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE), ("airtime", _REAL)])
 SUMS = {
@@ -108,7 +111,14 @@ SUMS = {
         ]
     ),
     "kinds": pa.schema(
-        [("capture", _WHOLE), ("kind", _TEXT), ("frequency", _WHOLE), ("ours", _FLAG), ("frames", _WHOLE)]
+        [
+            ("capture", _WHOLE),
+            ("interface", _WHOLE),
+            ("kind", _TEXT),
+            ("frequency", _WHOLE),
+            ("ours", _FLAG),
+            ("frames", _WHOLE),
+        ]
     ),
     "stations": pa.schema([("sender", _WHOLE), ("station", _TEXT), ("frames", _WHOLE)]),  # relays are left out
     "others": _OTHERS,
@@ -215,6 +225,7 @@ def _kinds(frames: pa.RecordBatch, capture: int) -> pa.Table:
     rows = _table(
         SUMS["kinds"],
         capture=np.full(len(frames), capture),
+        interface=frames["interface"],
         kind=frames["kind"],
         frequency=frames["frequency"],
         ours=pc.is_valid(frames["sender"]),
@@ -264,7 +275,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
     how = {
         "counts": ([], "sum"),
         "malformed": (["capture", "what"], "sum"),
-        "kinds": (["capture", "kind", "frequency", "ours"], "sum"),
+        "kinds": (["capture", "interface", "kind", "frequency", "ours"], "sum"),
         "stations": (["sender", "station"], "sum"),
         "others": (["capture", "type"], "sum"),
         "others_sent": (["capture", "type"], "sum"),
@@ -394,8 +405,17 @@ def _beacons(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Itera
     told = [json.loads(fields) for fields in found.of("fields").take(pa.array(rows)).to_pylist()]
     frame = found.frame[rows]
     sequence = [fields.get(SEQUENCE) for fields in told] if has(BEACON, SEQUENCE) else [None] * len(told)
-    lists = [fields.get(HEARD) is not None for fields in told]
-    yield "beacons", _table(FLAT["beacons"], frame=numbers[frame], sender=sender[frame], number=sequence, lists=lists)
+    yield (
+        "beacons",
+        _table(
+            FLAT["beacons"],
+            frame=numbers[frame],
+            sender=sender[frame],
+            number=sequence,
+            interval=[fields.get(INTERVAL) for fields in told],
+            hearing=[None if fields.get(HEARD) is None else fields.get(HEARING, len(fields[HEARD])) for fields in told],
+        ),
+    )
     node = _named()
     if node is None:
         return
@@ -422,7 +442,10 @@ def _addressed(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Ite
     if not has(ACK, EXPECTED):
         return
     rows = np.flatnonzero(pc.is_in(found.of("type").take(by), pa.array(_with(EXPECTED))).to_numpy(zero_copy_only=False))
-    told = [json.loads(fields)[EXPECTED] for fields in found.of("fields").take(by.take(pa.array(rows))).to_pylist()]
+    told = [json.loads(fields) for fields in found.of("fields").take(by.take(pa.array(rows))).to_pylist()]
+    also = [_beyond(fields) or [None] for fields in told]
+    counts = np.array([len(some) for some in also], dtype=np.int64)
+    rows = np.repeat(rows, counts)
     # whom it is for has opened the channel, and who sends it has what came
     yield (
         "acknowledged",
@@ -431,9 +454,16 @@ def _addressed(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Ite
             sender=found.to_of("node").take(pa.array(rows)),
             node=sender[frame[rows]],
             nonce=found.to_of("nonce").take(pa.array(rows)),
-            expected=told,
+            expected=np.repeat(np.array([fields[EXPECTED] for fields in told], dtype=np.int64), counts),
+            also=[number for some in also for number in some],
         ),
     )
+
+
+def _beyond(ack: dict[str, int]) -> list[int | None]:
+    """The numbers behind a gap that an acknowledgement names."""
+    bits = ack.get(BEYOND, 0)
+    return [ack[EXPECTED] + 1 + bit for bit in range(bits.bit_length()) if bits >> bit & 1]
 
 
 @cache

@@ -13,9 +13,9 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from analysis.frames import gaps
 from analysis.frames.flat import Asked
 
-TURN = 16  # beacons after which a short one's number begins again
 LIFE = ["sender", "epoch", "counter"]
 SENT = [*LIFE, "copy"]  # one transmission, with the radio's retries
 APART = 10**9  # ns between two stamps of one datagram beyond which the clocks of the captures differ
@@ -28,9 +28,12 @@ EVENTS = {
 }
 SUMS = {
     "missed": pa.schema([("capture", _WHOLE), ("sender", _WHOLE), ("beacons", _WHOLE), ("beacons_missed", _WHOLE)]),
+    # gaps between beacons of unknown length, and the largest steps of the capture's clock (s)
+    "gaps": pa.schema([("capture", _WHOLE), ("sender", _WHOLE), ("unsure", _WHOLE), ("back", _REAL), ("ahead", _REAL)]),
     "lost": pa.schema([("capture", _WHOLE), ("sender", _WHOLE), ("datagrams", _WHOLE), ("datagrams_missed", _WHOLE)]),
     "said": pa.schema([("receiver", _WHOLE), ("sender", _WHOLE), ("said", _WHOLE)]),
-    "telling": pa.schema([("node", _WHOLE), ("lists", pa.bool_())]),  # who sent beacons; one lists its neighbors
+    # who sent beacons, and the most nodes that it heard by one that has a list
+    "telling": pa.schema([("node", _WHOLE), ("hearing", _WHOLE)]),
     "airtime": pa.schema([("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE), ("airtime", _REAL)]),
     "channels": pa.schema([("sender", _WHOLE), ("receiver", _WHOLE), ("messages", _WHOLE), ("transmissions", _WHOLE)]),
     "retries": pa.schema([("sender", _WHOLE), ("radio_retries", _WHOLE)]),
@@ -51,10 +54,12 @@ def told(tables: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, pa
     beacons, named, messages, addressed = (
         _joined(tables[name], datagrams) for name in ("beacons", "named", "messages", "addressed")
     )
-    yield "missed", _beacons_lost(beacons)
+    between, pair = gaps.gaps(beacons), ["capture", "sender"]
+    yield "missed", _grouped("missed", between, pair, ([], "count_all"), ("missed", "sum"))
+    yield "gaps", _grouped("gaps", between, pair, ("unsure", "sum"), ("back", "max"), ("ahead", "max"))
     yield "lost", _lost(datagrams.filter(pc.and_(datagrams["heard"], datagrams["whole"])))
     yield "said", _grouped("said", _distinct(named, [*LIFE, "named"]), ["sender", "named"], ([], "count_all"))
-    yield "telling", _grouped("telling", beacons, ["sender"], ("lists", "any"))
+    yield "telling", _grouped("telling", beacons, ["sender"], ("hearing", "max"))
     yield "airtime", _airtime(datagrams, messages)
     yield "channels", _channels(addressed)
     yield "retries", _retries(datagrams)
@@ -95,43 +100,6 @@ def _distinct(table: pa.Table, by: list[str]) -> pa.Table:
 def _grouped(name: str, table: pa.Table, by: list[str], *what: tuple[object, str]) -> pa.Table:
     """A table of SUMS: its columns are those that it is grouped by, and what is computed of each group."""
     return table.group_by(by, use_threads=False).aggregate(list(what)).rename_columns(SUMS[name].names).cast(SUMS[name])
-
-
-def _beacons_lost(beacons: pa.Table) -> pa.Table:
-    """Between two beacons of a life those are missing that the numbers between them had."""
-    rows = beacons.filter(pc.and_(beacons["heard"], pc.is_valid(beacons["number"]))).sort_by(
-        [(name, "ascending") for name in ("capture", *LIFE, "frame")]
-    )
-    keys = np.stack([rows[name].to_numpy() for name in ("capture", *LIFE)])
-    rows = rows.filter(pa.array(np.any(np.diff(keys, prepend=-1) != 0, axis=0)))  # the first of each datagram
-    keys, number = np.stack([rows[name].to_numpy() for name in ("capture", *LIFE[:2])]), rows["number"].to_numpy()
-    follows = np.all(np.diff(keys, prepend=-1) == 0, axis=0)
-    missed = np.where(follows, np.mod(np.diff(number, prepend=0) + TURN - 1, TURN), 0)
-    missed += TURN * _turns(rows, follows, missed)
-    return _grouped(
-        "missed",
-        rows.select(["capture", "sender"]).append_column("missed", pa.array(missed)),
-        ["capture", "sender"],
-        ([], "count_all"),
-        ("missed", "sum"),
-    )
-
-
-def _turns(beacons: pa.Table, follows: np.ndarray, missed: np.ndarray) -> np.ndarray:
-    """For each beacon, how often the numbers went round since the one before, which they cannot tell themselves.
-
-    The time between the two tells, by the usual interval of that life. The sender cannot have sent more beacons than
-    datagrams, so a stalled sender or a capture's clock that was set makes no loss.
-    """
-    took = np.diff(beacons["time"].to_numpy().astype(float), prepend=np.nan)  # NaN too for a frame without a time
-    most = (np.diff(beacons["counter"].to_numpy(), prepend=0) - 1 - missed) // TURN
-    turns = np.zeros(len(beacons), dtype=np.int64)
-    for life in np.split(np.arange(len(beacons)), np.flatnonzero(~follows)):
-        timed = life[follows[life] & (took[life] > 0)]
-        if len(timed):
-            interval = np.median(took[timed] / (missed[timed] + 1))
-            turns[timed] = np.round((took[timed] / interval - 1 - missed[timed]) / TURN).clip(max=most[timed]).clip(0)
-    return turns
 
 
 def _lost(datagrams: pa.Table) -> pa.Table:
@@ -248,10 +216,13 @@ def _shown(messages: pa.Table, addressed: pa.Table, acks: pa.Table, asked: Asked
     most = acks.group_by(["sender", "node", "nonce"], use_threads=False).aggregate([("expected", "max")])
     answered = to.join(most, ["sender", "to", "nonce"], ["sender", "node", "nonce"], "inner")
     answered = answered.filter(pc.greater(answered["expected_max"], answered["sequence"]))
+    single = ["sender", "node", "nonce", "also"]
+    named = to.join(acks.select(single), ["sender", "to", "nonce", "sequence"], single, "left semi")
     found = [
         (sent["event"], sent["sender"], "forwarded"),
         (got["event"], hosts.take(got["capture"].combine_chunks()), "received"),
         (answered["event"], answered["to"], "acknowledged"),
+        (named["event"], named["to"], "acknowledged"),
     ]
     shown = (
         pa.concat_tables(

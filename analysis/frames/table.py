@@ -58,6 +58,7 @@ COLUMNS = (
     Column("time", pa.int64(), "ns", "time since 1970 by the capture's clock; null if not recorded"),
     Column("length", pa.int64(), "B", "frame length according to the capture"),
     Column("captured", pa.int64(), "B", "how much of the frame was captured"),
+    Column("interface", pa.int64(), "", "number of the capturing interface in a pcapng file; 0 in pcap"),
     Column("link", pa.string(), "", "`ethernet`, `radiotap`, `802.11`, or the number of another type"),
     Column(
         "kind",
@@ -118,7 +119,8 @@ def _rows(part: Part, capture: str) -> Iterator[tuple[Any, ...]]:
             continue
         check = layers.FCS_BYTES if packet.checked and packet.link == layers.IEEE802_11 else 0  # radiotap says it
         found = layers.read(packet.link, (packet.length or 0) - check, packet.data)
-        yield (*head, layers.LINKS.get(packet.link, str(packet.link)), *_contents(packet, found, before))
+        link = layers.LINKS.get(packet.link, str(packet.link))
+        yield (*head, packet.interface, link, *_contents(packet, found, before))
         before = found
 
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
-from itertools import combinations, pairwise
+from itertools import combinations, groupby, pairwise
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -19,10 +19,11 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 import node.schema as schema
-from analysis.frames import job
+from analysis.frames import gaps, job
 from analysis.frames.flat import BEACON, HEARD, SEQUENCE, Asked, has
 from analysis.frames.layers import ENCRYPTED, PLACEHOLDER, RELAYED, is_placeholder
 from analysis.frames.reached import seconds
+from analysis.frames.senders import APART
 from analysis.run import some
 
 HOST = re.compile("0|[1-9][0-9]*")  # a capture so named is of that host of the run; 03 is a sniffer's
@@ -173,6 +174,11 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"{name} has frames on {len(channels)} channels: if the sniffer hopped between them, what it missed "
                 "meanwhile counts as lost"
             )
+        if len(interfaces := {row["interface"] for row in rows if row["ours"]}) > 1:
+            yield (
+                f"{name} has datagrams from {len(interfaces)} interfaces: they count as one receiver; if they are not, "
+                "give each a file of its own (`tshark -Y 'frame.interface_id == 0' -w`)"
+            )
         if count := sum(row["frames"] for row in signals[capture] if is_placeholder(row["signal"])):
             yield f"{name} has {count:,} frames {PLACEHOLDER}"
         if unseen := sorted({row["what"] for row in bad[capture]} & UNSEEN):
@@ -189,6 +195,7 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     yield from _left_out(told, asked)
     yield from _misfits(told, asked)
     yield from _pauses(told, asked)
+    yield from _gaps(told, asked)
     spans = sorted(
         (min(row["first"] for row in timed), max(row["last"] for row in timed), asked.captures[capture])
         for capture, rows in signals.items()
@@ -223,11 +230,9 @@ def _misfits(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
 def _pauses(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     """Notes on sniffers that missed beacons, and for a long time captured nothing at all."""
     missing = {row["capture"] for row in told["missed"].to_pylist() if row["beacons_missed"]}
-    pauses = defaultdict[int, list[tuple[int, int]]](list)  # ns: how long, and from when on
-    for before, after in pairwise(told["busy"].sort_by([("capture", "ascending"), ("slot", "ascending")]).to_pylist()):
-        if before["capture"] == after["capture"] in missing and after["first"] - before["last"] > PAUSE:
-            pauses[before["capture"]].append((after["first"] - before["last"], before["last"]))
-    for capture, own in pauses.items():
+    for capture, own in _silences(told).items():
+        if capture not in missing:
+            continue
         lasts, since = max(own)
         yield (
             f"{asked.captures[capture]} has no frame at all for {lasts / 1e9:,.0f} s, from "
@@ -236,13 +241,46 @@ def _pauses(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
         )
 
 
+def _silences(told: Mapping[str, pa.Table]) -> dict[int, list[tuple[int, int]]]:
+    """Sniffer -> the long times without any frame (ns): how long, and from when on."""
+    found = defaultdict[int, list[tuple[int, int]]](list)
+    for before, after in pairwise(told["busy"].sort_by([("capture", "ascending"), ("slot", "ascending")]).to_pylist()):
+        if before["capture"] == after["capture"] and after["first"] - before["last"] > PAUSE:
+            found[before["capture"]].append((after["first"] - before["last"], before["last"]))
+    return found
+
+
+def _gaps(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
+    """Notes on gaps between beacons whose length is unknown, or whose time does not fit their numbers."""
+    silences, rows = _silences(told), told["gaps"].sort_by([("capture", "ascending"), ("sender", "ascending")])
+    for capture, group in groupby(rows.to_pylist(), key=lambda row: row["capture"]):
+        name, own = asked.captures[capture], list(group)
+        if unsure := [row["sender"] for row in own if row["unsure"]]:
+            yield (
+                f"{name} has gaps between short beacons of some nodes ({some(unsure)}), and no times or interval to "
+                f"measure them by: `beacons_missed` may be too low by multiples of {gaps.TURN}"
+            )
+        if (back := max(row["back"] for row in own)) > APART / 1e9:
+            yield (
+                f"the times of {name} step back by {back:,.0f} s from a beacon to the next: its clock was set, or old "
+                "beacons were replayed, so `first` and `last` may be off by that much"
+            )
+        # a node may sleep, but then the sniffer goes on hearing others
+        longest = max((lasts / 1e9 for lasts, _ in silences.get(capture, ())), default=0.0)
+        if ahead := [row["ahead"] for row in own if 0 < row["ahead"] < 2 * longest]:
+            yield (
+                f"the times of {name} leap ahead by {min(ahead):,.0f} s from a beacon to the next: its clock was set, "
+                "or the nodes slept, so `first` and `last` may be off by that much"
+            )
+
+
 def _left_out(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     """Notes on nodes and events that were on the air, and that the tables lack."""
     beaconing, known = set(told["telling"]["node"].to_pylist()), _known(told, asked)
     if unknown := sorted(beaconing - known):
         yield (
-            f"only short beacons were captured from some nodes ({some(unknown)}), and they list no neighbors: "
-            "these nodes are left out of the hidden terminals; capture for longer"
+            f"only short beacons were captured from some nodes ({some(unknown)}), or lists that name their neighbors "
+            "by turns and not all yet: these nodes are left out of the hidden terminals; capture for longer"
         )
     if mute := sorted(set(told["signals"]["sender"].to_pylist()) - beaconing - known):
         yield f"no beacon was captured from some nodes ({some(mute)}): they are left out of the hidden terminals"
@@ -283,8 +321,9 @@ def _channels(told: Mapping[str, pa.Table]) -> pa.Table:
 
 
 def _known(told: Mapping[str, pa.Table], asked: Asked) -> set[int]:
-    """The nodes of which it is known whom they heard: by a beacon that lists them, or by their own capture."""
-    known = {row["node"] for row in told["telling"].to_pylist() if row["lists"]}
+    """The nodes of which it is known whom they heard: by beacons that list them all, or by their own capture."""
+    listed = Counter(told["said"]["receiver"].to_pylist())
+    known = {row["node"] for row in told["telling"].drop_null().to_pylist() if row["hearing"] <= listed[row["node"]]}
     names = (asked.captures[capture] for capture in told["captures"]["capture"].to_pylist())
     return known | {int(name) for name in names if asked.of_hosts and HOST.fullmatch(name)}
 

@@ -34,8 +34,11 @@ def told(tmp_path, data: bytes) -> dict:
 )
 def test_beacons_missed_in_a_long_gap_are_counted(tmp_path, later, beacons, datagrams, missed):
     """One beacon a second, and in between a gap of `later` s in which the sender sent so many of each."""
-    before = [made.radiotap(1, made.hello(1, k, sequence=k % 16)) for k in range(10)]
-    after = [made.radiotap(1, made.hello(1, k + datagrams, sequence=(k + beacons) % 16)) for k in range(10, 20)]
+
+    def beat(counter: int, number: int) -> bytes:
+        return made.radiotap(1, made.datagram(1, counter, made.message("BEAT", sequence=number % 16)))
+
+    before, after = [beat(k, k) for k in range(10)], [beat(k + datagrams, k + beacons) for k in range(10, 20)]
     data = made.pcap(before, 127) + made.pcap(after, 127, start=9 + later)[capture.HEAD :]
     [row] = walk.walk(told(tmp_path, data), ASKED).hearing.to_pylist()
     assert (row["beacons"], row["beacons_missed"]) == (20, missed)
