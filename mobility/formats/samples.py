@@ -23,6 +23,7 @@ RECORDED = (*OPTIONS, "gaps", "max_gap")  # of those in which a long time betwee
 MOST_SAMPLES, MOST_NAME = 10_000_000, 256
 _STRETCH = 1e-4  # the relative error of the projection that is worth a note
 _DETOUR, _SERIES = 3.0, 20  # times as long that sorting may make a path of at least so many records
+_BULK = 0.9  # share of the positions that shows their unit
 _LINE, _HOST, _KIND, _TIME, _X, _Y, _Z = range(7)
 _GONE, _FLAT, _HIGH = 0.0, 2.0, 3.0  # kinds of rows
 
@@ -112,7 +113,7 @@ class Samples:
             fixes = table[order[table[order, _KIND] != _GONE]]
             self.notes += (*marks.rounded(fixes[:, _X:_Z], fixes[:, _HOST]), *marks.radians(fixes[:, _X:_Z]))
         origin = self._project(table) if degrees else None
-        mixed = self._mixed(table, order) if self._source.options.unsorted else []
+        mixed = self._mixed(table, order) if sort or self._source.options.unsorted else []
         if not degrees and not self._source.options.coordinates:
             self.notes += _not_meters(table)
         high = bool(table[:, _Z].any())
@@ -231,11 +232,19 @@ def _marks(ways: list[Trajectory], degrees: bool, unnamed: bool) -> list[str]:
 
 
 def _not_meters(table: np.ndarray) -> Iterator[str]:
-    """Notes on x and y that look like the degrees of one region, in either order."""
+    """Notes on x and y that look like the degrees of one region, in either order. A few damaged ones hide nothing."""
     there = table[:, _KIND] != _GONE
-    bounds = np.array([(axis.min(), axis.max()) for axis in (table[there, column] for column in (_X, _Y))])
+    bounds = np.array([_bulk(table[there, column]) for column in (_X, _Y)])
     if 0 < np.diff(bounds).max() < 1 < np.abs(bounds).max() <= 180:
         yield "x and y are read as lengths, but vary by less than 1 m; check that they are not degrees"
+
+
+def _bulk(values: np.ndarray) -> tuple[float, float]:
+    """The least and the greatest value, but for a few that are too large for a latitude or a longitude."""
+    for most in (90, 180):
+        if len(kept := values[np.abs(values) <= most]) >= _BULK * len(values):
+            return kept.min(), kept.max()
+    return values.min(), values.max()
 
 
 def _path(rows: np.ndarray, high: bool, hold: bool) -> tuple[np.ndarray, np.ndarray]:

@@ -10,7 +10,7 @@ import numpy as np
 
 from mobility.formats.contacts.sightings import ID, NAME, Sightings, declarations, named
 from mobility.formats.format import Format, Head, Holds, Match, Source
-from mobility.formats.values import is_number
+from mobility.formats.values import is_number, quoted
 from mobility.movement import Movement
 
 _MESSAGES = ("C", "S", "DE", "A", "DR", "R")  # the other actions in The ONE's StandardEvents files
@@ -31,7 +31,18 @@ def _read_conn(source: Source) -> Movement:
             else:
                 raise found.misfit()
 
-    return _paired(found, _table(found, events(), bool(source.options.unsorted)))
+    movement = _paired(found, _table(found, events(), bool(source.options.unsorted)))
+    return movement.replace(notes=(*movement.notes, *_one_address(movement.names)))
+
+
+def _one_address(names: list[str]) -> Iterator[str]:
+    """The ONE knows a host only by the number at the end of its name."""
+    first: dict[int, str] = {}
+    for name in names:
+        if (match := re.fullmatch(r"\D*(\d+)", name)) and (other := first.setdefault(int(match[1]), name)) != name:
+            both = f"{quoted(other)} and {quoted(name)}"
+            yield f"{both} are two hosts, but The ONE reads them as one; if they are one, spell them alike"
+            return
 
 
 def _read_dtnsim2(source: Source) -> Movement:

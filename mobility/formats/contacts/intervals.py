@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import re
+from array import array
+from collections.abc import Iterator
+
+import numpy as np
 
 from mobility.formats.contacts.sightings import DECLARES, ID, NAME, Sightings, declarations, is_header, named, words_of
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
@@ -11,11 +15,13 @@ from mobility.movement import Movement
 
 _TIME = r"-?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 _SPAN = re.compile(f"({_TIME})-({_TIME})")  # Java writes small times as 1.5E-4
+_ROUNDED = 1.0  # by which a gap may differ from its times, in their unit
 
 
 def _read(source: Source, haggle: bool) -> Movement:
     found = Sightings(source, "HOST HOST START END" + " COUNT GAP" * haggle)
     seeing, width, step, stretched = set(), 0, source.options.step, False
+    counted = array("d")
     for words in found.rows(header=True):
         width = width or len(words)
         if words[0] == "a" and words[1:2] in (["contact"], ["range"]):
@@ -30,12 +36,18 @@ def _read(source: Source, haggle: bool) -> Movement:
             down, stretched = down + step, True
         found.add(found.host(words[0]), found.host(words[1]), up, down)
         seeing.add(words[0])
+        if haggle and width >= 6 and all(map(is_number, words[4:6])):
+            counted.extend((*map(found.host, words[:2]), *map(float, words[2:6]), found.line))
     if step and not stretched:
         found.notes.append("step has no effect, because no contact begins and ends at the same time")
     movement = found.movement()
     if not haggle:
         return movement
-    notes = [*movement.notes, "a sighting in one direction counts as a link in both"]
+    notes = [
+        *movement.notes,
+        *_miscounted(np.frombuffer(counted).reshape(-1, 7)),
+        "a sighting in one direction counts as a link in both",
+    ]
     if external := [name for name in movement.names if name not in seeing]:
         cure = f"; use hosts.count = {len(seeing)} to leave them out" * (external == movement.names[len(seeing) :])
         notes.append(
@@ -44,14 +56,28 @@ def _read(source: Source, haggle: bool) -> Movement:
     return movement.replace(notes=notes)
 
 
+def _miscounted(table: np.ndarray) -> Iterator[str]:
+    """Sightings that do not follow the one before of their pair. table: (k, 7), a line's six columns and its number."""
+    a, b, start, end, count, gap, line = table[np.lexsort(table.T[[4, 2, 1, 0]])].T
+    with np.errstate(all="ignore"):  # count and gap may be any number
+        fits = (np.diff(count) == 1) & (np.abs(start[1:] - end[:-1] - gap[1:]) <= _ROUNDED)
+    if len(odd := line[1:][(np.diff(a) == 0) & (np.diff(b) == 0) & ~fits]):
+        yield (
+            f"sightings whose count or gap does not follow from the one before ({len(odd)}, the first: line "
+            f"{odd.min():.0f}): lines may be missing, damaged or from another experiment"
+        )
+
+
 def _read_linkdump(source: Source) -> Movement:
     found = Sightings(source, "HOST HOST UP-DOWN UP-DOWN ...")
-    begun = False
+    pairs = set[frozenset[str]]()
     for words in found.rows():
-        if words[0][:1].isalpha() and (not begun or words[0] in ("LinkDump", "Runtime:")):
+        if words[0][:1].isalpha() and (not pairs or words[0] in ("LinkDump", "Runtime:")):
             found.note("BonnMotion's messages are skipped")
             continue
-        begun = True
+        if (pair := frozenset(words[:2])) in pairs:
+            found.note("a pair has a second line, as when the dumps of several runs are joined; all are used")
+        pairs.add(pair)
         for word in words[2:] or [""]:
             if not (span := _SPAN.fullmatch(word)):
                 raise found.misfit()

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
+
+import numpy as np
 
 from mobility.formats.format import Format, Match, Source
 from mobility.formats.samples import RECORDED, Samples
@@ -11,6 +14,7 @@ from mobility.movement import Movement
 from mobility.textfile import NotUnderstood, TraceError, read_lines
 
 _ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+)\t(\S+)\t(\S+)\t\d+\t[-+.\deE]+")
+_FEW = 0.1  # share of the steps
 
 
 def _read(source: Source) -> Movement:
@@ -26,7 +30,20 @@ def _read(source: Source) -> Movement:
             raise NotUnderstood(path, line, f"found another kind of line; {cure}")
     if small and len(samples) and not coordinates:
         raise TraceError(path, None, 'found x and y that could be degrees; give coordinates = "meters" or "degrees"')
-    return samples.movement(degrees=coordinates == "degrees")
+    movement = samples.movement(degrees=coordinates == "degrees")
+    answered = source.options.max_gap or source.options.gaps == "line"
+    return movement if answered else movement.replace(notes=(*movement.notes, *_left_out(movement)))
+
+
+def _left_out(movement: Movement) -> Iterator[str]:
+    """SUMO lists each vehicle at each timestep while it is on the road. Other writers have no common timesteps."""
+    timesteps = np.unique(np.concatenate([way.times for way in movement.trajectories]))
+    skips = np.concatenate([np.diff(np.searchsorted(timesteps, way.times)) > 1 for way in movement.trajectories])
+    if 0 < skips.sum() < _FEW * len(skips):
+        yield (
+            f"timesteps leave out vehicles that return ({skips.sum()} times): short of a gap, they stay up and move in "
+            'a straight line; set max_gap and gaps = "down" if they were off the road'
+        )
 
 
 FORMAT = Format(

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import numpy as np
 
+from mobility.formats.area import outside
 from mobility.formats.format import Match, Target
 from mobility.formats.samples import Samples, after
 from mobility.formats.sampling import instants, points_at, present_at
@@ -78,6 +79,17 @@ def until(movement: Movement, end: float) -> Movement:
     return movement.replace(duration=max(last, end), notes=notes, lasts=lasts)
 
 
+def within(movement: Movement, header: Mapping[str, float]) -> Movement:
+    """Add a note for each axis on which hosts go far beyond a header's `xmin`, `xmax`, `ymin` and so on (m)."""
+    notes = list(movement.notes)
+    for axis, name in enumerate("xyz"[: movement.dimensions]):
+        low, high = header.get(f"{name}min", 0.0), header.get(f"{name}max", -math.inf)
+        values = np.concatenate([way.points[:, axis] for way in movement.trajectories]) - low
+        if low < high and (farthest := outside(values.min(), values.max(), high - low)) is not None:
+            notes.append(f"hosts reach {name} = {low + farthest:.15g} m, but the header says {low:g} to {high:g}")
+    return movement.replace(notes=notes)
+
+
 class Record(dict[str, Element]):
     """The fields of an XML element by tag, at any depth. Asking for a missing one raises TraceError."""
 
@@ -126,12 +138,14 @@ def collect(snapshots: Iterable[Snapshot], samples: Samples) -> tuple[float, flo
     """Add snapshots, and return their first and last time. A host that misses one is absent. Raises TraceError."""
     span, seen, returns = None, dict[str, float](), 0
     shortest, longest = math.inf, (0.0, 0.0)  # steps (s); the longest that a host is there for, with its start
+    previous = math.inf  # the time before this one, even if several snapshots share a time
     for snapshot in snapshots:
         time = snapshot.time
-        first, previous = span or (time, time)
-        if time < previous:
-            found = f"found time {time:.15g} after {previous:.15g}"
+        first, latest = span or (time, time)
+        if time < latest:
+            found = f"found time {time:.15g} after {latest:.15g}"
             raise TraceError(snapshot.path, snapshot.line, f"{found}; give the output of one simulation, in order")
+        previous = latest if latest < time else min(previous, time)
         for line, host, point in snapshot.places:
             if seen.get(host, previous) < previous < time:
                 samples.leave(line, host, after(seen[host]))

@@ -9,7 +9,7 @@ from pathlib import Path
 from mobility import tail
 from mobility.formats.format import Format, Head, Match, Source
 from mobility.formats.samples import OPTIONS, RECORDED, Samples
-from mobility.formats.simulators.common import all_lines, lines, numbers, records, sure, unexpected, until
+from mobility.formats.simulators.common import all_lines, lines, numbers, records, sure, unexpected, until, within
 from mobility.formats.unread import heading
 from mobility.formats.values import number, quoted
 from mobility.formats.xmlfile import Shape, elements
@@ -35,11 +35,12 @@ _WISEML = Shape(
     }
 )
 _ANSIM_AXES = ("xpos", "ypos", "zpos")
+_ANSIM_HEADER = ("xmin", "xmax", "ymin", "ymax", "numberOfNodes")
 _AXES = " ".join(_ANSIM_AXES)
 _ANSIM = Shape(
     {
         "simulation": "parameter node_settings mobility statistics",
-        "parameter": "~field_shape ~xmin ~xmax ~ymin ~ymax ~numberOfNodes ~mobility_model",
+        "parameter": " ".join(("~field_shape ~mobility_model", *_ANSIM_HEADER)),
         "statistics": "",
         "node_settings": "node",
         "node": f"node_id position {_AXES}",
@@ -49,9 +50,9 @@ _ANSIM = Shape(
         "destination": _AXES,
     }
 )
-_DECLARED = re.compile(r"#(Nodes|Duration) (.*)")
+_DECLARED = re.compile(r"#(Nodes|Duration|[XYZ](?= [\d.E]+$)) (.*)")
+_PATH = re.compile(r"#Waypoints (node \d+:)?[-\d.E ]+")  # what the samples were taken from
 _COLUMNS = heading(("id", *"txy"), ("id", *"txyz"))
-_INTERVAL = re.compile(rf"(?:[XYZ]|Waypoints) [\d.E]+|{_COLUMNS.pattern}", re.IGNORECASE)
 
 
 def _placement(path: Path) -> list[Path]:
@@ -138,11 +139,14 @@ def _between_timestamps(steps: set[float], waits: int, linear: bool) -> Iterator
 
 
 def _read_ansim(source: Source) -> Movement:
-    samples, unplaced = Samples(source), 0
+    samples, unplaced, header = Samples(source), 0, dict[str, float]()
     latest: dict[str, tuple[float, list[float]]] = {}
     fields = ("node_id", "start_time", "end_time", *_ANSIM_AXES)
     events = elements(source.path, _ANSIM, samples.unread)
-    for record in records(events, ("node", "position_change"), fields):
+    for record in records(events, ("node", "position_change", *_ANSIM_HEADER), fields):
+        if record.tag in _ANSIM_HEADER:
+            header |= {record.tag: record.element.number()} if record.element.text else {}
+            continue
         line, host, point, end = record.line, record["node_id"].text, record.point(*_ANSIM_AXES), 0.0
         if record.tag == "node":
             samples.declare(line, host, once=True)
@@ -161,7 +165,9 @@ def _read_ansim(source: Source) -> Movement:
         samples.notes.append(
             f"hosts missing from <node_settings> ({unplaced}) start at their first destination, as in INET"
         )
-    return _with_tail(samples.movement(stay=True, jumps=True))
+    if (count := header.get("numberOfNodes", len(latest))) != len(latest):
+        samples.notes.append(f"the header says {count:g} nodes, but the file has {len(latest)}: those take part")
+    return _with_tail(within(samples.movement(stay=True, jumps=True), header))
 
 
 def _recognize_interval(head: Head) -> Match:
@@ -179,13 +185,14 @@ def _read_interval(source: Source) -> Movement:
         if (match := _DECLARED.fullmatch(text)) and match[1] not in header:
             header[match[1]] = number(path, line, match[2])
         elif text[0] == "#":
-            samples.unread.comment(path, line, text, _INTERVAL)
+            if not _PATH.fullmatch(text):
+                samples.unread.comment(path, line, text, _COLUMNS)
         elif len(words := text.split()) in (4, 5):
             samples.add(line, words[0], *numbers(path, line, words[1:]))
         else:
             raise unexpected(path, line, "node time x y [z]")
     samples.notes.append("hosts move in straight lines between samples; the .movements file has their exact paths")
-    movement = samples.movement(unnamed=True)
+    movement = within(samples.movement(unnamed=True), {f"{key.lower()}max": side for key, side in header.items()})
     if header.get("Nodes", len(movement)) != len(movement):
         found = f"found {len(movement)} nodes, but the header says {header['Nodes']:g}"
         raise TraceError(path, None, f"{found}; give the complete file")

@@ -41,10 +41,12 @@ def _read(source: Source) -> Movement:
             raise unexpected(path, line, "time id x y [z]")
         samples.add(line, words[1], *numbers(path, line, (words[0], *words[2:])))
     movement = until(samples.movement(unnamed=True), bounds[0, 1])
-    notes, (low, high) = list(movement.notes), bounds[1:3].T
-    if low.any():
+    notes, (low, high) = list(movement.notes), bounds[1 : 1 + movement.dimensions].T
+    if low[:2].any():
         notes.append(f"coordinates are kept as written; The ONE would subtract {low[0]:g} from x and {low[1]:g} from y")
-    points = np.vstack([way.points[:, :2] for way in movement.trajectories])
+    if len(low) < movement.dimensions:
+        notes.append("the fifth number of a line is read as z, although the header has no bounds for z")
+    points = np.vstack([way.points[:, : len(low)] for way in movement.trajectories])
     if (points < low - _SLACK).any() or (points > high + _SLACK).any():
         notes.append("some positions lie outside the bounds in the header; they are kept")
     return movement.replace(notes=notes)

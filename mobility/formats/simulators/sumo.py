@@ -162,10 +162,15 @@ def _degrees(source: Source, samples: Samples) -> bool:
     """Only the configuration in SUMO's opening comment says whether x and y are degrees."""
     if source.options.coordinates:
         return source.options.coordinates == "degrees"
-    if not samples.could_be_degrees():
-        return False
     text = Head(source.path).text
-    if stated := re.search(r'<fcd-output\.geo value="(true|false)"', text):
+    stated = re.search(r'<fcd-output\.geo value="(true|false)"', text)
+    if not samples.could_be_degrees():
+        if stated and stated[1] == "true" and len(samples):
+            found = "the opening comment says that x and y are degrees, but some are beyond +-180 or +-90"
+            cure = 'use coordinates = "meters" if the network has no projection, or "degrees" to find the first'
+            raise TraceError(source.path, None, f"{found}; {cure}")
+        return False
+    if stated:
         return stated[1] == "true"
     if "<fcd-output value=" in text and "<fcd-output.geo" not in text:
         return False
@@ -184,8 +189,12 @@ def _read_omnet(source: Source) -> Movement:
     nameless = rb"<xmlns:xsi=[^<>\n]*>"  # traceExporter writes this tag
     events = elements(source.path, _OMNET, samples.unread, drop=nameless)
     latest: dict[str, tuple[float, int, list[float]]] = {}  # time, line, and the place unless it was destroyed
+    strays = list[int]()  # lines
     for record in records(events, ("create", "waypoint", "destroy"), ("nodeid", "time", "xpos", "ypos", "zpos")):
         host, time = record["nodeid"].text, record["time"].number()
+        exists = host in latest and bool(latest[host][2])
+        if exists == (record.tag == "create") and not source.options.unsorted:
+            strays.append(record.line)
         if point := [] if record.tag == "destroy" else record.point("xpos", "ypos", "zpos"):
             samples.add(record.line, host, time, *point)
         else:
@@ -196,6 +205,11 @@ def _read_omnet(source: Source) -> Movement:
     for host, (time, line, point) in latest.items():
         if point and time < end:
             samples.add(line, host, end, *point)
+    if strays:
+        samples.notes.append(
+            f"hosts get a second <create>, or a record without one ({len(strays)}, the first: line {strays[0]}): "
+            "records may be missing, or from several runs"
+        )
     samples.notes.append("a host reaches each waypoint at the waypoint's time, as in SUMO; speeds are ignored")
     return samples.movement(degrees=_degrees(source, samples))
 

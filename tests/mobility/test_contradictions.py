@@ -1,0 +1,92 @@
+"""A file that contradicts itself gets a note, and the same file without the contradiction gets none."""
+
+from __future__ import annotations
+
+import pytest
+
+import mobility
+from mobility import TraceError
+
+
+def _cab(latitude: float, first: int) -> str:
+    return "".join(f"{latitude + k * 1e-3:.5f} -122.41234 0 {first + 90 * k}\n" for k in reversed(range(30)))
+
+
+def _ansim(nodes: int = 1, y: int = 80) -> str:
+    head = f"<ymin>0</ymin><ymax>100</ymax><numberOfNodes>{nodes}</numberOfNodes>"
+    node = f"<node><node_id>0</node_id><position><xpos>1</xpos><ypos>{y}</ypos></position></node>"
+    return f"<simulation><parameter>{head}</parameter><node_settings>{node}</node_settings></simulation>\n"
+
+
+def _omnet(*tags: str) -> str:
+    place = "<xpos>500</xpos><ypos>500</ypos>"
+    rows = (
+        f"<{tag}><nodeid>0</nodeid><time>{k}</time>{place * (tag != 'destroy')}</{tag}>" for k, tag in enumerate(tags)
+    )
+    return f"<mobility_trace>{''.join(rows)}</mobility_trace>\n"
+
+
+def _gpsdat(a: range | list[int], b: range | list[int]) -> str:
+    rows = sorted((k, name) for name, times in (("a", a), ("b", b)) for k in times)
+    return "".join(f"{name}\t2026-11-27 00:00:{k:02}\t{1000 + k}\t500\t70\t3.6\n" for k, name in rows)
+
+
+def _fcd(*steps: tuple[int, str, float], geo: str = "false") -> str:
+    rows = "".join(f'<timestep time="{t}"><vehicle id="{name}" x="13.4" y="{y}"/></timestep>' for t, name, y in steps)
+    return f'<!-- <fcd-output.geo value="{geo}"/> -->\n<fcd-export>{rows}</fcd-export>\n'
+
+
+def _fcd_csv(ys: list[float]) -> str:
+    return "timestep_time;vehicle_id;vehicle_x;vehicle_y\n" + "".join(f"{t};a;13.4;{y}\n" for t, y in enumerate(ys))
+
+
+CAB = _cab(37.75123, 1211018404)
+INTERVAL = "#X 100.0\n#Y 100.0\n#Nodes 1\n#Duration 10.0\n0 0.0 5 5\n0 10.0 {} 5\n"
+ONE = "0 2 0 100 0 100{}\n0 a 1 1 7\n2 a 9 9 7\n"
+HAGGLE = "1 2 100 120 {} {}\n2 1 10 20 1 0\n1 2 10 20 1 0\n"
+CONN = "0 CONN p1 p2 up\n10 CONN p1 p2 down\n20 CONN {0} p3 up\n30 CONN {0} p3 down\n"
+LIFE = _omnet("create", "waypoint", "destroy", "create")
+CASES = {  # format, words of the note, the damaged file, a sound one
+    "two cabs": ("cabspotting", "sorting makes", CAB + _cab(37.76123, 1211018449), CAB + _cab(37.78123, 1211021104)),
+    "lost nodes": ("ansim", "says 5 nodes", _ansim(nodes=5), _ansim()),
+    "beyond ymax": ("ansim", "y = 900 m", _ansim(y=900), _ansim(y=105)),
+    "beyond #X": ("bonnmotion-interval", "x = 900 m", INTERVAL.format(900), INTERVAL.format(90)),
+    "beyond maxZ": ("one", "outside the bounds", ONE.format(" 0 5"), ONE.format(" 0 10")),
+    "no maxZ": ("one", "fifth number", ONE.format(""), ONE.format(" 0 10")),
+    "lost sighting": ("haggle", "count or gap", HAGGLE.format(3, 80), HAGGLE.format(2, 80)),
+    "damaged time": ("haggle", "count or gap", HAGGLE.format(2, 30), HAGGLE.format(2, 80)),
+    "joined dumps": ("linkdump", "second line", "0 1 0.0-9.0\n1 0 30.0-40.0\n", "0 1 0.0-9.0 30.0-40.0\n"),
+    "one address": ("conn", "The ONE reads", CONN.format("1"), CONN.format("p1")),
+    "created twice": ("omnet", "<create>", _omnet("create", "create"), LIFE),
+    "not created": ("omnet", "<create>", _omnet("create", "destroy", "waypoint"), LIFE),
+    "left out": ("gpsdat", "leave out", _gpsdat(range(20), [0, 1, 18, 19]), _gpsdat(range(0, 20, 2), range(1, 20, 2))),
+    "stray degree": ("fcd-csv", "not degrees", _fcd_csv([52.5, 52.6] * 10 + [152]), _fcd_csv([52, 54] * 10 + [152])),
+    "time twice": (
+        "fcd",
+        "vanish and return",
+        _fcd((0, "b", 300), (1, "a", 300), (2, "a", 300), (2, "b", 310)),
+        _fcd((1, "a", 300), (1, "b", 300), (2, "a", 300), (2, "b", 310)),
+    ),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_what_a_file_shows_to_be_wrong_gets_a_note(tmp_path, case):
+    format, words, damaged, sound = CASES[case]
+    for text in (damaged, sound):
+        (tmp_path / "x").write_text(text)
+        notes = mobility.read(tmp_path / "x", format).notes
+        assert sum(words in note for note in notes) == (text is damaged), notes
+
+
+def test_one_wrong_number_does_not_turn_stated_degrees_into_meters(tmp_path):
+    (path := tmp_path / "x.fcd").write_text(_fcd((0, "a", 52.5), (1, "a", 152.5), geo="true"))
+    with pytest.raises(TraceError, match="says that x and y are degrees"):
+        mobility.read(path)
+    assert mobility.read(path, coordinates="meters").origin is None
+
+
+def test_the_header_that_bonnmotion_writes_for_intervals_gets_no_note(tmp_path):
+    comments = "#Waypoints node 0: " + "0.0 5.0 5.0 " * 30 + "\n#Node Time X Y\n"
+    (path := tmp_path / "x.if").write_text(INTERVAL.format(9).replace("0 0.0", comments + "0 0.0"))
+    assert "not read" not in str(mobility.read(path).notes)
