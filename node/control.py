@@ -15,7 +15,7 @@ import socket
 import stat
 import struct
 from collections import Counter, deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any, cast
@@ -43,6 +43,9 @@ BACKLOG = 1024  # programs that may knock at once; the kernel takes fewer where 
 SLICE = 16  # subscriptions that leave at a time
 SETTLE_POLL = 0.02  # s between two looks at what tree neighbors have acknowledged
 MODE = 0o660  # of the socket: the node's user and group
+# The program has left. An error that reached a nursery would leave a cycle behind, and in it the whole connection
+# (shell/garbage.py).
+_GONE = (trio.BrokenResourceError, trio.ClosedResourceError)
 
 
 class ControlError(Exception):
@@ -126,22 +129,14 @@ class Control:
         self._names += 1
         try:
             await _Connection(f"local-{self._names}", stream, self).serve()
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
-            pass  # the program is gone
+        except _GONE:
+            pass
         finally:
             self._programs[program] -= 1
             if not self._programs[program]:
                 del self._programs[program]
             with trio.CancelScope(shield=True):
                 await trio.aclose_forcefully(stream)
-
-
-async def _until_gone(work: Callable[[], Awaitable[None]], scope: trio.CancelScope) -> None:
-    """Work until the program is gone, and then cancel the scope. An error that reached the nursery would leave a cycle
-    behind, and in it the whole connection (shell/garbage.py)."""
-    with contextlib.suppress(trio.BrokenResourceError, trio.ClosedResourceError):
-        await work()
-    scope.cancel()
 
 
 class _Connection:
@@ -157,7 +152,8 @@ class _Connection:
         self._out: deque[bytes | int] = deque()  # lines, and between them how many events were lost there
         self._waiting = 0  # bytes in _out
         self._lost = 0  # events, since the connection began
-        self._slow = self._left = False
+        self._slow = False
+        self._left = False  # it takes no more events
         self._filters: dict[str, None] = {}  # subscribed, in their canonical form
         self._more = trio.Event()  # something to write
         self._less = trio.Event()  # something was written
@@ -176,8 +172,9 @@ class _Connection:
                 lines.encode({"roamcast": lines.PROTOCOL, "node": me.node, "epoch": me.epoch, "client": self._name})
             )
             async with trio.open_nursery() as nursery:
-                nursery.start_soon(_until_gone, self._write, nursery.cancel_scope)
-                await _until_gone(self._read, nursery.cancel_scope)
+                nursery.start_soon(self._write)
+                await self._read()
+                nursery.cancel_scope.cancel()
         finally:
             self._control.waiting -= self._waiting
             self._left = True
@@ -197,6 +194,7 @@ class _Connection:
         self._broker.detach(self._name)
 
     async def _read(self) -> None:
+        """Carry out and answer every request that the program has sent, even if it has left since."""
         buffer = bytearray()
         while True:
             while (end := buffer.find(b"\n")) >= 0:
@@ -214,10 +212,25 @@ class _Connection:
                 with trio.move_on_after(1):
                     await self._written()
                 return
-            more = await self._stream.receive_some(65536)
-            if not more:
+            if more := await self._receive():
+                buffer += more
+            elif buffer.strip():
+                buffer += b"\n"  # a request that is cut short is no JSON, and gets its error
+            else:
+                self._left = True
+                await self._written()
                 return
-            buffer += more
+
+    async def _receive(self) -> bytes | bytearray:
+        with contextlib.suppress(*_GONE):
+            return await self._stream.receive_some(65536)
+        return b""
+
+    async def _send(self, line: bytes) -> None:
+        try:
+            await self._stream.send_all(line)
+        except _GONE:
+            self._left = True
 
     async def _answer(self, raw: bytes) -> dict[str, Any]:
         try:
@@ -226,7 +239,7 @@ class _Connection:
             done = self._do(request)
             if request["do"] == "publish":
                 done |= await self._kept(done["event"], request.get("synced", False))
-            elif request["do"] == "settle":
+            elif request["do"] == "settle" and not self._left:
                 done = await self._settled(float(request["within"]))
         except (lines.BadLine, ClientError, FilterError) as error:
             return {"ok": False, "error": str(error)}
@@ -355,9 +368,9 @@ class _Connection:
             while self._out:
                 line = self._out.popleft()
                 if isinstance(line, int):
-                    await self._stream.send_all(lines.encode({"lost": line, "lost_in_all": self._lost}))
+                    await self._send(lines.encode({"lost": line, "lost_in_all": self._lost}))
                     continue
-                await self._stream.send_all(line)
+                await self._send(line)
                 self._waiting -= len(line)
                 self._control.waiting -= len(line)
                 self._less.set()

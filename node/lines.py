@@ -23,6 +23,7 @@ for one more program, and between the answers tells of events:
 came late, from another's cache or a former broker, maybe behind later ones of its publisher}, and of those that it
 had to drop because the program read too slowly, in their place: {"lost": how many here, "lost_in_all": how many so
 far}. On a roaming host, {"denied": TEXT} names a subscription that the broker has no room for.
+The node carries out all requests that a program has sent before it leaves, and the last needs no line end.
 A key that a request does not know, or that it has twice, is a fault.
 A value is text, a number, true or false, or bytes as {"bytes": BASE64}.
 """

@@ -1,14 +1,17 @@
-"""What a program at the control socket is told of an event that came late: the library, and `roamcast sub`."""
+"""What a program at the control socket is told of an event that came late, and what becomes of its last requests."""
 
 from __future__ import annotations
 
 import json
+import socket
 import subprocess
 import sys
 
+import pytest
 import trio
+import trio.testing
 
-from node import wire
+from node import lines, wire
 from node.client import Client
 from node.control import Control
 from tests.node.field_hosts import environment
@@ -74,9 +77,51 @@ def test_sub_prints_what_was_recovered(tmp_path):
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
         ) as program:
-            lines = [program.stdout.readline() for _ in range(2)]
+            printed = [program.stdout.readline() for _ in range(2)]
             program.terminate()
-        return lines
+        return printed
 
     got = [json.loads(line) for line in at_the_socket(tmp_path / "node.sock", ask)]
     assert [(one["attributes"]["number"], one["recovered"]) for one in got] == [(1, False), (2, True)]
+
+
+def publications(count: int) -> bytes:
+    return b"".join(lines.encode({"do": "publish", "attributes": {"number": k}}) for k in range(count))
+
+
+def after_requests(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]:
+    """How many events a broker publishes for a program that sends these requests and ends its side, and the answers if
+    it `reads` them, which it does only once the node has come to the end of the requests."""
+    world = World(1, devices=0)
+    broker, published, answers = world.sim.brokers[0], [], bytearray()
+    broker.attach("counter", published.append)
+    broker.subscribe("counter", "number exists")
+
+    async def both() -> None:
+        control = Control(path, broker, lambda: None)
+        with trio.fail_after(60), trio.socket.socket(socket.AF_UNIX) as program:
+            await program.connect(str(path))
+            await trio.SocketStream(program).send_all(requests)
+            program.shutdown(socket.SHUT_WR) if reads else program.close()
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(control.serve)
+                await trio.testing.wait_all_tasks_blocked(0.05)
+                while reads and (more := await program.recv(65536)):
+                    answers.extend(more)
+                while control.connections:
+                    await trio.sleep(0.01)
+                nursery.cancel_scope.cancel()
+        control.close()
+
+    trio.run(both)
+    return len(published), [json.loads(line) for line in answers.splitlines()[1:]]
+
+
+@pytest.mark.parametrize("end", [b"\n", b""])
+def test_a_program_that_leaves_without_reading_has_all_its_requests_carried_out(tmp_path, end):
+    assert after_requests(tmp_path / "node.sock", publications(50).rstrip() + end, reads=False) == (50, [])
+
+
+def test_a_program_that_has_ended_its_requests_gets_every_answer(tmp_path):
+    count, answers = after_requests(tmp_path / "node.sock", publications(1000) + b'{"do": "publ', reads=True)
+    assert count == 1000 and [answer["ok"] for answer in answers] == [True] * 1000 + [False]
