@@ -72,6 +72,7 @@ class Client:
         self._timeout = timeout
         self._events: deque[Received] = deque()
         self._buffer = bytearray()
+        self._unanswered = 0  # requests; more than one after a wait that was given up
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._socket.settimeout(timeout)
         try:
@@ -157,7 +158,7 @@ class Client:
         When this returns, the event is accepted and its record has been passed to the operating system: killing the
         node loses no event, but a power cut may lose the last second. With `synced`, it returns when the record is on
         disk; concurrent publications share one sync. Neither means that anybody received the event. If this raises
-        because the node went away, the event may or may not have been published.
+        because the node went away or did not answer, the event may or may not have been published.
         """
         request: dict[str, object] = {"do": "publish", "attributes": lines.attributes_out(attributes)}
         if payload:
@@ -199,10 +200,11 @@ class Client:
         if len(raw) > lines.LONGEST:
             raise ClientError(f"found a request of {len(raw)} bytes; expected at most {lines.LONGEST}")
         try:
-            self._socket.settimeout(self._timeout)
-            self._socket.sendall(raw)
-            while "ok" not in (answer := self._line(deadline)):
-                self._take(answer)
+            self._send(raw)
+            while True:
+                self._take(answer := self._line(deadline))
+                if not self._unanswered:
+                    break
                 if time.monotonic() > deadline:  # events without end are no answer
                     raise TimeoutError
         except TimeoutError:
@@ -215,9 +217,20 @@ class Client:
             raise ClientError(str(answer.get("error", "refused")))
         return answer
 
+    def _send(self, raw: bytes) -> None:
+        self._socket.settimeout(self._timeout)
+        self._unanswered += 1
+        try:
+            self._socket.sendall(raw)
+        except TimeoutError:
+            self._socket.shutdown(socket.SHUT_WR)  # or the next request would continue this one's line
+            raise
+
     def _take(self, line: dict[str, Any]) -> None:
-        """Keep what came between the answers."""
-        if "event" in line:
+        """Count an answer, or keep what came between the answers."""
+        if "ok" in line:
+            self._unanswered = max(self._unanswered - 1, 0)
+        elif "event" in line:
             if len(self._events) >= WAITING:
                 self._skipped(1)
                 return

@@ -6,13 +6,14 @@ import json
 import socket
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import trio
 import trio.testing
 
 from node import lines, wire
-from node.client import Client
+from node.client import Client, ClientError
 from node.control import Control
 from tests.node.field_hosts import environment
 from tests.node.roaming_world import World
@@ -125,3 +126,23 @@ def test_a_program_that_leaves_without_reading_has_all_its_requests_carried_out(
 def test_a_program_that_has_ended_its_requests_gets_every_answer(tmp_path):
     count, answers = after_requests(tmp_path / "node.sock", publications(1000) + b'{"do": "publ', reads=True)
     assert count == 1000 and [answer["ok"] for answer in answers] == [True] * 1000 + [False]
+
+
+@pytest.mark.parametrize("receives", [False, True])
+def test_an_answer_that_comes_too_late_is_not_taken_for_that_of_the_next_request(tmp_path, receives):
+    with socket.socket(socket.AF_UNIX) as listener, ThreadPoolExecutor(1) as pool:
+        listener.bind(str(tmp_path / "node.sock"))
+        listener.listen()
+        connecting = pool.submit(Client, tmp_path / "node.sock")
+        with listener.accept()[0] as node:
+            node.sendall(lines.encode({"roamcast": lines.PROTOCOL, "node": 1, "epoch": 1, "client": "a"}))
+            with connecting.result() as client:
+                client._timeout = 0.01
+                with pytest.raises(ClientError, match="did not answer"):
+                    client.publish({"a": 1})
+                node.sendall(lines.encode({"ok": True, "event": "1.1.1"}))
+                assert not receives or client.receive(0) is None
+                node.sendall(lines.encode({"ok": False, "error": "too long"}))
+                client._timeout = 60
+                with pytest.raises(ClientError, match="too long"):
+                    client.publish({"a": 2})
