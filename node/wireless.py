@@ -177,15 +177,16 @@ def frequency(network: Network, radio: Phy, domain: str) -> int:
             f"this radio's driver does not support {MODES[network.mode]} mode (it supports: {can}); use another "
             "radio, for example a USB one"
         )
-    found = [c for c in radio.channels if c.number == network.channel]
-    usable = ", ".join(str(c.number) for c in radio.channels if not c.forbidden) or "none"
-    if not found:
+    channels: dict[int, Channel] = {}
+    for channel in radio.channels:  # 6 GHz repeats the numbers of the bands before it; all nodes must mean the same
+        channels.setdefault(channel.number, channel)
+    usable = ", ".join(str(c.number) for c in channels.values() if not c.forbidden) or "none"
+    if (found := channels.get(network.channel)) is None:
         raise WirelessError(f"this radio has no channel {network.channel}; it may use {usable}")
-    for channel in found:  # 2.4 and 6 GHz share numbers; the lower comes first
-        if not channel.forbidden:
-            return channel.frequency
+    if not found.forbidden:
+        return found.frequency
     raise WirelessError(
-        f"channel {network.channel} is forbidden in the regulatory domain {domain}: {found[0].forbidden}; use one of "
+        f"channel {network.channel} is forbidden in the regulatory domain {domain}: {found.forbidden}; use one of "
         f"{usable}, or set your country with --country"
     )
 

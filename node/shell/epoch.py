@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 from node.ids import Epoch, NodeId
+from node.schema.once import once
 from node.shell import DaemonError, say
 
 BORN = 1_672_531_200  # unix time: 2023; no clock that is right says less
@@ -85,7 +86,7 @@ def _last_epoch(path: Path, node: NodeId) -> Epoch:
     if not path.exists():
         return 0
     try:
-        state = json.loads(path.read_bytes())
+        state = json.loads(path.read_bytes(), object_pairs_hook=once)
         owner, epoch = state["node"], state["epoch"]
         more = sorted(set(state) - {"node", "epoch"})
         if not (type(epoch) is int and 0 < epoch < 2**32):

@@ -342,9 +342,10 @@ def test_the_epoch_grows_at_every_start_with_and_without_a_clock(tmp_path, monke
     state.write_text('{"node": 3, "epoch": 7, "secret": "x", "Epoch": 9}')
     assert next_epoch(state, 3) == 8 and "found Epoch, secret besides node and epoch" in capsys.readouterr().err
     assert next_epoch(state, 3) == 9 and not capsys.readouterr().err
-    state.write_text('{"node": 3, "epoch": "x"}')
-    with pytest.raises(DaemonError, match="not a node's state"):
-        next_epoch(state, 3)
+    for damaged in ('{"node": 3, "epoch": "x"}', '{"node": 3, "epoch": 900, "epoch": 3}'):
+        state.write_text(damaged)
+        with pytest.raises(DaemonError, match="not a node's state"):
+            next_epoch(state, 3)
 
 
 def test_records_begin_on_a_line_of_their_own(tmp_path):

@@ -125,6 +125,12 @@ def test_what_a_radio_or_its_country_forbids_is_one_sentence(network, text, says
         wireless.frequency(network, wireless.phy(text), "US")
 
 
+def test_a_forbidden_channel_is_not_replaced_by_its_namesake_in_another_band():
+    radio = wireless.phy("\t* 2412 MHz [1] (20.0 dBm)\n\t* 2472 MHz [13] (disabled)\n\t* 6015 MHz [13] (12.0 dBm)\n")
+    with pytest.raises(WirelessError, match="channel 13 is forbidden .* use one of 1, or set"):
+        wireless.frequency(Network("ibss", "manet", 13), radio._replace(modes=frozenset(["IBSS"])), "US")
+
+
 def test_the_channel_is_a_frequency():
     assert wireless.frequency(MANET, wireless.phy(PI), "DE") == 2412
     assert wireless.frequency(Network("mesh", "web", 36), wireless.phy(PHY), "US") == 5180
