@@ -17,10 +17,13 @@ LONGEST_SHOWN = 60  # characters of what was typed
 MOST_DOUBTS = 100  # names in the lines of standard input that get a note
 _ALMOST_TYPED = re.compile(r"True|False|TRUE|FALSE|[-+]?[0-9]+,[0-9]+|[-+]?\.[0-9]+|\+[0-9]+(\.[0-9]+)?|:-?[0-9.]+")
 _BYTES = re.compile(r"0[xX]([0-9a-fA-F]{2})+")
-_SEVERAL = re.compile(r"[,; ]\s*[A-Za-z_][\w.-]*:?=")
+_SEVERAL = re.compile(r"[,;\s][A-Za-z_][\w.-]*:?=")
 _STRAY = re.compile(r"""^[#{(\[,;"']""")  # of a comment, a list or JSON
 _QUOTED = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\\W""")
-_BACKSLASH = re.compile(r"\\\w")
+_DROPPED = {  # in a line that has \0 for what is in quotes
+    re.compile(r"\\\w"): "a backslash outside quotes is dropped, as in a shell",
+    re.compile(r"[^\s=\0]\0"): "quotes inside a word are dropped, as in a shell",
+}
 HELP = "publish events through a node"
 
 Attributes = dict[str, str | int | float | bool]
@@ -126,20 +129,24 @@ def events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
                 raise UserError(f"line {number}: {error}; the lines before it are published") from None
             for note in () if is_json else _new_doubts(line, own, told):
                 say(f"line {number}: {note}")
+            if number > 1 and not is_json and not line.endswith("\n"):  # `printf` gives a single line none
+                say(f"line {number}: it has no line end, so it may be cut short; end every line")
             yield common | own
     except UnicodeDecodeError:
         raise UserError("standard input: found a line that is not UTF-8; give text") from None
 
 
 def _new_doubts(line: str, own: Attributes, told: set[str]) -> Iterator[str]:
-    """The doubts about a line of words, once for each name; `told` remembers those names."""
+    """The doubts about a line of words, once for each name; `told` remembers what was said."""
     for name in own if len(told) < MOST_DOUBTS else ():
         if name not in told and (notes := list(doubts({name: own[name]}))):
             told.add(name)
             yield from notes
-    if "" not in told and _BACKSLASH.search(_QUOTED.sub("", line)):
-        told.add("")  # no attribute has that name
-        yield "a backslash outside quotes is dropped, as in a shell; put the text in single quotes to keep it"
+    bare = _QUOTED.sub(lambda quoted: " " if quoted[0][0] == "\\" else "\0", line.replace("\0", ""))
+    for pattern, note in _DROPPED.items():
+        if note not in told and pattern.search(bare):
+            told.add(note)
+            yield f"{note}; put the whole text in quotes, or write the line as JSON"
 
 
 def _words(line: str) -> list[str]:
@@ -186,32 +193,34 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
             yield f"the name {json.dumps(name)} has leading or trailing spaces; write {name.strip()}=... in one word"
         elif isinstance(value, str) and value != value.strip() and not _is_typed(value):
             yield f"{name} is the text {_shown(json.dumps(value))}; remove unintended spaces or line breaks around it"
+        elif isinstance(value, str) and "\0" in value:
+            yield f"{name} is the text {_shown(json.dumps(value))}; remove the zero bytes, which a crash may leave"
         if stray := _STRAY.search(name):
             yield f"{stray[0]} is part of the name {json.dumps(name)}; write each attribute as a word NAME=TEXT"
         if name[-1:] in ("<", ">", "!"):
             yield f"the name is {json.dumps(name)}; an event has values, and only a filter has {name[-1]}="
             continue
-        if not isinstance(value, str) or len(value) > LONGEST_SHOWN:
+        if not isinstance(value, str):
             continue
+        word = f"{name}={_shown(value)}"
         if _BYTES.fullmatch(value):
-            yield f'{name}={value} is text, but {value} in a filter is bytes; subscribe to {name} = "{value}"'
+            yield f'{word} is text, but {_shown(value)} in a filter is bytes; subscribe to {name} = "{_shown(value)}"'
         if len(value) > 1 and value[0] == value[-1] and value[0] in "\"'":
-            yield f"{name}={value} is text with its quotes; write {name}={value[1:-1]} for the text without them"
+            yield f"{word} is text with its quotes; write {name}={_shown(value[1:-1])} for the text without them"
         if value[:1] + value[-1:] in ("“”", "‘’", "„“"):
-            yield f"{name}={value} is text with typographic quotes; leave them out, or use plain ones"
+            yield f"{word} is text with typographic quotes; leave them out, or use plain ones"
         if value.endswith((",", ";")) and " " not in value:
-            yield f"{name}={value} is text with its {value[-1]}; separate attributes by spaces only"
+            yield f"{word} is text with its {value[-1]}; separate attributes by spaces only"
         if value.startswith("="):
-            yield (
-                f"{name}={value} is the text {json.dumps(value)}; write {name}{value} for the text without the second ="
-            )
+            text = _shown(value)
+            yield f"{word} is the text {json.dumps(text)}; write {name}{text} for the text without the second ="
         if _is_typed(value):
             what = f"the value {value.strip()}" if value.strip() in ("true", "false") else "the number"
-            yield f"{name}={value} is text; write {name}:={value.strip()} for {what}"
+            yield f"{word} is text; write {name}:={_shown(value.strip())} for {what}"
         elif _ALMOST_TYPED.fullmatch(value):
-            yield f"{name}={value} is text; write a number as in {name}:=0.5, and a truth value as in {name}:=true"
+            yield f"{word} is text; write a number as in {name}:=0.5, and a truth value as in {name}:=true"
         if _SEVERAL.search(value):
-            yield f"{name}={value} is one attribute; give each attribute as a word of its own"
+            yield f"{word} is one attribute; give each attribute as a word of its own"
 
 
 def _is_typed(text: str) -> bool:

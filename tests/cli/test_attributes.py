@@ -50,6 +50,9 @@ def test_texts_numbers_and_truths():
         ("value=21,5", "value=21,5 is text"),
         ("kind=temp,value=31", "is one attribute"),
         ("kind=temp value:=31", "is one attribute"),
+        ("kind=temp\u00a0value:=31", "is one attribute"),
+        ("kind=temp value:=31 note=" + "long" * 30, "... is one attribute"),
+        ('note="' + "long" * 30 + '"', "... is text with its quotes"),
     ],
 )
 def test_texts_that_may_be_meant_otherwise_are_told(word, told):
@@ -78,6 +81,24 @@ def test_words_that_are_no_attribute_are_refused_in_a_short_sentence(words, told
 
 def test_lines_get_the_same_notes_once_for_each_name(capsys):
     lines = ["value=31", "value=32", '{"code": "7"}', r"path='C:\a' note=a\ b", r"path=C:\temp", r"path=C:\x"]
-    assert len(list(events({}, io.StringIO("\n".join(lines))))) == len(lines)
+    assert len(list(events({}, io.StringIO("\n".join(lines) + "\n")))) == len(lines)
     number, backslash = capsys.readouterr().err.splitlines()
     assert "line 1: value=31 is text" in number and "line 5: a backslash outside quotes is dropped" in backslash
+
+
+@pytest.mark.parametrize(
+    ("text", "told"),
+    [
+        ("v:=31\nv:=3", "line 2: it has no line end, so it may be cut short"),
+        ("name=O'Brien's\nname=O'Hara's\n", "line 1: quotes inside a word are dropped"),
+        ('data={"a":1}\n', "line 1: quotes inside a word are dropped"),
+        ("kind=te\0\0\0or\n", r'line 1: kind is the text "te\u0000\u0000\u0000or"; remove'),
+        ("v:=31", None),
+        ('v:=31\n{"v": 3}', None),
+        ("""a="O'Brien" 'b=c d' e='it'"'"'s' f='it'\\''s'\n""", None),
+    ],
+)
+def test_lines_that_are_cut_or_lose_characters_are_told(capsys, text, told):
+    assert len(list(events({}, io.StringIO(text)))) == len(text.splitlines())
+    said = capsys.readouterr().err.splitlines()
+    assert [told in note for note in said] == [True] * bool(told)
