@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import chain
 
 from topologies.problems import show
 
@@ -13,6 +14,8 @@ _TRUTHS = frozenset(("true", "false"))
 _MISSING = frozenset(("na", "n/a", "#n/a", "nan", "null", "none", "nil", "\\n", "-", "--", "?"))
 _LIKE_A_NUMBER = re.compile(r"[-+\u2212]?\d[\d.,' \u00a0\u202f]*\s?[%\u00b0]?|0x[0-9a-f]+", re.IGNORECASE)
 _QUOTED = re.compile("'.*'|\u201c.*\u201d|\u2018.*\u2019")
+_DAMAGE = re.compile("[\0-\x08\x0e-\x1f\x7f\u200b\ufeff\ufffd]")  # of a crash, a join or a wrong encoding
+_LINE_END = re.compile("\r\n?|\n")
 _LEADING_ZERO = re.compile(r"[+-]?0\d.*")
 
 Cells = Sequence[tuple[int, str]]  # line and text
@@ -69,7 +72,7 @@ def _spelled_twice(name: str, cells: Cells) -> str | None:
 
 def of_lines(table: Sequence[tuple[int, list[str]]], ended: bool) -> Iterator[str]:
     """Lines that may not be the rows that they seem to be. ended: the file's last line has a line end."""
-    if several := [(line, lines) for line, row in table if (lines := sum(cell.count("\n") for cell in row))]:
+    if several := [(line, lines) for line, row in table if (lines := len(_LINE_END.findall(",".join(row))))]:
         line, lines = several[0]
         yield (
             f"lines {line - lines} to {line} are one row, because a cell in quotes spans them ({len(several):,} such "
@@ -77,6 +80,18 @@ def of_lines(table: Sequence[tuple[int, list[str]]], ended: bool) -> Iterator[st
         )
     if not ended:
         yield "the last line has no line end, so the file may be truncated; add one if the file is complete"
+
+
+def of_characters(names: list[str], table: Sequence[tuple[int, list[str]]]) -> str | None:
+    """A sentence about the first character that nobody sees or types, in the columns' `names` or in a cell."""
+    for line, row in chain([(1, names)], table):
+        if found := _DAMAGE.search("".join(row)):
+            name = next(name for name, cell in zip(names, row) if found[0] in cell)
+            return (
+                f"line {line} has the character U+{ord(found[0]):04X} in the column {show(name)}, which stays part of "
+                "the text; remove it, and check whether the file is damaged there"
+            )
+    return None
 
 
 def of_hosts(cells: Cells, hosts: Sequence[int], count: int) -> str | None:

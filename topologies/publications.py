@@ -118,6 +118,7 @@ def _read(path: Path, names: tuple[str, ...] | None, count: int, numbers: str | 
         logdoubts.of_column(name, types[k], [(line, row[k]) for line, row in table], kind is not None)
         for k, (name, kind) in enumerate(columns)
     ]
+    told.append(logdoubts.of_characters([name for name, _ in columns], table))
     at = columns.index(("host", "text"))
     told.append(logdoubts.of_hosts([(line, row[at]) for line, row in table], [row.host for row in found], count))
     of_rows = logdoubts.of_rows(table, [row.time for row in found], [row.host for row in found])

@@ -147,6 +147,8 @@ class Scenario(Section):
         """
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
         tables["hosts"].update(tables["hosts"].pop("each"))
+        if isinstance(self.mobility, Outside):  # JSON has no dates
+            tables["mobility"]["parameters"] = self.mobility.parameters
         tables["node"]["secret"] = secret.stored(self.node.secret)
         tables["parts"] = {part.name: part.sha256 for part in config.from_outside(tables["node"]).values()}
         if not tables["parts"]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import csv
 import io
 from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -51,6 +52,7 @@ def reproduce(
         raise AnalysisError(
             f"{', '.join(common.keys() - evaluation.readings.keys())}: {evaluation.name} does not leave it open"
         )
+    _refuse_unused(evaluation, chosen, common)
     try:
         with alone(out, "evaluation", evaluation.name, "page") as folder:
             return _reproduce(evaluation, out, folder, chosen, seeds, common, report)
@@ -58,6 +60,17 @@ def reproduce(
         raise AnalysisError(
             f"{error.filename or out}: cannot be written: {error.strerror}; finished runs are kept"
         ) from None
+
+
+def _refuse_unused(evaluation: Evaluation, chosen: tuple[Figure, ...], common: Given) -> None:
+    """A reading other than the evaluation's that changes no run of these figures. Raises AnalysisError."""
+    runs = partial(sweep.runs, evaluation, evaluation.of(chosen), 1)
+    for key, usual in evaluation.readings.items():
+        if common[key] != usual and runs(common) == runs(common | {key: usual}):
+            raise AnalysisError(
+                f"--{key} {common[key]}: found together with figure {' and '.join(map(str, chosen))}, where it changes "
+                "nothing; leave it out"
+            )
 
 
 def _reproduce(

@@ -28,7 +28,7 @@ class Damaged(ValueError):
 
 def key(parameters: dict[str, Any]) -> str:
     """The name of a run: the same parameters, the same name."""
-    return hashlib.sha256(json.dumps(parameters, sort_keys=True).encode()).hexdigest()[:20]
+    return hashlib.sha256(json.dumps(parameters, sort_keys=True, default=repr).encode()).hexdigest()[:20]
 
 
 def read(path: Path) -> dict[str, Any]:
@@ -44,7 +44,7 @@ def read(path: Path) -> dict[str, Any]:
 
 def keep(path: Path, result: dict[str, Any]) -> None:
     """Raises OSError."""
-    body = json.dumps(result, separators=(",", ":"))
+    body = json.dumps(result, separators=(",", ":"), default=str)  # a date of TOML
     write_whole(path, f"{FORMAT} {hashlib.sha256(body.encode()).hexdigest()}\n{body}\n")
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import difflib
 import hashlib
+import json
 import math
 import os
 import tomllib
@@ -301,7 +302,7 @@ def _values(tables: dict[str, Any], keys: Sequence[str]) -> dict[str, Any]:
         value: Any = tables
         for name in names_of(key):
             value = value.get(name) if isinstance(value, dict) else None
-        found[key] = value
+        found[key] = json.loads(json.dumps(value, default=str))  # a table has no dates
     return found
 
 

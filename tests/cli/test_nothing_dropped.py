@@ -10,7 +10,7 @@ import pytest
 
 import mobility
 import topologies
-from cli import node, radio, run, runs
+from cli import node, radio, reproduce, run, runs
 from cli.arguments import Parser
 from cli.errors import UserError
 from emulation import runner
@@ -96,6 +96,12 @@ def test_flags_of_the_radio_override_its_file_key_by_key(more, name):
 def test_a_batch_refuses_pairs_in_place_of_an_object():
     with pytest.raises(OverlayError):
         batch._read(['{"key": "a", "parameters": [["x", 1], ["x", 2]]}'])
+
+
+def test_a_reading_that_none_of_the_figures_uses_is_refused(monkeypatch):
+    monkeypatch.setattr("emulation.studies.reproduce._reproduce", lambda *_: pytest.fail("it runs"))
+    with pytest.raises(UserError, match="--replacement uniform: found together with figure radio"):
+        reproduce.run(arguments(reproduce, "epidemic --figure radio --replacement uniform"))
 
 
 def test_a_batch_refuses_a_path_that_names_another_file_next_to_it():

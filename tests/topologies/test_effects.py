@@ -13,7 +13,7 @@ import topologies
 from cli import node as node_command
 from emulation import runner
 from emulation.studies.overlay import Parameters
-from emulation.studies.study import _tables, _values
+from emulation.studies.study import _key, _tables, _values
 from emulation.worlds.sim.observe import observe
 from mobility import outside
 from mobility.models import MODELS
@@ -147,6 +147,7 @@ def test_the_table_of_a_study_has_the_values_of_keys_in_bonnmotions_spelling(tmp
         ("gossip_interval", 1, {"recovery": "push"}),
         ("loss", 0.1, {"publish": 1}),
         ("churn", 5, {"core": 0.5}),
+        ("control_bits", 500, {"protocol": "notified"}),
     ],
 )
 def test_a_parameter_of_the_overlay_without_effect_is_noted(key, value, needs):
@@ -205,3 +206,34 @@ def test_a_corruption_is_noted_exactly_if_chance_spares_every_running_broker(tmp
         observe(scenario, lambda t, node, kind, fields, kinds=kinds: kinds.add(kind))
         outcomes.add(("corrupted" in kinds, any("hits no running broker" in note for note in runner.notes(scenario))))
     assert outcomes == {(True, False), (False, True)}
+
+
+@pytest.mark.parametrize(
+    ("table", "key"),
+    [
+        ("[[workload.publish]]\nevery = 5\nevent = { a = 2 }\n", "workload.publish[2]"),
+        ('[[faults]]\nat = 10\naction = "corrupt"\n', "faults[1]"),
+    ],
+)
+def test_a_table_that_stands_twice_is_noted(tmp_path, table, key):
+    assert runner.notes(load(tmp_path, PARK + FLOW + table)) == []
+    [note] = runner.notes(load(tmp_path, PARK + FLOW + table + table))
+    assert note.startswith(f"{key}: the same as")
+
+
+def test_attributes_of_other_types_make_another_table(tmp_path):
+    tables = "".join(f"[[workload.publish]]\nevery = 5\nevent = {{ a = 2, b = {b} }}\n" for b in ("1", "true"))
+    assert runner.notes(load(tmp_path, PARK + FLOW + tables)) == []
+
+
+def test_a_model_from_outside_gets_the_same_parameters_in_a_sweep(tmp_path, monkeypatch):
+    (tmp_path / "mine.py").write_text(
+        "from mobility.models import StaticGrid\n"
+        "MODELS = {'still': lambda *given, **_: StaticGrid(area=(90, 90)).movement(*given)}\n"
+    )
+    monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "mine.py"))
+    text = RUN + '[hosts]\ncount = 3\n[mobility]\nmodel = "outside"\nname = "still"\nparameters.day = [2026-05-01]'
+    scenario = load(tmp_path, text)
+    assert _tables(scenario)["mobility"]["parameters"] == scenario.mobility.parameters
+    assert _key(_tables(scenario)) != _key(_tables(load(tmp_path, text, {"mobility.parameters.day": ["2026-05-01"]})))
+    assert _values(_tables(scenario), ["mobility.parameters.day"]) == {"mobility.parameters.day": ["2026-05-01"]}

@@ -176,3 +176,17 @@ def test_what_a_file_swallows_is_told(tmp_path, log, tail, told):
 def test_a_log_in_minutes_is_told(tmp_path, unit, told):
     log = "time,host,v\n" + "".join(f"{time / unit},bob,1\n" for time in range(48))
     assert any("expected times in s, not min" in note for note in notes(tmp_path, log)) == told
+
+
+@pytest.mark.parametrize(
+    ("log", "told"),
+    [
+        ("time,host,kind\n12,bob,te\0\0\0or\n", 'line 2 has the character U+0000 in the column "kind"'),
+        ("time,host,kind:text\n12,bob,a\n13,bob,\ufffdb\n", "line 3 has the character U+FFFD"),
+        ("\ufeff\ufeffkind,time,host\na,12,bob\n", "line 1 has the character U+FEFF"),
+        ('time,host,size\r12,bob,"a\r13,bob,b"\r', "lines 2 to 3 are one row"),
+    ],
+)
+def test_traces_of_damage_in_a_text_are_told(tmp_path, log, told):
+    [note] = notes(tmp_path, log)
+    assert told in note

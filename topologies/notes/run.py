@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from topologies.faults import Corruption
 from topologies.notes.words import named
 from topologies.problems import show
 from topologies.scenario import Scenario
@@ -139,4 +140,13 @@ def _own_network(scenario: Scenario) -> Iterator[str]:
         yield "faults: with [mininet] or --cli, a fault stops a host's programs but leaves its radio on"
 
 
-KINDS = (_run, _hosts, _own_network)
+def _doubled(scenario: Scenario) -> Iterator[str]:
+    """Tables that stand twice, as after pasting. Other lists refuse that, or have a note of their own."""
+    for key, rows in (("workload.publish", scenario.workload.publish), ("faults", scenario.faults)):
+        first: dict[str, int] = {}
+        for k, row in enumerate(rows):
+            if isinstance(row, Publish | Corruption) and (before := first.setdefault(row.model_dump_json(), k)) != k:
+                yield f"{key}[{k}]: the same as {key}[{before}], and both are carried out; remove it if it is a copy"
+
+
+KINDS = (_run, _hosts, _own_network, _doubled)

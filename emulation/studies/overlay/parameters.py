@@ -282,6 +282,8 @@ class Parameters:
         yield ("memory",), "a protocol that defers unsubscriptions", self.protocol == "strawman"
         yield ("number_bits",), "recovery", self.recovery == "none"
         yield ("pattern_bits", "control_bits"), 'strategy = "subscription"', self.strategy != "subscription"
+        is_plain = self.recovery == "none" and (self.protocol in ("strawman", "timed") or not self.changes)
+        yield ("control_bits",), "messages besides SUB and UNSUB; give another protocol, and a rate", is_plain
         yield ("patterns", "churn"), "subscribers", not self.subscribers
         yield ("churn",), "dispatchers outside the core; give a core below 1", self.core == 1
         yield ("churn",), "patterns to change to; give fewer than are available", self.patterns == self.available
