@@ -43,7 +43,7 @@ _UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({_KNOWN})|(.+)[(\[]({_KNOWN}
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 _MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
 _WRITERS = (b"ARROW:", b"PARQUET:", b"pandas", b"org.apache.spark.")  # their metadata repeat the types of columns
-_COARSE = 1 << 23  # from here on, a float of 32 bits is a whole number
+_COARSE = {"float": 1 << 23, "halffloat": 1}  # from here on, such a float is too coarse: a whole number, or 3 digits
 Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the cells
 
 
@@ -254,6 +254,8 @@ def _parquet_rows(path: Path, samples: Samples, _: Options) -> Rows:
 
     with open_bytes(path) as stream:
         data = stream.read()
+    if b"\0PAR1PAR1" in data:  # pyarrow would read the rows of the first file by the footer of the last
+        raise TraceError(path, None, "found several Parquet files joined into one; give a folder that holds them")
     try:
         meta = pq.read_metadata(pa.BufferReader(data))
         _check_parquet(path, data, meta)
@@ -267,19 +269,19 @@ def _parquet_rows(path: Path, samples: Samples, _: Options) -> Rows:
                 if not key.startswith(_WRITERS):
                     samples.unread.add(path, 0, "metadata", key.decode(errors="replace"))
         yield 0, schema.names
-        batches = pq.ParquetFile(pa.BufferReader(data), read_dictionary=schema.names).iter_batches(
-            2048, use_threads=False
-        )
+        file = pq.ParquetFile(pa.BufferReader(data), read_dictionary=schema.names, page_checksum_verification=True)
+        batches = file.iter_batches(2048, use_threads=False)
         yield from enumerate(chain.from_iterable(_batch_rows(batch, samples.notes) for batch in batches), 1)
     except (pa.ArrowException, OSError, ValueError, LookupError, TypeError):
         raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
 
 
 def _batch_rows(batch: Any, notes: list[str]) -> Iterator[tuple[str, ...]]:
-    """The rows of a batch, and a note for floats of 32 bits that are too large to hold fractions, as Unix times are."""
+    """The rows of a batch, and a note for short floats that are too large to hold fractions, as Unix times are."""
     for name, column in zip(batch.schema.names, batch.columns):
-        if column.type == "float32" and any(abs(value or 0) >= _COARSE for value in column.to_pylist()):
-            note = f"the column {quoted(name)} has floats of 32 bits, which round numbers this large; save it with 64"
+        if (least := _COARSE.get(str(column.type))) and any(abs(value or 0) >= least for value in column.to_pylist()):
+            found = f"the column {quoted(name)} has floats of {column.type.bit_width} bits"
+            note = f"{found}, which round numbers this large; save it with 64"
             notes += [note] * (note not in notes)
     return zip(*map(_cells, batch.columns))
 

@@ -12,8 +12,10 @@ from mobility.textfile import FARTHEST, TraceError
 
 NO_ZONE = "timestamps without a time zone are read as UTC"
 # Python takes more: it reads 10:30.5, which may be mm:ss.f, as 10:30:00.5, and the zone +05.5 likewise, and
-# it skips a letter before the zone. It reads :37 after the seconds as 0.37, but that may be 37 ms or a frame
-_ISO = re.compile(r"[\dW-]{7,10}(.\d\d(:?\d\d(:?\d\d([.,]\d+|:(\d{3}){1,3})?)?)? ?(Z|[-+][\d:]+)?)?")
+# it skips a letter before the zone. It reads :37 after the seconds as 0.37, but that may be 37 ms or a frame.
+# Even a digit may be its T, so that 20201218120010Z is 20:01
+_DATE, _ZONE = r"\d{4}-?(\d\d-?\d\d|W\d\d-?\d)", r"Z|[-+]\d\d(:?[0-5]\d){0,2}"
+_ISO = re.compile(rf"{_DATE}([^\d.,]\d\d(:?\d\d(:?\d\d([.,]\d+|:(\d\d\d){{1,3}})?)?)? ?({_ZONE})?)?")
 _ZONED_DAY = re.compile(r"\d{4}-?\d\d-?\d\d[-+]\d\d(:?\d\d)?")  # Python takes the zone for the time of day
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

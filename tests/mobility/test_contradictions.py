@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import struct
+
+import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 
 import mobility
@@ -45,6 +49,7 @@ INTERVAL = "#X 100.0\n#Y 100.0\n#Nodes 1\n#Duration 10.0\n0 0.0 5 5\n0 10.0 {} 5
 ONE = "0 2 0 100 0 100{}\n0 a 1 1 7\n2 a 9 9 7\n"
 HAGGLE = "1 2 100 120 {} {}\n2 1 10 20 1 0\n1 2 10 20 1 0\n"
 CONN = "0 CONN p1 p2 up\n10 CONN p1 p2 down\n20 CONN {0} p3 up\n30 CONN {0} p3 down\n"
+PRESENT = "1 2 10 50\n# roamcast host 1 present 0 {}\n"
 LIFE = _omnet("create", "waypoint", "destroy", "create")
 CASES = {  # format, words of the note, the damaged file, a sound one
     "two cabs": ("cabspotting", "sorting makes", CAB + _cab(37.76123, 1211018449), CAB + _cab(37.78123, 1211021104)),
@@ -56,6 +61,7 @@ CASES = {  # format, words of the note, the damaged file, a sound one
     "lost sighting": ("haggle", "count or gap", HAGGLE.format(3, 80), HAGGLE.format(2, 80)),
     "damaged time": ("haggle", "count or gap", HAGGLE.format(2, 30), HAGGLE.format(2, 80)),
     "joined dumps": ("linkdump", "second line", "0 1 0.0-9.0\n1 0 30.0-40.0\n", "0 1 0.0-9.0 30.0-40.0\n"),
+    "declared last": ("contacts", "declared presence", PRESENT.format(20), PRESENT.format(50)),
     "one address": ("conn", "The ONE reads", CONN.format("1"), CONN.format("p1")),
     "created twice": ("omnet", "<create>", _omnet("create", "create"), LIFE),
     "not created": ("omnet", "<create>", _omnet("create", "destroy", "waypoint"), LIFE),
@@ -90,3 +96,25 @@ def test_the_header_that_bonnmotion_writes_for_intervals_gets_no_note(tmp_path):
     comments = "#Waypoints node 0: " + "0.0 5.0 5.0 " * 30 + "\n#Node Time X Y\n"
     (path := tmp_path / "x.if").write_text(INTERVAL.format(9).replace("0 0.0", comments + "0 0.0"))
     assert "not read" not in str(mobility.read(path).notes)
+
+
+def _parquet(path, name: str = "a", kind: str = "float64", **options) -> bytes:
+    times = pa.array([0, 1111.5], "float32").cast(kind, safe=False)
+    table = pa.table({"time_s": times, "node": [name] * 2, "x_m": [1, 2], "y_m": [3, 4]})
+    pq.write_table(table, path, compression="none", write_statistics=False, **options)
+    return path.read_bytes()
+
+
+def test_parquet_that_is_joined_or_fails_its_checksum_is_refused(tmp_path):
+    path = tmp_path / "x.parquet"
+    joined, summed = _parquet(path) + _parquet(path, "b"), _parquet(path, write_page_checksum=True)
+    assert not mobility.read(path).notes
+    for data, words in ((joined, "joined"), (summed.replace(struct.pack("d", 1111.5), struct.pack("d", 9)), "damaged")):
+        path.write_bytes(data)
+        with pytest.raises(TraceError, match=words):
+            mobility.read(path)
+
+
+def test_floats_of_16_bits_get_a_note(tmp_path):
+    _parquet(tmp_path / "x.parquet", kind="float16")
+    assert "floats of 16 bits" in str(mobility.read(tmp_path / "x.parquet").notes)

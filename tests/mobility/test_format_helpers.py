@@ -43,6 +43,28 @@ def test_timestamps(tmp_path):
     assert iso(tmp_path, timestamp(tmp_path, 1, "2020-12-18T07:15:50.25+01:00", [])) == "2020-12-18T06:15:50.250000Z"
 
 
+@pytest.mark.parametrize(
+    "word",
+    [
+        "20201218120010Z",  # Python reads 20:01
+        "202012181200+0100",
+        "2020-12-18112:00:10Z",
+        "2020-12-18.12",
+        "2020-W51-12",
+        "2020-12-18T12:00:10+05:75",
+        "2020-12-18T12:00:10+01:00:00:5",
+    ],
+)
+def test_timestamps_in_which_python_would_skip_or_misread_a_digit_are_refused(tmp_path, word):
+    with pytest.raises(TraceError, match="expected a time such as"):
+        timestamp(tmp_path, 1, word, [])
+
+
+@pytest.mark.parametrize("word", ["20201218T120000Z", "2020-12-18 13:00 +01", "2020-W51-5T17:30+0530", "2020-12-18_12"])
+def test_other_spellings_of_a_timestamp(tmp_path, word):
+    assert iso(tmp_path, timestamp(tmp_path, 1, word, [])) == "2020-12-18T12:00:00Z"
+
+
 def test_positions_that_hold_and_hosts_that_stay(tmp_path):
     samples = Samples(Source(tmp_path, (), Options()))
     samples.add(1, "a", 2, 1, 0)

@@ -93,7 +93,7 @@ class Sightings:
         self._ids: dict[str, int] = {}
         self._declared: dict[str, Trajectory] = {}
         self._borders: dict[int, list[float]] = {}  # of the declared lives of hosts that come and go
-        self._contacts = array("d")  # i, j, up, down, i, ...
+        self._contacts = array("d")  # i, j, up, down, line, i, ...
         self._last = -np.inf
         self._counts = Counter[str]()
         self._firsts: dict[str, int] = {}
@@ -150,13 +150,11 @@ class Sightings:
         """A contact from `up` to `down` (s)."""
         if down < up:
             raise self.error(f"found a contact from {up:.15g} s to {down:.15g} s; expected its start, then its end")
-        if not (self._present(a, up, down) and self._present(b, up, down)):
-            self.note("contacts outside a host's declared presence carry no frame while it is absent")
         if a == b:
             self.note("contacts of a host with itself are skipped")
         else:
-            self._contacts.extend((a, b, up, down))
-            self._limit(len(self._contacts) // 4)
+            self._contacts.extend((a, b, up, down, self.line))
+            self._limit(len(self._contacts) // 5)
 
     def movement(self, merges: bool = False) -> Movement:
         """The trace. `merges`: records that touch are normal in this format, and need no note."""
@@ -165,7 +163,9 @@ class Sightings:
         others = sorted(self._ids.keys() - self._declared.keys(), key=_natural)
         names = in_order([*self._declared, *others])
         rank = np.argsort([self._ids[name] for name in names])
-        i, j, up, down = np.frombuffer(self._contacts).reshape(-1, 4).T
+        table = np.frombuffer(self._contacts).reshape(-1, 5)
+        self._check_presence(table)
+        i, j, up, down, _ = table.T
         links = np.rec.fromarrays((rank[i.astype(int)], rank[j.astype(int)], up, down), dtype=CONTACT)
         last = float(down.max(initial=self._last))
         lasts = f"from its last record, unless a line `{DECLARES}duration SECONDS` sets it"
@@ -187,6 +187,14 @@ class Sightings:
             notes.append(f"hosts known only from their contacts ({len(others)}) are up throughout")
         ways = [self._declared.get(name, way) for name, way in zip(names, found.trajectories)]
         return found.replace(trajectories=ways, notes=notes)
+
+    def _check_presence(self, table: np.ndarray) -> None:
+        """Only at the end, because a declaration may follow its host's contacts."""
+        for row in table[np.isin(table[:, :2], list(self._borders)).any(axis=1)]:
+            a, b, up, down, line = row.tolist()
+            if not (self._present(int(a), up, down) and self._present(int(b), up, down)):
+                self.line = int(line)
+                self.note("contacts outside a host's declared presence carry no frame while it is absent")
 
     def _present(self, host: int, up: float, down: float) -> bool:
         borders = self._borders.get(host)
