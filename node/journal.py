@@ -7,7 +7,8 @@ They equal the original ones exactly, so a fault met in a field is debugged on a
 
 The file is JSON Lines. A life begins with a header line `{"journal": 1, "version", "code", "node", "epoch",
 "config", "random", "t"}`, and "parts" for those from outside the checkout (by key the name and the SHA-256 of its text,
-or a replay refuses). "code" is a digest of the node's sources; a replay with other sources says so.
+or a replay refuses). "code" is a digest of the node's sources, and in a part that of its modules and package; a replay
+with other sources says so.
 
 Then comes one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so that a
 missing one shows, and `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal: dBm, if
@@ -57,7 +58,7 @@ from node.schema import secret
 from node.schema.config import defaults as config_defaults
 from node.schema.config import from_outside
 from node.schema.once import once
-from node.schema.outside import PARTS
+from node.schema.outside import PARTS, Part, code
 from node.signing import Signing, as_json, from_json
 from node.station import ONLY_COUNTED, Decode
 
@@ -138,7 +139,7 @@ class JournaledBroker(Broker):
         self._junk: Counter[str] = Counter()
         if keys is None and secret.is_private(config.secret):
             keys = Keyring.of_text(config.secret)
-        parts = {key: {"name": part.name, "sha256": part.sha256} for key, part in from_outside(asdict(config)).items()}
+        parts = {key: _told(part) for key, part in from_outside(asdict(config)).items()}
         self._write(
             {
                 "journal": FORMAT,
@@ -260,6 +261,11 @@ class JournaledBroker(Broker):
         return super().publish(client, attributes, payload)
 
 
+def _told(part: Part) -> dict[str, str]:
+    more = {} if code(part) == part.sha256 else {"code": code(part)}
+    return {"name": part.name, "sha256": part.sha256, **more}
+
+
 def _numbers(keys: Keyring) -> dict[str, object]:
     return {"keys": keys.numbers, "sending": keys.sending, "checks": [_check(key) for key in keys.keys]}
 
@@ -305,6 +311,7 @@ def replay(
                 continue
             if "journal" in line:
                 life = _begin(line, keys)
+                doubts.parts(where, line.get("parts", {}), from_outside(asdict(life[0].config)))
                 continue
             if life is None and "in" not in line:
                 raise NoJournal("not a journal")

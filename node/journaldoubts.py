@@ -11,6 +11,7 @@ from pathlib import Path
 from node import __version__
 from node.config import NodeConfig
 from node.injection import Injection
+from node.schema.outside import Part, code
 
 KEYS = {
     "start": (),
@@ -88,6 +89,16 @@ class Doubts:
                     where,
                     f"written by other code (digest {str(line.get('code', 'unknown'))[:16]}; this is "
                     f"{code_digest()}), so the records may differ from the node's",
+                )
+
+    def parts(self, where: str, told: Mapping[str, Mapping[str, str]], given: Mapping[str, Part]) -> None:
+        """The parts from outside have the files that the header tells of, but may import others by now."""
+        for key, part in told.items():
+            if part.get("code", part["sha256"]) != code(given[key]):
+                self._once(
+                    where,
+                    f"the node's {key} {given[key].name!r} had other modules or another package than now, so the "
+                    "records may differ from the node's",
                 )
 
     def _begin(self, where: str, header: Mapping[str, object]) -> None:

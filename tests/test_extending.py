@@ -281,10 +281,11 @@ SWEEP_KEY = """
 import pathlib, topologies
 from emulation import runner
 from emulation.studies import study
+from node.schema import outside
 scenario = topologies.load("near.toml", {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "hosts.count": 2})
 for number in "12":
     pathlib.Path("helper.py").write_text(f"A = {number}")
-    study.outside._imported.cache_clear()
+    outside._imported.cache_clear()
     print(study._key(study._tables(scenario)))
     runner.run(scenario, pathlib.Path(number))
 """
@@ -300,3 +301,27 @@ def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(f
     manifests = [json.loads((folder / number / "manifest.json").read_text()) for number in "12"]
     first, second = ({one["name"]: one for one in manifest["parts"]} for manifest in manifests)
     assert first["near"]["code"] != second["near"]["code"] and first["hasty"] == second["hasty"]
+
+
+REPLAYS = """
+import pathlib
+from node import journal
+from node.schema import outside
+from tests.node.radio_world import RadioWorld
+file = journal.open_journal("0.journal")
+RadioWorld(1, strategy="near", make=lambda *given: journal.JournaledBroker(file, *given)).stop(0)
+list(journal.replay("0.journal", print))
+print("same")
+pathlib.Path("helper.py").write_text("FARTHEST = 1")
+outside._imported.cache_clear()
+list(journal.replay("0.journal", print))
+"""
+
+
+def test_a_replay_says_that_a_module_of_a_part_has_changed(folder):
+    (folder / "helper.py").write_text("FARTHEST = 3\n")
+    part = (folder / "near.py").read_text().replace("FARTHEST = 3", "from helper import FARTHEST")
+    (folder / "near.py").write_text(part)
+    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}:{folder}"}
+    done = subprocess.run([sys.executable, "-B", "-c", REPLAYS], cwd=folder, env=env, capture_output=True, text=True)
+    assert done.stdout.count("strategy 'near' had other modules") == 1 and done.stdout.startswith("same\n"), done.stderr

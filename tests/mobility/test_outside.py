@@ -22,6 +22,7 @@ from analysis.seeds import samples
 from emulation import runner
 from emulation.studies import study
 from mobility import outside
+from node.schema import outside as finding
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "docs" / "extending.md").read_text(encoding="utf-8")
@@ -186,7 +187,7 @@ def site(tmp_path, monkeypatch):
         for name in [name for name in sys.modules if name.startswith("my_")]:
             del sys.modules[name]
         importlib.invalidate_caches()
-        for cached in (outside.loaded, outside._imported, study._digest):
+        for cached in (outside.loaded, finding._imported, study._digest):
             cached.cache_clear()
 
     def write(files: dict[str, str]) -> Path:
@@ -233,7 +234,7 @@ def test_a_sweep_reuses_no_run_of_a_part_whose_other_modules_have_changed(site, 
     """Of an installed package its own modules count, and no others."""
     folder = site(PACKAGE)
     if installed:
-        monkeypatch.setattr(outside, "_LIBRARIES", (*outside._LIBRARIES, folder))
+        monkeypatch.setattr(finding, "_LIBRARIES", (*finding._LIBRARIES, folder))
     before = key_of(folder)
     site({file: PACKAGE[file] + more})
     assert (key_of(folder) == before) == ("unused" in file or installed and "helper" in file)
