@@ -171,6 +171,7 @@ def _files(sources: Sequence[Path]) -> dict[NodeId, Path]:
             raise CollectError(f"{source}: no records in this folder; give one with .jsonl files")
         for path in inside:
             _refuse_part(path)
+            _refuse_collected(path)
             node = _node(path)
             if node in found:
                 raise CollectError(
@@ -196,6 +197,20 @@ def _refuse_part(path: Path) -> None:
     for piece in (path, *pieces(path)):
         if piece.exists() and not piece.is_file():
             raise CollectError(f"{piece}: not a regular file; give files that roamcast node --records wrote")
+
+
+def _refuse_collected(path: Path) -> None:
+    """What `collect` wrote has aligned times, and lacks what it left out without a trace of that."""
+    folder = path.resolve().parent
+    try:
+        collected = folder.name == "nodes" and "clocks" in json.loads(folder.with_name("manifest.json").read_bytes())
+    except (OSError, ValueError, TypeError, RecursionError):
+        return
+    if collected:
+        raise CollectError(
+            f"{path}: collect wrote these records, with other times and without what it left out; give the files "
+            "that the nodes wrote"
+        )
 
 
 def _node(path: Path) -> NodeId:

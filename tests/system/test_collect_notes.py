@@ -10,7 +10,7 @@ from analysis import run as runs
 from analysis.findings import Findings, findings
 from analysis.local import Local
 from emulation import records
-from emulation.collect import collect
+from emulation.collect import CollectError, collect
 from node import schema
 from node.config import NodeConfig
 from node.schema.config import shared
@@ -163,3 +163,11 @@ def test_given_settings_are_held_against_the_recorded_ones(tmp_path, given):
     folder = write(tmp_path / "in", n0=set_up(0, optimize="mst"), n1=set_up(1, optimize="mst"))
     said = "\n".join(collect([folder], tmp_path / "run", NodeConfig(optimize=given)).notes)
     assert (f'not those of nodes 0, 1: node.optimize = "{given}", but mst is on record' in said) == (given != "mst")
+
+
+@pytest.mark.parametrize("source", ["nodes", "nodes/0.jsonl"])
+def test_records_that_were_collected_are_not_collected_again(tmp_path, source):
+    """Their times are aligned already, and what was left out of them would not be told again."""
+    notes(tmp_path, n0=a_life(0, 1), n1=a_life(1, 0))
+    with pytest.raises(CollectError, match="collect wrote these records"):
+        collect([tmp_path / "run" / source], tmp_path / "again")
