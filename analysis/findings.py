@@ -112,7 +112,9 @@ class Findings:
 def findings(context: Context, run: Run) -> Findings:
     """Analyse one run: write its tables, all or none, and return what they say. Raises AnalysisError."""
     with stored.growing(run) as folder:
-        return _findings(context, run, folder)
+        found = _findings(context, run, folder)
+        stored.seal(folder)
+        return found
 
 
 def _findings(context: Context, run: Run, folder: Path) -> Findings:

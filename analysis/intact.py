@@ -13,6 +13,14 @@ from typing import Any
 from analysis.frames import capture
 from mobility.wholefile import fingerprint, fingerprint_unpacked
 
+DRAWN = ("outcomes.parquet/part-*", "radio_links.parquet", "tree_links.parquet")  # tables that figures read again
+
+
+def drawn(tables: Path) -> dict[str, str | None]:
+    """The fingerprints of the files of DRAWN in a folder of tables."""
+    files = (file for pattern in DRAWN for file in sorted(tables.glob(pattern)))
+    return {file.relative_to(tables).as_posix(): fingerprint(file) for file in files}
+
 
 def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> dict[str, list[str]]:
     """What happened -> the names of those files. `logs`: the record files that are read."""

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from analysis.errors import AnalysisError
 from analysis.run import Run
-from analysis.sides import FREE, clock_of, differing, fixed, must_replay_alike, unlike_parts
+from analysis.sides import FREE, clock_of, differing, fixed, must_replay_alike, unchecked, unlike_parts
 
 SEED_ALONE = "a mean needs runs that differ only in their seed; `roamcast compare` compares others"
 FEW = 5  # runs, below which an interval stands on little
@@ -55,7 +55,7 @@ def unlike(runs: Sequence[Run]) -> list[str]:
         f"the runs {what}: " + ", ".join(f"{name} ({run.path.name})" for name, run in sorted(found.items()))
         for what, found in ways.items()
         if len(found) > 1
-    ] + unlike_parts(runs)
+    ] + [*unlike_parts(runs), *unchecked(runs)]
 
 
 def _must_agree(first: Run, run: Run) -> None:

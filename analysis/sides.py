@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from analysis import RULES, metrics
+from analysis import RULES, intact, metrics
 from analysis.errors import AnalysisError
 from analysis.facts import Families, Sent
 from analysis.metrics import FAMILIES
@@ -127,7 +127,8 @@ def sides(
         else _several_labels([part[0].settings for part in members])
     )
     both = [f"{path} is on both sides, and is compared with itself" for path, times in twice.items() if times > 1]
-    notes = (*both, *unlike_parts([run for _, run in found]))
+    runs = [run for _, run in found]
+    notes = (*both, *unlike_parts(runs), *unchecked(runs, (TRACE, CONTACTS)))  # compare.py tells of the movement
     return [Side(label, part, () if at else notes) for at, (label, part) in enumerate(zip(labels, members))]
 
 
@@ -245,6 +246,16 @@ def must_replay_alike(runs: Sequence[Run], cure: str) -> None:
             wanted_print, other = known.setdefault((name, which), (print_, run))
             if print_ != wanted_print:
                 raise AnalysisError(f"{run.path}: {name}: {what} {other.path}; {cure}")
+
+
+def unchecked(runs: Sequence[Run], but: Sequence[str] = ()) -> list[str]:
+    """Notes on files that several runs must have in common, and that a scenario names but its run directory lacks."""
+    return [
+        f"{run.path} has no {name}: there is no way to check that it followed the same one as the other runs"
+        for run in (runs if len(runs) > 1 else ())
+        for name in REPLAYED
+        if name not in but and name in flat(run.scenario).values() and not (run.path / name).is_file()
+    ]
 
 
 def moves_by_seed(run: Run) -> bool:
@@ -489,11 +500,13 @@ def check_outcomes(folder: Path, pairs: int) -> None:
 
 def as_ingested(run: Run) -> bool:
     """Whether the records are those of the tables: a file that was put in the place of another keeps its own time of
-    change."""
+    change. And whether the tables are those that were made of them."""
     try:
         state = json.loads((run.tables / "ingested.json").read_text())
         files = state["records"]["files"]
         if "bytes" in state and state["bytes"] != table_bytes(run.tables, *state["kinds"]):
+            return False
+        if "drawn" in state and state["drawn"] != intact.drawn(run.tables):
             return False
     except (OSError, ValueError, TypeError, KeyError):
         return True  # nothing tells

@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 import sys
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -36,6 +37,8 @@ CAPTURED = pa.schema(
 SCHEMA = pa.schema([*CAPTURED, *((name, pa.float64()) for name in ("distance", "model", "fade"))])
 WITH_SIGNALS = ("hwsim", "mininet", "field")  # worlds whose captures have some, or should
 ASTRAY = 5.0  # s before or behind a run that a capture may be by its clock
+# datagrams that a capture has again, at least so many and this share: more than a damaged driver makes
+LEAST_AGAIN = (10, 0.1)
 NEEDS = (  # of a frame whose signal counts
     "has a radiotap header",
     "has a signal in dBm, which not every driver reports",
@@ -103,6 +106,7 @@ class Heard(NamedTuple):
     spans: dict[int, tuple[float, float]]  # host -> s of the run, the earliest and the latest frame that counts
     fades: tuple[float, ...] = (0.0, 0.0, 0.0)  # their number, sum (dB) and sum of squares
     strangers: frozenset[int] = frozenset()  # senders that are not hosts of the run
+    doubts: tuple[str, ...] = ()  # notes on captures that may not be their host's alone
 
 
 class Read(NamedTuple):
@@ -111,6 +115,7 @@ class Read(NamedTuple):
     rows: list[Row]
     damaged: int  # places where it is damaged or cut, or says that it missed packets
     why_none: str  # why there are no rows, if there are none
+    doubts: tuple[str, ...] = ()  # as of Heard
 
 
 def signals(
@@ -125,10 +130,10 @@ def signals(
     """
     began, folder = run.began or 0.0, out.resolve() / "signals.parquet"
     folder.mkdir()
-    hosts = frozenset(run.hosts)
+    hosts, copied = frozenset(run.hosts), run.world == "field"  # elsewhere the world names and writes the captures
 
     def written(host: int, path: str) -> Heard:
-        rows, damaged, why_none = heard(host, Path(path), began)
+        rows, damaged, why_none, doubts = heard(host, Path(path), began)
         columns = zip(*rows, strict=True) if rows else [()] * len(CAPTURED)
         table = pa.table(
             [pa.array(column, field.type) for column, field in zip(columns, CAPTURED, strict=True)], schema=CAPTURED
@@ -145,6 +150,7 @@ def signals(
             {host: (min(times), max(times))} if times else {},
             (len(faded), float(faded.sum()), float(faded @ faded)),
             frozenset(row[1] for row in rows) - hosts,
+            doubts if copied else (),
         )
 
     files = [(host, str(path.resolve())) for host, path in captures.items()]
@@ -156,6 +162,7 @@ def signals(
         {host: span for one in found for host, span in one.spans.items()},
         tuple(sum(one.fades[k] for one in found) for k in range(3)),
         frozenset(sender for one in found for sender in one.strangers),
+        tuple(doubt for one in found for doubt in one.doubts),
     )
 
 
@@ -179,6 +186,7 @@ def broken_off(found: Heard, ended: float = math.inf) -> list[str]:
         f"the capture of host {host} has no signals: none of its frames {why}"
         for host, why in sorted(found.without.items())
     ]
+    notes += found.doubts
     if count := sum(frames for level, frames in found.levels.items() if layers.is_placeholder(level)):
         notes.append(f"the captures have {count:,} frames {layers.PLACEHOLDER}")
     if found.strangers:
@@ -212,6 +220,8 @@ def heard(receiver: int, path: Path, began: float) -> Read:
     """The rows of one capture. Raises OSError."""
     rows: list[Row] = []
     stations: dict[str, int] = {}
+    sent_as: set[int] = set()  # the ids in what the capturing radio sent
+    seen: Counter[bytes] = Counter()  # headers of datagrams that it received, without the radio's retries
     damaged = furthest = 0  # `furthest`: how many of NEEDS the best frame met
     for packet in capture.packets(capture.parts(path, sys.maxsize)[0]):
         damaged += packet.fault is not None
@@ -222,15 +232,34 @@ def heard(receiver: int, path: Path, began: float) -> Read:
         if packet.fault == capture.GARBLED:
             continue
         snapped = packet.fault is None and len(packet.data) < (packet.length or 0)  # its signal is there all the same
+        is_sent = found.failed is not None and found.signal is None and found.kind != layers.RELAYED
+        if is_sent and (sender := _sender(found, receiver)) is not None:
+            sent_as.add(sender)
         if (found.fault and not snapped) or found.station is None or found.signal is None or packet.time is None:
             continue  # an acknowledgement names no sender; what the radio sent itself has no signal
         if found.kind != layers.RELAYED and (sender := _sender(found, stations.get(found.station))) is not None:
             stations[found.station] = sender
+            if found.payload and not found.retry and sender != receiver:
+                seen[found.payload[: datagrams.HEADER.layout.size]] += 1
         if stations.get(found.station, receiver) != receiver:  # a host's second radio hears the first, at its antenna
             rows.append(
                 (receiver, stations[found.station], packet.time / 1e9 - began, found.signal, found.rate, found.air or 0)
             )
-    return Read(rows, damaged, NEEDS[furthest])
+    return Read(rows, damaged, NEEDS[furthest], tuple(_doubts(receiver, sent_as, seen)))
+
+
+def _doubts(receiver: int, sent_as: set[int], seen: Counter[bytes]) -> Iterator[str]:
+    if sent_as and receiver not in sent_as:
+        yield (
+            f"the capture of host {receiver} was made by the radio of node {some(sorted(sent_as))}, by the frames that "
+            f"it sent: its signals count as host {receiver}'s; name it after that node"
+        )
+    least, share = LEAST_AGAIN
+    if (again := seen.total() - len(seen)) >= max(least, share * seen.total()):
+        yield (
+            f"the capture of host {receiver} repeats {again:,} of its {seen.total():,} datagrams although no radio "
+            "retransmitted them, as happens in merged captures: the signals count every copy"
+        )
 
 
 def _sender(found: layers.Layers, known: int | None) -> int | None:

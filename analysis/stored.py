@@ -22,7 +22,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 import node.schema as schema
-from analysis import ingest, lives
+from analysis import ingest, intact, lives
 from analysis.columns import DERIVED
 from analysis.errors import AnalysisError
 from analysis.frames import capture
@@ -61,6 +61,11 @@ def write_state(folder: Path, found: State) -> None:
         folder / STATE,
         json.dumps({"form": _form(), **{key: value for key, value in found.items() if key != "form"}}, indent=1) + "\n",
     )
+
+
+def seal(folder: Path) -> None:
+    """Keep the fingerprints of the tables that an analysis has made of the records."""
+    write_state(folder, json.loads((folder / STATE).read_bytes()) | {"drawn": intact.drawn(folder)})
 
 
 def _form() -> str:

@@ -202,11 +202,14 @@ def read(folder: Path) -> Table:
 def _check(rows: Sequence[Row]) -> None:
     """Raises ValueError for rows that no sweep writes, as in a table that was edited or joined with another."""
     seen = set()
+    values: dict[str, Mapping[str, Any]] = {}
     for row in rows:
         if not isinstance(row.setting, str) or not isinstance(row.seed, int):
             raise ValueError(f"found setting {row.setting!r} and seed {row.seed!r}, not a text and a whole number")
         if (row.setting, row.seed) in seen:
             raise ValueError(f"found seed {row.seed} of {row.setting} twice")
+        if values.setdefault(row.setting, row.values) != row.values:
+            raise ValueError(f"found the setting {row.setting} with different values")
         seen.add((row.setting, row.seed))
         for key, value in row.numbers.items():
             if not isinstance(value, int | float) or math.isinf(value):
@@ -215,6 +218,8 @@ def _check(rows: Sequence[Row]) -> None:
 
 def _edited(path: Path, written: str) -> bool:
     try:
-        return path.read_text() != written
-    except (OSError, ValueError):  # it is not there, or no text: nobody takes it for the table
+        return path.read_text(encoding="utf-8") != written
+    except OSError:  # it is not there: nobody takes it for the table
         return False
+    except ValueError:  # a spreadsheet saved it in another encoding
+        return True

@@ -24,15 +24,13 @@ from analysis.frames.air import BASE_RATE, DATA_RATE
 from analysis.frames.flat import Asked
 from analysis.frames.walk import doubled, doubts, notes, walk
 from analysis.run import Run
-from analysis.signals import ASTRAY
+from analysis.signals import ASTRAY, LEAST_AGAIN
 from topologies.problems import one_line
 
 NOTES = "notes.txt"  # beside the tables that --out writes
 MOST = job.FIRST - 1  # rows of a table that are printed
 MOST_ALIKE = 3  # notes of one kind
 NUMBER = re.compile("[0-9]+")  # a capture so named must not be taken for the node
-# datagrams that a capture has again, at least so many and this share: more than a damaged driver makes
-LEAST_AGAIN = (10, 0.1)
 TITLES = {
     "hearing": "Who heard whom (receiver: a capture or a node; said: beacons of the receiver that name the sender)",
     "airtime": "Airtime by message",

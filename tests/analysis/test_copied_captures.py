@@ -5,22 +5,28 @@ from __future__ import annotations
 import pytest
 
 from analysis import run as runs
+from analysis.findings import findings
 from analysis.frames import capture, show
 from analysis.local import Local
+from emulation import radiotap
 from tests.analysis import captures as made
 from tests.analysis.rundirs import Log
 
 BEACONS = [made.radiotap(1, made.hello(1, k, sequence=k % 16)) for k in range(60)]  # one a second
 
 
-def printed(tmp_path, name: str, data: bytes) -> str:
+def field(tmp_path, name: str, data: bytes) -> runs.Run:
     log = Log(2, 60.0, world="field")
     log.up(0, 1)
     log.manifest |= {"epoch": made.SECOND, "clocks": [{"node": 0, "by": "reference", "wrong": 0.0}]}
     path = log.write(tmp_path / "run")
     (path / "captures").mkdir()
     (path / "captures" / name).write_bytes(data)
-    return "\n".join(show.texts(Local(), runs.read(path), (), None))
+    return runs.read(path)
+
+
+def printed(tmp_path, name: str, data: bytes) -> str:
+    return "\n".join(show.texts(Local(), field(tmp_path, name, data), (), None))
 
 
 @pytest.mark.parametrize(("name", "start"), [("walk", 0), ("walk", 86_400), ("0", -30)])
@@ -52,3 +58,24 @@ def test_a_sniffer_alone_does_not_pass_for_agreement_with_the_records(tmp_path):
 def test_a_sniffer_alone_shows_nodes_that_are_not_of_the_run(tmp_path):
     text = printed(tmp_path, "walk.pcap", made.pcap([*BEACONS[:9], made.radiotap(7, made.hello(7, 1))], 127))
     assert "walk has datagrams of nodes that are not hosts of this run (7)" in text
+
+
+def sent_by(node: int) -> bytes:
+    return radiotap.sent_header(6_000_000, 5180, 0, False) + made.ieee802_11(node, made.hello(node, 1))
+
+
+@pytest.mark.parametrize(
+    ("frames", "note"),
+    [
+        ([sent_by(0), *BEACONS], ""),
+        ([sent_by(5), sent_by(0), *BEACONS], ""),  # the device had another id before
+        ([*BEACONS, *[made.radiotap(1, made.hello(1, 1), retry=True)] * 20], ""),
+        ([sent_by(5), *BEACONS], "the capture of host 0 was made by the radio of node 5"),
+        (BEACONS * 2, "the capture of host 0 repeats 60 of its 120 datagrams"),
+    ],
+    ids=["its own", "renamed", "retries", "another host's", "merged"],
+)
+def test_the_signals_say_that_a_capture_is_not_the_host_s_own(tmp_path, frames, note):
+    found = findings(Local(), field(tmp_path, "0.pcap", made.pcap(frames, 127, step=0.1)))
+    said = [one for one in found.notes if "capture" in one]
+    assert note in "".join(said) and len(said) == bool(note)

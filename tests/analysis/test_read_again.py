@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 import topologies
-from analysis import _save, clocks, over, sides, signals, stored, table
+from analysis import _save, clocks, over, seeds, sides, signals, stored, table
 from analysis import run as runs
 from analysis.errors import AnalysisError
 from analysis.findings import findings
@@ -194,3 +194,36 @@ def test_an_interrupt_leaves_nothing_although_tasks_go_on_writing(tmp_path, monk
         monkeypatch.setattr(os, "rmdir", overtaken)
         raise KeyboardInterrupt
     assert os.listdir(run.path) == before and not late
+
+
+@pytest.mark.parametrize("name", ["outcomes", "radio_links", "tree_links"])
+def test_a_table_of_another_run_makes_the_analysis_stale(two, tmp_path, name):
+    path = analysed(shutil.copytree(two[0], tmp_path / "run"))
+    other = analysed(chain(tmp_path / "other", seed=2, duration=31)) / "tables" / f"{name}.parquet"
+    assert sides._summary(runs.read(path), ()) is not None
+    (path / "tables" / other.name).rename(tmp_path / "old")
+    other.rename(path / "tables" / other.name)
+    assert "has changed since its analysis" in sides.caveats(runs.read(path))[0]
+
+
+@pytest.mark.parametrize("name", [sides.LOG, sides.TRACE])
+def test_runs_say_when_a_file_that_they_must_share_is_gone(two, tmp_path, name):
+    paths = [shutil.copytree(one, tmp_path / str(k)) for k, one in enumerate(two)]
+    (paths[0] / name).unlink(missing_ok=True)
+    for path in paths:
+        with (path / "scenario.toml").open("a") as file:
+            file.write(f'[replayed]\nfile = "{name}"\n')
+    assert f"{paths[0]} has no {name}" in "".join(seeds.samples([runs.read(path) for path in paths])[1])
+    assert "has no" not in "".join(seeds.samples([runs.read(path) for path in two])[1])
+
+
+@pytest.mark.parametrize("change", ["joined", "cp1252"])
+def test_the_table_of_a_study_is_held_against_itself(tmp_path, change):
+    rows = [table.Row("fast", {"k": k if change == "joined" else 1}, k, {"ratio": 1.0}, notes="±") for k in (1, 2)]
+    table.write(tmp_path, table.Table([table.Column("k", "", "", "")], rows))
+    if change == "joined":
+        with pytest.raises(AnalysisError, match="found the setting fast with different values"):
+            table.read(tmp_path)
+    else:  # as a spreadsheet saves it
+        (tmp_path / "runs.csv").write_text((tmp_path / "runs.csv").read_text().replace(",2,", ",3,"), change)
+        assert table.read(tmp_path).edited

@@ -64,7 +64,7 @@ def capture(path: Path, frames, nano: bool = True) -> Path:
 
 
 def heard(receiver: int, path: Path, began: float) -> list[tuple]:
-    rows, damaged, _ = signals.heard(receiver, path, began)
+    rows, damaged, *_ = signals.heard(receiver, path, began)
     assert not damaged
     return rows
 
@@ -235,7 +235,7 @@ def test_a_capture_that_breaks_off_says_so_and_counts_what_can_be_read(tmp_path,
     assert [row[1] for row in heard(1, path, 0.0)] == [7, 7, 9]
     for cut in (5, 20, len(bytes(FRAMES[2])) + 10):
         path.write_bytes(whole[:-cut])
-        rows, damaged, why_none = signals.heard(1, path, 0.0)
+        rows, damaged, why_none, _ = signals.heard(1, path, 0.0)
         assert ([row[1] for row in rows][:2], damaged, why_none) == ([7, 7], 1, signals.NEEDS[-1]), cut
     path.write_bytes(gzip.compress(whole)[:-9])
     assert signals.heard(1, path, 0.0)[1] == 1
@@ -293,4 +293,4 @@ def test_files_that_are_no_captures_of_hosts_are_named(tmp_path):
     assert "radiotap" in said["2.pcap"] and all(
         "its name" in said[name] for name in ("3.pcap", "00.pcap", "0 copy.pcap", "walk.pcap.gz")
     )
-    assert signals.heard(1, captures[1], 0.0) == ([], 0, "has a radiotap header")
+    assert signals.heard(1, captures[1], 0.0) == ([], 0, "has a radiotap header", ())
