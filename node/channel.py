@@ -208,6 +208,8 @@ class Channel:
         self.objected = False  # to a CLAIM of the far end
         self.claims = 0  # CLAIMs still to send
         self.claim_timer: Timer | None = None
+        self.hurried = 0  # with a key: a CLAIM has followed all lower sequence numbers
+        self.answering = False  # a CLAIM of the far end, likewise
         # receiving
         self.expected = 0
         self.held: dict[int, Carrier] = {}  # came before its turn; at most SPAN, a datagram each

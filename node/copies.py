@@ -10,6 +10,9 @@ one datagram per timeout. So a node that has to repeat itself again and again al
 the neighbor in between. One that has left is silent. A stranger cannot make it seem so: a repetition asks for a copy of
 its answer.
 
+He can also pass all unicasts on, but slowly. A radio keeps the order, or nearly so. So a unicast that comes long after
+a later broadcast counts as missing, too. Beacons are such broadcasts, and `hurry` adds some.
+
 On a link that is merely weak, the radio's own repetitions make the unicast the better of the two. It is left out only
 for a challenge or reply beyond the station's rate.
 """
@@ -17,10 +20,11 @@ for a challenge or reply beyond the station's rate.
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from node import wire
 from node.bucket import Bucket
+from node.challenge import WINDOW
 from node.environment import Runtime
 from node.ids import NodeId
 from node.memory import Memory
@@ -28,6 +32,8 @@ from node.memory import Memory
 REMEMBERED = 1024  # neighbors
 LASTS = 2.5  # s of copies after requests, and of requests after a missing unicast; a device asks its broker more often
 BRIEFLY = 0.25  # s of copies after a single request, which a collision may have caused: enough for the answer
+LATE = 0.05  # s by which a broadcast may overtake a unicast; real radios have several queues
+NOTED = 8  # broadcasts of one neighbor within that time
 BAD_LUCK = 8, 0.05  # missing unicasts of one neighbor that are not recorded: at once, and per second
 RECORD_PAUSE = 60.0  # s between two records about one neighbor
 
@@ -39,8 +45,18 @@ class _Neighbor:
     repeated_at: float = -math.inf  # when we last repeated a unicast to it
     heard_since: bool = False  # since that repetition
     served_until: float = -math.inf  # with copies
-    missed_at: float = -math.inf  # when a copy last came without its unicast
+    missed_at: float = -math.inf  # when a copy last came without its unicast, or a unicast came late
     recorded_at: float = -math.inf
+    broadcasts: list[tuple[int, float]] = field(default_factory=list)  # counter and arrival, of the latest LATE s
+    due: int = 0  # the counter of the broadcast before those
+
+    def is_late(self, counter: int, broadcast: bool, now: float) -> bool:
+        """Note a datagram; whether it is a unicast that a broadcast has overtaken by more than LATE."""
+        while self.broadcasts and now - self.broadcasts[0][1] >= LATE:
+            self.due = self.broadcasts.pop(0)[0]
+        if broadcast and len(self.broadcasts) < NOTED:
+            self.broadcasts.append((counter, now))
+        return not broadcast and 0 < self.due - counter < WINDOW  # a number beyond that was of another life, or forged
 
 
 class Copies:
@@ -68,18 +84,18 @@ class Copies:
         self._neighbors.remember(node, neighbor)
         return neighbor
 
-    def accepted(self, sender: NodeId, flags: int) -> None:
-        """Note a new datagram from a proven life, and its header's flags."""
-        if known := self._neighbors.get(sender):
-            known.heard_since = True
-        if not flags & (wire.COPY | wire.ASKING):
-            return
+    def accepted(self, sender: NodeId, counter: int, flags: int) -> None:
+        """Note a new datagram from a proven life, by its header."""
         now, neighbor = self._env.now(), self._neighbor(sender)
+        neighbor.heard_since = True
+        late = neighbor.is_late(counter, not flags & wire.ADDRESSED, now)
+        if late:
+            self.once(sender, asking=True)  # or he would hold back the request, too
         if flags & wire.ASKING:
             lasts = LASTS if now - neighbor.asked_at < LASTS else BRIEFLY
             neighbor.served_until = max(neighbor.served_until, now + lasts)
             neighbor.asked_at = now
-        if flags & wire.COPY:
+        if late or flags & wire.COPY:
             neighbor.missed_at = now
             if not neighbor.luck.take(1, now) and now - neighbor.recorded_at >= RECORD_PAUSE:
                 neighbor.recorded_at = now

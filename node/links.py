@@ -31,6 +31,7 @@ from node.airtime import broadcast_is_cheaper
 from node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
 from node.channel import MOST_TRIES, PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel, take_ready
 from node.event import event_in
+from node.hurry import Hurry
 from node.ids import LinkId, NodeId, Peer
 from node.intake import Intake
 from node.memory import Memory
@@ -78,6 +79,7 @@ class Links:
         self.intake = Intake(self._env)
         self.drops: Spool[str] = Spool(self._env)  # the ids of events that were lost with their link
         self._resuming = Turnstile(self._env)
+        self._hurry = Hurry(station)
         self._flush_set = False
         self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
@@ -333,6 +335,7 @@ class Links:
     # ---- time -------------------------------------------------------------------------------
     def _set_timer(self, channel: Channel) -> None:
         """Have the timer run no later than the deadline; it is not moved back at each ACK, it looks again."""
+        self._hurry.watch(channel)
         deadline = channel.deadline()
         if channel.closed or deadline is None:
             return
@@ -488,6 +491,8 @@ class Links:
             if not channel.objected:
                 channel.objected = True
                 self._env.call_later(1.5 * self._config.hello_interval, lambda: self._forged(channel))
+        elif channel is not None:
+            self._hurry.claimed(channel)
 
     def _watch_gap(self, channel: Channel) -> None:
         """Wait until the far end must have filled the gap or given up."""

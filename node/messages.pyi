@@ -172,7 +172,7 @@ class _Claim(NamedTuple):
     acknowledged: int  # all lower sequence numbers were acknowledged
 
 class Claim(_Claim, Message):
-    """What the sender holds to be acknowledged on a link. It is broadcast, so that nobody can divert it, and only while somebody else may be sending in the far end's name."""
+    """What the sender holds to be acknowledged on a link. It is broadcast, so that nobody can divert it. Without a key, it is sent while somebody else may be sending in the far end's name. With a key, it is sent when a channel is slow, and asks for an ACK by broadcast."""
 
 class _Lack(NamedTuple):
     to: NodeId  # far end of the link

@@ -117,7 +117,7 @@ class Station:
             admitted = self._challenges.admit(opened, source, flags)
             if admitted is None:
                 return None
-            self._copies.accepted(sender.node, flags)
+            self._copies.accepted(sender.node, counter, flags)
             opened = wire.Datagram(sender, counter, admitted)
         if not heard(sender, counter, source):
             self.dropped("own" if sender.node == self.me.node else "stale")

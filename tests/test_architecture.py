@@ -81,6 +81,7 @@ NOUNS = {
     "node.binding",
     "node.bucket",
     "node.footprint",
+    "node.hurry",
     "node.intake",
     "node.channel",
     "node.config",

@@ -1,0 +1,55 @@
+"""With a group key: keeps a stranger from slowing a channel down by holding its unicasts back.
+
+He can pass them on one by one, each just before the timeout. Nothing is then repeated, so no copies begin. An honest
+link can be as slow, and copies would choke it. But its radio keeps the order, and he cannot hold back a broadcast.
+
+So a sender whose messages wait broadcasts a CLAIM, once per window. Unicasts that come long after it count as missing
+(`copies`). The far end answers with an ACK by broadcast, because he can hold back acknowledgements, too.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from node import wire
+from node.channel import Channel
+from node.copies import LATE
+from node.seams import Radio
+
+WAIT = 0.05  # s for which the oldest message may be unacknowledged while others wait for the window
+
+
+class Hurry:
+    """Without a key it does nothing."""
+
+    def __init__(self, station: Radio) -> None:
+        self._station, self._env = station, station.env
+
+    def watch(self, channel: Channel) -> None:
+        """The channel has sent something, or had an acknowledgement."""
+        if not self._station.keyed or channel.closed or channel.claim_timer is not None or not channel.flights:
+            return
+        oldest = next(iter(channel.flights.values()))
+        if oldest.tries > 1 or oldest.sequence < channel.hurried:  # a repetition has had a copy
+            return
+        left = oldest.first_at + (WAIT if channel.queue else self._station.config.rto_max) - self._env.now()
+        if left < 1e-9:
+            channel.hurried = channel.next_sequence
+            self._station.broadcast(wire.Claim(channel.far, channel.link.nonce, channel.floor))
+        elif channel.queue:
+            channel.claim_timer = self._env.call_later(left, partial(self._look, channel))
+
+    def _look(self, channel: Channel) -> None:
+        channel.claim_timer = None
+        self.watch(channel)
+
+    def claimed(self, channel: Channel) -> None:
+        """A CLAIM has come. The answer waits for all that is not late."""
+        if self._station.keyed and not channel.answering:
+            channel.answering = True
+            self._env.call_later(LATE, partial(self._answer, channel))
+
+    def _answer(self, channel: Channel) -> None:
+        channel.answering = False
+        if not channel.closed:
+            self._station.broadcast(channel.acknowledgement())

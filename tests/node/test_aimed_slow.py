@@ -1,0 +1,114 @@
+"""A stranger against a key diverts a link's unicasts and passes all of them on, but slowly."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+
+import pytest
+
+from node import copies, wire
+from tests.node.roaming_world import World
+
+DATA, ACKS = (0, 1), (1, 0)  # who sends the diverted unicasts, and to whom
+
+
+class Slowed(World):
+    """Host 0 publishes, and broker or device 1 subscribes; or the other way round."""
+
+    def __init__(self, devices: int = 0, publisher: int = 0) -> None:
+        super().__init__(2 - devices, devices, delay=0.0, secret="emulated")
+        self.publisher = publisher
+        for device in self.devices:
+            self.hear(device, [0])
+        self.subscribe(1 - publisher, 'kind = "a"')
+        self.run(6.0)
+        self.records.clear()
+
+    def divert(self, sender: int, to: int, overtaken: Callable[[], object] = lambda: None) -> deque:
+        """Returns the channel's held unicasts; a call passes one on. `overtaken()` is called at each broadcast."""
+        node, held = self.sim.brokers[to], deque()
+        received = node.datagram_received
+
+        def heard(datagram: bytes, *rest: object) -> bool:
+            if wire.flags_of(datagram) & (wire.ADDRESSED | wire.COPY) != wire.ADDRESSED:
+                overtaken()
+            elif type(wire.decode(datagram, True).messages[0]) in (wire.Data, wire.Ack):
+                held.append(partial(received, datagram, *rest))
+                return False
+            return received(datagram, *rest)
+
+        node.datagram_received = heard
+        return held
+
+    def drip(self, sender: int, to: int) -> None:
+        """One unicast at a time, as late as the timeout allows. He can compute that from what he hears."""
+        held, last = self.divert(sender, to), self.clock.time
+
+        def look() -> None:
+            nonlocal last
+            now = self.clock.time
+            deadlines = [one.deadline() or now for one in self.sim.brokers[self.publisher].links._links.values()]
+            if held and (now - last > 0.25 or now - last > 0.105 and now > min(deadlines, default=now) - 0.115):
+                while held and not held.popleft()():
+                    pass
+                last = now
+
+        self.every(0.005, look, float("inf"))
+
+    def batch(self, sender: int, to: int) -> None:
+        """All unicasts at once, just before they would be late or time out."""
+
+        def release(many: int) -> None:
+            for _ in range(many):
+                held.popleft()()
+
+        def overtaken() -> None:
+            due = [*held]
+            self.clock.call_at(self.clock.time + 0.9 * copies.LATE, lambda: release(sum(one in held for one in due)))
+
+        def look() -> None:
+            for one in self.sim.brokers[self.publisher].links._links.values():
+                if one.flights and self.clock.time > one.deadline() - 0.02:
+                    release(len(held))
+
+        held = self.divert(sender, to, overtaken)
+        self.every(0.01, look, float("inf"))
+
+    def longest_delay(self, rate: int, seconds: int) -> float:
+        """Of a stream of events, s; infinite if one is still missing a second after the last."""
+        for _ in range(rate * seconds):
+            self.publish(self.publisher, kind="a")
+            self.run(1 / rate)
+        self.run(1.0)
+        got = {event: at for at, event in self.delivered[1 - self.publisher]}
+        return max(got.get(event, float("inf")) - at for event, (at, *_) in self.published.items())
+
+
+@pytest.mark.parametrize("devices, publisher", [(0, 0), (1, 0), (1, 1)], ids=["brokers", "to", "from a device"])
+def test_unicasts_that_come_one_by_one_do_not_hold_up_events(devices, publisher):
+    world = Slowed(devices, publisher)
+    world.drip(publisher, 1 - publisher)
+    assert world.longest_delay(10, 8) < 1.0
+    assert not world.kinds("link_lost") and not world.kinds("moved_out")
+
+
+@pytest.mark.parametrize("pairs", [[DATA], [ACKS], [DATA, ACKS]], ids=["data", "acknowledgements", "both"])
+def test_a_stranger_who_is_never_late_lets_several_windows_a_second_pass(pairs):
+    world = Slowed()
+    for pair in pairs:
+        world.batch(*pair)
+    assert world.longest_delay(200, 3) < 1.0 and not world.kinds("link_lost")
+
+
+def test_an_honest_link_that_is_full_repeats_nothing_and_sends_one_claim_for_a_window():
+    world = Slowed()
+    world.sim.medium._rates[False] = world.sim.medium._rates[True]
+    for _ in range(160):
+        world.publish(0, kind="a", text="x" * 900)
+    world.run(3.0)
+    world.sim.brokers[0].flush_records()
+    sent = [row for _, host, _, fields in world.kinds("traffic") for row in fields["sent"] if host == 0]
+    count = {kind: sum(row["messages"] for row in sent if row["type"] == kind) for kind in ("EVENT", "CLAIM")}
+    assert len(world.got(1)) == count["EVENT"] == 160 and 0 < count["CLAIM"] <= 160 / 32
