@@ -25,6 +25,9 @@ class NodeConfig(Keys):
 
     def faults(self) -> Iterator[Finding]:
         """(key, found, expected) for each invalid value."""
+        for name, key in config.keys().items():  # a program may give anything
+            if (kind := type(getattr(self, name))) is not key.python and (kind, key.python) != (int, float):
+                return iter([(name, kind.__name__, key.python.__name__)])
         return config.faults(asdict(self))
 
     def mismatches(self) -> Iterator[Finding]:

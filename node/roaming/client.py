@@ -13,12 +13,14 @@ runs in its own thread over `node.shell.radio`; programs may call it from any ot
 
 from __future__ import annotations
 
+import logging
 import math
 import os
 import queue
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from random import SystemRandom
@@ -35,8 +37,9 @@ from node.filters import FilterError
 from node.ids import NodeId
 from node.roaming.device import Device
 from node.roaming.proofs import KEY_BYTES
+from node.schema.doubts import doubts
 from node.schema.outside import OutsideError
-from node.settings import Settings
+from node.settings import Settings, clash, fault
 from node.shell import DaemonError, keyfile
 from node.shell import roster as rosters
 from node.shell.epoch import next_epoch, random_epoch
@@ -47,6 +50,7 @@ from node.signing import Signing
 
 T = TypeVar("T")
 NAME = "app"  # of the one client of this device, in its records
+_LOG = logging.getLogger("roamcast")
 
 
 class RoamingClient:
@@ -82,11 +86,12 @@ class RoamingClient:
             raise ClientError("address: found together with interface; give only one of the two")
         if state is not None and id is None:
             raise ClientError("state belongs to one device: give its id, too")
-        if config is not None and config.advertisements == "on":
-            raise ClientError(
-                'config: found advertisements = "on", with which brokers serve no roaming clients; use "off" everywhere'
-            )
-        if keys is not None and config is not None and config.secret:
+        paths = {"keys": keys, "state": state, "records": records, "signing_key": signing_key, "roster": roster}
+        given = {"id": id, "interface": interface, "address": address, "port": port, **paths}
+        if wrong := fault(given) or clash(given):
+            raise ClientError(f"{wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
+        _check(config := config or NodeConfig())
+        if keys is not None and config.secret:
             raise ClientError("keys: found together with config.secret; give only one of the two")
         try:
             ring = None if keys is None else keyfile.read(Path(keys))
@@ -101,9 +106,9 @@ class RoamingClient:
             interface,
             address,
             port=port,
-            config=config or NodeConfig(),
+            config=config,
             keys=ring,
-            signing=_signing(id, config or NodeConfig(), ring is not None, signing_key, roster),
+            signing=_signing(id, config, ring is not None, signing_key, roster),
             records=None if records is None else Path(records),
         )
         self._up = threading.Event()
@@ -171,6 +176,7 @@ class RoamingClient:
             try:
                 event = self.receive()
             except ClientError:
+                self._alive()
                 return
             if event is not None:
                 yield event
@@ -194,7 +200,7 @@ class RoamingClient:
         return self._do(lambda: self._device.unsent)
 
     def close(self) -> None:
-        """Leave for good: the broker forgets the device and its buffered events."""
+        """Leave for good: the broker forgets the device and its buffered events. `unsent` events log a warning."""
         try:
             self._do(self._ending.cancel)
         except ClientError:
@@ -249,6 +255,8 @@ class RoamingClient:
             nursery.start_soon(self._radio.follow, port.tick)
             self._up.set()
         port.tick()
+        if unsent := self._device.unsent:
+            _LOG.warning("closed with %d events that no broker is known to have; wait until `unsent` is 0", unsent)
         self._device.stop()
         port.records.close()
 
@@ -287,6 +295,18 @@ class RoamingClient:
     def _alive(self) -> None:
         if self._failure is not None:
             raise ClientError(f"the device has failed: {self._failure}") from self._failure
+
+
+def _check(config: NodeConfig) -> None:
+    """Judge a configuration as a node's file is judged. Raises ClientError, and logs doubts."""
+    for key, found, cure in config.faults():
+        raise ClientError(f"config.{key}: found {found}; it takes {cure}")
+    for key, needed in (("advertisements", "off"), ("tree", "maodv")):
+        if (value := getattr(config, key)) != needed:
+            found = f'{key} = "{value}", with which brokers serve no roaming clients'
+            raise ClientError(f'config: found {found}; use "{needed}" everywhere')
+    for key, told in doubts(asdict(config), roaming=True):
+        _LOG.warning("config.%s: %s", key, told)
 
 
 def _signing(

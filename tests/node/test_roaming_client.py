@@ -15,6 +15,7 @@ import pytest
 from emulation import addresses
 from emulation.linux import kernel, netlink
 from node.client import ClientError
+from node.config import NodeConfig
 from node.roaming.client import RoamingClient, _identity
 from node.shell import DaemonError
 from node.shell.locks import Lock
@@ -27,6 +28,52 @@ def test_it_says_what_is_wrong(tmp_path):
         RoamingClient("nosuch0", id=70)
     with pytest.raises(ClientError, match="give its id, too"):
         RoamingClient("lo", state=tmp_path / "device.json")
+
+
+@pytest.mark.parametrize(
+    ("given", "told"),
+    [
+        ({"config": NodeConfig(roam_margin=30)}, "config.roam_margin: found 30; it takes a number from 0 to 1"),
+        ({"config": NodeConfig(retransmission="false")}, "config.retransmission: found str; it takes bool"),
+        ({"config": NodeConfig(advertisements=True)}, "config.advertisements: found bool; it takes str"),
+        ({"config": NodeConfig(tree="none", strategy="flood")}, 'config: found tree = "none", with which brokers'),
+        ({"port": 0}, "port: found 0; it takes a number from 1"),
+        ({"id": -1}, "id: found -1; it takes a number from 0"),
+        ({"records": "~/a.jsonl"}, "records: found '~/a.jsonl'; it takes a literal path"),
+        ({"id": 7, "records": "a", "state": "./a"}, "state: found ./a; it takes another path than records"),
+    ],
+)
+def test_it_refuses_what_a_node_refuses(tmp_path, monkeypatch, given, told):
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(ClientError, match=told):
+        RoamingClient("nosuch0", **given)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_it_has_a_nodes_doubts(caplog):
+    with pytest.raises(ClientError, match="no interface"):
+        RoamingClient("nosuch0", config=NodeConfig(secret="/etc/roamcast/group.key", roam_dwell=3))
+    [told] = caplog.messages
+    assert told.startswith("config.secret: looks like a path")
+
+
+@as_root
+def test_it_tells_of_events_that_it_takes_with_it_and_of_its_failure(caplog):
+    def walk() -> None:
+        tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
+        netlink.set_up(7)
+        for events in (0, 2):
+            with RoamingClient(addresses.INTERFACE, id=7) as client:
+                for _ in range(events):
+                    client.publish({"a": 1})
+            client.close()
+        os.close(tap)
+        assert caplog.messages == ["closed with 2 events that no broker is known to have; wait until `unsent` is 0"]
+        assert list(client) == []
+        client._failure = OSError("no more")
+        list(client)
+
+    assert elsewhere(walk) == "ClientError: the device has failed: no more"
 
 
 def test_a_device_is_known_again_by_its_state(tmp_path):
