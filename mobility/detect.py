@@ -96,9 +96,16 @@ def side_files(path: Path) -> list[Path]:
     return [name for name in dict.fromkeys(names) if name is not None and name != path and os.path.isfile(name)]
 
 
+def followed(path: Path) -> Path:
+    """The target of a link, if only the target has side files; or else the path itself. Raises TraceError."""
+    if os.path.islink(path) and os.path.isfile(path) and not side_files(path) and side_files(path.resolve()):
+        return path.resolve()
+    return path
+
+
 def files_of(path: Path) -> list[Path]:
     """Every file that reading a trace may depend on. Raises TraceError."""
-    return _listing(path) if os.path.isdir(path) else [path, *side_files(path)]
+    return _listing(path) if os.path.isdir(path) else [path, *side_files(followed(path))]
 
 
 def _matching(head: Head, match: Match) -> list[Format]:

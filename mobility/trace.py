@@ -34,6 +34,7 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     """
     path = Path(path)
     chosen = _named(path, format or detect.format_of(path))
+    path = detect.followed(path) if chosen.side_files else path
     checked = _options(path, options)
     for name, cure in misplaced(chosen.name, checked):
         raise TraceError(path, None, f"found {name} for a trace in {chosen.name}; {cure}")

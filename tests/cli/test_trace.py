@@ -85,6 +85,25 @@ def test_the_units_that_were_assumed_are_said_wherever_a_trace_is_used(trace, tm
     assert dict(setting.facts(run.read(tmp_path / "run")))["units of the trace"] == said
 
 
+def test_a_link_to_a_trace_is_read_with_the_side_files_of_its_target_unless_it_has_its_own(trace, tmp_path):
+    (tmp_path / "far").mkdir()
+    (tmp_path / "far" / "x.movements").write_text("0 1 1 10 5 5\n")
+    (tmp_path / "far" / "x.params").write_text("duration=600\n")
+    (tmp_path / "link.movements").symlink_to("far/x.movements")
+    assert row(trace("inspect", "link.movements").stdout, "duration")[0] == "600"
+    assert "change the input" in trace("convert", "link.movements", "far/x.params", "--to", "csv").stderr
+    (tmp_path / "link.params").write_text("duration=70\n")
+    assert row(trace("inspect", "link.movements").stdout, "duration")[0] == "70"
+
+
+@pytest.mark.parametrize("words", [["inspect"], ["contacts"], ["convert", "x.conn"]], ids=" ".join)
+def test_a_doubled_trace_gets_the_note_that_a_run_gives(trace, tmp_path, words):
+    for copies in (1, 2):
+        (tmp_path / "x.movements").write_text("0 1 1 10 5 5\n0 9 9 10 7 7\n" * copies)
+        done = trace(words[0], "x.movements", *words[1:], "--range", 10)
+        assert ("2 of 4 hosts move exactly like" in done.stdout + done.stderr) == (copies == 2)
+
+
 def test_a_contact_trace_in_unix_time_has_statistics():
     links = np.array([(0, 1, 1e9, 1e9 + 10), (0, 1, 1e9 + 30, 1e9 + 40)], mobility.CONTACT)
     movement = mobility.Movement.of_contacts("abc", links, 1e9 + 40)

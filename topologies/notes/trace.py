@@ -11,6 +11,7 @@ import numpy as np
 
 from mobility import Movement, TraceError, Trajectory, tail
 from mobility.geo import Origin, axes_doubt
+from mobility.statistics import twins
 from topologies import publications
 from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
 from topologies.problems import one_line, show
@@ -56,7 +57,7 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     yield from _two_clocks(scenario, start)
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
     yield from (f"mobility.trace: {note}" for note in _ways(moved))
-    yield from (f"mobility.trace: {note}" for note in (*_twins(moved), *_own_origins(whole), *_two_sites(whole)))
+    yield from (f"mobility.trace: {note}" for note in (*twins(moved), *_own_origins(whole), *_two_sites(whole)))
 
 
 def _is_copy(motion: Trace) -> bool:
@@ -81,7 +82,7 @@ def _modelled(scenario: Scenario) -> Iterator[str]:
         )
     if not scenario.run.is_short:
         yield from _times(whole, 0.0, scenario.run.duration)
-    yield from (*_ways(moved), *_twins(moved))
+    yield from (*_ways(moved), *twins(moved))
 
 
 def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
@@ -216,23 +217,6 @@ def _at_the_start(names: list[str], whole: Movement, start: float) -> Iterator[s
         yield (
             f"{len(two)} of {len(names)} hosts {'has' if len(two) == 1 else 'have'} two places at {start:.15g} s, "
             f"when the run begins (the first: host {two[0]}): the last place is used"
-        )
-
-
-def _twins(moved: Movement) -> Iterator[str]:
-    """Hosts that go the same way all the time: a line twice, more likely than two hosts."""
-    if moved.links is not None:
-        return
-    first: dict[bytes, str] = {}
-    twins = []
-    for name, way in zip(moved.names, moved.trajectories):
-        same = first.setdefault(way.times.tobytes() + way.points.tobytes() + way.lives.tobytes(), name)
-        if same != name and len(way.lives):
-            twins.append((name, same))
-    if twins:
-        yield (
-            f"{len(twins)} of {len(moved)} hosts {'moves' if len(twins) == 1 else 'move'} exactly like another host "
-            f"(the first: host {twins[0][0]}, like host {twins[0][1]})"
         )
 
 
