@@ -4,6 +4,7 @@ small."""
 from __future__ import annotations
 
 import math
+import shutil
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -11,7 +12,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 import pyarrow as pa
 
-from analysis import records
+from analysis import copies, records
 from analysis.errors import AnalysisError
 from analysis.local import Context
 from analysis.portion import COUNTED, KEPT, STEP, Piece, gather
@@ -41,13 +42,16 @@ class Ingest(NamedTuple):
     # node -> how often its reports on traffic pause too long, and how long (s) at most
     holes: dict[int, tuple[int, float]]
     odd: dict[str, int]  # how fields are not those of their kind, as "KIND has FIELD" -> in how many records
+    copied: dict[str, int]  # file -> its lines that repeat earlier ones, and were left out
+    doubled: dict[str, int]  # file -> its deliveries that stand twice in one instant, and were kept
 
 
 def ingest(context: Context, logs: Sequence[Path], out: Path, pause: float = math.inf) -> Ingest:
     """Read log files, named N.jsonl by their node or world.jsonl, and write `out`/KIND.parquet for each kind met.
 
     `pause`: s between two reports of a host on its traffic, of more than which it is told.
-    One job. Each task writes its part of every table; nothing of the lines goes through Java. Raises AnalysisError.
+    One job, and a second where lines were copied. Each task writes its part of every table; nothing of
+    the lines goes through Java. Raises AnalysisError.
     """
     return whole(read(context, logs, out, pause), logs, pause)
 
@@ -58,13 +62,24 @@ def read(context: Context, logs: Sequence[Path], out: Path, pause: float = math.
         if not path.is_file():
             raise AnalysisError(f"{path}: not a file; the records of a run are plain files, so remove it")
     tasks = _portions(logs, context.defaultParallelism)
+    if not tasks:
+        return []
+    handed = _job(context, tasks, out, pause)
+    tasks, counts = copies.search(tasks, [told["telling"] for told in handed if "telling" in told])
+    if any(piece.copies for pieces in tasks for piece in pieces):
+        for kind in records.schemas():  # a task may have no record of some kind left
+            shutil.rmtree(out / f"{kind}.parquet", ignore_errors=True)
+        handed = _job(context, tasks, out, pause)
+    handed[0]["copies"] = counts
+    return [{name: table for name, table in told.items() if name != "telling"} for told in handed]
+
+
+def _job(context: Context, tasks: list[list[Piece]], out: Path, pause: float) -> list[dict[str, pa.Table]]:
     folder = str(out.resolve())
     return (
         context.parallelize(tasks, len(tasks))
         .mapPartitionsWithIndex(lambda part, own: [gather(part, pieces, folder, pause) for pieces in own])
         .collect()
-        if tasks
-        else []
     )
 
 
@@ -127,7 +142,9 @@ def _put_together(handed: list[dict[str, pa.Table]], torn: int) -> Ingest:
             ]
         ),
     )
-    found["file"] = [records.WORLD if owner < 0 else f"{owner}.jsonl" for owner in found["owner"]]
+    again = whole("copies", copies.COUNTS)
+    for rows in (found, again):
+        rows["file"] = [records.WORLD if owner < 0 else f"{owner}.jsonl" for owner in rows["owner"]]
     good, astray = found[found["kind"].notna()], found[found["astray"]]
     bad = found[found["kind"].isna() & ~found["astray"]]
     odd = whole("odd", pa.schema([("what", pa.string()), ("n", pa.int64())]))
@@ -154,6 +171,8 @@ def _put_together(handed: list[dict[str, pa.Table]], torn: int) -> Ingest:
             for node, of in good[good["holes"] > 0].groupby("node")
         },
         {what: int(n) for what, n in odd.groupby("what")["n"].sum().items()},
+        _sums(again[again["copies"] > 0], "copies"),
+        _sums(again[again["doubtful"] > 0], "doubtful"),
     )
 
 

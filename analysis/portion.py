@@ -7,6 +7,8 @@ the kinds of KEPT whole, `found` (what the lines were), `segments` (lives.py), s
 from __future__ import annotations
 
 import math
+import zlib
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -19,6 +21,7 @@ import pyarrow.parquet as pq
 
 from analysis import records
 from analysis.records import Lines, Parsed
+from node.schema.copies import FAULTY, ONCE
 
 BLOCK = 8 << 20  # bytes of lines that are parsed at once
 LONGEST = 16 << 20  # bytes of a line; what goes on for longer is no record
@@ -83,6 +86,7 @@ class Piece(NamedTuple):
     owner: int  # the node whose file it is, -1 for the world
     start: int
     end: int
+    copies: frozenset[int] = frozenset()  # which of these lines are passed over (copies.py)
 
 
 def gather(part: int, pieces: list[Piece], out: str, pause: float = math.inf) -> dict[str, pa.Table]:
@@ -95,12 +99,13 @@ def gather(part: int, pieces: list[Piece], out: str, pause: float = math.inf) ->
     before = mark = (records.MOST_NODES + 1, 0.0)
     writers: dict[str, pq.ParquetWriter] = {}
     with ExitStack() as opened:
-        for lines in _blocks(pieces):
+        for lines in blocks(pieces):
             parsed = records.parse(lines)
             back, before = _steps_back(lines, parsed, before)
             hole, mark = _holes(lines, parsed, mark, pause)
             for name, table in (*_handed(lines, parsed, back, hole), ("seams", _seam(lines, parsed))):
                 told.setdefault(name, []).append(table)
+            told.setdefault("telling", []).append(telling(lines, parsed))
             for kind, table in parsed.tables.items():
                 if kind not in writers:
                     folder = Path(out) / f"{kind}.parquet"
@@ -111,16 +116,19 @@ def gather(part: int, pieces: list[Piece], out: str, pause: float = math.inf) ->
     return {name: pa.concat_tables(tables) for name, tables in told.items()}
 
 
-def _blocks(pieces: list[Piece]) -> Iterator[Lines]:
+def blocks(pieces: list[Piece]) -> Iterator[Lines]:
     """The lines of the pieces in order, as many together as are worth parsing; empty ones are passed over."""
     text: list[bytes] = []
     where: list[tuple[Piece, int, int]] = []  # piece, its first row here, how many
     size = 0
     for piece in pieces:
-        row = 0
+        row, read = 0, 0
         for chunk in _chunks(piece):
             # the white space of JSON, no form feed
             found = [line for raw in chunk.split(b"\n") if (line := raw.strip(b" \t\r"))]
+            read, first = read + len(found), read
+            if piece.copies:
+                found = [line for k, line in enumerate(found, first) if k not in piece.copies]
             text += found
             where.append((piece, row, len(found)))
             row += len(found)
@@ -223,6 +231,23 @@ def _seam(lines: Lines, parsed: Parsed) -> pa.Table:
             "traffic": pa.array((parsed.kind[at] == MARKS[0]).tolist(), pa.bool_()),
         }
     )
+
+
+def telling(lines: Lines, parsed: Parsed) -> pa.Table:
+    """The records of a block that can show copies in their file (copies.py): those around a step back, those that
+    stand twice, and those at its ends. `owner`, `t`, and a `sum` of the text; -1 where equal lines are sound."""
+    rows = np.flatnonzero(parsed.kind.astype(bool))
+    t, owner, single = parsed.t[rows], lines.owner[rows], ONCE | FAULTY
+    text = [
+        line if kind in single else b"" for line, kind in zip(lines.text, parsed.kind.tolist(), strict=True) if kind
+    ]
+    shows = np.isin(t, [*t[:1], *t[-1:]])
+    back = np.flatnonzero((np.diff(t) < 0) & (np.diff(owner) == 0))
+    shows[back] = shows[back + 1] = True
+    if twice := {line for line, times in Counter(text).items() if times > 1 and line}:
+        shows |= [line in twice for line in text]
+    sums = [zlib.crc32(text[k]) if text[k] else -1 for k in np.flatnonzero(shows)]
+    return pa.table({"owner": owner[shows], "t": t[shows], "sum": pa.array(sums, pa.int64())})
 
 
 def _handed(lines: Lines, parsed: Parsed, back: np.ndarray, hole: np.ndarray) -> Iterator[tuple[str, pa.Table]]:

@@ -46,6 +46,15 @@ def about_logs(run: Run, found: Ingest) -> list[str]:
             for file, nodes in sorted(found.astray.items())
         ]
         notes.append(f"{found.strayed} lines are in another node's file and were left out: {some(told)}")
+    if found.copied:
+        told = [f"{file} ({lines})" for file, lines in sorted(found.copied.items())]
+        notes.append(f"lines that repeat earlier ones, as after a bad copy, were left out: {some(told)}")
+    if found.doubled:
+        told = [f"{file} ({lines})" for file, lines in sorted(found.doubled.items())]
+        notes.append(
+            f"deliveries stand twice at one instant in {some(told)}: both count, because a node that delivers twice "
+            "writes the same lines as a bad copy"
+        )
     if found.back:
         told = [f"{file} ({times} times)" for file, times in sorted(found.back.items())]
         notes.append(

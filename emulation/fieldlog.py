@@ -24,6 +24,8 @@ from typing import Any, NamedTuple
 from node import schema
 from node.ids import NodeId
 from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, TOLD, bounds
+from node.schema.copies import OF_THE_SHELL as OF_THE_SHELL
+from node.schema.copies import Copies
 from node.schema.once import once
 from node.shell.logs import distinct_pieces
 
@@ -42,12 +44,12 @@ TORN, ODD, FOREIGN, DISORDER, LIFELESS, BEHIND, OTHERS = (
     "between the end of one life and the start of the next",
     "from another life than the lines around them",
 )
+COPIED = "the same as earlier lines, as after a bad copy"
 ENDLESS = "missing at the end of a piece, perhaps with others; copy it again"
 
 _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
 BEACONS = ("HELLO", "BEAT", "NEWS")
-OF_THE_SHELL = ("records_lost", "records_thinned", "slow_sync", "continued")  # written with the time of a later record
 _IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last records of a piece
 
 LifeId = tuple[int, int]
@@ -62,6 +64,7 @@ class Line(NamedTuple):
     wrong: str = ""
     carried: bool = False
     unknown: bool = False  # of a kind, or with fields, that this version does not know
+    text: bytes = b""  # of a record
 
 
 def read(path: Path) -> Iterator[Line]:
@@ -120,11 +123,11 @@ def _checked(raw: bytes) -> Line:
     ):
         return Line(None, ODD)
     if record["kind"] not in schema.records():
-        return Line(record, unknown=True)  # of another version; said, and the analysis passes it over
+        return Line(record, unknown=True, text=raw.strip())  # of another version; said, and the analysis passes it over
     faults = schema.faults(record)
     if any(not fault.endswith("no such field") for fault in faults) or not _possible("", record):
         return Line(None, ODD)
-    return Line(record, unknown=bool(faults))
+    return Line(record, unknown=bool(faults), text=raw.strip())
 
 
 def _refuse(constant: str) -> None:
@@ -308,9 +311,15 @@ def rhythm(lives: Iterable[Life]) -> float:
 
 
 def survey(path: Path, node: NodeId) -> Survey:
-    found = Survey(node, path)
+    found, copies = Survey(node, path), Copies[int]()
     for number, line in enumerate(read(path)):
         found.note(number, line)
+        if line.record is not None and line.record["node"] == node and not line.carried:
+            copies.add(number, line.record["t"], line.record["kind"], line.text)
+    if copied := set(copies.found()):
+        found = Survey(node, path)
+        for number, line in enumerate(read(path)):
+            found.note(number, Line(None, COPIED) if number in copied else line)
     found.finish()
     held = list(distinct_pieces(path).values())
     numbers = [one[-1] for one in held]

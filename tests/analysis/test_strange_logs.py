@@ -91,7 +91,7 @@ def test_what_a_log_contradicts_is_said(spark, tmp_path):
     log.add(0, 70.0, "neighbor_up", neighbor=1, epoch=1)
     path = log.write(tmp_path / "run")
     first = (path / "nodes" / "0.jsonl").read_bytes()
-    (path / "nodes" / "0.jsonl").write_bytes(first + first)
+    (path / "nodes" / "0.jsonl").write_bytes(first + first.replace(b'"t":', b'"t": '))  # no mere copy
     told = " | ".join(analyse(path).notes)
     for part in (
         "times step back by more than 1 s within 0.jsonl (1 times)",

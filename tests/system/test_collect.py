@@ -316,7 +316,7 @@ def test_what_finds_no_room_leaves_nothing_that_looks_like_a_run(tmp_path):
     longest = 24_000  # bytes of a file: the manifest fits, what follows does not
     with (cards / "0.jsonl").open("ab") as file:
         while file.tell() < 4 * longest:
-            file.write(b'{"t":1e4,"node":0,"kind":"clock","wall":1.7e9}\n')
+            file.write(b'{"t":1e4,"node":0,"kind":"clock","wall":%d}\n' % (1.7e9 - file.tell()))
     done = subprocess.run(
         [sys.executable, "-P", "-m", "cli", "collect", cards, "--out", tmp_path / "run"],
         env=environment(),
