@@ -1,6 +1,6 @@
 """`roamcast radio`: sets an 802.11 interface up for a node, in ad hoc mode or in a mesh, and down again.
 
-It says which commands of `ip` and `iw` it will run, and runs them; what they are is decided in node/wireless.py.
+It says which commands of `ip`, `iw` and `tc` it will run, and runs them; what they are is decided in node/wireless.py.
 """
 
 from __future__ import annotations
@@ -267,6 +267,8 @@ def _ask(*command: str) -> tuple[int, str]:
             timeout=PATIENCE,
             env={**os.environ, "LC_ALL": "C"},
         )
+    except FileNotFoundError:
+        return 127, f"{command[0]} is not installed"
     except subprocess.TimeoutExpired:
         raise UserError(
             f"`{' '.join(command)}` did not end within {PATIENCE:g} s; perhaps the driver hangs: "

@@ -14,9 +14,16 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple
 
+from node import schema
+
 MODES = {"ibss": "IBSS", "mesh": "mesh point"}  # what is asked for, as `iw phy` names it
 TYPES = {"ibss": "ibss", "mesh": "mp"}  # and as `iw dev ... set type` does
 NAME_BYTES = 32  # of an SSID or a mesh id
+# Frames of the host that are not the node's. If neither they nor the node's own answers are acknowledged, more would
+# hold up beacons long enough to end links.
+LOOKUPS, OTHERS = 12, 4  # a second: ARP and ICMPv6; all the rest
+AT_ONCE, WAITING = 2, 16  # of each
+WEIGHT = 10000  # bytes that are added to each, because htb counts bytes and the radio's repetitions cost per frame
 
 
 class WirelessError(Exception):
@@ -249,6 +256,7 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
         Step(("ip", "link", "set", "dev", dev, "addrgenmode", "eui64"), "an IPv6 link-local address by itself", True),
         # The kernel would first ask whether the address is taken, and give it up for good if a stranger says so.
         Step(("ip", "address", "replace", eui64(interface.address), "dev", dev, "nodad"), "with no veto", True),
+        *_rates(dev),
         Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
         Step(("iw", "dev", dev, "set", "power_save", "off"), "no sleep, which costs 100 ms a frame", True),
     ]
@@ -271,6 +279,38 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
         broadcast = () if ":" in address else ("brd", "+")
         steps.append(Step(("ip", "address", "replace", address, *broadcast, "dev", dev), "its address"))
     return steps + _pinned(dev, addresses)
+
+
+def _rates(dev: str) -> list[Step]:
+    """The kernel answers ARP, pings and TCP for anybody, and the radio repeats each answer that is not acknowledged. A
+    hundred a second leave the node no time. Only the last filter catches its datagrams, so they pass if the kernel
+    lacks htb or u32."""
+
+    def tc(what: str, rest: str, why: str) -> Step:
+        return Step(("tc", what, "replace", "dev", dev, *rest.split()), why, True)
+
+    steps = [
+        tc("qdisc", "root pfifo", "forget earlier rates"),
+        tc("qdisc", "root handle 1: htb", "rates, so that strangers cannot have the kernel block the radio"),
+    ]
+    for number, (rate, what) in enumerate(((LOOKUPS, "address lookups"), (OTHERS, "other frames")), 1):
+        burst = AT_ONCE * WEIGHT
+        shape = f"rate {rate * WEIGHT}bps burst {burst} cburst {burst} overhead {WEIGHT} quantum {WEIGHT}"
+        steps.append(tc("class", f"parent 1: classid 1:{number} htb {shape}", f"{rate} {what} a second"))
+        steps.append(tc("qdisc", f"parent 1:{number} pfifo limit {WAITING}", "with a short queue"))
+    # A stranger chooses the first two bytes of an answer by mDNS, but its next bit is set. That of our version is not.
+    ours = f"match u32 0x{schema.header().magic.hex()}0000 0xffff8000 at"
+    filters = (
+        ("ip", f"match ip protocol 17 0xff {ours} 28", 0, "no rate for the node"),
+        ("ipv6", f"match ip6 protocol 17 0xff {ours} 48", 0, "nor over IPv6"),
+        ("arp", "match u32 0 0", 1, "ARP is a lookup"),
+        ("ipv6", "match ip6 protocol 58 0xff", 1, "and so is ICMPv6"),
+        ("all", "match u32 0 0", 2, "the rest are other frames"),
+    )
+    return steps + [
+        tc("filter", f"parent 1: prio {order} protocol {protocol} u32 {match} flowid 1:{number}", why)
+        for order, (protocol, match, number, why) in enumerate(filters, 1)
+    ]
 
 
 def _pinned(dev: str, addresses: Sequence[str]) -> list[Step]:
@@ -298,6 +338,7 @@ def down(interface: Interface) -> list[Step]:
     steps = [Step(("iw", "dev", dev, leave, "leave"), "leave the network", True)] if leave else []
     return [
         *steps,
+        Step(("tc", "qdisc", "delete", "dev", dev, "root"), "lift the rates", True),
         Step(("ip", "link", "set", "dev", dev, "down"), "switch it off"),
         Step(("ip", "address", "flush", "dev", dev), "take its addresses"),
         Step(("iw", "dev", dev, "set", "type", "managed"), "managed mode, for access points"),

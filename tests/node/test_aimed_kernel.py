@@ -7,17 +7,22 @@ import select
 import socket
 import struct
 import subprocess
-from contextlib import closing
+import time
+from collections import Counter
+from contextlib import closing, suppress
+from functools import partial
 from itertools import product
 
 import pytest
 
 from emulation.linux import kernel
 from node import wire, wireless
+from node.ids import Peer
 from node.settings import Settings
 from node.shell.radio import Radio
+from tests.node.deaf import VICTIM, Chain
 from tests.node.field_hosts import as_root, ip
-from tests.node.real_chain import ETH_P_IP, FORK, PATIENCE
+from tests.node.real_chain import ETH_P_ARP, ETH_P_IP, FORK, PATIENCE
 
 pytestmark = as_root
 MAC, FAR_MAC = "b8:27:eb:01:02:03", "02:00:00:00:00:02"
@@ -73,11 +78,15 @@ def test_no_forged_icmp_error_makes_a_node_send_fragments():
     assert apart(_sizes_after_forged_errors) == [wire.MAX_DATAGRAM] * 2
 
 
-def _addresses_after_radio_up() -> list[dict]:
+def _radio_up(*programs: str) -> None:
     interface = wireless.Interface("radio", 0, MAC, "managed", "", 0)
-    for step in wireless.up(interface, wireless.Network("ibss", "manet", 1), 2412):
-        if step.command[0] == "ip":
-            subprocess.run(step.command, check=not step.optional, capture_output=True)
+    for step in wireless.up(interface, wireless.Network("ibss", "manet", 1, (f"{OWN}/24",)), 2412):
+        if step.command[0] in programs:
+            subprocess.run(step.command, check=step.command[0] == "tc" or not step.optional, capture_output=True)
+
+
+def _addresses_after_radio_up() -> list[dict]:
+    _radio_up("ip")
     return [one for link in json.loads(ip("-j", "-6", "address", "show", "radio")) for one in link["addr_info"]]
 
 
@@ -86,3 +95,47 @@ def test_radio_up_asks_nobody_whether_its_link_local_address_is_taken():
     """One forged answer would leave the node without an address."""
     found = [(one["local"], one.get("nodad")) for one in apart(_addresses_after_radio_up)]
     assert found == [("fe80::ba27:ebff:fe01:203", True)]
+
+
+ASKED, ETH_P_ALL = 100, 3
+
+
+def _answers_after_radio_up(family: str) -> tuple[Counter[str], float]:
+    """The frames that leave while a stranger asks and the node sends, by kind; and the seconds that this took."""
+    for _ in range(2):  # as at each start of the unit
+        _radio_up("ip", "tc")
+    own, nobody = bytes.fromhex(MAC.replace(":", "")), bytes.fromhex(FAR_MAC.replace(":", ""))
+    lookup = struct.pack("!HHBBH6s4s6x4s", 1, ETH_P_IP, 6, 4, 1, nobody, *map(socket.inet_aton, (STRANGER, OWN)))
+    ping = summed(struct.pack("!B7x", 8), 2)
+    datagram, far = wire.encode(Peer(1, 1), 1, [wire.Reset(1)]), FAR if family == "ipv4" else "fe80::2"
+    ip("neigh", "replace", far, "lladdr", FAR_MAC, "dev", "radio", "nud", "permanent")
+    radio, sent = Radio(Settings(1, "radio", family=family)), Counter()
+    with closing(radio), socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as air:
+        air.bind(("air", ETH_P_ALL))
+        began = time.monotonic()
+        for number in range(ASKED):
+            air.sendto(lookup, ("air", ETH_P_ARP, 0, 0, own))
+            for source in (STRANGER, f"10.77.0.{100 + number}"):  # the kernel has to look up the second
+                air.sendto(packet(source, OWN, socket.IPPROTO_ICMP, ping), ("air", ETH_P_IP, 0, 0, own))
+            assert radio._send(datagram, far) and radio._send(datagram, radio.broadcast_address)
+            with suppress(BlockingIOError):
+                while True:
+                    frame, (_, _, way, *_) = air.recvfrom(2048, socket.MSG_DONTWAIT)
+                    sent["node" if frame.endswith(datagram) else "kernel"] += way != socket.PACKET_OUTGOING
+        return sent, time.monotonic() - began
+
+
+@pytest.mark.needs("tc")
+@pytest.mark.parametrize("family", ["ipv4", *["ipv6"] * socket.has_dualstack_ipv6()])
+def test_radio_up_gives_the_kernels_answers_a_rate_and_the_node_none(family):
+    sent, seconds = apart(partial(_answers_after_radio_up, family))
+    assert sent["node"] == 2 * ASKED
+    assert 0 < sent["kernel"] <= (wireless.LOOKUPS + wireless.OTHERS) * seconds + 2 * wireless.AT_ONCE + 2
+
+
+def test_answers_to_nobody_at_these_rates_cost_no_event_even_beside_those_of_the_node():
+    world, burst = Chain(secret="emulated"), [(VICTIM, VICTIM, bytes(28))] * 2 * wireless.AT_ONCE
+    pause = len(burst) / (wireless.LOOKUPS + wireless.OTHERS)
+    world.play(4.0, 64)
+    world.every(pause, lambda: [world.sim.medium.transmit(*frame) for frame in burst], 1e9)
+    assert world.stream(10) == (100, 0)

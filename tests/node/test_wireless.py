@@ -187,7 +187,7 @@ def test_whoever_holds_the_interface_is_named_with_the_way_to_end_that(name, nmc
 
 
 def test_the_plan_for_ad_hoc_mode():
-    commands = [" ".join(step.command) for step in wireless.up(WLAN0, MANET, 2412)]
+    commands = [" ".join(step.command) for step in wireless.up(WLAN0, MANET, 2412) if step.command[0] != "tc"]
     assert commands == [
         "ip link set dev wlan0 down",
         "ip address flush dev wlan0",
@@ -222,12 +222,13 @@ def test_the_plan_for_a_mesh_forwards_nothing_itself():
 @pytest.mark.parametrize(("type_", "leaves"), [("IBSS", "ibss"), ("mesh point", "mesh"), ("managed", None)])
 def test_the_plan_for_down(type_, leaves):
     commands = [" ".join(step.command) for step in wireless.down(WLAN0._replace(type=type_))]
-    assert commands[-3:] == [
+    assert commands[-4:] == [
+        "tc qdisc delete dev wlan0 root",
         "ip link set dev wlan0 down",
         "ip address flush dev wlan0",
         "iw dev wlan0 set type managed",
     ]
-    assert commands[:-3] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
+    assert commands[:-4] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
 
 
 def test_a_link_local_address_is_the_same_each_time_and_in_its_range():
@@ -266,6 +267,7 @@ def radio_command(tmp_path):
     (tmp_path / "phy").write_text(PHY)
     (tmp_path / "dev").write_text(HWSIM)
     iw = f"""#!/bin/sh
+PATH=/usr/bin:/bin
 echo iw "$@" >> {tmp_path}/asked
 case "$*" in
   dev) cat {tmp_path}/dev;; "phy phy0 info") cat {tmp_path}/phy;; "reg get") echo "country US: DFS-FCC";;
@@ -297,10 +299,11 @@ def test_a_dry_run_says_all_and_does_nothing(radio_command):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="setting up a radio needs root")
-def test_a_radio_that_never_joins_is_waited_for_only_so_long(radio_command):
-    done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", "--wait", "0.5")
+def test_a_radio_that_never_joins_is_waited_for_only_so_long(radio_command, tmp_path):
+    done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", "--wait", "0.5", path=str(tmp_path))
     assert done.returncode == 2 and "wlan0 has not joined manet on channel 1 in 0.5 s" in done.stderr
     assert "iw dev wlan0 set power_save off: not supported (-95); done without" in done.stdout
+    assert "root pfifo: tc is not installed; done without" in done.stdout
     assert [line for line in done.asked if "join" in line] == ["iw dev wlan0 ibss join manet 2412 fixed-freq"]
 
 
