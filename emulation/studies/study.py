@@ -144,6 +144,7 @@ class _Sweep:
         self._results: dict[str, dict[str, Any]] = {}
         self._done = self._found = self._other_code = 0
         self._tables = [_tables(setting.scenario) for setting in study.settings]
+        self._stamps = {path: _stamp(path) for tables in self._tables for path in _inputs(tables)}
 
     def outcome(self) -> Outcome:
         self._refuse_strangers()
@@ -181,6 +182,12 @@ class _Sweep:
                 "from another one, or the scenario was changed; give another --out, or remove the folder"
             )
 
+    def _refuse_changes(self) -> None:
+        """A run that has read another file than its key says would pass for one of this study."""
+        for path, stamp in self._stamps.items():
+            if _stamp(path) != stamp:
+                raise AnalysisError(f"{path}: changed during the sweep; earlier runs are kept, so start it again")
+
     def _do(self, planned: list[Planned]) -> None:
         """All of them have a result after that, read or made."""
         todo = []
@@ -197,6 +204,7 @@ class _Sweep:
         def keep(given: dict[str, Any], result: dict[str, Any]) -> None:
             nonlocal ended, failed
             key = given["key"]
+            self._refuse_changes()
             if result.get("code", self._code) != self._code:
                 result = result | {"notes": [OTHER_CODE, *result.get("notes", ())]}
             results.keep(self._folder / f"{key}.json", result | {"key": key, "parameters": given["scenario"]})
@@ -271,8 +279,23 @@ def _key(scenario: dict[str, Any]) -> str:
     )
 
 
+def _inputs(scenario: dict[str, Any]) -> Iterator[Path]:
+    """The files of data that a run reads."""
+    motion, obstacles = scenario["mobility"], scenario["radio"].get("obstacles", {})
+    if "trace" in motion:
+        yield from files_of(Path(motion["trace"]))
+    yield from map(Path, _files_in([scenario["workload"].get("log"), obstacles.get("file"), motion.get("parameters")]))
+
+
+def _stamp(path: Path) -> tuple[int, int] | None:
+    try:
+        return (status := path.stat()).st_mtime_ns, status.st_size
+    except OSError:
+        return None
+
+
 def _files_in(value: object) -> Iterator[str]:
-    """The parameters of a model from outside that name a file, which it may read."""
+    """The texts in a value that name a file, as parameters of a model from outside may."""
     if isinstance(value, dict | list):
         for inner in value.values() if isinstance(value, dict) else value:
             yield from _files_in(inner)

@@ -106,6 +106,19 @@ def test_a_run_that_a_worker_made_with_other_code_says_so(tmp_path, monkeypatch)
     assert row.notes.startswith(study.OTHER_CODE)
 
 
+def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, monkeypatch):
+    def work(run, todo, ended, *_):
+        ended(todo[0], {"numbers": {}})
+        log.write_text("time,host,kind\n5,0,k00\n6,1,k01\n")
+        ended(todo[1], {"numbers": {}})
+
+    monkeypatch.setattr(study.engine, "work", work)
+    (log := tmp_path / "log.csv").write_text("time,host,kind\n5,0,k00\n")
+    with pytest.raises(AnalysisError, match="log.csv: changed during the sweep"):
+        study.sweep(made(tmp_path, base=BASE + 'log = "log.csv"'), tmp_path / "out")
+    assert len(list((tmp_path / "out" / "results").iterdir())) == 1
+
+
 def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
     """A trace that lost a host after the check."""
     (tmp_path / "trace.movements").write_text("0 0 0 20 0 0\n0 1 1 20 1 1\n")
