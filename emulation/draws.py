@@ -51,7 +51,9 @@ def _walk(value: Walk) -> Source:
 
     def step(draw: random.Random) -> float:
         nonlocal place
-        place = value.walk[0] if place is None else place + draw.normalvariate(0.0, value.walk[1])
+        if place is None:
+            return (place := value.walk[0])
+        place += draw.normalvariate(0.0, value.walk[1])
         if value.within is not None:
             low, high = value.within
             span = high - low

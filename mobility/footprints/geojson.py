@@ -22,8 +22,10 @@ MOST_TEXT = 1 << 24  # bytes; JSON is parsed as a whole
 _PACKED = re.compile(r'"((?:[^"\\]|\\.){1,255})"=>"((?:[^"\\]|\\.){0,255})"(?:, ?|\Z)')
 _HARMLESS = frozenset(  # members of any object
     "bbox id name title description generator copyright attribution license timestamp geometry_name "
-    "totalFeatures timeStamp xy_coordinate_resolution".split()
+    "timeStamp xy_coordinate_resolution".split()
 )
+
+_TOTALS = ("totalFeatures", "numberMatched")  # of a WFS server, which sends only so many features at a time
 
 Skip = Callable[[str], None]  # takes what is passed over
 
@@ -104,7 +106,11 @@ def _features(path: Path, document: Any, unread: Unread) -> list[Any]:
         raise TraceError(path, None, 'found no list of "features"; export the file again')
     if key := _loss_in(document) or _loss_in(document.get("properties")):
         raise TraceError(path, None, f"found {quoted(key)} for the whole collection; give it in [radio.obstacles]")
-    _other_members(document, ("features",), partial(unread.add, place="the collection"))
+    skip = partial(unread.add, place="the collection")
+    _other_members(document, ("features", *_TOTALS), skip)
+    for key in _TOTALS:
+        if isinstance(total := document.get(key), int) and total != len(features):
+            skip(f"{key} = {total:,}, although the file has {len(features):,}, so a part of the map may be missing")
     return features
 
 

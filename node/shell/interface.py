@@ -25,6 +25,7 @@ LINKS, IPV4, IPV6 = 0x1, 0x10, 0x100  # multicast groups, rtnetlink(7)
 LINK_SCOPE, TENTATIVE = 0x20, 0x40  # of an address in if_inet6
 MANAGED = 2
 ALL_NODES = "ff02::1"  # on the link: RFC 4291, section 2.7.1
+ALL_HOSTS = "224.0.0.1"  # likewise in IPv4: RFC 1112, section 4
 POLL = 5.0  # s after which one looks without a bell
 SETTLE = 0.05  # s in which several bells are one
 
@@ -76,8 +77,9 @@ def managed(name: str) -> bool:
         return False  # no radio, or a kernel without this question
 
 
-def is_unicast(name: str, address: str) -> bool:
-    """Whether the kernel takes an IPv4 address for one host's on this interface; False if it cannot tell yet."""
+def misses_neighbors(name: str, address: str) -> bool:
+    """Whether an IPv4 address is one host's on this interface, or a group's that not all hosts are in; False if the
+    kernel cannot tell yet."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
             with contextlib.suppress(PermissionError):  # older kernels keep this for root
@@ -85,7 +87,7 @@ def is_unicast(name: str, address: str) -> bool:
             probe.connect((address, 9))  # sends nothing, and is refused for a broadcast without SO_BROADCAST
         except OSError:
             return False
-    return not ipaddress.IPv4Address(address).is_multicast
+    return address != ALL_HOSTS
 
 
 def _asked(name: str, request: int) -> bytes:

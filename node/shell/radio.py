@@ -27,7 +27,7 @@ from node.ids import NodeId
 from node.memory import Memory
 from node.settings import Settings
 from node.shell import DaemonError, say
-from node.shell.interface import Bell, Look, is_unicast, look, managed, named
+from node.shell.interface import Bell, Look, look, managed, misses_neighbors, named
 from node.shell.kinds import CROWDED
 from node.shell.outcomes import Outcomes, ask_for_outcomes
 from node.shell.room import Room, look_up
@@ -236,7 +236,7 @@ class Radio:
     def warn(self) -> None:
         """Tell people if the interface is in a mode in which the node hears no neighbors, or lacks a signal, or if
         nobody will hear its broadcasts."""
-        if self._broadcast is not None and is_unicast(self.interface, self._broadcast):
+        if self._broadcast is not None and misses_neighbors(self.interface, self._broadcast):
             say(
                 f"broadcast: {self._broadcast} is not a broadcast address of {self.interface}, so neighbors will "
                 "not hear this node; leave it out, or use 255.255.255.255"

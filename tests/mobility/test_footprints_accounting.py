@@ -147,3 +147,13 @@ def test_other_spellings_are_read_alike(tmp_path, text, same):
 )
 def test_what_has_no_effect_is_noted(tmp_path, note, text):
     assert [note in told for told in read(tmp_path, text).notes] == [True]
+
+
+@pytest.mark.parametrize("member", ["totalFeatures", "numberMatched"])
+def test_a_collection_that_a_server_has_cut_short_is_noted(tmp_path, member):
+    def notes(count):
+        return read(tmp_path, json.dumps(json.loads(collection(feature(building="yes"))) | {member: count})).notes
+
+    assert notes(1) == notes("unknown") == []
+    [note] = notes(5000)
+    assert f"{member} = 5,000, although the file has 1" in note

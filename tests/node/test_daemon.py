@@ -376,7 +376,10 @@ def test_a_loopback_is_told_the_broadcast_address_that_it_can_have():
 
 @pytest.mark.parametrize(
     ("address", "heard"),
-    [("127.0.0.1", False), ("127.0.0.255", False), ("127.255.255.255", True), ("255.255.255.255", True)],
+    [
+        *((address, False) for address in ("127.0.0.1", "127.0.0.255", "239.1.1.1")),  # a group that no node joins
+        *((address, True) for address in ("127.255.255.255", "255.255.255.255", "224.0.0.1")),
+    ],
 )
 def test_a_broadcast_address_that_is_none_is_said(capsys, address, heard):
     radio = Radio(Settings(node=1, interface="lo", broadcast=address, port=0))

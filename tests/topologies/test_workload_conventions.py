@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import random
+
 import pytest
 
 import topologies
-from emulation import runner
+from emulation import draws, runner
+from topologies.draws import Walk
 
 
 def notes(wanted="*", **publish):
@@ -44,3 +47,7 @@ def test_a_bound_in_quotes_is_no_number(wanted, doubted):
 def test_a_listed_value_that_no_event_has_gets_a_note(wanted, values, absent):
     told = notes(wanted, event={"v": values})
     assert f"no event has v = {absent}," in told if absent else "no event has" not in told
+
+
+def test_a_walk_begins_exactly_at_its_first_value():
+    assert draws.source(Walk(walk=(0.1, 0.5), within=(-10, 40)))(random.Random(1)) == 0.1
