@@ -6,6 +6,8 @@ fingerprint of each, taken when the run ended.
 
 from __future__ import annotations
 
+import os
+import zlib
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
@@ -13,13 +15,29 @@ from typing import Any
 from analysis.frames import capture
 from mobility.wholefile import fingerprint, fingerprint_unpacked
 
-DRAWN = ("outcomes.parquet/part-*", "radio_links.parquet", "tree_links.parquet")  # tables that figures read again
+DRAWN = ("outcomes", "radio_links", "tree_links")  # tables that figures read again
+CHUNK = 1 << 20  # bytes
 
 
-def drawn(tables: Path) -> dict[str, str | None]:
-    """The fingerprints of the files of DRAWN in a folder of tables."""
-    files = (file for pattern in DRAWN for file in sorted(tables.glob(pattern)))
-    return {file.relative_to(tables).as_posix(): fingerprint(file) for file in files}
+def checksum(tables: Path, *names: str) -> int | None:
+    """Of all bytes of these tables in a folder, because Parquet does not notice a changed one. None if one cannot be
+    read."""
+    found = 0
+    for table in (tables / f"{name}.parquet" for name in names):
+        for part in filter(Path.is_file, [table, *sorted(table.rglob("part-*"))]):
+            found = zlib.crc32(os.fsencode(part.relative_to(tables)), found)
+            try:
+                with part.open("rb") as file:
+                    while chunk := file.read(CHUNK):
+                        found = zlib.crc32(chunk, found)
+            except OSError:
+                return None
+    return found
+
+
+def ingested(tables: Path, kinds: Iterable[str]) -> int | None:
+    """The checksum of the tables of these kinds of records, and of what was handed back of them (stored.py)."""
+    return checksum(tables, "ingested", *kinds)
 
 
 def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> dict[str, list[str]]:

@@ -283,12 +283,6 @@ def version_notes(run: Run, version: str | None) -> list[str]:
     ]
 
 
-def table_bytes(tables: Path, *names: str) -> int:
-    """The size of these tables in a folder together. It changes when a part is lost or cut short."""
-    parts = (part for name in names for part in (tables / f"{name}.parquet").rglob("part-*"))
-    return sum(part.stat().st_size for part in parts if part.is_file())
-
-
 def _manifest_notes(run: Run) -> list[str]:
     """What the manifest says of the run's end, and the notes that it has from before the run and from in it."""
     manifest, notes = run.manifest, list[str]()

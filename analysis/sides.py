@@ -21,7 +21,7 @@ from analysis import RULES, intact, metrics
 from analysis.errors import AnalysisError
 from analysis.facts import Families, Sent
 from analysis.metrics import FAMILIES
-from analysis.run import Run, read, some, table_bytes, version_notes
+from analysis.run import Run, read, some, version_notes
 from analysis.summary import SAFETY, UNSAFE
 from mobility import outside
 from mobility.models import MODELS
@@ -504,9 +504,9 @@ def as_ingested(run: Run) -> bool:
     try:
         state = json.loads((run.tables / "ingested.json").read_text())
         files = state["records"]["files"]
-        if "bytes" in state and state["bytes"] != table_bytes(run.tables, *state["kinds"]):
+        if "checksum" in state and state["checksum"] != intact.ingested(run.tables, state["kinds"]):
             return False
-        if "drawn" in state and state["drawn"] != intact.drawn(run.tables):
+        if "drawn" in state and state["drawn"] != intact.checksum(run.tables, *intact.DRAWN):
             return False
     except (OSError, ValueError, TypeError, KeyError):
         return True  # nothing tells

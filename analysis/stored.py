@@ -4,7 +4,7 @@ frames.
 `tables/ingested.json` says of which files it is: their sizes and times of change (mtime, ns). A file of another size or
 time was changed, and is read again; reading every byte to compare it would cost what the ingest is there to save. It is
 read again, too, after a change of node/schema/ or of the form of what is stored. `tables/ingested.parquet` has what the
-tasks that read the records handed to the command (analysis/ingest.py). Tables whose size has changed are written again.
+tasks that read the records handed to the command (analysis/ingest.py). Tables with another checksum are written again.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ from analysis.columns import DERIVED
 from analysis.errors import AnalysisError
 from analysis.frames import capture
 from analysis.local import Context
-from analysis.run import Run, some, table_bytes
+from analysis.run import Run, some
 from mobility.wholefile import SCRATCH, write_whole
 
-FORM = 10  # of what is stored
+FORM = 11  # of what is stored
 STATE, HANDED, FRAMES = "ingested.json", "ingested.parquet", "frames.parquet"
 MEDIUM = "medium.jsonl"  # beside captures, by the medium of the world netns: what became of each frame
 State = dict[str, Any]
@@ -64,8 +64,8 @@ def write_state(folder: Path, found: State) -> None:
 
 
 def seal(folder: Path) -> None:
-    """Keep the fingerprints of the tables that an analysis has made of the records."""
-    write_state(folder, json.loads((folder / STATE).read_bytes()) | {"drawn": intact.drawn(folder)})
+    """Keep a checksum of the tables that an analysis has made of the records."""
+    write_state(folder, json.loads((folder / STATE).read_bytes()) | {"drawn": intact.checksum(folder, *intact.DRAWN)})
 
 
 def _form() -> str:
@@ -90,7 +90,7 @@ def has_records(run: Run) -> bool:
         found.get("records") == _records_state(run)
         and (run.tables / HANDED).is_file()
         and all((run.tables / f"{kind}.parquet").is_dir() for kind in kinds)
-        and found.get("bytes") == table_bytes(run.tables, *kinds)
+        and found.get("checksum") == intact.ingested(run.tables, kinds)
     )
 
 
@@ -110,7 +110,7 @@ def records(context: Context, run: Run, folder: Path) -> ingest.Ingest:
     handed = ingest.read(context, run.logs, folder, lives.pause(run))
     _save(handed, folder / HANDED)
     kinds = sorted(path.name.removesuffix(".parquet") for path in folder.iterdir() if path.is_dir())
-    write_state(folder, {"records": wanted, "kinds": kinds, "bytes": table_bytes(folder, *kinds)})
+    write_state(folder, {"records": wanted, "kinds": kinds, "checksum": intact.ingested(folder, kinds)})
     return ingest.whole(handed, run.logs, lives.pause(run))
 
 
@@ -146,7 +146,7 @@ def has_frames(run: Run) -> bool:
     return bool(
         found.get("captures") == signs(captures(run)[0])
         and (run.tables / FRAMES).is_dir()
-        and found.get("frame_bytes") == table_bytes(run.tables, "frames")
+        and found.get("frame_checksum") == intact.checksum(run.tables, "frames")
     )
 
 

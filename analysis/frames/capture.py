@@ -109,14 +109,16 @@ def covered(folder: Path) -> set[str]:
 
 def files(path: Path) -> list[Path]:
     """The capture at a path, or those in a folder by their names. Raises FileNotFoundError where there is none, and
-    FileExistsError for one that is there both packed and unpacked, or under a name that would be skipped."""
+    FileExistsError for one that is there in two forms, or under a name that would be skipped."""
     if path.is_dir():
         for file in sorted(file for file in path.iterdir() if _LIKE_ONE.fullmatch(file.name)):
             raise FileExistsError(f"{file}: would be skipped; unpack or rename it to end in .pcap, or move it")
         skipped = covered(path)
         if found := sorted(file for file in path.iterdir() if NAME.fullmatch(file.name) and file.name not in skipped):
-            for packed in (file for file in found if file.suffix == ".gz" and file.with_suffix("") in found):
-                raise FileExistsError(f"{packed}: found {packed.stem} too, so its frames would count twice; move one")
+            stems: dict[str, Path] = {}
+            for file in found:
+                if (twin := stems.setdefault(_ENDINGS.sub("", file.name), file)) != file:
+                    raise FileExistsError(f"{file}: found {twin.name} too, so its frames would count twice; move one")
             return found
         raise FileNotFoundError(f"{path}: no file in it ends in .pcap, .pcapng or .cap, or these with .gz")
     if not path.exists():

@@ -350,9 +350,8 @@ def _ours(
     to_host = np.zeros(len(found.items), dtype=bool)
     to_host[found.message[found.to_of("node").to_numpy() == (-1 if host is None else host)]] = True
     count = np.bincount(found.message, minlength=len(found.items))
-    received = (
-        ~own[found.frame] & (to_host | (count == 0)) if host is not None else np.zeros(len(found.items), dtype=bool)
-    )
+    unaddressed = (count == 0) & ~_overheard(frames, own)[found.frame]
+    received = ~own[found.frame] & (to_host | unaddressed) & (host is not None)
     yield (
         "messages",
         _table(
@@ -378,6 +377,14 @@ def _ours(
     yield "stations", added("stations", stations)
     yield from _beacons(found, numbers, sender)
     yield from _addressed(found, numbers, sender)
+
+
+def _overheard(frames: pa.RecordBatch, own: np.ndarray) -> np.ndarray:
+    """Which frames are unicasts to another radio than the one from which the host's `own` frames among them came."""
+    direct = own & pc.equal(frames["kind"], "data").to_numpy(zero_copy_only=False)
+    stations = frames["station"].filter(pa.array(direct))
+    found: np.ndarray = ~to_all(frames) & ~pc.is_in(frames["target"], stations).to_numpy(zero_copy_only=False)
+    return found & bool(len(stations))
 
 
 def _signals(heard: pa.RecordBatch, capture: int) -> pa.Table:

@@ -18,13 +18,13 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 from pyspark import SparkContext
 
-from analysis import remarks, stored
+from analysis import intact, remarks, stored
 from analysis.errors import AnalysisError
 from analysis.frames import agree, capture, job, table
 from analysis.frames.air import BASE_RATE, DATA_RATE
 from analysis.frames.flat import Asked
 from analysis.frames.walk import HOST
-from analysis.run import Run, table_bytes, version_notes
+from analysis.run import Run, version_notes
 
 
 class Frames(NamedTuple):
@@ -143,7 +143,7 @@ def frames(context: SparkContext, run: Run) -> Frames:
         new.rename(run.tables / stored.FRAMES)
         rows, malformed = sum(count for count, _ in found), sum((bad for _, bad in found), Counter[str]())
         before.pop("disagreements", None)  # it was of other frames
-        before["frame_bytes"] = table_bytes(run.tables, "frames")
+        before["frame_checksum"] = intact.checksum(run.tables, "frames")
         stored.write_state(run.tables, {**before, "captures": signs, "rows": rows, "malformed": dict(malformed)})
     except OSError as error:
         raise AnalysisError(f"{run.tables}: cannot be written: {error.strerror}; frames are stored there") from None

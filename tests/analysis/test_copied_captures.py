@@ -79,3 +79,12 @@ def test_the_signals_say_that_a_capture_is_not_the_host_s_own(tmp_path, frames, 
     found = findings(Local(), field(tmp_path, "0.pcap", made.pcap(frames, 127, step=0.1)))
     said = [one for one in found.notes if "capture" in one]
     assert note in "".join(said) and len(said) == bool(note)
+
+
+@pytest.mark.parametrize("to", [0, 2, None])
+def test_an_answer_that_a_host_overhears_has_not_reached_it(tmp_path, to):
+    answer = made.message("GOSSIP_ANSWER", event=made.message("EVENT", source=1, attributes={}, payload=b""))
+    frame = made.radiotap(1, made.datagram(1, 1, made.message("RELAY", message=answer)), to)
+    run = field(tmp_path, "0.pcap", made.pcap([sent_by(0), frame], 127))
+    [event] = show.of_run(Local(), run, (6e6, 24e6), None)[0]["events"].to_pylist()
+    assert event["reached"] == (None if to == 2 else [0])

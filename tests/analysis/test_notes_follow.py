@@ -224,8 +224,9 @@ def test_dissect_marks_what_a_node_would_refuse(tmp_path):
     assert "(malformed: " in line
 
 
-def test_a_capture_that_is_there_packed_and_unpacked_is_refused(tmp_path):
-    for name in ("a.pcap", "a.pcap.gz"):
+@pytest.mark.parametrize("twin", ["a.pcap.gz", "a.pcapng", "a.cap.gz", "a.air.pcap"])
+def test_a_capture_that_is_there_in_two_forms_is_refused(tmp_path, twin):
+    for name in ("a.pcap", twin):
         (tmp_path / name).touch()
     with pytest.raises(FileExistsError, match="would count twice"):
         capture.files(tmp_path)

@@ -227,3 +227,17 @@ def test_the_table_of_a_study_is_held_against_itself(tmp_path, change):
     else:  # as a spreadsheet saves it
         (tmp_path / "runs.csv").write_text((tmp_path / "runs.csv").read_text().replace(",2,", ",3,"), change)
         assert table.read(tmp_path).edited
+
+
+@pytest.mark.parametrize("damage", ["another run's", "a bit"])
+def test_ingested_tables_that_were_swapped_or_damaged_are_not_used_again(two, tmp_path, damage):
+    path, other = (analysed(shutil.copytree(one, tmp_path / str(k))) for k, one in enumerate(two))
+    numbers = json.loads((path / "summary.json").read_text())["numbers"]
+    if damage == "a bit":
+        [part] = (path / "tables" / "delivered.parquet").iterdir()
+        data = part.read_bytes()
+        part.write_bytes(data[:60] + bytes([data[60] ^ 64]) + data[61:])
+    else:
+        shutil.copy(other / "tables" / stored.HANDED, path / "tables")
+    was_used = stored.has_records(runs.read(path))
+    assert json.loads((analysed(path) / "summary.json").read_text())["numbers"] == numbers and not was_used
