@@ -21,7 +21,7 @@ import tomli_w
 from emulation import clockdoubts, fieldlog, fieldsettings
 from emulation.alignment import ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
-from emulation.namesakes import Namesakes
+from emulation.namesakes import Namesakes, is_timed
 from emulation.records import AppendOnly
 from emulation.rundir import COMPLETE, RunDirectory
 from emulation.sleep import STEP, Jump, Sleeps
@@ -318,24 +318,22 @@ class _Writer:
     def write(self, found: Survey, to: Path) -> None:
         """The records of one node, all its lives that have a clock."""
         file = AppendOnly(to)
-        clock: Clock | None = None
-        life: Life | None = None
-        starts, name = {life.start: life.name for life in found.lives}, (found.node, 0)
-        for number, line in enumerate(fieldlog.read(found.path)):
-            if number in starts:
-                name = starts[number]
-                clock, life = self._clocks.get(name), self._lives.get(name)
-            if clock is None or life is None or line.record is None or number in found.wrong and number not in starts:
-                continue
-            if (record := self.namesakes.sift(name, line.record)) is None:
-                continue
+        for name, record in self.namesakes.sift(self._records(found)):
+            clock, life = self._clocks[name], self._lives[name]
             # a life begins with its start, also where that has a time that cannot be
             own = min(max(self._sleeps.time(name, record["t"]), life.first), life.last)
             record["t"] = max(round(clock.run_time(own), 6), 0.0)
-            if record["kind"] in ("delivered", "forwarded") and record.get("published") is not None:
+            if is_timed(record):
                 self._date(record)
             file.append(_written(record))
         file.flush()
+
+    def _records(self, found: Survey) -> Iterator[tuple[LifeId, Record]]:
+        starts, name = {life.start: life.name for life in found.lives}, (found.node, 0)
+        for number, line in enumerate(fieldlog.read(found.path)):
+            name = starts.get(number, name)
+            if name in self._clocks and line.record is not None and (number not in found.wrong or number in starts):
+                yield name, line.record
 
     def _date(self, record: Record) -> None:
         """Its publication by the run's time; a delivery that clocks a little off put before that is put there."""

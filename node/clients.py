@@ -13,7 +13,7 @@ from typing import cast
 
 from node import wire
 from node.advertising import MAX_ADVERTISEMENTS, Advertising
-from node.event import id_of
+from node.event import id_of, named
 from node.filters import Attributes, Filter, attributes_as_record, check_attributes, never, parse
 from node.ids import PREFIX, EventId
 from node.seams import Advertiser, Host, Router, Signer
@@ -181,7 +181,7 @@ class Clients:
         """Deliver an event that the client wants and has not had, from the routing or late from a recovery."""
         name = id_of(event)
         if self._deliver[client][recovered](event) is False:
-            self._env.record("undelivered", client=client, event=str(name))
+            self._env.record("undelivered", client=client, **named(event))
             return
         self._env.record(
             "delivered", client=client, event=str(name), hops=event.hops, published=event.published, recovered=recovered

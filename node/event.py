@@ -23,6 +23,11 @@ def id_of(event: AnyEvent) -> EventId:
     return EventId(event[0], event[1], event[2])
 
 
+def named(event: AnyEvent) -> dict[str, object]:
+    """The fields by which a record names an event. Its time tells it from a forged one with its id."""
+    return {"event": str(id_of(event)), "published": round(event.published, 6)}
+
+
 def event_in(message: wire.Message) -> str | None:
     """The id of the event that a message is or carries."""
     inner = message.event if type(message) is wire.Late else message

@@ -13,7 +13,7 @@ from hashlib import blake2s
 
 from node import schema, signing, wire
 from node.bucket import Bucket
-from node.event import AnyEvent, id_of, plain
+from node.event import AnyEvent, named, plain
 from node.ids import NodeId
 from node.keyring import Key
 from node.memory import Memory, Once
@@ -74,7 +74,7 @@ class Signatures:
             self._station.dropped(reason)
             self._records = self._records or Bucket(*RECORDS, self._env.now())
             if self._records.take(1, self._env.now()):
-                self._env.record("event_rejected", event=str(id_of(message)), giver=giver, reason=reason)
+                self._env.record("event_rejected", **named(message), giver=giver, reason=reason)
         return not reason
 
     def credible(self, born: float) -> float:

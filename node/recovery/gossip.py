@@ -12,7 +12,7 @@ import math
 
 from node import wire
 from node.environment import Timer
-from node.event import AnyEvent, id_of
+from node.event import AnyEvent, id_of, named
 from node.filters import Filter, cost, covers
 from node.ids import EventId, LinkId, NodeId
 from node.recovery import Surroundings
@@ -92,7 +92,7 @@ class Gossip:
     ) -> list[str]:
         """The clients, unless they have had this event from a cache."""
         if clients and self._recovered.has(*event[:4], born is not None):
-            self._env.record("duplicate", event=str(id_of(event)), link=str(arrival))
+            self._env.record("duplicate", **named(event), link=str(arrival))
             return []
         return clients
 
@@ -201,7 +201,7 @@ class Gossip:
             since, rounds = asked
             self._env.record(
                 "event_recovered",
-                event=str(name),
+                **named(event),
                 giver=route[0],
                 rounds=rounds,
                 seconds=round(self._env.now() - since, 6),

@@ -17,7 +17,7 @@ from node import wire
 from node.clients import Clients, Deliver
 from node.config import NodeConfig
 from node.environment import Environment
-from node.event import held, id_of
+from node.event import held, named
 from node.filters import Attributes, Filter
 from node.ids import Epoch, EventId, LinkId, NodeId, Peer
 from node.keyring import Keyring
@@ -408,7 +408,7 @@ class Device:
         if self.signatures is not None and not self.signatures.admits(one.event, at.broker.node, "link"):
             return
         if not self.uplink.receive(one, message.late):
-            self.env.record("duplicate", event=str(id_of(one.event)), link=str(at.link))
+            self.env.record("duplicate", **named(one.event), link=str(at.link))
 
     # ---- leaving -------------------------------------------------------------------------------------
     def _leave(self, at: Attachment, phase: Phase, reason: str, announced: bool = False) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from node.event import id_of
+from node.event import named
 from node.ids import NodeId
 from node.roaming.buffer import Entry
 from node.spool import Spool
@@ -13,6 +13,4 @@ from node.spool import Spool
 class Drops(Spool[Entry]):
     def add(self, device: NodeId, entries: Sequence[Entry], reason: str) -> None:
         record = self._env.record
-        self.write(
-            entries, lambda one: record("buffer_dropped", device=device, event=str(id_of(one.event)), reason=reason)
-        )
+        self.write(entries, lambda one: record("buffer_dropped", device=device, **named(one.event), reason=reason))

@@ -16,7 +16,7 @@ from typing import cast
 from node import wire
 from node.allowance import work_of
 from node.config import NodeConfig
-from node.event import AnyEvent, id_of, size_of
+from node.event import AnyEvent, named, size_of
 from node.filters import Filter
 from node.footprint import footprint_of
 from node.ids import LinkId
@@ -222,7 +222,7 @@ class ColoredRouting(Strategy):
         elif self._seen.first_time(*event[:4]):
             self._route_by(table, event, link)
         else:
-            self._env.record("duplicate", event=str(id_of(event)), link=str(link))
+            self._env.record("duplicate", **named(event), link=str(link))
 
     def _route_by(self, table: Table, event: AnyEvent, arrival: LinkId | None) -> None:
         links, clients = table.inner.next_hops(event, arrival)

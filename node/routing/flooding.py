@@ -13,7 +13,7 @@ floods is held until it is one.
 from __future__ import annotations
 
 from node import wire
-from node.event import AnyEvent, Key, Version, id_of, key_of, version_of
+from node.event import AnyEvent, Key, Version, id_of, key_of, named, version_of
 from node.ids import PREFIX, LinkId, NodeId, Peer
 from node.intake import DELIVERY
 from node.memory import Memory, Once
@@ -94,7 +94,7 @@ class Flooding(Strategy):
             return  # every neighbor repeats it: no record
         if not self._seen.first_time(*event[:4]):
             if self._seen.is_guess(*event[:3]):
-                self._env.record("duplicate", event=str(id_of(event)), link=None)
+                self._env.record("duplicate", **named(event), link=None)
             return
         self._route(event, None)
         if event.hops >= self._hop_limit or self._waiting >= WAITING or not self._quota.allows(neighbor):

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from node import wire
-from node.event import AnyEvent, age_of, id_of
+from node.event import AnyEvent, age_of, id_of, named
 from node.filters import Filter
 from node.ids import LinkId, NodeId
 from node.intake import Intake
@@ -138,7 +138,7 @@ class Strategy:
         """Forged numbers can make a new event look old. It is then lost, which must leave a record."""
         new = self._seen.first_time(*event[:4])
         if not new and (event.source == self._me or self._seen.is_guess(*event[:3])):
-            self._env.record("duplicate", event=str(id_of(event)), link=None)
+            self._env.record("duplicate", **named(event), link=None)
         return new
 
     # ---- the HELLO's digests --------------------------------------------------------------------
@@ -201,7 +201,7 @@ class Strategy:
             return
         if not self._seen.first_time(event[0], event[1], event[2], event[3], born is not None):
             if not self._quiet:
-                self._env.record("duplicate", event=str(id_of(event)), link=str(link))
+                self._env.record("duplicate", **named(event), link=str(link))
             return
         self._route(event, link, born)
 
@@ -225,7 +225,7 @@ class Strategy:
         record = self._env.record
         if event.hops >= self._hop_limit:
             for link in links:
-                record("event_dropped", event=str(id_of(event)), link=str(link), reason="hops")
+                record("event_dropped", **named(event), link=str(link), reason="hops")
             return
         if not self._quiet:
             record(

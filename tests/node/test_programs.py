@@ -284,6 +284,7 @@ def test_a_program_that_was_stopped_for_a_while_learns_how_much_it_missed(node):
     reader.join()
     node.end()
     assert len(node.kinds("delivered")) == len(got) and len(node.kinds("undelivered")) == 3000 - len(got)
+    assert all(one["published"] > 0 for one in node.kinds("undelivered"))
     done = roamcast("replay", journal, "--check", node.records)
     assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
 

@@ -111,7 +111,9 @@ def test_push_takes_the_answer_once_and_says_from_whom_after_how_many_rounds():
     core.time = 1.25
     core.routed((7, 2, ME), wire.GossipAnswer(0, event(2)))
     assert core.delivered == [event(2)._replace(hops=4)]
-    assert core.records == [("event_recovered", {"event": "9.1.2", "giver": 7, "rounds": 2, "seconds": 1.25})]
+    assert core.records == [
+        ("event_recovered", {"event": "9.1.2", "published": 0.0, "giver": 7, "rounds": 2, "seconds": 1.25})
+    ]
     assert core.has(2)
     core.routed((1, ME), wire.GossipAnswer(0, event(2)))
     core.over(1, wire.PushGossip((1,), A, digest(2)))
@@ -324,7 +326,9 @@ def test_pulls_take_the_answer_once_and_count_the_rounds(pull):
     answer = tagged(50, [("a", 3), ("b", 7)])
     core.routed((7, 2, ME), wire.GossipAnswer(0, answer))
     assert core.delivered == [answer._replace(hops=4)] and len(core.recovery.lost) == 0
-    assert core.records == [("event_recovered", {"event": "9.1.50", "giver": 7, "rounds": 3, "seconds": 3.5})]
+    assert core.records == [
+        ("event_recovered", {"event": "9.1.50", "published": 0.0, "giver": 7, "rounds": 3, "seconds": 3.5})
+    ]
     core.routed((7, 2, ME), wire.GossipAnswer(0, answer))
     assert core.drops == ["late"] and len(core.delivered) == 1
     assert core.recovery.cache.numbered((hash_of("b"), 9, 1, 7)) == answer
@@ -420,7 +424,7 @@ def test_an_event_that_comes_by_the_tree_after_it_was_recovered_goes_on_but_is_n
     assert len(core.delivered) == 1
     onward, clients = core.passes(answer, 1, ["c"])
     assert EventId(*onward[:3]) == (9, 1, 50) and clients == []
-    assert core.records[-1] == ("duplicate", {"event": "9.1.50", "link": str(link(1))})
+    assert core.records[-1] == ("duplicate", {"event": "9.1.50", "published": 0.0, "link": str(link(1))})
 
 
 def test_rounds_run_at_the_gossip_interval_and_adapt_to_the_work():

@@ -215,7 +215,7 @@ def test_an_event_goes_to_matching_links_except_the_one_it_came_from():
     ]
     core.receive(links[2], event())
     assert len(core.sent) == 1 and len(core.delivered) == 1
-    assert core.env.of_kind("duplicate") == [{"event": "9.1.1", "link": str(links[2])}]
+    assert core.env.of_kind("duplicate") == [{"event": "9.1.1", "published": 0.0, "link": str(links[2])}]
 
 
 def test_an_event_that_has_crossed_255_links_goes_no_further():
@@ -224,7 +224,9 @@ def test_an_event_that_has_crossed_255_links_goes_no_further():
     core.sent.clear()
     core.receive(links[1], event(hops=255))
     assert core.sent == []
-    assert core.env.of_kind("event_dropped") == [{"event": "9.1.1", "link": str(links[2]), "reason": "hops"}]
+    assert core.env.of_kind("event_dropped") == [
+        {"event": "9.1.1", "published": 0.0, "link": str(links[2]), "reason": "hops"}
+    ]
 
 
 def test_own_events_that_come_back_are_duplicates():

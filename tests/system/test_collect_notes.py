@@ -118,7 +118,7 @@ def on_the_way(folder, claimed) -> tuple[str, list[dict], Findings]:
 @pytest.mark.parametrize(("claimed", "forged"), [(3.0, True), (1e300, True), (40.0, False), (None, False)])
 def test_the_way_of_a_forged_event_is_not_that_of_the_real_one(tmp_path, claimed, forged):
     said, kept, found = on_the_way(tmp_path, claimed)
-    assert ("3 records on forwarding, duplicates and drops of events with the id" in said) == forged
+    assert ("3 records (duplicate 1, event_dropped 1, forwarded 1) of events with the id" in said) == forged
     assert len(kept) == (0 if forged else 3) and found.numbers["duplicates"] == (not forged)
     assert not any("lacks" in note or "impossible" in note for note in found.notes)
 
@@ -131,7 +131,7 @@ def test_a_node_that_passes_on_both_events_keeps_the_way_of_the_real_one(tmp_pat
     way.append(record(41, 0, "duplicate", event="1.100.40", link=None))
     said = notes(tmp_path, n0=sorted([*a_life(0, 1), *way], key=lambda r: r["t"]), n1=a_life(1, 0))
     kept = [one for one in records.read(tmp_path / "run" / "nodes" / "0.jsonl") if one.get("event") == "1.100.40"]
-    assert "1 record on forwarding" in said and [one["kind"] for one in kept] == ["delivered", "forwarded", "duplicate"]
+    assert "1 record (forwarded 1)" in said and [one["kind"] for one in kept] == ["delivered", "forwarded", "duplicate"]
     assert kept[0]["published"] == kept[1]["published"]
 
 
