@@ -143,7 +143,9 @@ class Associativity:
         self._begin(object(), self._handling(handler, link, message))  # no later message replaces it
 
     def _handling(self, handler: Handler, link: LinkId, message: wire.Message) -> Job:
-        self._waiting -= Counter([link])
+        self._waiting[link] -= 1
+        if not self._waiting[link]:  # `-=` would look at all links, also the lost ones
+            del self._waiting[link]
         self._footprint -= footprint_of(message)
         yield 64
         yield from self._catch_up(self._stale and self._looks.take(1, self._env.now()))

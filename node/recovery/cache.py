@@ -21,6 +21,7 @@ from node.ids import Epoch, EventId, NodeId
 from node.memory import Memory
 
 SCANS = 1024  # filters whose events are remembered
+FOUND = 1 << 16  # events of all of them together; a member can have each filter match the whole cache
 
 Number = tuple[bytes, NodeId, Epoch, int]  # filter's hash, source, its epoch, number among its events for the filter
 
@@ -112,6 +113,9 @@ class Cache:
                 found[name] = id_of(entry.event)
             scanned = entry.serial
         self._scans.remember(wanted.hash, (scanned, found))
+        excess = sum([len(one) for _, one in self._scans.values()]) - max(FOUND, len(found))
+        while excess > 0:
+            excess -= len(self._scans.popitem(last=False)[1][1])
         return list(found.values())
 
     def _expire(self) -> None:

@@ -16,7 +16,6 @@ Simple forwarding (simple.py) builds on identity, and merging (merged.py) on cov
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
-from itertools import product
 
 from node import wire
 from node.config import NodeConfig
@@ -36,6 +35,7 @@ from node.routing.merged import MergedTold
 from node.routing.refreshing import Refreshing, Subscriptions
 from node.routing.replaying import Replaying
 from node.routing.resync import Resync
+from node.routing.reviews import WAITING, Reviews
 from node.routing.simple import Owners, owned
 from node.routing.strategy import Surroundings
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
@@ -43,7 +43,6 @@ from node.routing.told import UMBRELLA, Told, are_long
 from node.seams import Digest
 
 OWN_MESSAGE = 64  # steps to send a client's withdrawal by itself
-REVIEW = 6  # steps to withdraw a filter from one link
 MANY_TO_TELL, MANY_TO_REMOVE = 1024, 256  # filters; beyond these, a new or lost link is handled in slices
 
 
@@ -117,7 +116,8 @@ class SubscriptionForwarding(Replaying):
         of them is not withdrawn before `let_go(link)`."""
         if link not in self.links:
             return
-        if len(jobs := self.links.pop(link).drop_jobs()) > MANY_TO_REMOVE and self._slices_links:
+        jobs = self.links.pop(link).drop_jobs()
+        if len(jobs) > MANY_TO_REMOVE and self._slices_links and len(self._removals) < WAITING:
             self._removals.queue(("jobs", link), jobs.dropping())
         self.holding.forget(link)
         self.room.crowded.discard(link)
@@ -183,16 +183,11 @@ class SubscriptionForwarding(Replaying):
 
     def _withdraw_unwanted(self, subject: Hashable, links: Sequence[LinkId], keys: Sequence[FilterHash]) -> None:
         """Withdraw those of these filters that the links were told and no longer need, in slices if they are many."""
+        reviews = Reviews(self.links, self._review)
         if self._slices_links and len(keys) > MANY_TO_REMOVE or self._crowd.is_much(len(links), len(keys)):
-            self._removals.add(subject, self._reviewing(links, keys), self.budget)
+            reviews.begin(self._removals, subject, reviews.of(links, keys), self.budget)
         else:
-            Unlimited(self._env).run(self._reviewing(links, keys))
-
-    def _reviewing(self, links: Sequence[LinkId], keys: Sequence[FilterHash]) -> Job:
-        for key, link in product(keys, links):
-            yield REVIEW
-            if (state := self.links.get(link)) is not None and key in state.filters:
-                self._review(link, state, key)
+            Unlimited(self._env).run(reviews.of(links, keys))
 
     def _review(self, link: LinkId, state: Told, key: FilterHash) -> None:
         if not self.is_wanted(link, key):

@@ -33,7 +33,7 @@ class Passed:
     def __init__(self, event: AnyEvent, arrived: float, born: float, links: set[LinkId]) -> None:
         self.event = event
         self.arrived, self.born = arrived, born  # s, by this node's clock; born: published, about
-        self.links = links  # that it came or went over
+        self.links = links  # that it came or went over, and that are still open
         self.size = size_of(event)
         self.kept = True  # by `Recent`; what waits longer is given up
 
@@ -62,6 +62,11 @@ class Recent:
             forgotten = self._events.popleft()
             forgotten.kept = False
             self._bytes -= forgotten.size
+
+    def forget_link(self, link: LinkId) -> None:
+        """The link is closed. A member can open hundreds a second, and have each search all events."""
+        for one in self._events:
+            one.links.discard(link)
 
     def missed(
         self, link: LinkId, filters: Collection[Filter], since: float, effort: Effort

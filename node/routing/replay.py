@@ -100,6 +100,7 @@ class Replay:
     def forget(self, link: LinkId) -> None:
         """The link is closed: what waited has not gone over it, and whatever takes its place asks for it."""
         self._searches.pop(link, None)
+        self._recent.forget_link(link)
         state = self._links.pop(link, None)
         if state is not None and state.timer is not None:
             state.timer.cancel()

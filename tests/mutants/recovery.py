@@ -264,8 +264,8 @@ MUTANTS = [
     _in(
         "adverts",
         "told to their teller",
-        "if type(hop) is LinkId and hop != arrival:",
-        "if type(hop) is LinkId:",
+        "if type(hop) is LinkId and hop != arrival]",
+        "if type(hop) is LinkId]",
         "counters go back to who told them",
     ),
     _in(
