@@ -50,6 +50,8 @@ ONE = "0 2 0 100 0 100{}\n0 a 1 1 7\n2 a 9 9 7\n"
 HAGGLE = "1 2 100 120 {} {}\n2 1 10 20 1 0\n1 2 10 20 1 0\n"
 CONN = "0 CONN p1 p2 up\n10 CONN p1 p2 down\n20 CONN {0} p3 up\n30 CONN {0} p3 down\n"
 PRESENT = "1 2 10 50\n# roamcast host 1 present 0 {}\n"
+PLACED = "$node_(0) set X_ 1\n$node_(0) set Y_ 1\n"
+LEG, SET = '$ns_ at 0 "$node_(0) setdest 20 1 1"\n', '$ns_ at 0 "$node_(0) set X_ 1"\n'
 LIFE = _omnet("create", "waypoint", "destroy", "create")
 CASES = {  # format, words of the note, the damaged file, a sound one
     "two cabs": ("cabspotting", "sorting makes", CAB + _cab(37.76123, 1211018449), CAB + _cab(37.78123, 1211021104)),
@@ -57,6 +59,8 @@ CASES = {  # format, words of the note, the damaged file, a sound one
     "beyond ymax": ("ansim", "y = 900 m", _ansim(y=900), _ansim(y=105)),
     "beyond #X": ("bonnmotion-interval", "x = 900 m", INTERVAL.format(900), INTERVAL.format(90)),
     "beyond maxZ": ("one", "outside the bounds", ONE.format(" 0 5"), ONE.format(" 0 10")),
+    "before minTime": ("one", "header begins", "1" + ONE.format(" 0 10")[1:], ONE.format(" 0 10")),
+    "leg ended at 0": ("ns2", "current leg ends", PLACED + LEG + SET, PLACED + SET + LEG),
     "no maxZ": ("one", "fifth number", ONE.format(""), ONE.format(" 0 10")),
     "lost sighting": ("haggle", "count or gap", HAGGLE.format(3, 80), HAGGLE.format(2, 80)),
     "damaged time": ("haggle", "count or gap", HAGGLE.format(2, 30), HAGGLE.format(2, 80)),
@@ -96,6 +100,26 @@ def test_the_header_that_bonnmotion_writes_for_intervals_gets_no_note(tmp_path):
     comments = "#Waypoints node 0: " + "0.0 5.0 5.0 " * 30 + "\n#Node Time X Y\n"
     (path := tmp_path / "x.if").write_text(INTERVAL.format(9).replace("0 0.0", comments + "0 0.0"))
     assert "not read" not in str(mobility.read(path).notes)
+
+
+@pytest.mark.parametrize(
+    "header",
+    [
+        "# nodes: 1, max time: 300",
+        "## nodes: 1, pause: 2, max time: 300, max x: 50, max y: 50",
+        "# nodes: 1 max time: 300",
+        "# nodes: 1\n# max time: 300",
+        "# nodes = 1, max time = 300",
+        "# nodes: 1, max time 300",
+        "# " + "pause  1 " * 21 + "x",  # a pattern that can split the blanks in several ways takes hours
+        "# nodes: 1, max time: 300, max time: 400",
+        "$node_(0) set Z_ 0 ;# nodes: 1, max time: 300",
+    ],
+)
+def test_the_header_of_an_ns2_file_is_either_used_or_named(tmp_path, header):
+    (path := tmp_path / "x.ns2").write_text(f"{header}\n{PLACED}{LEG}")
+    found = mobility.read(path)
+    assert (found.duration == 300 and "400" not in header) != ("not read" in str(found.notes))
 
 
 def _parquet(path, name: str = "a", kind: str = "float64", **options) -> bytes:

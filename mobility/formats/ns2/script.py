@@ -45,7 +45,7 @@ from mobility.trajectory import Trajectory
 
 _MOBILITY = re.compile("mobility", re.IGNORECASE)  # in the name of SUMO's file of movement
 # the header that setdest and CORE write; CORE's has a time
-_HEADER = re.compile(r"\s*#\s*nodes:\s*(\d{1,9})\s*(?:$|,)(?:.*?\bmax time:\s*([^,\s]+))?", re.IGNORECASE)
+_HEADER = re.compile(r"\s*#+\s*nodes:\s*(\d{1,9})\s*(?:$|,)(?:.*?\bmax time:\s*([^,\s]+))?", re.IGNORECASE)
 _AREA = re.compile(r"\s*#.*\bmax\s+x\s*[:=]\s*([0-9.eE+]+)\s*,\s*max\s+y\s*[:=]\s*([0-9.eE+]+)", re.IGNORECASE)
 _STATUS = (0, 1, 2)  # DisasterArea's
 _FEW, _HASTY = 3, 0.01  # legs; share of the time between two: nobody waits a hundred times as long as it moves
@@ -325,7 +325,7 @@ def _defaulted(script: _Script, decided: bool) -> Iterator[str]:
 def _remarks(script: _Script, zero_speed: str, last: float) -> list[str]:
     """What was assumed, and what was passed over."""
     notes, nodes = [], script.nodes
-    if jumping := [name for name, node in nodes.items() if any(time > 0 for _, time, _, _ in node.sets)]:
+    if jumping := [name for name, node in nodes.items() if _jumps(node)]:
         notes.append(f"{_some(jumping)} with a position set at a time: the node jumps there, and its current leg ends")
     if script.twice:
         notes.append(
@@ -352,6 +352,14 @@ def _remarks(script: _Script, zero_speed: str, last: float) -> list[str]:
     if script.high and (low := [name for name, node in nodes.items() if node.place[2] is None]):
         notes.append(f"{_some(low)} without Z_, while others have one: 0 is used, as in ns-2")
     return [*notes, *_setdest_remarks(script), *_missing(script, last)]
+
+
+def _jumps(node: _Node) -> bool:
+    """Whether a position is set after 0 s or after a setdest. Any other is a starting position."""
+    if not node.sets:
+        return False
+    first = min([(0.0, math.inf), *map(tuple, node.legs[:, [TIME, LINE]].tolist())])
+    return any((time, line) > first for _, time, _, line in node.sets)
 
 
 def _setdest_remarks(script: _Script) -> list[str]:

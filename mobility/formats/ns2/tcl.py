@@ -135,10 +135,15 @@ class Aside:
 STATUS = "a node's status"
 _COMMENT = re.compile(r'(?:^|(?<=[\s;}]))#.*|(?<=")#[^"]*$')
 _SETTING = (
-    r"(?:nodes|pause|pause type|speed type|(?:min|max|avg) speed|max time|max [xy]|nominal range|link bw|"
-    r"Destination Unreachables|Route Changes|Link Changes)\s*[:=]?\s*[\d.]+(?:e[-+]?\d+)?"
+    r"(?:pause|pause type|speed type|(?:min|max|avg) speed|max [xy]|nominal range|link bw|"
+    r"Destination Unreachables|Route Changes|Link Changes)\s*(?:[:=]\s*)?[\d.]+(?:e[-+]?\d+)?"
 )
-# the header and statistics of setdest and CORE, SUMO's ids, and the commands that BonnMotion writes as comments
+# the header of setdest and CORE, just as script.py reads it: in a line of its own
+_USUAL_HEADER = re.compile(
+    rf"nodes:\s*\d{{1,9}}(?:\s*,(?:[\s,]*{_SETTING})*(?:[\s,]*max time:\s*[\d.e+-]+)?(?:[\s,]+{_SETTING})*)?",
+    re.IGNORECASE,
+)
+# their other settings and statistics, SUMO's ids, and the commands that BonnMotion writes as comments
 _USUAL_COMMENT = re.compile(
     rf"{_SETTING}(?:[\s,]+{_SETTING})*|Node \| Route Changes \| Link Changes|\d+ \| +\d+ \| +\d+|SUMO-ID: \S+"
     r'|\$ns_ at [-\d.E]+ "\$node_\(\d+\) setdest(?: [-\d.E]+){3,4}"|\$node_\(\d+\) set Z_ [-\d.E]+',
@@ -150,7 +155,8 @@ def joined(path: Path, lines: Iterable[tuple[int, str]], unread: Unread) -> Iter
     """Like `_joined`, and tells `unread` the comments."""
     for number, line in _joined(path, lines):
         if "#" in line and (comment := _COMMENT.search(line)):
-            unread.comment(path, number, comment[0], _USUAL_COMMENT)
+            header = not line[: comment.start()].strip() and "nodes" in line.lower()
+            unread.comment(path, number, comment[0], _USUAL_HEADER if header else _USUAL_COMMENT)
         yield number, line
 
 
