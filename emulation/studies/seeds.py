@@ -12,6 +12,7 @@ from analysis.errors import AnalysisError
 from emulation import rundir, runner
 from emulation.studies import engine
 from emulation.studies.analysed import outcome
+from emulation.studies.inputs import Inputs
 from topologies import Scenario
 
 MOST = 1000  # run directories
@@ -34,16 +35,19 @@ def run(
             raise AnalysisError(f"{path}: exists already; choose another folder with --out, or remove it")
     made: dict[int, Path] = {}
     failed: dict[int, str] = {}
+    inputs = Inputs([tomllib.loads(text := scenario.to_toml())])
 
     def ended(given: dict[str, Any], result: dict[str, Any]) -> None:
         if "failed" in result:
             failed[given["seed"]] = result["failed"]
+        elif path := inputs.changed():
+            failed[given["seed"]] = f"{path}: changed since the first run began, so this one is left out"
         else:
             made[given["seed"]] = paths[given["seed"]]
         report(len(made) + len(failed), len(seeds), len(failed))
 
     report(0, len(seeds), 0)
-    common = {"scenario": scenario.to_toml(), "notes": scenario.inherited}
+    common = {"scenario": text, "notes": scenario.inherited}
     engine.work(
         _recorded,
         [common | {"seed": seed, "path": str(paths[seed].absolute())} for seed in seeds],

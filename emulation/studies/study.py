@@ -11,7 +11,6 @@ import difflib
 import hashlib
 import json
 import math
-import os
 import tomllib
 from collections.abc import Iterator, Sequence
 from functools import cache
@@ -25,6 +24,7 @@ from analysis.statistics import estimate
 from emulation import runner
 from emulation.studies import engine, results, simulators
 from emulation.studies.folder import alone
+from emulation.studies.inputs import Inputs, files_in
 from emulation.studies.sweep import Report
 from mobility import outside
 from mobility.detect import files_of
@@ -144,7 +144,7 @@ class _Sweep:
         self._results: dict[str, dict[str, Any]] = {}
         self._done = self._found = self._other_code = 0
         self._tables = [_tables(setting.scenario) for setting in study.settings]
-        self._stamps = {path: _stamp(path) for tables in self._tables for path in _inputs(tables)}
+        self._inputs = Inputs(self._tables)
 
     def outcome(self) -> Outcome:
         self._refuse_strangers()
@@ -182,12 +182,6 @@ class _Sweep:
                 "from another one, or the scenario was changed; give another --out, or remove the folder"
             )
 
-    def _refuse_changes(self) -> None:
-        """A run that has read another file than its key says would pass for one of this study."""
-        for path, stamp in self._stamps.items():
-            if _stamp(path) != stamp:
-                raise AnalysisError(f"{path}: changed during the sweep; earlier runs are kept, so start it again")
-
     def _do(self, planned: list[Planned]) -> None:
         """All of them have a result after that, read or made."""
         todo = []
@@ -204,7 +198,8 @@ class _Sweep:
         def keep(given: dict[str, Any], result: dict[str, Any]) -> None:
             nonlocal ended, failed
             key = given["key"]
-            self._refuse_changes()
+            if path := self._inputs.changed():  # the run may have read another file than its key says
+                raise AnalysisError(f"{path}: changed during the sweep; earlier runs are kept, so start it again")
             if result.get("code", self._code) != self._code:
                 result = result | {"notes": [OTHER_CODE, *result.get("notes", ())]}
             results.keep(self._folder / f"{key}.json", result | {"key": key, "parameters": given["scenario"]})
@@ -269,7 +264,7 @@ def _key(scenario: dict[str, Any]) -> str:
         workload["order"] = drawn
     if motion.get("model") == "outside":
         motion["sha256"] = outside.code(outside.models()[motion["name"]])
-        if files := list(_files_in(motion.get("parameters"))):
+        if files := list(files_in(motion.get("parameters"))):
             motion["files"] = list(map(_digest, files))
     if parts := config.from_outside(scenario["node"]):
         scenario = scenario | {"parts": {part.name: outside.code(part) for part in parts.values()}}
@@ -277,30 +272,6 @@ def _key(scenario: dict[str, Any]) -> str:
     return results.key(
         scenario | {"mobility": motion, "workload": workload} | ({"metrics": metrics} if metrics else {})
     )
-
-
-def _inputs(scenario: dict[str, Any]) -> Iterator[Path]:
-    """The files of data that a run reads."""
-    motion, obstacles = scenario["mobility"], scenario["radio"].get("obstacles", {})
-    if "trace" in motion:
-        yield from files_of(Path(motion["trace"]))
-    yield from map(Path, _files_in([scenario["workload"].get("log"), obstacles.get("file"), motion.get("parameters")]))
-
-
-def _stamp(path: Path) -> tuple[int, int] | None:
-    try:
-        return (status := path.stat()).st_mtime_ns, status.st_size
-    except OSError:
-        return None
-
-
-def _files_in(value: object) -> Iterator[str]:
-    """The texts in a value that name a file, as parameters of a model from outside may."""
-    if isinstance(value, dict | list):
-        for inner in value.values() if isinstance(value, dict) else value:
-            yield from _files_in(inner)
-    elif isinstance(value, str) and os.path.isfile(value):
-        yield value
 
 
 @cache

@@ -17,7 +17,7 @@ import topologies
 from analysis import AnalysisError, analyse, table
 from analysis.metrics import METRICS
 from emulation import runner
-from emulation.studies import results, simulators, study
+from emulation.studies import results, seeds, simulators, study
 from mobility import outside
 from tests.cli.command import ENVIRONMENT, here, roamcast, start
 from topologies import study as studies
@@ -117,6 +117,9 @@ def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, m
     with pytest.raises(AnalysisError, match="log.csv: changed during the sweep"):
         study.sweep(made(tmp_path, base=BASE + 'log = "log.csv"'), tmp_path / "out")
     assert len(list((tmp_path / "out" / "results").iterdir())) == 1
+    log.write_text("time,host,kind\n5,0,k00\n")
+    kept, failed = seeds.run(topologies.load(tmp_path / "base.toml"), (1, 2), tmp_path / "runs", lambda *_: None)
+    assert len(kept) == 1 and "log.csv: changed" in failed[2]
 
 
 def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
