@@ -22,7 +22,8 @@ class Idle(NamedTuple):
     without: str
 
 
-_ROAMING = ("client_buffer", "client_age", "handoff_wait", "roam_margin", "roam_dwell")
+_OF_DEVICES = ("roam_margin", "roam_dwell")  # a program that roams brings its own
+_ROAMING = ("client_buffer", "client_age", "handoff_wait", *_OF_DEVICES)
 _LIMITS = ("medium", "positions", "nodes", "host", "stall", "dropped", "records_lost")
 
 
@@ -54,6 +55,12 @@ def _overrides_command(scenario: Scenario) -> bool:
 
 IDLE = (
     Idle("node", _ROAMING, lambda s: not s.workload.roam and not _has_programs(s), "hosts that roam (workload.roam)"),
+    Idle(
+        "node",
+        _OF_DEVICES,
+        lambda s: not s.workload.roam and _has_programs(s),
+        "hosts in workload.roam; give a RoamingClient its own config",
+    ),
     Idle(
         "workload",
         ("publish_interval", "publish_jitter", "payload", "start", "until", "hosts", "event"),

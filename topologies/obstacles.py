@@ -81,6 +81,10 @@ class Obstacles(Section):
             f"an obstacle{', however high the hosts are' if movement.dimensions == 3 else ''}"
         )
         yield from site.notes
+        for key in ("wall_loss", "depth_loss"):
+            if (value := getattr(self, key)) != Obstacles.model_fields[key].default and key not in site.defaults:
+                lines = ", or is a line" if key == "depth_loss" else ""
+                yield f"{key} = {value:g} has no effect, because each obstacle has a kind or its own {key}{lines}"
         if (gap := self._gap(movement)) > 0:
             yield f"the nearest footprint is {gap:.3g} m outside the hosts' area, so none matters; check the origin"
         elif (beyond := site.beyond(_points(movement))) > MARGIN:

@@ -43,11 +43,15 @@ _Key = tuple[bytes, float, float]  # a shape and its losses
 
 @dataclass(frozen=True)
 class Site:
-    """footprints: at least one. notes: what was skipped or is doubtful. from_osm: it has OSM's format or tags."""
+    """footprints: at least one. notes: what was skipped or is doubtful. from_osm: it has OSM's format or tags.
+
+    defaults: those of LOSSES that some footprint takes from the default.
+    """
 
     footprints: Sequence[Footprint]
     notes: Sequence[str]
     from_osm: bool
+    defaults: Collection[str]
 
     @cached_property
     def shadows(self) -> Shadows:
@@ -77,6 +81,7 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     found: dict[_Key, Footprint] = {}
     owners: dict[_Key, Feature] = {}
     noted: dict[str, list[str]] = defaultdict(list)
+    taken: dict[str, set[str]] = {}  # by a kind's tag, or "" for the default: the losses that features take from it
     for feature in features:
         _check_spelling(path, feature)
         built = not from_osm or _built(feature.tags)
@@ -94,6 +99,9 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
             }
             remarks = [*_doubts(feature.tags, own.values()), *_doubts_of_kind(feature.tags, tag, own.values())]
             unread.tags(feature, asked)
+            if loss is not None:
+                felt = LOSSES if tag or any(one.solid for one in own.values()) else LOSSES[:1]
+                taken.setdefault(tag, set()).update(set(felt) - feature.tags.keys())
             if len(own) < len(shapes) or any(key in found for key in own):
                 remarks.append(_REPEATED)
             found |= own
@@ -115,7 +123,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     if not from_osm and len(features) > 1:
         notes.append("the file has no OSM tags, so every polygon and line is an obstacle, even a road or a boundary")
     notes += _unused([tag for tag, _ in kinds], features)
-    return Site(_projected(path, list(found.values()), origin), notes, from_osm)
+    notes += _overridden(kinds, taken)
+    return Site(_projected(path, list(found.values()), origin), notes, from_osm, taken.get("", ()))
 
 
 def _lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
@@ -213,6 +222,14 @@ def _unused(tags: list[str], features: list[Feature]) -> Iterator[str]:
     used = {next((k for k, tag in enumerate(tags) if has(feature.tags, tag)), None) for feature in features}
     if hidden := [tag for k, tag in enumerate(tags) if k not in used and tag not in absent]:
         yield f"an earlier kind takes all features with the tag {_some(hidden)}; list the more specific kind first"
+
+
+def _overridden(kinds: Sequence[tuple[str, Loss]], taken: Mapping[str, Collection[str]]) -> Iterator[str]:
+    """Notes on losses of kinds in place of which all their features have their own."""
+    for tag, losses in kinds:
+        for key, value in zip(LOSSES, losses, strict=True):
+            if value and tag in taken and key not in taken[tag]:
+                yield f"the {key} of the kind {tag} has no effect, because all its features state their own"
 
 
 def _features(path: Path, unread: Unread) -> tuple[list[Feature], bool]:

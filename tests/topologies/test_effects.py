@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import itertools
+import json
 from dataclasses import asdict
 
 import pytest
@@ -237,3 +238,46 @@ def test_a_model_from_outside_gets_the_same_parameters_in_a_sweep(tmp_path, monk
     assert _tables(scenario)["mobility"]["parameters"] == scenario.mobility.parameters
     assert _key(_tables(scenario)) != _key(_tables(load(tmp_path, text, {"mobility.parameters.day": ["2026-05-01"]})))
     assert _values(_tables(scenario), ["mobility.parameters.day"]) == {"mobility.parameters.day": ["2026-05-01"]}
+
+
+@pytest.mark.parametrize(
+    ("motion", "told"),
+    [
+        ('model = "manhattan_grid"\narea = [300, 200]\nmaxPause = 20', "mobility.maxPause: 20 s has no effect"),
+        ("positions = [[1, 0, 0], [2, 900, 0], [3, 0, 900]]", "looks like its host's id"),
+    ],
+)
+def test_a_topology_script_silences_only_the_notes_that_go_by_the_range(tmp_path, motion, told):
+    text = f'{RUN}world = "mininet"\n[hosts]\ncount = 3\n[mobility]\n{motion}\n[mininet]\ntopology = "a.py"'
+    script, note = runner.notes(load(tmp_path, text, a_py=""))
+    assert script.startswith("mininet.topology") and told in note
+
+
+def test_a_program_that_roams_does_not_get_the_scenarios_margin(tmp_path):
+    given = {"run.world": "netns", "hosts.command": ["walk"], "node": {"roam_margin": 0.1, "client_age": 30}}
+    [note] = runner.notes(load(tmp_path, PARK, given))
+    assert note.startswith("node.roam_margin: has no effect")
+
+
+RING = [[0.0002, -0.0001], [0.0004, -0.0001], [0.0004, 0.0001], [0.0002, -0.0001]]
+HOUSES = {"kinds": [{"tag": "building", "wall_loss": 1, "depth_loss": 0.1}]}
+
+
+@pytest.mark.parametrize(
+    ("tags", "given", "idle"),
+    [
+        ({"building": "yes"}, {"wall_loss": 30, "depth_loss": 1}, None),
+        ({"building": "yes"}, HOUSES, None),
+        ({"building": "yes", "wall_loss": 3}, {"depth_loss": 1}, None),
+        ({"building": "yes"}, HOUSES | {"wall_loss": 30}, "wall_loss = 30"),
+        ({"building": "yes", "wall_loss": 3}, {"wall_loss": 30}, "wall_loss = 30"),
+        ({"barrier": "wall"}, {"depth_loss": 1}, "depth_loss = 1"),
+        ({"building": "yes", "wall_loss": 3}, HOUSES, "wall_loss of the kind building"),
+    ],
+)
+def test_a_loss_that_no_obstacle_takes_is_noted(tmp_path, tags, given, idle):
+    house = {"type": "Feature", "properties": tags, "geometry": {"type": "Polygon", "coordinates": [RING]}}
+    radio = {"model": "log_distance", "obstacles": {"file": "a.json", "origin": [0, 0], **given}}
+    scenario = load(tmp_path, PARK, {"radio": radio}, a_json=json.dumps(house))
+    told = [note for note in runner.notes(scenario) if "no effect" in note]
+    assert [f"{idle} has no effect" in note for note in told] == [True] * bool(idle)

@@ -19,9 +19,10 @@ __all__ = ["few", "notes"]
 
 def notes(scenario: Scenario) -> list[str]:
     """Sentences "key: what was found; what to do"; none of them stops the scenario from running."""
-    unused = (radio, places) if scenario.mininet and scenario.mininet.script else ()  # they go by radio.range
-    topics = [topic for topic in (radio, run, places, workload, unlikely, node) if topic not in unused]
-    kinds = [kind(scenario) for topic in topics for kind in topic.KINDS]
+    own = scenario.mininet  # a script decides on the radios, and with `attach` on the places too
+    unused = (*radio.KINDS, *(places.KINDS if own.attached else places.BY_RANGE)) if own and own.script else ()
+    topics = (radio, run, places, workload, unlikely, node)
+    kinds = [kind(scenario) for topic in topics for kind in topic.KINDS if kind not in unused]
     obstacles = scenario.obstacles.notes(scenario.movement()) if scenario.obstacles else ()
     return [
         *map(one_line, trace.remarks(scenario)),

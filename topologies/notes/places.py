@@ -29,8 +29,8 @@ MOST_LOOKS = 10_000_000  # at hosts, to find out who ever meets whom: some secon
 Contacts = dict[frozenset[int], list[tuple[float, float]]]  # by pair of hosts: from, until (s)
 
 
-def _places(scenario: Scenario) -> Iterator[str]:
-    """Static places that cannot have been meant, and hosts that nobody can hear."""
+def _sparse(scenario: Scenario) -> Iterator[str]:
+    """A model's area in which hardly anybody hears anybody."""
     motion = scenario.mobility
     radio = scenario.radio
     if isinstance(motion, Model) and motion.scattered and len(scenario.names) > 1:
@@ -44,6 +44,11 @@ def _places(scenario: Scenario) -> Iterator[str]:
                 f"{'radio.range' if disk else 'radio'}: {reach:.5g} m in an area of {motion.area[0]:g} m x "
                 f"{motion.area[1]:g} m gives a host {near:.2g} neighbors on average"
             )
+
+
+def _places(scenario: Scenario) -> Iterator[str]:
+    """Static places that cannot have been meant."""
+    motion = scenario.mobility
     if not isinstance(motion, Static):
         return
     same = Counter(motion.positions)
@@ -56,7 +61,13 @@ def _places(scenario: Scenario) -> Iterator[str]:
         return
     points = np.array(motion.positions)
     yield from (f"mobility.positions: {note}" for note in trace.within(points.min(axis=0), points.max(axis=0)))
-    most, said = farthest(radio)
+
+
+def _unheard(scenario: Scenario) -> Iterator[str]:
+    """Static hosts that nobody can hear."""
+    if not isinstance(scenario.mobility, Static) or len(points := np.array(scenario.mobility.positions)) < 2:
+        return
+    most, said = farthest(scenario.radio)
     nearest = cKDTree(points).query(points, k=2)[0][:, 1]
     if len(alone := np.flatnonzero(nearest > most)):
         yield (
@@ -210,4 +221,5 @@ def _within(spans: list[tuple[float, float]], time: float) -> bool:
     return any(begin <= time < end for begin, end in spans)
 
 
-KINDS = (_places, model_notes, _trace, _meetings)
+KINDS = (_sparse, _places, _unheard, model_notes, _trace, _meetings)
+BY_RANGE = (_sparse, _unheard, _meetings)  # which say nothing of a network that [radio] does not describe
