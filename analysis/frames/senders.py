@@ -41,6 +41,7 @@ SUMS = {
     "doubled": pa.schema([("capture", _WHOLE), ("datagrams", _WHOLE), ("again", _WHOLE)]),
     # datagrams that a capture stamped much later than another did, and by how much at most (ns)
     "later": pa.schema([("capture", _WHOLE), ("datagrams", _WHOLE), ("most", _WHOLE)]),
+    "clashing": pa.schema([("sender", _WHOLE), ("counters", _WHOLE)]),  # that stand on datagrams of different sizes
     # against records: by its own captures what a host sent (type null: datagrams), and by those of all hosts who is on
     # the air
     "sent": pa.schema([("node", _WHOLE), ("type", _TEXT), ("messages", _WHOLE), ("bytes", _WHOLE)]),
@@ -65,6 +66,7 @@ def told(tables: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, pa
     yield "retries", _retries(datagrams)
     yield "doubled", _doubled(datagrams)
     yield "later", _later(datagrams)
+    yield "clashing", _clashing(datagrams)
     yield "sent", _sent(datagrams, messages, asked)
     ours = datagrams.filter(_in(datagrams["capture"], _of_hosts(asked)))
     yield "seen", _grouped("seen", _distinct(ours, SENT), ["sender"], ([], "count_all"))
@@ -162,6 +164,12 @@ def _later(datagrams: pa.Table) -> pa.Table:
     both = each.join(each.group_by(SENT, use_threads=False).aggregate([("time_min", "min")]), SENT, use_threads=False)
     late = both.append_column("by", pc.subtract(both["time_min"], both["time_min_min"]))
     return _grouped("later", late.filter(pc.greater(late["by"], APART)), ["capture"], ([], "count_all"), ("by", "max"))
+
+
+def _clashing(datagrams: pa.Table) -> pa.Table:
+    each = datagrams.group_by(SENT, use_threads=False).aggregate([("bytes", "min"), ("bytes", "max")])
+    odd = each.filter(pc.not_equal(each["bytes_min"], each["bytes_max"]))
+    return _grouped("clashing", odd, ["sender"], ([], "count_all"))
 
 
 def _sent(datagrams: pa.Table, messages: pa.Table, asked: Asked) -> pa.Table:

@@ -217,6 +217,12 @@ def _misfits(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
             f"{asked.captures[row['capture']]} stamped {row['datagrams']:,} datagrams up to {row['most'] / 1e9:,.1f} s "
             "later than another capture: their clocks differ, so `first` and `last` are off by that much"
         )
+    if len(clashing := told["clashing"]):
+        yield (
+            f"some nodes ({some(sorted(clashing['sender'].to_pylist()))}) used one counter for different datagrams "
+            f"({pc.sum(clashing['counters']).as_py():,} times): the captures are of different runs, a node lost its "
+            "state file, or datagrams are forged; the tables mix them up"
+        )
     pair = ["capture", "sender"]
     heard = _grouped(told["signals"], pair, {"first": "min", "last": "max"}).drop_null()
     for row in heard.join(told["lost"], pair, join_type="inner").sort_by([(n, "ascending") for n in pair]).to_pylist():

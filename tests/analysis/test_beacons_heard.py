@@ -94,3 +94,9 @@ def test_a_capture_of_several_interfaces_is_named(tmp_path, interfaces):
         frame = hello(sender, 1)
         data += made.block(6, struct.pack("<IIIII", interface, 1, 0, len(frame), len(frame)) + frame)
     assert ("a has datagrams from 2 interfaces" in told(tmp_path, data)[1]) == (0 in interfaces)
+
+
+@pytest.mark.parametrize("again", [hello(1, 2), hello(1, 2, [7])], ids=["the same", "another"])
+def test_two_datagrams_under_one_number_are_named(tmp_path, again):
+    notes = told(tmp_path, made.pcap([*(hello(1, k) for k in (1, 2, 3)), again], 127))[1]
+    assert ("some nodes (1) used one counter for different datagrams (1 times)" in notes) == (again != hello(1, 2))
