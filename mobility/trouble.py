@@ -93,13 +93,16 @@ def _absent(movement: Movement, choice: str | None, ask: bool) -> Movement:
         found = f"the records end at {last:.15g} s, but the trace lasts until {movement.duration:.15g} s"
         note = f'{found}: hosts whose records reach that far stay up, in spite of absent = "down"'
         movement = movement.replace(notes=(*movement.notes, note))
-    events = []
+    events, standing = [], []
     for host, way in enumerate(ways):
         if not len(way.lives):
             continue
         begin, end, lives = float(way.times[0]), after(way.times[-1]), way.lives.copy()
         late = lives[0, 0] == begin or lives[0, 0] < begin > first and (ask or choice == "down")
-        early = lives[-1, 1] == end or lives[-1, 1] > end <= last and len(way.times) > 1 and choice == "down"
+        stays = lives[-1, 1] > end <= last and choice == "down"
+        early = lives[-1, 1] == end or stays and len(way.times) > 1
+        if stays and not early:
+            standing.append(movement.names[host])
         if late:
             lives[0, 0] = begin if choice == "down" else -np.inf
         if early:
@@ -107,6 +110,9 @@ def _absent(movement: Movement, choice: str | None, ask: bool) -> Movement:
         if late or early:
             events.append((begin, host, "begins") if late else (float(way.times[-1]), host, "ends"))
             ways[host] = Trajectory(way.times, way.points, lives) if choice else way
+    if standing:
+        found = f"hosts with only one record ({len(standing)}, the first: host {standing[0]})"
+        movement = movement.replace(notes=(*movement.notes, f'{found} stay up after it, in spite of absent = "down"'))
     if not events:
         return movement
     at, host, verb = min(events)

@@ -122,6 +122,13 @@ def test_the_header_of_an_ns2_file_is_either_used_or_named(tmp_path, header):
     assert (found.duration == 300 and "400" not in header) != ("not read" in str(found.notes))
 
 
+@pytest.mark.parametrize(("first", "absent"), [("0 1 1", "down"), ("0 1 1", "stay"), ("0 1 1 5 1 1", "down")])
+def test_a_host_of_one_record_that_stays_against_the_option_gets_a_note(tmp_path, first, absent):
+    (path := tmp_path / "x.movements").write_text(f"0 9 9 10 7 7\n{first}\n")
+    found = mobility.read(path, absent=absent)
+    assert ("only one record (1, the first: host 1)" in str(found.notes)) == (found.present(8)[1] and absent == "down")
+
+
 def _parquet(path, name: str = "a", kind: str = "float64", **options) -> bytes:
     times = pa.array([0, 1111.5], "float32").cast(kind, safe=False)
     table = pa.table({"time_s": times, "node": [name] * 2, "x_m": [1, 2], "y_m": [3, 4]})
