@@ -160,6 +160,8 @@ class Client:
         disk; concurrent publications share one sync. Neither means that anybody received the event. If this raises
         because the node went away or did not answer, the event may or may not have been published.
         """
+        for name in (name for name in attributes if not isinstance(name, str)):
+            raise ClientError(f"attribute's name: found {name!r}; expected text")
         request: dict[str, object] = {"do": "publish", "attributes": lines.attributes_out(attributes)}
         if payload:
             request["payload"] = lines.binary_out(payload)

@@ -138,6 +138,8 @@ def test_an_answer_that_comes_too_late_is_not_taken_for_that_of_the_next_request
             node.sendall(lines.encode({"roamcast": lines.PROTOCOL, "node": 1, "epoch": 1, "client": "a"}))
             with connecting.result() as client:
                 client._timeout = 0.01
+                with pytest.raises(ClientError, match="name: found None; expected text"):  # JSON would say "null"
+                    client.publish({None: 1})
                 with pytest.raises(ClientError, match="did not answer"):
                     client.publish({"a": 1})
                 node.sendall(lines.encode({"ok": True, "event": "1.1.1"}))

@@ -77,6 +77,8 @@ def test_the_root_is_named_like_any_other_host(tmp_path):
         (FLOW + "payload = 0.5", "publish[0].payload: 0.5 is rounded to 0; expected whole bytes"),
         ("[workload.event]\nv = 1\nkinds = 3", "if workload.kinds is meant, move it above"),
         ("[workload.event]\nv = 1\nsubscriptions = 1", "if workload.subscriptions is meant, move it above"),
+        ('[workload.event]\nv = 1\nbase = "a.toml"', "if the scenario's base is meant, move it"),
+        (FLOW.replace("event = { a = 2 }", 'event = { a = 2, log = "a.csv" }'), "if workload.log is meant, move it"),
         ('[workload]\nlog = "a.csv"', '"payload" is an attribute of the events and adds no bytes'),
     ],
 )

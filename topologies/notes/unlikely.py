@@ -30,6 +30,10 @@ if TYPE_CHECKING:
 
 MUCH = 0.05  # share of draws that is more than a tail
 HOURS = 24.0  # s; a day so short was more likely meant in h
+_FILES = {  # keys that are easily added at the end of a file: how their values end, and where they belong
+    "base": (".toml", "the scenario's base is meant, move it above the first table"),
+    "log": (".csv", "workload.log is meant, move it into [workload]"),
+}
 
 
 def _unlikely(scenario: Scenario) -> Iterator[str]:
@@ -58,6 +62,8 @@ def _slipped(key: str, table: Workload | Publish) -> Iterator[str]:
                 f"{key}.event.{name}: it is an attribute of the events; if {key}.{name} is meant, move it above the "
                 "event's table"
             )
+        elif name in _FILES and str(table.event[name]).endswith(_FILES[name][0]):
+            yield f"{key}.event.{name}: it is an attribute of the events; if {_FILES[name][1]}"
 
 
 def _values(key: str, event: dict[str, Value]) -> Iterator[str]:
