@@ -47,6 +47,7 @@ MAX_BYTES = 40000  # of its filters, so that REC is one message of a channel
 SUBSTITUTED = 64  # replacements that a far old end remembers
 WAITS = 4  # times `path_wait` after which a new link is told all; each reservation would let its wait begin anew
 UNANSWERED = 20.0  # s until REC counts as known without a RECACK; the digest does not heal its link meanwhile
+OUTSTANDING = 64  # RECs without a RECACK; of more, the oldest counts as known at once
 
 
 class Substitute(NamedTuple):
@@ -245,6 +246,8 @@ class ReconfigurationPath:
         routing.assume(onward, add, rid)
         if (onward, rid) not in self._unanswered:
             self._unanswered[onward, rid] = self._env.call_later(UNANSWERED, lambda: self._assured(onward, rid))
+        if len(self._unanswered) > OUTSTANDING:
+            self._assured(*next(iter(self._unanswered)))
         if prev is not None:
             routing.erase(prev, remove)  # subTab[n] - Pdel
             routing.prune(prev)

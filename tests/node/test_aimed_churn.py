@@ -10,6 +10,7 @@ import pytest
 from node import wire
 from node.filters import parse
 from node.ids import LinkId
+from node.reconcile import path
 from node.recovery import adverts, cache
 from node.routing import reviews
 from node.routing.backlog import STEPS
@@ -107,3 +108,16 @@ def test_a_message_about_zones_does_not_look_at_all_links_whose_messages_wait():
     intruder.broker.optimizer._waiting.update(LinkId(0, 2, nonce) for nonce in range(5000))
     assert lines(lambda: intruder.tell(link, wire.Zone(()))) < 5000
     assert link not in intruder.broker.optimizer._waiting
+
+
+def test_few_recs_wait_for_their_acknowledgement():
+    intruder, (onward, *links) = crowd(6, reconcile="path")
+    for number in range(path.OUTSTANDING + 6):
+        link = links[number % len(links)]
+        rid, way = LinkId(link.high, 99, number), (link.high, 0, 1, 99)
+        intruder.tell(link, wire.Reserve(rid, LinkId(1, 99, 1), way), wire.Rec(rid, FILTERS[:1], ()))
+        intruder.tell(link, wire.Broken(rid, False))
+        intruder.world.run(0.011)
+        intruder.acknowledge(onward)
+    assumed = intruder.broker.routing.holding.assumed[onward]
+    assert [rid.nonce for rid in assumed] == list(range(6, path.OUTSTANDING + 6))
