@@ -240,7 +240,7 @@ class Course:
         if self._relaying_ended:
             return False
         first = inner == wire.Separator(self._nonce, plan.left) and self.phase is not Phase.RELAYED
-        if not first and type(inner) not in FILTERS:
+        if not first and not (type(inner) in FILTERS and _fits_relayed(inner)):
             return False
         self._relay(inner)
         return True

@@ -7,6 +7,7 @@ from itertools import count
 import pytest
 
 from node import wire
+from node.channel import Parcel
 from node.filters import parse
 from node.ids import LinkId, Peer
 from node.recovery import gossip
@@ -105,6 +106,17 @@ def test_a_message_that_is_too_deep_for_a_datagram_does_not_break_the_next_link(
     hear(world, 0, 1, wire.Fragment(((1, link.nonce, world.brokers[1].links.received_position(link)),), True, piece))
     world.run(8)
     assert not world.of_kind("link_lost", 2) and drops(world, "misplaced") == 1
+
+
+def test_a_deep_message_that_is_relayed_in_an_exchange_does_not_break_the_next_link():
+    world = grown((0, 1), (1, 2), make_before_break="on")
+    deep = wire.Sub((parse("x = 1"),), None)
+    for _ in range(3):
+        deep = wire.Owned((), deep)
+    world.brokers[0].links._parcels = lambda message: [Parcel(None, wire.encode_message(message), True, 100, None)]
+    say(world, 0, 1, wire.Lock(7, (9, 0, 1, 2), 0), wire.Relayed(7, deep))
+    world.run(8)
+    assert not world.of_kind("link_lost", 2) and drops(world, "out_of_turn") == 1
 
 
 def test_a_rec_that_overtakes_its_reservation_is_undone():
