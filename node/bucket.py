@@ -21,7 +21,7 @@ class Bucket:
         """Whether `take` would succeed. It changes nothing, not even by rounding."""
         return self._level(now) >= amount
 
-    def charge(self, amount: int, now: float) -> None:
+    def charge(self, amount: float, now: float) -> None:
         """Take so much out, even if it does not hold so much."""
         self._fill(now)
         self._holds -= amount

@@ -17,6 +17,9 @@ therefore challenged, too, and the reply moves the window back. For a while, the
 Recordings of many senders use up the rate of challenges. The node then calls in a broadcast of its own, which costs the
 same however many seem to be there, and which only those answer who are. Replies beyond their rate wait
 for the next beacon. If there are too many, lots decide, so that no timing of recordings pushes out a true one.
+
+All in range hear the same recordings, and their answers share the air. So in a crowd, a node that has reached a rate
+keeps to its share of it, and of the places on its beacon. Calls that keep coming wait for the beacon, too.
 """
 
 from __future__ import annotations
@@ -50,6 +53,9 @@ CALL_PAUSE = 1.0  # s between two calls that stand in for refused challenges
 # Challenges at once and per second, to all proven lives and to all others; replies likewise. A unicast to a recorded
 # sender is never acknowledged, so the radio repeats it, and many of them would block our own queue.
 RATES = {True: (100, 100), False: (32, 8)}
+CROWD, CROWDED = 4, 10.0  # more proven lives share the rates for unproven senders, for so many s after one was reached
+OF_A_DEVICE = 8.0  # a device divides them by this at least, because it cannot count the other devices
+FEWEST_OWED = 16  # places for replies on a beacon, in any crowd
 RECORD_PAUSE = 60.0  # s between two records of one conflict or limit
 
 _MASK = (1 << WINDOW) - 1
@@ -135,6 +141,8 @@ class Challenges:
         self._owed: Memory[Peer, wire.Reply] = Memory(_BODY // _RIDER_BYTES)  # replies that wait for our next beacon
         self._crowded_out = 0  # replies since the latest beacon that found no free place
         self._beacon: wire.Message | None = None
+        self._limited_until = -math.inf  # a rate for unproven senders was reached
+        self._crowd, self._counted_at = 1.0, -math.inf
 
     def riders(self, messages: Messages) -> Messages:
         """What to add to a broadcast. A beacon carries the call and the replies to those of others, as far as they fit.
@@ -146,6 +154,7 @@ class Challenges:
         riders = (*([self._new_call()] if due else []), *self._owed.values())
         self._owed.clear()
         self._crowded_out = 0
+        self._owed.most = max(int(_BODY // _RIDER_BYTES / self._cost()), FEWEST_OWED)
         return riders and riders[: max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0) // _RIDER_BYTES]
 
     def must_read(self, datagram: bytes, sender: Peer, counter: int, first: int | None, source: bytes) -> bool:
@@ -218,7 +227,7 @@ class Challenges:
             self._questions.pop((sender.node, source), None)  # its pause must not delay the next dispute
             life.counter, life.seen, life.source, life.heard_at, life.proved_at = counter, _MASK, source, now, now
             return self._handshake(datagram, source, flags, life, unheard=True)
-        out = self._answer(datagram, False) if back else []  # it may be disputing our counter, too
+        out = self._answer(datagram, flags, False) if back else []  # it may be disputing our counter, too
         if out and flags & (wire.COPY | wire.ASKING):
             self._with_copy(sender.node, "replies", False)
         if nonce := self._nonce(sender.node, source, False):
@@ -256,7 +265,7 @@ class Challenges:
             life = life or self._begin(sender, counter, source, drawn_at)
             if life is not None:
                 life.proved_at = now
-        proven, out = life is not None, self._answer(datagram, life is not None)
+        proven, out = life is not None, self._answer(datagram, flags, life is not None)
         # A call cannot ask for copies, and a stranger who forces calls could otherwise divert every reply.
         if out and (flags & (wire.COPY | wire.ASKING) or not proven and not flags & wire.ADDRESSED):
             self._with_copy(sender.node, "replies", proven)
@@ -272,14 +281,15 @@ class Challenges:
             return ()
         return tuple(one for one in messages if not isinstance(one, _HANDSHAKE))
 
-    def _answer(self, datagram: wire.Datagram, proven: bool) -> list[wire.Message]:
+    def _answer(self, datagram: wire.Datagram, flags: int, proven: bool) -> list[wire.Message]:
         """What to send at once for the challenge in a datagram, if it has one."""
         sender, counter, messages = datagram
         reply = next((wire.Reply(one.nonce) for one in messages if type(one) is wire.Challenge), None)
         riding = reply is not None and type(messages[0]) not in _HANDSHAKE
         if reply is None or riding and not proven:  # or every recorded beacon with a call would cost a reply
             return []
-        if riding and self._beacon is not None and self._interval < NONCE_ASKED:
+        again = proven and not riding and not flags & wire.ADDRESSED and self._calls_again(sender)
+        if again or riding and self._beacon is not None and self._interval < NONCE_ASKED:
             self._owe(sender, reply)
             return []
         if not self._is_unanswered(sender, counter, proven) or not self._has_paused(sender, counter, proven):
@@ -290,6 +300,28 @@ class Challenges:
         if self._beacon is None or 2 * _RIDER_BYTES + wire.encoded_size(self._beacon) > _BODY:
             return [reply]
         return [reply, self._beacon]
+
+    def _calls_again(self, sender: Peer) -> bool:
+        """Whether this life has had a reply too lately for another. A device has no beacon for a reply to wait for, so
+        it always answers its broker."""
+        if self._beacon is None and self._relies_on(sender.node):
+            return False
+        _, at = self._answered.get((sender, True), (-1, -math.inf))
+        return self._env.now() - at < (self._crowds() - 1) * CALL_PAUSE
+
+    def _crowds(self) -> float:
+        """How many times CROWD lives are heard; at least 1."""
+        now = self._env.now()
+        if now - self._counted_at >= CALL_PAUSE:
+            heard = sum(now - life.heard_at <= QUIET * self._interval for life in self._lives.values())
+            self._crowd, self._counted_at = max(heard / CROWD, 1.0), now
+        return self._crowd
+
+    def _cost(self) -> float:
+        """What a datagram to an unproven sender takes of its rate."""
+        if self._env.now() >= self._limited_until:
+            return 1.0
+        return max(self._crowds(), OF_A_DEVICE if self._beacon is None else 1.0)
 
     def _owe(self, sender: Peer, reply: wire.Reply) -> None:
         """Keep a reply for the next beacon. Each has the same chance, whenever it came (Vitter's algorithm R)."""
@@ -303,7 +335,7 @@ class Challenges:
 
     def _with_copy(self, to: NodeId, what: str, proven: bool) -> None:
         """The copy counts against the rate, so recordings provoke no more datagrams than without copies."""
-        self._rates[what, proven].charge(1, self._env.now())
+        self._rates[what, proven].charge(1 if proven else self._cost(), self._env.now())
         self._copy(to, what == "challenges")
 
     def _awaits(self, node: NodeId, source: bytes, nonce: bytes) -> bool:
@@ -340,6 +372,8 @@ class Challenges:
             # challenge is a member's forgery, and would shut this life out for good.
             if standing.epoch == sender.epoch and standing.heard_at >= drawn_at:
                 counter = max(counter, standing.counter)
+        for what in _RATED:  # it was no recording, so a crowd that meets keeps its pace
+            self._rates[what, False].charge(2 * (1 - self._cost()), now)
         life = _Life(sender.epoch, replaced, source, counter, now, now)
         forgotten = self._lives.remember(sender.node, life)
         while forgotten is not None and self._relies_on(forgotten[0]):  # a member can answer one call under any ids
@@ -402,8 +436,12 @@ class Challenges:
 
     def _within_rate(self, what: str, proven: bool) -> bool:
         """Proven lives have rates of their own, which no recording can use up."""
-        if self._rates[what, proven].take(1, self._env.now()):
+        now, rate = self._env.now(), self._rates[what, proven]
+        if rate.take(1, now):
+            rate.charge(0 if proven else self._cost() - 1, now)
             return True
+        if not proven:
+            self._limited_until = now + CROWDED
         if self._is_news(what):
             self._env.record("refused", what=f"{what} a second", limit=RATES[proven][1])
         return False

@@ -29,7 +29,11 @@ MUTANTS = listed(
             ("a call counts twice", " and node not in self._call.answered", ""),
             ("a call counts for ever", "self._env.now() - self._call.made_at <= NONCE_LASTS and ", ""),
             ("replies to calls are lost", ", *self._owed.values())", ",)"),
-            ("one rate for proven and others", "self._rates[what, proven].take", "self._rates[what, False].take"),
+            (
+                "one rate for proven and others",
+                "self._env.now(), self._rates[what, proven]",
+                "self._env.now(), self._rates[what, False]",
+            ),
         ],
         "shell/radio": [("an address is learned from anything", "        if accepted:\n", "        if True:\n")],
     }
