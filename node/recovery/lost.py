@@ -34,6 +34,7 @@ class Lost:
         self._patience, self._now = patience, now
         # oldest first. A plain dict that loses its first entries is slow to find the next one
         self._entries: OrderedDict[Key, Loss] = OrderedDict()
+        self._of: dict[bytes, dict[Key, Loss]] = {}  # the same by filter
         self.given_up = 0
 
     def __len__(self) -> int:
@@ -48,12 +49,12 @@ class Lost:
         if (key := key_of_number(number)) not in self._entries:
             if len(self._entries) >= MOST:
                 self._give_up(next(iter(self._entries)))
-            self._entries[key] = Loss(number, self._now())
+            self._entries[key] = self._of.setdefault(number[0], {})[key] = Loss(number, self._now())
 
     def found(self, numbers: Iterable[Number]) -> tuple[float, int] | None:
         """The event with these numbers is here: since when it was missed and how many rounds asked for it; None
         if it was not missed."""
-        gone = [loss for key in map(key_of_number, numbers) if (loss := self._entries.pop(key, None)) is not None]
+        gone = [self._take(key) for key in map(key_of_number, numbers) if key in self._entries]
         if not gone:
             return None
         return min(loss.since for loss in gone), max(loss.rounds for loss in gone)
@@ -69,7 +70,7 @@ class Lost:
         return list(dict.fromkeys(loss.number[1:3] for loss in self._entries.values()))
 
     def of_pattern(self, key: bytes) -> list[Number]:
-        return [loss.number for loss in self._entries.values() if loss.number[0] == key]
+        return [loss.number for loss in self._of.get(key, {}).values()]
 
     def of_publisher(self, source: NodeId, epoch: Epoch) -> list[Number]:
         return [loss.number for loss in self._entries.values() if loss.number[1:3] == (source, epoch)]
@@ -82,7 +83,7 @@ class Lost:
     def forget(self, key: bytes) -> None:
         """Nobody wants this filter any more."""
         for number in self.of_pattern(key):
-            del self._entries[key_of_number(number)]
+            self._take(key_of_number(number))
 
     def _expire(self) -> None:
         before = self._now() - self._patience
@@ -93,5 +94,13 @@ class Lost:
             self._give_up(key)
 
     def _give_up(self, key: Key) -> None:
-        del self._entries[key]
+        self._take(key)
         self.given_up += 1
+
+    def _take(self, key: Key) -> Loss:
+        loss = self._entries.pop(key)
+        own = self._of[loss.number[0]]
+        del own[key]
+        if not own:
+            del self._of[loss.number[0]]
+        return loss

@@ -15,10 +15,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from node import wire
 from node.event import AnyEvent
 from node.filters import Filter, weight
-from node.ids import LinkId
+from node.ids import PREFIX, LinkId
 from node.reconcile import Everything
 from node.rhythm import Periodic
 from node.routing.backlog import PAUSE, Backlog, Budget, Job, Unlimited, sending
+from node.routing.crowd import FEW, VISIT
 from node.routing.damage import Damage
 from node.routing.differences import withdrawals
 from node.routing.hierarchical import EVERYTHING
@@ -174,10 +175,12 @@ class Leased(Replaying):
         self._flush()
 
     def _remove(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
-        """What is too much for this input ends like an expired entry."""
+        """What is too much for this input ends like an expired entry. Not so a program's: only links and devices
+        sort out the events that they get meanwhile."""
         own, gone = self.table.filters_of(hop), []
+        may_wait, visits = not isinstance(hop, str) or hop.startswith(PREFIX), VISIT * max(len(self.renewals) - FEW, 0)
         for key in keys:
-            if key in own and type(hop) is LinkId and not self._at_once.allows(weight(own[key])):
+            if key in own and may_wait and not self._at_once.allows(weight(own[key]) + visits):
                 self.leases.end(hop, [key])
                 if not self._removals:
                     self._removals.queue(None, self._removing())

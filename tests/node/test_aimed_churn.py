@@ -11,7 +11,7 @@ from node import wire
 from node.filters import parse
 from node.ids import LinkId
 from node.reconcile import path
-from node.recovery import adverts, cache
+from node.recovery import adverts, cache, lost
 from node.routing import reviews
 from node.routing.backlog import STEPS
 from tests.node.intruder import Intruder
@@ -121,3 +121,23 @@ def test_few_recs_wait_for_their_acknowledgement():
         intruder.acknowledge(onward)
     assumed = intruder.broker.routing.holding.assumed[onward]
     assert [rid.nonce for rid in assumed] == list(range(6, path.OUTSTANDING + 6))
+
+
+def test_the_leases_of_a_device_that_leaves_are_withdrawn_from_many_links_in_slices():
+    intruder, links = crowd(40, strategy="leased")
+    routing, device = intruder.broker.routing, intruder.attach(900, 5)
+    intruder.tell(device, wire.Want(FILTERS))
+    intruder.say(900, wire.MoveOut(5, True))
+    assert len(FILTERS) // 2 < len(routing.links[links[0]].filters) < len(FILTERS)
+    keep_up(intruder, 0.2)
+    assert not len(routing.table) and not any(routing.links[link].filters for link in links)
+
+
+def test_a_filter_that_goes_does_not_look_through_the_losses_of_others():
+    losses = lost.Lost(30.0, float)
+    for number in range(1000):
+        losses.add((FILTERS[number % 64].hash, 9, 1, number))
+    assert lines(lambda: losses.forget(FILTERS[0].hash)) < 500
+    assert len(losses) == 984 and not losses.of_pattern(FILTERS[0].hash)
+    losses.found([(FILTERS[number % 64].hash, 9, 1, number) for number in range(1000)])
+    assert not losses._of
