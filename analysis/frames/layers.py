@@ -299,8 +299,8 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
         raise _Short("ip: invalid version or length")
     if protocol == UDP and not later:
         _datagram(found, whole - head, data[head:whole])
-        received = found.air is not None and found.failed is None and found.retries is None
-        if received and not found.fault:  # a sender may leave the checksum to its hardware, after the capture
+        sent = found.failed is not None or found.retries is not None  # its radio may add the checksum afterwards
+        if not sent and not found.fault:
             _check_sum(found, data[12:20] if kind == IPV4 else data[8:40], data[head:whole])
     elif protocol not in QUOTING:
         found.unread = data[head:whole]
@@ -318,10 +318,15 @@ def _datagram(found: Layers, length: int, data: bytes) -> None:
 
 
 def _check_sum(found: Layers, addresses: bytes, udp: bytes) -> None:
-    """Some drivers hand over damaged frames without saying so. A checksum of 0 means none (RFC 768)."""
+    """Some drivers hand over damaged frames without saying so, and files decay. A checksum of 0 means none (RFC 768).
+
+    In Ethernet frames, Linux may have summed only the pseudo-header, and left the rest to the hardware.
+    """
     size = 8 + len(found.payload or b"")
-    words = int.from_bytes(addresses + udp[:size] + bytes(size % 2), "big") + UDP + size
-    if any(udp[6:8]) and words % 0xFFFF:  # the ones' complement sum of its 16-bit words
+    pseudo, stated = int.from_bytes(addresses, "big") + UDP + size, int.from_bytes(udp[6:8], "big")
+    if not stated or found.air is None and (pseudo - stated) % 0xFFFF == 0:
+        return
+    if (pseudo + int.from_bytes(udp[:size] + bytes(size % 2), "big")) % 0xFFFF:  # the ones' complement sum of its words
         raise _Short("udp: its checksum is wrong")
 
 

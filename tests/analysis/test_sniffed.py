@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import struct
 from collections import Counter
+from ipaddress import ip_address
 
 import pytest
 from scapy.layers.inet import IP, UDP
 from scapy.layers.inet6 import IPv6
+from scapy.utils import checksum
 
 from analysis import signals
 from analysis.frames import capture, datagrams, job, show, walk
@@ -168,3 +170,18 @@ def test_nor_are_events_that_a_broker_hands_over(tmp_path):
     frame = made.radiotap(1, wire.encode(Peer(1, 1), 2, [wire.Data(((2, 9, 0),), handed)]), 2)
     [note] = walk.doubts(told(tmp_path, made.pcap([AIR, frame], 127)), ASKED)
     assert "events inside HANDED messages are not read" in note and "large" not in note
+
+
+@pytest.mark.parametrize(
+    "ip", [IP(src="10.0.0.2", dst="10.0.0.255"), IPv6(src="fe80::2", dst="ff02::1")], ids=["4", "6"]
+)
+@pytest.mark.parametrize("state", ["right", "left to the hardware", "damaged"])
+def test_a_bit_that_flipped_in_an_ethernet_capture_is_found_too(tmp_path, ip, state):
+    udp = UDP(sport=made.HEADER.port, dport=made.HEADER.port)
+    if state == "left to the hardware":  # Linux has only summed the addresses, the protocol and the length
+        addresses = b"".join(ip_address(one).packed for one in (ip.src, ip.dst))
+        udp.chksum = checksum(addresses + struct.pack("!HH", 17, 8 + len(HELLO))) ^ 0xFFFF
+    frame = bytearray(WIRED[:12] + (b"\x08\0" if ip.version == 4 else b"\x86\xdd") + bytes(ip / udp / HELLO))
+    frame[-len(HELLO) + 7] ^= 16 * (state == "damaged")  # in the sender's id
+    found = told(tmp_path, made.pcap([bytes(frame)]))
+    assert found["malformed"]["example"].to_pylist() == ["udp: its checksum is wrong"] * (state == "damaged")
