@@ -27,7 +27,7 @@ from mobility.wholefile import write_whole
 
 NAME = "runs.parquet"
 SETTING, SEED, FAILED, NOTES = "setting", "seed", "failed", "notes"
-EDITED = "runs.csv was changed after the sweep, but the numbers come from runs.parquet, which was not"
+EDITED = "runs.csv or runs.parquet was changed after the sweep: they differ, and the numbers come from runs.parquet"
 
 
 class Column(NamedTuple):
