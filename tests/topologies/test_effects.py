@@ -283,3 +283,15 @@ def test_a_loss_that_no_obstacle_takes_is_noted(tmp_path, tags, given, idle):
     scenario = load(tmp_path, PARK, {"radio": radio}, a_json=json.dumps(house))
     told = [note for note in runner.notes(scenario) if "no effect" in note]
     assert [f"{idle} has no effect" in note for note in told] == [True] * bool(idle)
+
+
+@pytest.mark.parametrize(
+    ("given", "told"),
+    [
+        ({"protocol": "path", "flush": "piggyback"}, 'flush: with protocol = "path", no subscriptions go with'),
+        ({"recovery": "push", "publish": 1, "cache_lifetime": 0.01}, "cache_lifetime: 0.01 s is less than a round"),
+    ],
+)
+def test_the_papers_simulator_has_the_doubts_of_a_node(given, told):
+    [note] = Parameters.of(given).notes()
+    assert note.startswith(told)

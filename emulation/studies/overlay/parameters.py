@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any
 
-from node.schema import config
+from node.schema import config, doubts
 from node.schema.keys import Keys
 
 NODE = Keys()  # with its defaults
@@ -235,6 +235,10 @@ class Parameters:
         changed = {field.name for field in dataclasses.fields(self) if getattr(self, field.name) != field.default}
         reasons = {key: without for keys, without in reversed(idle) for key in keys}
         yield from (f"{key}: has no effect without {why}" for key, why in reasons.items() if key in changed)
+        shared = {key: getattr(self, key) for key in ("flush", *RECOVERY) if (key, self.flush) != ("flush", "none")}
+        for key, told in doubts.doubts(config.defaults() | shared | chosen, roaming=False):
+            if key not in reasons:
+                yield f"{key}: {told.replace('reconcile', 'protocol')}"
         if self.rate and not self.changes:
             yield f"rate: {self.rate:g} a second for {self.last - self.first:g} s rounds to no reconfiguration"
         yield from self._rounded()
