@@ -18,8 +18,8 @@ Recordings of many senders use up the rate of challenges. The node then calls in
 same however many seem to be there, and which only those answer who are. Replies beyond their rate wait
 for the next beacon. If there are too many, lots decide, so that no timing of recordings pushes out a true one.
 
-All in range hear the same recordings, and their answers share the air. So in a crowd, a node that has reached a rate
-keeps to its share of it, and of the places on its beacon. Calls that keep coming wait for the beacon, too.
+All in range hear the same recordings, and their answers share the air. So in a crowd, a node keeps to its share of the
+rates, and once it has reached one, of the places on its beacon. Calls that keep coming wait for the beacon, too.
 """
 
 from __future__ import annotations
@@ -53,8 +53,9 @@ CALL_PAUSE = 1.0  # s between two calls that stand in for refused challenges
 # Challenges at once and per second, to all proven lives and to all others; replies likewise. A unicast to a recorded
 # sender is never acknowledged, so the radio repeats it, and many of them would block our own queue.
 RATES = {True: (100, 100), False: (32, 8)}
-CROWD, CROWDED = 4, 10.0  # more proven lives share the rates for unproven senders, for so many s after one was reached
-OF_A_DEVICE = 8.0  # a device divides them by this at least, because it cannot count the other devices
+CROWD = 4  # more lives than this share the rates for unproven senders
+LIMITED = 10.0  # s for which such a rate counts as reached
+OF_A_DEVICE = 8.0  # a device then divides them by this at least, because it cannot count the other devices
 FEWEST_OWED = 16  # places for replies on a beacon, in any crowd
 RECORD_PAUSE = 60.0  # s between two records of one conflict or limit
 
@@ -154,7 +155,8 @@ class Challenges:
         riders = (*([self._new_call()] if due else []), *self._owed.values())
         self._owed.clear()
         self._crowded_out = 0
-        self._owed.most = max(int(_BODY // _RIDER_BYTES / self._cost()), FEWEST_OWED)
+        sharers = self._crowds() if self._env.now() < self._limited_until else 1.0
+        self._owed.most = max(int(_BODY // _RIDER_BYTES / sharers), FEWEST_OWED)
         return riders and riders[: max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0) // _RIDER_BYTES]
 
     def must_read(self, datagram: bytes, sender: Peer, counter: int, first: int | None, source: bytes) -> bool:
@@ -319,9 +321,8 @@ class Challenges:
 
     def _cost(self) -> float:
         """What a datagram to an unproven sender takes of its rate."""
-        if self._env.now() >= self._limited_until:
-            return 1.0
-        return max(self._crowds(), OF_A_DEVICE if self._beacon is None else 1.0)
+        limited = self._env.now() < self._limited_until
+        return max(self._crowds(), OF_A_DEVICE if limited and self._beacon is None else 1.0)
 
     def _owe(self, sender: Peer, reply: wire.Reply) -> None:
         """Keep a reply for the next beacon. Each has the same chance, whenever it came (Vitter's algorithm R)."""
@@ -441,7 +442,7 @@ class Challenges:
             rate.charge(0 if proven else self._cost() - 1, now)
             return True
         if not proven:
-            self._limited_until = now + CROWDED
+            self._limited_until = now + LIMITED
         if self._is_news(what):
             self._env.record("refused", what=f"{what} a second", limit=RATES[proven][1])
         return False

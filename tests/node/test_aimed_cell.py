@@ -87,3 +87,10 @@ def test_a_true_crowd_gets_back_what_its_answers_have_cost():
         reply = wire.encode(Peer(name, 1), 1, [wire.Reply(challenges._call.nonce)], seal)
         assert world.sim.brokers[0].datagram_received(reply, None, SOURCE)
     assert challenges._rates["challenges", False].holds(1, now)
+
+
+def test_the_first_burst_is_shared_too():
+    """It alone could end links, and their repairs would then fill the air."""
+    world = Cell(HOSTS)
+    world.play(wire.Beat(1, 1), range(1), 1000)
+    assert 0 < handshakes(world.watch(0, 0.1)) <= challenge.RATES[False][0] / 2
