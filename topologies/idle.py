@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from mobility import TraceError
 from node.schema import config
+from topologies.radio import LogDistanceRadio
 
 if TYPE_CHECKING:
     from topologies.scenario import Scenario
@@ -37,6 +38,11 @@ def _only_broadcasts(scenario: Scenario) -> bool:
     """With a group key, neighbors challenge each other by unicast."""
     node = scenario.node
     return node.tree == "none" and not node.secret and scenario.run.world != "mininet" and not _has_programs(scenario)
+
+
+def _has_shorter_unicasts(scenario: Scenario) -> bool:
+    """Longer ones also widen the range in which frames disturb each other."""
+    return isinstance(radio := scenario.radio, LogDistanceRadio) and radio.data_sensitivity > radio.sensitivity
 
 
 def _has_no_node(scenario: Scenario) -> bool:
@@ -88,6 +94,12 @@ IDLE = (
         "our own medium, except that nodes assume it when they choose between unicasts and a broadcast",
     ),
     Idle("radio", ("data_rate", "retries"), _only_broadcasts, "unicasts, which a flood does not send"),
+    Idle(
+        "radio",
+        ("data_sensitivity",),
+        lambda s: _only_broadcasts(s) and _has_shorter_unicasts(s),
+        "unicasts, which a flood does not send",
+    ),
     Idle("radio", ("range",), _has_contacts, "positions, which a contact trace lacks"),
     Idle("hosts", ("command",), _overrides_command, "a host that has no command or interface of its own"),
     Idle("netns", ("self_check",), lambda s: bool(s.mininet and s.mininet.script), "a network that [radio] describes"),

@@ -67,6 +67,10 @@ def test_the_root_is_named_like_any_other_host(tmp_path):
     [
         ('[node]\nstrategy = "hierarchical"\nreconcile = "strawman"', "node.reconcile: has no effect"),
         ('[node]\nstrategy = "event"\ndigest = false', "node.digest: has no effect"),
+        (
+            '[node]\ntree = "none"\nstrategy = "flood"\n[radio]\nmodel = "log_distance"\ndata_sensitivity = -87',
+            "radio.data_sensitivity: has no effect",
+        ),
         ("[node]\ngossip_interval = 1.0", "node.gossip_interval: has no effect"),  # its default
         ("[workload]\npublish_interval = 5\n" + FLOW, "workload.publish_interval: has no effect"),  # likewise
         ("[workload]\nkinds = 2\npublish_interval = 0\nuntil = 30\n" + FLOW, "workload.until: has no effect"),
