@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import math
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -85,7 +86,7 @@ def run(args: Arguments) -> int:
 
 
 def load(path: Path) -> Study:
-    """The checked study, its notes told. Raises UserError with every problem."""
+    """The checked study, the units of its traces and its notes told. Raises UserError with every problem."""
     import topologies
     from emulation.studies.study import StudyError, notes
     from emulation.workload import WorkloadError
@@ -93,6 +94,8 @@ def load(path: Path) -> Study:
 
     try:
         found = study.load(path)
+        for line in dict.fromkeys(_units(found)):
+            say(visible(line))
         for note in notes(found):
             say(f"note: {visible(note)}")
     except (topologies.ScenarioError, StudyError) as error:
@@ -100,6 +103,14 @@ def load(path: Path) -> Study:
     except WorkloadError as error:
         raise UserError(f"{path}: {error}") from None
     return found
+
+
+def _units(study: Study) -> Iterator[str]:
+    from topologies.motion import Trace
+
+    for scenario in (setting.scenario for setting in study.settings):
+        if isinstance(scenario.mobility, Trace) and (trace := scenario.trace()) is not None:
+            yield f"in {Path(scenario.mobility.trace).name}, {trace.units}"
 
 
 def counted(study: Study) -> str:

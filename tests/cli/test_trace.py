@@ -11,7 +11,7 @@ import pytest
 
 import mobility
 from analysis import run, setting, traceplot
-from cli import tracetext
+from cli import sweep, tracetext
 from mobility import statistics
 from tests.cli.command import ROOT, here
 
@@ -78,11 +78,22 @@ def test_the_units_that_were_assumed_are_said_wherever_a_trace_is_used(trace, tm
     for done in (
         trace("inspect", "x.contacts", "--time-unit", "min"),
         trace("convert", "x.contacts", "x.conn", "--time-unit", "min"),
+        trace("plot", "x.contacts", "--time-unit", "min"),
         here("check", "x.toml", cwd=tmp_path),
         here("run", "x.toml", "--no-analysis", "--no-capture", "--out", "run", cwd=tmp_path),
     ):
         assert f"{said}\n" in done.stdout, done.stderr
     assert dict(setting.facts(run.read(tmp_path / "run")))["units of the trace"] == said
+    assert f"units: {said}\n" in trace("contacts", "x.contacts", "--time-unit", "min").stderr
+
+
+def test_a_sweep_says_once_for_each_way_to_read_a_trace_which_units_it_assumes(tmp_path, capsys):
+    (tmp_path / "x.contacts").write_text("0 1 0 1\n")
+    (tmp_path / "x.toml").write_text('[run]\nduration = 12\n[mobility]\ntrace = "x.contacts"\n')
+    grid = '[grid]\nmobility.time_unit = ["min", "h"]\nnode.hello_interval = [1, 2]\n'
+    (tmp_path / "study.toml").write_text(f'base = "x.toml"\nseeds = "1-2"\n{grid}')
+    sweep.load(tmp_path / "study.toml")
+    assert re.findall("in x.contacts, times without a unit are read as (.*)", capsys.readouterr().err) == ["min", "h"]
 
 
 def test_a_link_to_a_trace_is_read_with_the_side_files_of_its_target_unless_it_has_its_own(trace, tmp_path):
