@@ -10,6 +10,7 @@ import pytest
 
 import mobility
 from mobility import TraceError
+from mobility.formats.gps.nmea import _checksum
 
 
 def _cab(latitude: float, first: int) -> str:
@@ -44,6 +45,18 @@ def _fcd_csv(ys: list[float]) -> str:
     return "timestep_time;vehicle_id;vehicle_x;vehicle_y\n" + "".join(f"{t};a;13.4;{y}\n" for t, y in enumerate(ys))
 
 
+def _nmea(*places: tuple[str, str, float]) -> str:
+    """One instant: a GGA for each talker, latitude and height."""
+    bodies = (f"{talker}GGA,100000,{north},N,00700.0000,E,1,8,1,{up},M,,M,," for talker, north, up in places)
+    return "".join(f"${body}*{_checksum(body):02X}\n" for body in bodies)
+
+
+def _core(x: int, lon: float, scale: str = ' scale="150.0"') -> str:
+    device = '<device id="{}"><position x="{}" y="0" lat="60" lon="{}" alt="2"/></device>'.format
+    return f"<scenario><devices>{device(1, 0, 0)}{device(2, x, lon)}</devices><session_origin{scale}/></scenario>\n"
+
+
+FIX = ("GP", "5000.0000", 9)
 CAB = _cab(37.75123, 1211018404)
 INTERVAL = "#X 100.0\n#Y 100.0\n#Nodes 1\n#Duration 10.0\n0 0.0 5 5\n0 10.0 {} 5\n"
 ONE = "0 2 0 100 0 100{}\n0 a 1 1 7\n2 a 9 9 7\n"
@@ -55,6 +68,11 @@ LEG, SET = '$ns_ at 0 "$node_(0) setdest 20 1 1"\n', '$ns_ at 0 "$node_(0) set X
 LIFE = _omnet("create", "waypoint", "destroy", "create")
 CASES = {  # format, words of the note, the damaged file, a sound one
     "two cabs": ("cabspotting", "sorting makes", CAB + _cab(37.76123, 1211018449), CAB + _cab(37.78123, 1211021104)),
+    "two fixes": ("nmea", "another pos", _nmea(FIX, ("GN", "5000.0050", 9)), _nmea(FIX, ("GN", "5000.0001", 9))),
+    "two heights": ("nmea", "another pos", _nmea(FIX, ("GN", "5000.0000", 29)), _nmea(FIX, ("GN", "5000.0000", 9.4))),
+    "edited x": ("core-xml", "do not fit", _core(500, 0.01), _core(742, 0.01)),
+    "edited lon": ("core-xml", "do not fit", _core(371, 0.02), _core(371, 0.01)),  # CORE once used UTM
+    "no scale": ("core-xml", "0.01 m per pixel", _core(1113, 0.0001, ""), _core(742, 0.01)),
     "lost nodes": ("ansim", "says 5 nodes", _ansim(nodes=5), _ansim()),
     "beyond ymax": ("ansim", "y = 900 m", _ansim(y=900), _ansim(y=105)),
     "beyond #X": ("bonnmotion-interval", "x = 900 m", INTERVAL.format(900), INTERVAL.format(90)),
@@ -87,6 +105,13 @@ def test_what_a_file_shows_to_be_wrong_gets_a_note(tmp_path, case):
         (tmp_path / "x").write_text(text)
         notes = mobility.read(tmp_path / "x", format).notes
         assert sum(words in note for note in notes) == (text is damaged), notes
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_of_the_sentences_of_one_instant_the_one_with_most_digits_counts(tmp_path, order):
+    (path := tmp_path / "x.nmea").write_text(_nmea(*[("GP", "5000.01", 9), ("GN", "5000.0180", 9)][::order]))
+    found = mobility.read(path)
+    assert found.origin == (50.0003, 7) and "another pos" not in str(found.notes)
 
 
 def test_one_wrong_number_does_not_turn_stated_degrees_into_meters(tmp_path):

@@ -32,7 +32,7 @@ WHEN = "2020-01-01T00:00:0{}Z".format
 TIMES, WALK = np.array([0.0, 1, 2]), np.array([[210.0, 320, 3], [215, 322, 4], [219, 329, 6]])
 AXES = "<xpos>{}</xpos><ypos>305</ypos>".format
 TRKPT = '<trkpt lat="50.1" lon="7.1000{0}"><ele>1{0}</ele><time>{1}</time><fix>3d</fix></trkpt>'.format
-DEVICE = '<device id="{0}"><position x="{0}5" y="7" z="0" lat="47.{0}" lon="8.{0}" alt="2.0"/></device>'.format
+DEVICE = '<device id="{0}"><position x="{0}5" y="7" z="0" lat="47.0" lon="8.00000{0}" alt="2.0"/></device>'.format
 SPOT = "<position><x>{}</x><y>305</y><z>2</z></position>".format
 POINT = '{{"type": "Feature", "properties": {{"name": "a", "time": "{}"}}, "geometry": {}}}'.format
 # formats that cannot be written, and those that hold more than is written
@@ -87,7 +87,6 @@ HARMLESS = {
     "nmea": r"GGA.* :: (change 6|add ',77' after [89]|change 9)$|RMC.* :: add ',77' after [67]$",
     "gpsdat": r":: change (9|10)$",  # status and speed
     "cabspotting": r":: change 2$",  # whether the cab is occupied
-    "core-xml": r":: change @(lat|lon)",  # CORE computes them from x and y
     "imn": r"^(model|network-config|hostname|!|labelcoords|name)(\s|$)|^canvas c1 \{ :: .* 1$",  # software and labels
     "fcd": r":: add @vehicle",  # in which a person rides
     "one": r"^(\S+ ){8}:: change [067]$",  # the bounds of time and height
@@ -266,9 +265,9 @@ def _notes(folder: Path, name: str, text: str, **options: object) -> tuple[str, 
         ("gpx", "<fix>3d</fix>", "<extensions><hr>90</hr><alt>9</alt></extensions>", 'line 1): element "alt"'),
         ("kml", "<when>", "<gx:altitudeOffset>90</gx:altitudeOffset><when>", 'line 1): element "altitudeOffset"'),
         ("kml", "</Track>", f"</Track><TimeStamp><when>{WHEN(5)}</when></TimeStamp>", 'element "TimeStamp"'),
-        ("core-xml", '8.2" alt="2.0"', '8.2" alt="500"', "altitudes from 2 to 500 m are not read"),
-        ("core-xml", '8.2" alt="2.0"', '8.2"', 'attribute "alt"'),
-        ("core-xml", 'x="25"', 'x="15"', 'attributes "lat, lon"'),
+        ("core-xml", '02" alt="2.0"', '02" alt="500"', "altitudes from 2 to 500 m are not read"),
+        ("core-xml", '02" alt="2.0"', '02"', 'attribute "alt"'),
+        ("core-xml", 'x="25"', 'x="15"', "do not fit their x and y"),
         ("one-snapshots", "p1", "#p1", 'not read (2, the first: line 2): comment "p1 300 5"'),
         ("bonnmotion-interval", "#Nodes 1", "#Duration 20\n#Nodes 1", 'comment "Duration 10.0"'),
     ],
@@ -280,7 +279,9 @@ def test_what_was_once_passed_over_gets_a_note(tmp_path, case, old, new, note):
 
 
 def test_altitudes_that_core_computed_from_heights_get_no_note(tmp_path):
-    text = FILES["core-xml"].replace('z="0" lat="47.2" lon="8.2" alt="2.0"', 'z="10" lat="47.2" lon="8.2" alt="17.0"')
+    text = FILES["core-xml"].replace(
+        'z="0" lat="47.0" lon="8.000002" alt="2.0"', 'z="10" lat="47.0" lon="8.000002" alt="17.0"'
+    )
     notes = _notes(tmp_path, "x.xml", text.replace("</devices>", '</devices><session_origin scale="150.0"/>'))
     assert "not read" not in "".join(notes)
 

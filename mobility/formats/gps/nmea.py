@@ -32,7 +32,8 @@ _WIDTHS = {"RMC": 14, "GGA": 15, "GLL": 8}  # fields, as of NMEA 4.1
 _FIELD = re.compile(r"[-+\d.]*|[A-Za-z]")  # speed, course, precision and the like, or their units
 _STATES = {"", *"AVNEMSDFRP123456789"}  # of the status and the mode, without leading zeros
 _DAY, _YEAR_2070 = 86400.0, 3155760000.0  # s
-_APART = 3e-4  # degrees, some 30 m: the sentences of one receiver agree better
+_APART, _HIGHER = 1e-5, 1.0  # degrees and m, about 1 m each: sentences that differ less agree
+_OTHER = "sentences with another position for the same time, as of a second receiver or a stale fix, are skipped"
 _Record = tuple[float, float, float, float, float]  # time of day, its midnight, longitude, latitude, height
 
 
@@ -106,9 +107,15 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
     return 3600 * hours + 60 * minutes + seconds, midnight, x, y, height
 
 
+def _grain(fields: list[str]) -> float:
+    """The degrees that the last digit of a sentence's position stands for."""
+    at = _FIELDS[fields[0][2:]][1]
+    return 0.1 ** min(len(fields[k].partition(".")[2]) for k in (at, at + 2)) / 60
+
+
 def _epochs(reading: Reading) -> np.ndarray:
     """(k, 6): the line and record of each instant. A receiver spreads one instant over several sentences."""
-    rows, seen = array("d"), set[str]()
+    rows, seen, grain = array("d"), set[str](), 0.0
     for line, fields in _sentences(reading):
         try:
             record = _record(reading, line, fields)
@@ -118,14 +125,15 @@ def _epochs(reading: Reading) -> np.ndarray:
         if record is None:
             continue
         if rows and rows[-5] == record[0] and fields[0] not in seen:
-            if math.dist(rows[-3:-1], record[2:4]) > _APART:
-                reading.count(
-                    line, "sentences with another position for the same time, as of a second receiver, are skipped"
-                )
+            east, north, up = (abs(old - new) for old, new in zip(rows[-3:], record[2:]))
+            if max(east, north) > max(_APART, grain, own := _grain(fields)) or up > _HIGHER:
+                reading.count(line, _OTHER)
+            elif own < grain:
+                rows[-3:-1], grain = array("d", record[2:4]), own
             rows[-5:] = array("d", (new if math.isnan(old) else old for old, new in zip(rows[-5:], record)))
         else:
             reading.hold(rows, (line, *record))
-            seen.clear()
+            seen, grain = set(), _grain(fields)
         seen.add(fields[0])
     return np.frombuffer(rows).reshape(-1, 6)
 

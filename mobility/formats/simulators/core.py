@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 
 from mobility.formats.format import Files, Format, Holds, Source, Target
@@ -26,6 +28,9 @@ from mobility.textfile import TraceError
 _NETWORKS = ("wlan", "lanswitch", "hub", "rj45", "tunnel", "ktunnel", "pseudo")  # .imn types that are not hosts
 _HOSTS = ("router", "host", "pc", "docker", "lxc")
 _SAME_HEIGHT = 0.1  # m
+_SCALE = 1.0  # m per 100 pixels, which CORE leaves out of its XML
+_DEGREE = 111_319.5  # m at the equator
+_PIXELS, _SHARE = 2.0, 0.02  # by which a distance may differ from that in degrees
 _SETTINGS = {"node": ("type", "iconcoords", "canvas"), "canvas": ("scale",)}
 # the other keys of .imn blocks; nothing in the blocks of _OTHER_BLOCKS says where a host is
 _HARMLESS = {
@@ -87,21 +92,36 @@ def _read_xml(source: Source) -> Movement:
                 networks.add(element.attributes.get("type", "network"))
             case "mobility_configuration", "configuration" if element.attributes.get("name") == "file":
                 script = Path(element.need("value")).name or script
-            case "scenario", "session_origin" if "scale" in element.attributes:
-                scale = element.number("scale")
+            case "scenario", "session_origin":
+                scale = element.number("scale") if "scale" in element.attributes else _SCALE
     samples.notes += _canvases(canvases - {""})
-    _geographic(samples, positions, scale or 100.0)
+    samples.notes += _misplaced(positions, scale or _SCALE)
+    _altitudes(samples, positions, scale or _SCALE)
     return _movement(samples, networks, script, scale)
 
 
-def _geographic(samples: Samples, positions: list[Element], scale: float) -> None:
-    """CORE computes lat, lon and alt from x, y and z. They are harmless only as far as they say nothing more."""
-    degrees: dict[tuple[float, float], list[str | None]] = {}
+def _misplaced(positions: list[Element], scale: float) -> Iterator[str]:
+    """CORE writes lat and lon from x and y, but reads them in their place. Its plane is Web Mercator, and was UTM."""
+    places = [
+        (position.line, *map(position.number, ("x", "y", "lat", "lon")))
+        for position in positions
+        if all(is_number(position.attributes.get(key, "")) for key in ("lat", "lon"))
+    ]
+    for (before, x0, y0, lat0, lon0), (line, x, y, lat, lon) in pairwise(places):
+        shrink, pixels = math.cos(math.radians(lat0 + lat) / 2), math.hypot(x - x0, y - y0)
+        apart = _DEGREE * math.hypot(lat - lat0, ((lon - lon0 + 180) % 360 - 180) * shrink) * 100 / scale
+        if min(abs(apart - pixels), abs(apart / shrink - pixels)) > _PIXELS + _SHARE * pixels:
+            yield (
+                f"the lat and lon of hosts do not fit their x and y (the first: lines {before} and {line}): "
+                "x and y are used, whereas CORE uses lat and lon"
+            )
+            return
+
+
+def _altitudes(samples: Samples, positions: list[Element], scale: float) -> None:
+    """CORE computes alt from z. It is harmless only as far as it says nothing more."""
     altitudes, grounds = list[float](), list[float]()
     for position in positions:
-        given = [position.attributes.get(key) for key in ("lat", "lon")]
-        if degrees.setdefault((position.number("x"), position.number("y")), given) != given:
-            samples.unread.add(position.path, position.line, "attributes", "lat, lon")
         if is_number(position.attributes.get("alt", "")):
             altitudes.append(position.number("alt"))
             grounds.append(altitudes[-1] - (position.number("z") * scale / 100 if "z" in position.attributes else 0))
