@@ -138,6 +138,7 @@ class Maodv:
 
     def set_parent(self, node: NodeId) -> None:
         """Turn the pointer to the far end of an open link; until it tells, nothing above is known."""
+        self.search.stop()
         self.parent = node
         self._contrary.clear()
         self._turn.moved()

@@ -142,6 +142,15 @@ class Search:
         if self._phase is Phase.COLLECTING and not self._candidates:
             self._ask()
 
+    def stop(self) -> None:
+        """This node has a parent again, whoever has set it. An ACTIVATE can orphan a node on its way through: a link
+        that it supersedes aborts an exchange, which may give up the link above."""
+        if self._phase is not Phase.IDLE:
+            self._join.cancel()
+            self._end("joined")
+            if self._rid is not None:
+                self._notices.abandoned(self._rid)
+
     def _next_attempt(self) -> None:
         lonely = not self._neighbors.two_way
         alone = (self._rivals or self._join.sought) and not self._answered  # but for those that seek, too

@@ -14,6 +14,7 @@ from node.ids import LinkId, Peer
 from node.memory import Memory
 from node.shell import signals
 from node.shell.radio import Radio
+from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 
 
@@ -56,6 +57,29 @@ def test_a_link_that_forged_exchanges_added_to_the_tree_does_not_last():
     assert 2 in world.brokers[1].tree.links
     world.run(world.config.leader_interval * (world.config.leader_losses + 2))
     assert world.tree_links() == before
+
+
+def test_a_broker_that_is_orphaned_while_it_takes_a_new_parent_stops_seeking():
+    """The new link to 2 supersedes one of a locked cycle. That aborts the exchange, which gives up the turned link."""
+    world = grown((0, 1), make_before_break="on")
+    victim, intruder = world.brokers[1], Intruder(world, 1)
+    intruder.meet(2)
+    intruder.join(2)
+    above = victim.tree.links[0]
+    lies = enumerate((wire.Lock(7, (9, 0, 1, 2), 0), wire.Turn(7)), victim.links.received_position(above))
+    intruder.say(
+        0,
+        *(wire.Data(((1, above.nonce, at),), lie) for at, lie in lies),
+        wire.Relay(1, wire.Activate(None, (), (0, 1, 2), 5, above.nonce)),
+    )
+    world.crash(0)
+    for number in victim.relay._flights.copy():
+        intruder.say(2, wire.RelayAck(number))
+    for _ in range(20):
+        world.run(0.1)
+        intruder.acknowledge(LinkId(1, 2, 5))
+    assert victim.tree.parent == 2
+    assert len(world.of_kind("repair_started", 1)) == len(world.of_kind("repair_ended", 1)) == 2
 
 
 def largest(make) -> wire.Message:
