@@ -123,6 +123,7 @@ def counted(study: Study) -> str:
 
 def _tell(study: Study, found: Outcome, out: Path) -> int:
     from analysis.summary import SAFETY
+    from emulation.studies.study import alike
 
     failed = [row for row in found.table.rows if row.failed]
     other = f", {found.other_code} of them because the code has changed" if found.other_code else ""
@@ -151,6 +152,8 @@ def _tell(study: Study, found: Outcome, out: Path) -> int:
         [f"{row.setting}, seed {row.seed}: {note}" for row in found.table.rows for note in row.notes.splitlines()],
         "notes",
     )
+    for note in alike(found.table):
+        print(visible(f"note: {note}"), file=sys.stderr)
     print(f"Table: {out / 'runs.parquet'}, {out / 'runs.csv'} ({len(found.table.rows)} rows; columns.csv has units)")
     hint(f"Draw it: roamcast plot {out}")
     return SHORT if failed or wrong else 0

@@ -43,8 +43,14 @@ def problems(scenario: Scenario) -> Iterator[config.Finding]:
 
 def notes(scenario: Scenario) -> Iterator[str]:
     """Warnings that the stabilization time may not hold."""
-    for key, consequence in stabilization.doubts(scenario.node.model_dump(), len(brokers(scenario))):
+    values, count = scenario.node.model_dump(), len(brokers(scenario))
+    for key, consequence in stabilization.doubts(values, count):
         yield f"node.{key}: {consequence}"
+    if stabilization.bound(values, count) and (delay := scenario.radio.delay) >= (most := scenario.node.hop_delay_max):
+        yield (
+            f"node.hop_delay_max: {most:g} s, but every hop takes more than radio.delay = {delay:g} s, so the time to "
+            "heal and the check of the lease do not hold; raise it"
+        )
 
 
 def _least_diameter(scenario: Scenario) -> int:

@@ -134,6 +134,26 @@ def sweep(
         ) from None
 
 
+def alike(found: table.Table) -> Iterator[str]:
+    """Settings that gave the same numbers with every seed, a sentence for each set of keys in which they differ. This
+    finds a key without effect whatever the reason, which the notes before a run cannot."""
+    runs: dict[str, list[table.Row]] = {}
+    for row in found.rows:
+        runs.setdefault(row.setting, []).append(row)
+    earlier: dict[str, list[table.Row]] = {}  # by numbers: a row of each setting
+    pairs: dict[str, list[tuple[str, str]]] = {}  # by keys
+    for rows in (rows for rows in runs.values() if not any(row.failed for row in rows)):
+        own, same = rows[0], earlier.setdefault(json.dumps([row.numbers for row in rows], sort_keys=True), [])
+        differences = [([key for key in own.values if own.values[key] != row.values[key]], row) for row in same]
+        if differences:
+            keys, nearest = min(differences, key=lambda one: len(one[0]))
+            pairs.setdefault(", ".join(keys or own.values), []).append((nearest.setting, own.setting))
+        same.append(own)
+    for named, ((one, other), *rest) in pairs.items():
+        more = f" (and in {len(rest)} more pair{'s' * (len(rest) > 1)})" if rest else ""
+        yield f'{named}: no effect on any number between the settings "{one}" and "{other}"{more}'
+
+
 class _Sweep:
     def __init__(
         self, study: Study, out: Path, folder: Path, report: Report, at_once: int | None, master: str | None

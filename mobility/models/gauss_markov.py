@@ -44,6 +44,12 @@ class GaussMarkov(SpeedRangeModel):
     def notes(self, duration: float) -> Iterator[str]:
         if not (self.bounce and self.uniformSpeed):
             yield from short_ignore(self.ignore, 20 * self.updateFrequency)
+        if is_fixed := self.speed[0] == self.speed[1]:
+            yield from self._idle("the lowest speed is also the highest", "speedStdDev", "uniformSpeed")
+        elif not self.speedStdDev:
+            yield from self._idle("speedStdDev is 0", "uniformSpeed")
+        if self.bounce and not self.angleStdDev and (is_fixed or not self.speedStdDev):
+            yield from self._idle("neither speed nor heading changes", "updateFrequency")
         if self.angleStdDev >= 2:  # little is left of the last heading
             yield (
                 f"angleStdDev: {self.angleStdDev:g} is in radians, so each heading is nearly random; give "

@@ -64,11 +64,17 @@ class ManhattanGrid(Model):
         if self.pauseProb:
             moving = self.updateDist / self.meanSpeed / self.pauseProb
             yield from long_pauses("maxPause", (0.0, self.maxPause), moving, duration)
-        elif self.maxPause not in (0, ManhattanGrid.model_fields["maxPause"].default):
-            yield f"maxPause: {self.maxPause:g} s has no effect, because pauseProb is 0; raise pauseProb for pauses"
-        if self.speedStdDev and not (self.speedChangeProb or self.pauseProb):
+        else:
+            yield from self._idle("pauseProb is 0; raise pauseProb for pauses", "maxPause")
+        updates = () if self.pauseProb else ("updateDist",)
+        if not self.speedStdDev:
+            yield from self._idle("speedStdDev is 0", "speedChangeProb", "minSpeed", *updates)
+        elif not (self.speedChangeProb or self.pauseProb):
             yield "speedChangeProb: 0, so all hosts move at exactly meanSpeed and speedStdDev has no effect"
-        if not self.turnProb:
+            yield from self._idle("speedChangeProb is 0", "minSpeed", *updates)
+        if self.xblocks == self.yblocks == 1:
+            yield from self._idle("a single block has no crossings", "turnProb")
+        elif not self.turnProb:
             yield "turnProb: 0, so all hosts circle the border and never use the inner streets"
 
     def speeds(self) -> tuple[str, Pair]:

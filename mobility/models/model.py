@@ -65,6 +65,15 @@ class Model(BaseModel):
         """Doubts about valid parameters in a run of `duration` (s), each as "key: finding; advice"."""
         return iter(())
 
+    def _idle(self, because: str, *keys: str) -> Iterator[str]:
+        """A note on each of these keys without effect from which somebody expects one. Nobody does of a 0, or of a
+        default in a list of all parameters, as a run directory has it."""
+        fields = type(self).model_fields
+        typed = self.model_fields_set if len(self.model_fields_set) < len(fields) else ()
+        for key in keys:
+            if (value := getattr(self, key)) and (key in typed or value != fields[key].default):
+                yield f"{key}: has no effect, because {because}"
+
     def speeds(self) -> tuple[str, Pair] | None:
         """The key that sets the speed, and the range of typical speeds (m/s); None if nobody moves."""
         return None

@@ -330,6 +330,8 @@ def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
         yield ("digest", "reconcile") if undigested else ("reconcile",), 'node.strategy = "subscription"'
     if "leases" in present and "covered" not in present:
         yield ("variant",), 'node.forwarding = "covering" or "merging"'
+    if values["hello_up"] == 1:  # the beacon that has just come is enough
+        yield ("hello_window",), "node.hello_up above 1"
     if values["forwarding"] == "flooding":
         yield ("hierarchical", "replay_window", "hop_delay_min"), "subscriptions that are forwarded"
 

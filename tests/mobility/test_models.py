@@ -260,3 +260,57 @@ def test_manhattan_parameters_without_effect_are_noted(key, value):
     [note] = grid(area=AREA, **{key: value}).notes(600)
     assert note.startswith(key) and "no effect" in note
     assert not list(grid(area=AREA, pauseProb=0.1, **{key: value}).notes(600))
+
+
+OTHERWISE = {  # values with which a parameter changes the movement, if anything does
+    "gauss_markov": {"updateFrequency": 7, "angleStdDev": 1, "speedStdDev": 2, "bounce": False, "uniformSpeed": True},
+    "manhattan_grid": {
+        "turnProb": 0.1,
+        "updateDist": 11,
+        "speedChangeProb": 0.6,
+        "speedStdDev": 0.6,
+        "minSpeed": 0.95,
+        "maxPause": 9,
+    },
+}
+
+
+@pytest.mark.parametrize(
+    ("name", "given", "idle"),
+    [
+        ("gauss_markov", {}, ""),
+        ("gauss_markov", {"angleStdDev": 0}, ""),
+        ("gauss_markov", {"speed": (2, 2)}, "speedStdDev uniformSpeed"),
+        ("gauss_markov", {"speedStdDev": 0}, "uniformSpeed"),
+        ("gauss_markov", {"speed": (2, 2), "angleStdDev": 0}, "speedStdDev uniformSpeed updateFrequency"),
+        ("gauss_markov", {"speedStdDev": 0, "angleStdDev": 0}, "uniformSpeed updateFrequency"),
+        ("gauss_markov", {"speedStdDev": 0, "angleStdDev": 0, "bounce": False}, "uniformSpeed"),
+        ("manhattan_grid", {}, "maxPause"),
+        ("manhattan_grid", {"pauseProb": 0.1}, ""),
+        ("manhattan_grid", {"pauseProb": 0.1, "xblocks": 1, "yblocks": 1}, "turnProb"),
+        ("manhattan_grid", {"pauseProb": 0.1, "speedChangeProb": 0}, ""),
+        ("manhattan_grid", {"speedChangeProb": 0}, "maxPause minSpeed speedStdDev updateDist"),
+        ("manhattan_grid", {"speedStdDev": 0}, "maxPause minSpeed speedChangeProb updateDist"),
+        ("manhattan_grid", {"speedStdDev": 0, "pauseProb": 0.1}, "minSpeed speedChangeProb"),
+    ],
+)
+def test_a_parameter_changes_the_movement_or_is_noted(name, given, idle):
+    given = {"area": (60, 60), **({"ignore": 150} if name == "gauss_markov" else {}), **given}
+
+    def places(model):
+        return [path.window(t, 0.0).points[0] for path in model.movement(4, 90, 1).trajectories for t in (30, 60, 90)]
+
+    usual, noted = places(MODELS[name](**given)), set()
+    for key in OTHERWISE[name].keys() - given.keys():
+        model = MODELS[name](**given, **{key: OTHERWISE[name][key]})
+        if any(key in note and "no effect" in note for note in model.notes(90)):
+            noted.add(key)
+        else:
+            assert not np.allclose(places(model), usual), key
+    assert noted == set(idle.split())
+
+
+def test_a_default_without_effect_is_noted_unless_all_are_listed():
+    model = ManhattanGrid(area=AREA, maxPause=120)
+    assert [note[:8] for note in model.notes(600)] == ["maxPause"]
+    assert not list(ManhattanGrid(**model.model_dump()).notes(600))

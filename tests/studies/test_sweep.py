@@ -16,6 +16,7 @@ import pytest
 import topologies
 from analysis import AnalysisError, analyse, table
 from analysis.metrics import METRICS
+from cli import sweep as sweep_command
 from emulation import runner
 from emulation.studies import results, seeds, simulators, study
 from mobility import outside
@@ -120,6 +121,23 @@ def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, m
     log.write_text("time,host,kind\n5,0,k00\n")
     kept, failed = seeds.run(topologies.load(tmp_path / "base.toml"), (1, 2), tmp_path / "runs", lambda *_: None)
     assert len(kept) == 1 and "log.csv: changed" in failed[2]
+
+
+def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys):
+    def work(run, todo, ended, *_):
+        for given in todo:
+            node, seed = given["scenario"]["node"], given["scenario"]["run"]["seed"]
+            ratio = node["hello_interval"] * (1 if seed == 1 or node["digest"] else 0.5)
+            ended(given, {"numbers": {"ratio": ratio, "latency_median": None}})
+
+    monkeypatch.setattr(study.engine, "work", work)
+    grid = "node.hello_interval = [0.5, 1]\nnode.digest = [true, false]\n"
+    assert not list(study.alike(study.sweep(made(tmp_path, STUDY.partition("node")[0] + grid), tmp_path / "a").table))
+    given = made(tmp_path, STUDY + grid)
+    sweep_command._tell(given, study.sweep(given, tmp_path / "b"), tmp_path / "b")
+    [note] = [line for line in capsys.readouterr().err.splitlines() if line.startswith("note")]
+    assert note.startswith('note: node.reconcile: no effect on any number between the settings "reconcile=path, ')
+    assert note.endswith("(and in 3 more pairs)")
 
 
 def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):

@@ -71,6 +71,8 @@ def test_the_root_is_named_like_any_other_host(tmp_path):
             '[node]\ntree = "none"\nstrategy = "flood"\n[radio]\nmodel = "log_distance"\ndata_sensitivity = -87',
             "radio.data_sensitivity: has no effect",
         ),
+        ("[node]\nhello_up = 1\nhello_window = 2", "node.hello_window: has no effect"),
+        (FLOW + "burst = { choice = [0, 1] }\ngap = 1", "publish[0].gap: has no effect"),
         ("[node]\ngossip_interval = 1.0", "node.gossip_interval: has no effect"),  # its default
         ("[workload]\npublish_interval = 5\n" + FLOW, "workload.publish_interval: has no effect"),  # likewise
         ("[workload]\nkinds = 2\npublish_interval = 0\nuntil = 30\n" + FLOW, "workload.until: has no effect"),
@@ -249,7 +251,7 @@ def test_a_model_from_outside_gets_the_same_parameters_in_a_sweep(tmp_path, monk
 @pytest.mark.parametrize(
     ("motion", "told"),
     [
-        ('model = "manhattan_grid"\narea = [300, 200]\nmaxPause = 20', "mobility.maxPause: 20 s has no effect"),
+        ('model = "manhattan_grid"\narea = [300, 200]\nmaxPause = 20', "mobility.maxPause: has no effect"),
         ("positions = [[1, 0, 0], [2, 900, 0], [3, 0, 900]]", "looks like its host's id"),
     ],
 )
@@ -299,3 +301,18 @@ def test_a_loss_that_no_obstacle_takes_is_noted(tmp_path, tags, given, idle):
 def test_the_papers_simulator_has_the_doubts_of_a_node(given, told):
     [note] = Parameters.of(given).notes()
     assert note.startswith(told)
+
+
+@pytest.mark.parametrize(
+    ("node", "delay", "told"),
+    [
+        (COLORED, 0.1, None),  # it does not use request_wait
+        (COLORED, 0.3, "node.hop_delay_max: 0.25 s, but"),
+        ('[node]\nstrategy = "leased"\nhop_delay_max = 0.05\n', 0.05, "node.hop_delay_max: 0.05 s, but"),
+        ('[node]\nstrategy = "leased"\nhop_delay_max = 0.05\n', 0.01, None),
+        ("", 0.3, "only node.request_wait"),
+    ],
+)
+def test_the_radios_delay_is_compared_with_the_timers_that_are_used(tmp_path, node, delay, told):
+    notes = runner.notes(load(tmp_path, PARK + node, {"radio.delay": delay}))
+    assert [told in note for note in notes] == [True] if told else not notes

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from mobility import TraceError
 from mobility.models import Model
+from node.schema import config
 from node.schema.air import DSSS, OFDM, SLOW_RATE
 from topologies.notes import trace
 from topologies.radio import LINK_EXISTS, TAIL, LogDistanceRadio, UnitDiskRadio, link_exists
@@ -16,6 +17,7 @@ MOST_APART = 0.1  # share of the base rate's range by which the data rate's may 
 WIDE = 5.0  # times the diagonal of all places: then the range is no m, or the places are none
 FAR_REFERENCE = 10.0  # m
 MOST_MARGIN = 15.0  # dB above the sensitivity; if a link is weak even there, most are
+WAITS = ("request_wait", "join_wait", "channel_give_up")  # keys of [node]: how long a host waits for an answer
 
 
 def half_range(radio: LogDistanceRadio, sensitivity: float) -> float:
@@ -97,8 +99,10 @@ def _radio(scenario: Scenario) -> Iterator[str]:
             f"radio.delay: {radio.delay:g} s with run.deadline = {scenario.run.deadline:g}, so no event is in "
             "time; use a longer deadline or a shorter delay"
         )
-    patience, key = min((getattr(scenario.node, key), key) for key in ("request_wait", "join_wait", "channel_give_up"))
-    if scenario.node.tree != "none" and 2.0 * radio.delay >= patience:
+    used = config.keys()["tree"].choices[scenario.node.tree].keys
+    waits = [(getattr(scenario.node, key), key) for key in WAITS if key in used]
+    patience, key = min(waits, default=(math.inf, ""))
+    if 2.0 * radio.delay >= patience:
         yield (
             f"radio.delay: {radio.delay:g} s each way, but a host waits only node.{key} = {patience:g} s for an "
             "answer, so a tree hardly grows; expected a delay in s"

@@ -107,6 +107,8 @@ def _cut(key: str, row: Publish) -> Iterator[str]:
         yield from _negative(f"{key}.{name}", amount, instead)
         yield from _pair(f"{key}.{name}", amount)
     yield from _cut_spans(key, row)
+    if bounds(row.burst)[1] < 1.5 and row.gap != Publish.model_fields["gap"].default:
+        yield f"{key}.gap: has no effect, because no burst has two events"
     if not isinstance(row.payload, Walk) and (share := 1.0 - below(row.payload, MOST_PAYLOAD + 0.5)) > MUCH:
         yield (
             f"{key}.payload: {share:.0%} of its draws are above {MOST_PAYLOAD:,} bytes and are capped at that size, "
