@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 FOOTPRINTS = "footprints"  # the copy of the file in a run directory, whatever its format
 NEAR = 1000.0  # m: a map with no footprint this close to the hosts shows another place
 MARGIN = 200.0  # m, about a radio range: hosts farther outside the footprints may have left the map
+EDGE = 25.0  # m, about a house: an export has the whole of those that its bounds touch
 
 
 class ObstacleKind(Section):
@@ -91,6 +92,11 @@ class Obstacles(Section):
             yield (
                 f"hosts get {beyond:,.0f} m beyond the outermost footprints, where the ground counts as open; check "
                 "the origin, and that the map covers their area"
+            )
+        elif (beyond := site.unexported(_points(movement))) > EDGE:
+            yield (
+                f"hosts get {beyond:,.0f} m beyond the <bounds> of the map, where it lacks obstacles; export all of "
+                "their area"
             )
 
     def _gap(self, movement: Movement) -> float:

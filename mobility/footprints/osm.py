@@ -28,6 +28,7 @@ from mobility.formats.xmlfile import Element, elements
 from mobility.textfile import TraceError
 
 MOST_ELEMENTS = 3 * MOST_CORNERS  # a corner takes a node and a reference to it
+MOST_BOUNDS = 1000  # JOSM writes one for each download
 LONGEST = 255  # characters of a key or value, as in OSM itself
 _MISSING, _OPEN = "with nodes or ways missing from the file", "with an outline that is not closed"
 _OBJECT = "id action visible version changeset timestamp user uid"
@@ -47,9 +48,11 @@ _KNOWN = {  # (parent, element) -> its attributes; None where neither they nor a
     for tag in tags.split()
 }
 _STATES = {"action": ("modify", "delete"), "visible": ("true", "false")}
+_SIDES = ("minlat", "minlon", "maxlat", "maxlon")
 _BARE = {"type", "name", "note", "source", "created_by"}  # keys that do not say what a multipolygon is
 
 Point = tuple[float, float]  # longitude, latitude
+Bounds = tuple[float, ...]  # degrees, as in _SIDES
 
 
 @dataclass(slots=True)
@@ -62,9 +65,12 @@ class _Item:
     others: int = 0  # members that are not ways
 
 
-def read(path: Path, unread: Unread) -> Iterator[Feature]:
-    """The relations, the ways that are not just a part of a multipolygon, and the tagged nodes. Raises TraceError."""
-    nodes, items = _parse(path, unread)
+def read(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Feature]:
+    """The relations, the ways that are not just a part of a multipolygon, and the tagged nodes. Raises TraceError.
+
+    bounds: gets the areas that were exported.
+    """
+    nodes, items = _parse(path, unread, bounds)
     ways, relations = items["way"], items["relation"]
     lines = {
         number: [nodes[node] for node in way.members]
@@ -162,13 +168,13 @@ def _polygons(lines: list[list[Point]]) -> list[shapely.Polygon]:
     return list(shapely.get_parts(area)) if math.isclose(area.length, outline.length) else []
 
 
-def _parse(path: Path, unread: Unread) -> tuple[dict[int, Point], dict[str, dict[int, _Item]]]:
+def _parse(path: Path, unread: Unread, bounds: list[Bounds]) -> tuple[dict[int, Point], dict[str, dict[int, _Item]]]:
     """The places of nodes, and the tagged nodes, the ways and the relations, by id and without the deleted ones."""
     nodes: dict[int, Point] = {}
     items: dict[str, dict[int, _Item]] = {"node": {}, "way": {}, "relation": {}}
     item, node = _Item(), None
     exists: dict[str, dict[int, bool]] = {tag: {} for tag in items}  # a history has an object both ways
-    for element in _known(path, unread):
+    for element in _known(path, unread, bounds):
         tag, attributes = element.tag, element.attributes
         if tag == "tag":
             if node is not None:
@@ -210,7 +216,7 @@ def _id(element: Element, attribute: str) -> int:
     return int(number)
 
 
-def _known(path: Path, unread: Unread) -> Iterator[Element]:
+def _known(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Element]:
     """The elements that are read, as they open. All others, and all unknown attributes, go into `unread`."""
     skipped, count = None, 0  # the element whose inside is being passed over
     for opens, element in elements(path):
@@ -226,6 +232,8 @@ def _known(path: Path, unread: Unread) -> Iterator[Element]:
         where = element.parent.tag if element.parent else "/", element.tag
         if (known := _KNOWN.get(where)) is None:
             skipped = element
+            if where == ("osm", "bounds") and element.attributes.keys() >= set(_SIDES) and len(bounds) < MOST_BOUNDS:
+                bounds.append(tuple(map(element.number, _SIDES)))
             if where not in _KNOWN:
                 unread.add(f"the element {quoted(element.tag)}", f"line {element.line}")
             continue

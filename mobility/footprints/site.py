@@ -26,6 +26,7 @@ MOST_LOSS = 1000.0  # dB, or dB/m
 WIDEST = 0.03  # degrees of latitude, over 3 km: no building is that large
 SLIVER = 1e-10  # square degrees, about 1 m²
 MOST_NEAR = 10_000_000  # pairs of a footprint and a point in one that are checked for overlap; a town has far fewer
+_DEGREE = 111_200.0  # m of latitude
 _OUTWARD = 0.6  # of the way from a footprint's middle to its bounds; an overlap farther out may be sloppy drawing
 _MOST_PIECES = 16  # of a feature that tiles have cut; joining many more takes long
 _IDS = ("osm_id", "osmid", "@id")
@@ -46,12 +47,15 @@ class Site:
     """footprints: at least one. notes: what was skipped or is doubtful. from_osm: it has OSM's format or tags.
 
     defaults: those of LOSSES that some footprint takes from the default.
+    bounds: the areas that were exported, if the file says so.
     """
 
     footprints: Sequence[Footprint]
     notes: Sequence[str]
     from_osm: bool
     defaults: Collection[str]
+    origin: Origin
+    bounds: Sequence[osm.Bounds]
 
     @cached_property
     def shadows(self) -> Shadows:
@@ -68,6 +72,18 @@ class Site:
         low, high = shapely.total_bounds([one.shape for one in self.footprints]).reshape(2, 2)
         return float(np.hypot(*(points - points.clip(low, high)).T).max())
 
+    def unexported(self, points: np.ndarray) -> float:
+        """How far (m) the outermost of `points` (k, 2) get from the `bounds`; 0 without any."""
+        if not self.bounds:
+            return 0.0
+        hull = shapely.convex_hull(shapely.linestrings(np.vstack((points, points[:1]))))
+        places, boxes = self.origin.to_degrees(shapely.get_coordinates(hull)), np.array(self.bounds)
+        nearest = np.full(len(places), np.inf)
+        for low, high in zip(boxes[:, :2], boxes[:, 2:], strict=True):
+            north, east = (places - places.clip(low, high)).T
+            nearest = np.minimum(nearest, np.hypot(north, east * np.cos(np.radians(places[:, 0]))))
+        return float(nearest.max() * _DEGREE)
+
 
 def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, Loss]] = ()) -> Site:
     """The obstacles in a GeoJSON or OSM XML file, in m east and north of `origin`.
@@ -77,7 +93,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     Raises TraceError, also for a file without obstacles.
     """
     unread, asked = Unread(), {tag.partition("=")[0] for tag, _ in kinds}
-    features, from_osm = _features(path, unread)
+    bounds: list[osm.Bounds] = []
+    features, from_osm = _features(path, unread, bounds)
     found: dict[_Key, Footprint] = {}
     owners: dict[_Key, Feature] = {}
     noted: dict[str, list[str]] = defaultdict(list)
@@ -124,7 +141,7 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
         notes.append("the file has no OSM tags, so every polygon and line is an obstacle, even a road or a boundary")
     notes += _unused([tag for tag, _ in kinds], features)
     notes += _overridden(kinds, taken)
-    return Site(_projected(path, list(found.values()), origin), notes, from_osm, taken.get("", ()))
+    return Site(_projected(path, list(found.values()), origin), notes, from_osm, taken.get("", ()), origin, bounds)
 
 
 def _lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
@@ -232,14 +249,14 @@ def _overridden(kinds: Sequence[tuple[str, Loss]], taken: Mapping[str, Collectio
                 yield f"the {key} of the kind {tag} has no effect, because all its features state their own"
 
 
-def _features(path: Path, unread: Unread) -> tuple[list[Feature], bool]:
+def _features(path: Path, unread: Unread, bounds: list[osm.Bounds]) -> tuple[list[Feature], bool]:
     """The features, and whether they have OSM tags."""
     with open_bytes(path) as stream:
         first = stream.read(4096).decode("utf-8-sig", "replace").lstrip()[:1]
     if first not in ("<", "{"):
         raise TraceError(path, None, "found neither GeoJSON nor OSM XML; export the map in one of these formats")
     features, corners = [], 0
-    for feature in (osm.read if first == "<" else geojson.read)(path, unread):
+    for feature in osm.read(path, unread, bounds) if first == "<" else geojson.read(path, unread):
         features.append(feature)
         corners += max(1, shapely.count_coordinates(feature.shapes))
         if corners > MOST_CORNERS:

@@ -19,6 +19,7 @@ from emulation.studies.measure import Measure
 from mobility import Movement, Trajectory
 from mobility.geo import Origin
 from tests.emulation.air import Air, standing
+from tests.mobility.test_footprints import osm, way
 from tests.system import runs, test_netns, test_netns_conditions
 from topologies.obstacles import Obstacles
 
@@ -153,6 +154,16 @@ def test_hosts_beyond_the_map_and_the_range_in_the_open_are_noted(example):
     notes = "\n".join(topologies.notes(topologies.load(example, {"mobility.positions": [[0, 0], [345, 0]]})))
     assert "300 m beyond the outermost footprints" in notes and "at 196 m in the open" in notes
     assert "outermost" not in "\n".join(topologies.notes(topologies.load(example)))
+
+
+@pytest.mark.parametrize(("east", "found"), [([0.0002], ["45"]), ([0.0005], []), ([0.0002, 0.001], [])])
+def test_hosts_beyond_the_bounds_of_an_export_are_noted(example, east, found):
+    bounds = (f'<bounds minlat="-1" minlon="0" maxlat="1" maxlon="{one}"/>' for one in east)
+    example.with_name("house.geojson").write_text(
+        osm(*bounds, way(1, [10, 11, 12, 13, 10], '<tag k="building" v="yes"/>'))
+    )
+    notes = "\n".join(topologies.notes(topologies.load(example, {"mobility.positions": [[0, 0], [67, 0]]})))
+    assert re.findall(r"(\d+) m beyond the <bounds>", notes) == found
 
 
 class TestInNamespaces:
