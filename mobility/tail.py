@@ -15,6 +15,7 @@ from mobility.trajectory import Trajectory
 
 _GENERATED = 20  # legs; a script with fewer may be meant to end in rest
 _OVERDUE = 0.1  # share of the hosts that have stood for longer than any pause when the tail begins
+_ROUNDING = 1e-3  # s
 _MATTERS = 0.05  # share of the time in use, from which on the tail is worth a note
 
 
@@ -31,6 +32,18 @@ def length(ways: Sequence[Trajectory], duration: float) -> float:
         return 0.0
     last = max(float(times[-1]) for times in begins)
     return max(0.0, duration - max(last, float(np.quantile(arrivals, _OVERDUE)) + pause))
+
+
+def unfilled(ways: Sequence[Trajectory], declared: float | None) -> list[str]:
+    """A note if a declared duration (s) has a long tail and no record at its end."""
+    if declared is None or any(way.times[-1] >= declared - _ROUNDING for way in ways):
+        return []
+    if (rest := length(ways, declared)) <= _MATTERS * declared:
+        return []
+    return [
+        f"no leg begins after {declared - rest:.0f} s of its {declared:.15g} s, and all hosts stop for good; "
+        "the file may be truncated, or the duration that of another run"
+    ]
 
 
 def sound_end(movement: Movement, start: float, end: float) -> float:

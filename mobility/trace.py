@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import unicodedata
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from pathlib import Path
@@ -23,7 +24,7 @@ from mobility.trajectory import Trajectory
 
 STEP = 1.0  # s between written samples, by default
 _NOBODY = re.compile(r"(?i)-\d+(\.0)?|n/?a|nan|null|none|unknown|ff(:ff){5}|00(:00){5}")
-_ROUNDED = re.compile(r"\d([.,]\d+)?E\+\d\d")
+_ROUNDED = re.compile(r"\d(?:[.,](\d+)[Ee]|E)\+(\d\d\d?)")  # decimals and exponent; R writes 100000 as 1e+05
 
 
 def read(path: Path | str, format: str | None = None, **options: object) -> Movement:
@@ -94,14 +95,15 @@ def _name_notes(path: Path, movement: Movement) -> list[str]:
         if not name.isprintable():
             raise TraceError(path, None, f"found host {quoted(name)}; expected printable characters")
         whole = re.fullmatch(r"(\d+)(?:\.0+)?", name)
-        if (other := spellings.setdefault(whole[1].lstrip("0") if whole else name.casefold(), name)) != name:
+        plain = whole[1].lstrip("0") if whole else unicodedata.normalize("NFKC", name).casefold()
+        if (other := spellings.setdefault(plain, name)) != name:
             both = f"{quoted(other)} and {quoted(name)}"
             notes.setdefault("two", f"{both} are two hosts; if they are one, spell them alike")
         if _NOBODY.fullmatch(name):
             cure = "if it stands for nobody or for unknown devices, remove its records"
             notes.setdefault("none", f"{quoted(name)} is one host, and relays like any other; {cure}")
-        if _ROUNDED.fullmatch(name):
-            cure = "if a spreadsheet rounded several ids to it, export them as text"
+        if (match := _ROUNDED.fullmatch(name)) and len(match[1] or "") < int(match[2]):
+            cure = "if a spreadsheet or a script rounded several ids to it, export them as text"
             notes.setdefault("several", f"{quoted(name)} is one host; {cure}")
     return list(notes.values())
 

@@ -56,6 +56,19 @@ def _core(x: int, lon: float, scale: str = ' scale="150.0"') -> str:
     return f"<scenario><devices>{device(1, 0, 0)}{device(2, x, lon)}</devices><session_origin{scale}/></scenario>\n"
 
 
+def _met(layout: str, *starts: int) -> str:
+    """A recording from each start, in order of time, of pairs that meet every 100 s."""
+    return "".join(layout.format(k % 5, start + 20 * k, start + 20 * k + 5) for start in starts for k in range(40))
+
+
+def _walk(legs: int) -> str:
+    """A script that declares 300 s, with a leg every 10 s."""
+    rows = (f'$ns_ at {10 * k} "$node_(0) setdest {9 - k % 2 * 8} 1 1"\n' for k in range(legs))
+    return f"# nodes: 1, max time: 300\n{PLACED}{''.join(rows)}"
+
+
+TIJ, SPAN = "{1} {0} 9\n", "{0} 9 {1} {2}\n"
+BY_PAIR = "".join(sorted(_met(SPAN, 0, 800, 1600).splitlines(True), key=lambda line: line[0]))
 FIX = ("GP", "5000.0000", 9)
 CAB = _cab(37.75123, 1211018404)
 INTERVAL = "#X 100.0\n#Y 100.0\n#Nodes 1\n#Duration 10.0\n0 0.0 5 5\n0 10.0 {} 5\n"
@@ -81,6 +94,10 @@ CASES = {  # format, words of the note, the damaged file, a sound one
     "leg ended at 0": ("ns2", "current leg ends", PLACED + LEG + SET, PLACED + SET + LEG),
     "no maxZ": ("one", "fifth number", ONE.format(""), ONE.format(" 0 10")),
     "lost sighting": ("haggle", "count or gap", HAGGLE.format(3, 80), HAGGLE.format(2, 80)),
+    "lost first sighting": ("haggle", "count or gap", "1 2 100 120 2 80\n", "1 2 100 120 1 0\n"),
+    "joined slots": ("sociopatterns", "start over", _met(TIJ, 20, 60), _met(TIJ, 20, 1820, 920)),
+    "joined contacts": ("contacts", "start over", _met(SPAN, 0, 10), BY_PAIR),
+    "cut script": ("scen", "of its 300 s", _walk(22), _walk(29)),
     "damaged time": ("haggle", "count or gap", HAGGLE.format(2, 30), HAGGLE.format(2, 80)),
     "joined dumps": ("linkdump", "second line", "0 1 0.0-9.0\n1 0 30.0-40.0\n", "0 1 0.0-9.0 30.0-40.0\n"),
     "declared last": ("contacts", "declared presence", PRESENT.format(20), PRESENT.format(50)),
@@ -112,6 +129,16 @@ def test_of_the_sentences_of_one_instant_the_one_with_most_digits_counts(tmp_pat
     (path := tmp_path / "x.nmea").write_text(_nmea(*[("GP", "5000.01", 9), ("GN", "5000.0180", 9)][::order]))
     found = mobility.read(path)
     assert found.origin == (50.0003, 7) and "another pos" not in str(found.notes)
+
+
+@pytest.mark.parametrize("ending", [".movements", ".ns_movements"])
+@pytest.mark.parametrize("declared", [300, 450])
+def test_the_parameters_of_a_longer_run_get_a_note(tmp_path, ending, declared):
+    made = mobility.random_waypoint(8, (100, 100), (2, 3), (0, 5), duration=300, seed=1).window(0, 300)
+    mobility.write(made, path := tmp_path / f"x{ending}")
+    [beside] = tmp_path.glob("*params")
+    beside.write_text(beside.read_text().replace("300.0", str(declared)))
+    assert (f"of its {declared} s" in str(mobility.read(path).notes)) == (declared > 300)
 
 
 def test_one_wrong_number_does_not_turn_stated_degrees_into_meters(tmp_path):

@@ -151,6 +151,8 @@ DOUBTS = {
     "a missing peer": ("contacts", {}, "1 NA 0 5\n", "1 NAT 0 5\n", '"NA" is one host, and relays'),
     "addresses in two cases": ("contacts", {}, "aa:1 b 0 5\nAA:1 c 0 5\n", "aa:1 AA:2 0 5\n", "spell them alike"),
     "a rounded id": ("csv", {}, CSV + "0,3.56938E+14,5,5\n", CSV + "0,356938035643809,5,5\n", "a spreadsheet"),
+    "an id that awk rounded": ("csv", {}, CSV + "0,3.56938e+14,5,5\n", CSV + f"0,{12:.18e},5,5\n", "a spreadsheet"),
+    "an accent in two forms": ("csv", {}, *(CSV + f"0,\u00e9,5,5\n0,{one},6,6\n" for one in ("e\u0301", "e")), "alike"),
     "i j t": ("sociopatterns", {}, *(rows(one, MEETINGS) for one in ("{1} {2} {0}", "{} {} {}")), "check that"),
     "start end i j": (
         "contacts",

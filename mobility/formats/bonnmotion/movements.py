@@ -21,6 +21,7 @@ from pathlib import Path
 
 import numpy as np
 
+from mobility import tail
 from mobility.formats import lookalikes, marks
 from mobility.formats.area import outside
 from mobility.formats.bonnmotion import doubts, keys
@@ -114,7 +115,7 @@ def read(path: Path, options: Options, unread: Unread) -> Movement:
     notes += [*marks.nowhere(trajectories), *marks.places(trajectories), *marks.clock(trajectories)]
     if options.absent != "down":
         notes += _partial(trajectories, last if parameters.duration is None else -math.inf)
-    notes += _beside(trajectories, parameters)
+    notes += (*_beside(trajectories, parameters), *tail.unfilled(trajectories, parameters.duration))
     names = [str(k) for k in range(len(trajectories))]
     if parameters.duration is None:
         return Movement(

@@ -57,11 +57,15 @@ def _read(source: Source, haggle: bool) -> Movement:
 
 
 def _miscounted(table: np.ndarray) -> Iterator[str]:
-    """Sightings that do not follow the one before of their pair. table: (k, 7), a line's six columns and its number."""
+    """Sightings that do not follow the one before of their pair, or lack it.
+
+    table: (k, 7), a line's six columns and its number.
+    """
     a, b, start, end, count, gap, line = table[np.lexsort(table.T[[4, 2, 1, 0]])].T
     with np.errstate(all="ignore"):  # count and gap may be any number
         fits = (np.diff(count) == 1) & (np.abs(start[1:] - end[:-1] - gap[1:]) <= _ROUNDED)
-    if len(odd := line[1:][(np.diff(a) == 0) & (np.diff(b) == 0) & ~fits]):
+    first = (np.diff(a, prepend=-1) != 0) | (np.diff(b, prepend=-1) != 0)
+    if len(odd := line[np.where(first, count > 1, np.append(False, ~fits)[: len(line)])]):
         yield (
             f"sightings whose count or gap does not follow from the one before ({len(odd)}, the first: line "
             f"{odd.min():.0f}): lines may be missing, damaged or from another experiment"

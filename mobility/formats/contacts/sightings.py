@@ -10,6 +10,7 @@ from array import array
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterator
+from itertools import pairwise
 
 import numpy as np
 
@@ -183,6 +184,7 @@ class Sightings:
         if len(up) >= _MANY and len(others) > 2 * (starts := len(np.unique(up))):
             found_here = f"{len(up)} contacts of {len(names)} hosts begin at only {starts} different times"
             notes.append(f"{found_here}; check that the columns are `{self._layout}`")
+        notes += _joined(table)
         if others:
             notes.append(f"hosts known only from their contacts ({len(others)}) are up throughout")
         ways = [self._declared.get(name, way) for name, way in zip(names, found.trajectories)]
@@ -235,6 +237,26 @@ class Sightings:
                 self._declared[name] = Trajectory(np.zeros(1), np.zeros((1, 2)), np.array(times if rest else ALWAYS))
             case _:
                 raise self.error("found a repeated or unknown declaration; give `duration SECONDS` or `host NAME` once")
+
+
+def _joined(table: np.ndarray) -> Iterator[str]:
+    """Lines in order of time that start over and cover a time again. table: (k, 5), as `Sightings.add` fills it.
+
+    A file in order of hosts or pairs starts over too, but has each pair in only one of its parts.
+    """
+    times = min(table.T[2:4], key=lambda column: np.count_nonzero(np.diff(column) < 0))
+    starts = np.flatnonzero(np.diff(times) < 0) + 1
+    if not 0 < len(starts) < len(times) / _MANY:
+        return
+    parts = np.split(np.column_stack((table[:, 0] * MOST_NODES + table[:, 1], times, table[:, 4])), starts)
+    for before, part in pairwise(parts):
+        amid = (((a[0, 1] < b[:, 1]) & (b[:, 1] < a[-1, 1])).any() for a, b in ((before, part), (part, before)))
+        if all(amid) and np.isin(part[:, 0], before[:, 0]).any():
+            yield (
+                f"the times start over in line {part[0, 2]:.0f}, from {before[-1, 1]:.15g} to {part[0, 1]:.15g} s: "
+                "if several recordings were joined, they are played at once"
+            )
+            return
 
 
 def is_header(words: list[str]) -> bool:

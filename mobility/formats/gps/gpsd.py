@@ -24,6 +24,7 @@ _KNOWN = {
     # errors, velocities, the same position in other terms, and the state of the receiver
     *"ept epx epy epv eph epd eps epc sep track magtrack magvar speed climb velN velE velD geoidSep".split(),
     *"ecefx ecefy ecefz ecefvx ecefvy ecefvz ecefpAcc ecefvAcc tag leapseconds dgpsAge dgpsSta ant jam temp".split(),
+    *"clockbias clockdrift antPwr errEllMaj errEllMin errEllOr dgpsRatio baseS baseE baseN baseU baseL baseC".split(),
 }
 
 

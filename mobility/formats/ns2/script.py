@@ -132,6 +132,7 @@ def read(source: Source) -> Movement:
         *_outside(script, low, high),
         *beside.notes(low, high),
         *_beyond(script, beside),
+        *(() if activity else tail.unfilled(trajectories, declared)),
     ]
     unplaced = [*_without_place(script), *_only_made(script)]
     return Movement(names, trajectories, duration, notes, lasts, tail=rest, unplaced=unplaced)
