@@ -11,12 +11,13 @@ from hashlib import blake2s
 import cbor2
 
 from node import wire
+from node.bucket import Bucket
 from node.ids import Peer
 from node.memory import Memory
 from node.quota import Quota
 from node.roaming.proofs import Holds
 from node.roaming.sealing import Sealer, Secrets, is_public
-from node.seams import Radio
+from node.seams import Neighborhood, Radio
 
 CHALLENGE_BYTES = 16
 LASTS = 5.0  # s in which an invite may be answered
@@ -28,10 +29,11 @@ REMEMBERED = 512  # invites; more than the rate allows in LASTS, so that knockin
 class Door:
     """It sends only in answer to a KNOCK, and sets no timer."""
 
-    def __init__(self, station: Radio, secret: bytes, holds: Holds) -> None:
+    def __init__(self, station: Radio, neighbors: Neighborhood, secret: bytes, holds: Holds) -> None:
         """`secret`: the source of the exponent and the challenges."""
         self._station, self._env = station, station.env
-        self._holds = holds
+        self._neighbors, self._holds = neighbors, holds
+        self._air = Bucket(INVITES, INVITES_A_SECOND, 0.0)
         self._sealer = Sealer(station.me, secret)
         self._challenges = blake2s(cbor2.dumps(["challenge", *station.me, secret]), digest_size=CHALLENGE_BYTES)
         self._invites: Memory[tuple[Peer, int], tuple[wire.Invite, float]] = Memory(REMEMBERED)  # and when it was made
@@ -47,8 +49,13 @@ class Door:
             self._challenges.update(b"\0")
             invite = wire.Invite(message.nonce, self._challenges.digest(), self._sealer.public)
             self._invites.remember((sender, message.nonce), (invite, self._env.now()))
-        if not self._station.answer(sender.node, invite):
+        if self._station.answer(sender.node, invite):
+            return
+        if self._air.take(1, self._env.now()):
+            self._air.charge(max(len(self._neighbors.two_way) - 1, 0), self._env.now())  # all may answer this KNOCK
             self._station.broadcast(invite)  # the radio does not repeat that, and the nonce says whose it is
+        else:
+            self._station.dropped("attach_busy")
 
     def admit(self, sender: Peer, message: wire.Attach) -> Secrets | None:
         """The key that the sender has proved; None if the ATTACH is dropped, which is counted. An altered copy does

@@ -78,7 +78,7 @@ class Sessions:
         self._sweeping = False
         self._watcher: Watcher = lambda *_: None
         self._holds = holds
-        self._door = Door(station, secret, holds)
+        self._door = Door(station, neighbors, secret, holds)
         self.handoffs = Handoffs(station, channels, intake, routing, tree, self, holds, verifier)
         self.hop_messages: HopMessages = {
             # another broker's answers to a device, if it had to broadcast them

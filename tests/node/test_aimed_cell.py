@@ -1,4 +1,4 @@
-"""A stranger against a key plays recordings to many nodes that all hear each other, so that their answers add up."""
+"""A stranger plays recordings or knocks to many nodes that all hear each other, so that their answers add up."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import pytest
 
 from node import challenge, wire
 from node.ids import Peer
+from node.roaming import door
 from tests.node.roaming_world import World
 
 HOSTS, LIVES, SECONDS = 12, 120, 2
@@ -15,8 +16,8 @@ SOURCE = b"recorded"
 
 
 class Cell(World):
-    def __init__(self, brokers: int, devices: int = 0) -> None:
-        super().__init__(brokers, devices, delay=0.0, secret="emulated", tree="none", strategy="flood")
+    def __init__(self, brokers: int, devices: int = 0, secret: str = "emulated") -> None:
+        super().__init__(brokers, devices, delay=0.0, secret=secret, tree="none", strategy="flood")
         self.hosts = range(brokers + devices)
         for pair in set(combinations(self.hosts, 2)) - self.links:
             self.restore(pair)
@@ -94,3 +95,12 @@ def test_the_first_burst_is_shared_too():
     world = Cell(HOSTS)
     world.play(wire.Beat(1, 1), range(1), 1000)
     assert 0 < handshakes(world.watch(0, 0.1)) <= challenge.RATES[False][0] / 2
+
+
+def test_without_a_key_a_crowd_shares_the_rate_of_broadcast_invites():
+    world, sent = Cell(HOSTS, secret=""), []
+    broker = world.sim.brokers[0]
+    broker.station.env.broadcast = sent.append
+    for number in range(1, door.INVITES):
+        broker.datagram_received(wire.encode(Peer(100, 1), number, [wire.Knock(number)]), None, SOURCE)
+    assert 0 < len(sent) <= door.INVITES / (HOSTS - 1) + 1
