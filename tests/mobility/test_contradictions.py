@@ -131,14 +131,14 @@ def test_of_the_sentences_of_one_instant_the_one_with_most_digits_counts(tmp_pat
     assert found.origin == (50.0003, 7) and "another pos" not in str(found.notes)
 
 
-@pytest.mark.parametrize("ending", [".movements", ".ns_movements"])
-@pytest.mark.parametrize("declared", [300, 450])
-def test_the_parameters_of_a_longer_run_get_a_note(tmp_path, ending, declared):
+@pytest.mark.parametrize(("ending", "more"), [(".movements", "model=RPGM\n"), (".ns_movements", "set val(x) 100\n")])
+@pytest.mark.parametrize(("declared", "generated"), [(300, True), (450, True), (450, False)])
+def test_the_parameters_of_a_longer_run_get_a_note(tmp_path, ending, more, declared, generated):
     made = mobility.random_waypoint(8, (100, 100), (2, 3), (0, 5), duration=300, seed=1).window(0, 300)
     mobility.write(made, path := tmp_path / f"x{ending}")
     [beside] = tmp_path.glob("*params")
-    beside.write_text(beside.read_text().replace("300.0", str(declared)))
-    assert (f"of its {declared} s" in str(mobility.read(path).notes)) == (declared > 300)
+    beside.write_text(beside.read_text().replace("300.0", str(declared)) + more * generated)
+    assert (f"of its {declared} s" in str(mobility.read(path).notes)) == (declared > 300 and generated)
 
 
 def test_one_wrong_number_does_not_turn_stated_degrees_into_meters(tmp_path):

@@ -82,6 +82,7 @@ class _Parameters:
     area: tuple[float | None, ...] = (None, None, None)  # m: x, y and z
     idle: bool = False  # the file is there, and holds nothing of this
     doubts: tuple[str, ...] = ()  # sentences about lines that say nothing
+    generated: bool = False  # it names a model, as BonnMotion's own do
 
 
 def read(path: Path, options: Options, unread: Unread) -> Movement:
@@ -115,7 +116,7 @@ def read(path: Path, options: Options, unread: Unread) -> Movement:
     notes += [*marks.nowhere(trajectories), *marks.places(trajectories), *marks.clock(trajectories)]
     if options.absent != "down":
         notes += _partial(trajectories, last if parameters.duration is None else -math.inf)
-    notes += (*_beside(trajectories, parameters), *tail.unfilled(trajectories, parameters.duration))
+    notes += _beside(trajectories, parameters)
     names = [str(k) for k in range(len(trajectories))]
     if parameters.duration is None:
         return Movement(
@@ -222,6 +223,8 @@ def _beside(trajectories: list[Trajectory], parameters: _Parameters) -> Iterator
     if parameters.idle:
         yield f"{parameters.path.name} next to it is ignored, because it has no line nn=, duration= or J="
     yield from parameters.doubts
+    if parameters.generated:  # by hand, a longer duration is meant
+        yield from tail.unfilled(trajectories, parameters.duration)
     last = max(float(t.times[-1]) for t in trajectories)
     if parameters.duration is not None and last > parameters.duration + _AFTER:
         yield (
@@ -531,6 +534,7 @@ def _parameters(path: Path, unread: Unread) -> _Parameters:
         tuple(_side(found.get(key)) for key in "xyz"),
         idle,
         tuple(doubts),
+        "model" in others,
     )
 
 

@@ -121,6 +121,7 @@ def read(source: Source) -> Movement:
     low = np.min([np.asfortranarray(t.points).min(axis=0) for t in trajectories], axis=0).tolist()
     high = np.max([np.asfortranarray(t.points).max(axis=0) for t in trajectories], axis=0).tolist()
     legs = {name: nodes[name].legs for name in names}
+    generated = beside.area or beside.duration is None  # a duration that was added by hand is meant
     notes = [
         *script.doubts,
         *_defaulted(script, source.options.unplaced is not None),
@@ -132,7 +133,7 @@ def read(source: Source) -> Movement:
         *_outside(script, low, high),
         *beside.notes(low, high),
         *_beyond(script, beside),
-        *(() if activity else tail.unfilled(trajectories, declared)),
+        *(tail.unfilled(trajectories, declared) if generated and not activity else ()),
     ]
     unplaced = [*_without_place(script), *_only_made(script)]
     return Movement(names, trajectories, duration, notes, lasts, tail=rest, unplaced=unplaced)
