@@ -141,6 +141,14 @@ def test_the_parameters_of_a_longer_run_get_a_note(tmp_path, ending, more, decla
     assert (f"of its {declared} s" in str(mobility.read(path).notes)) == (declared > 300 and generated)
 
 
+def test_a_date_in_nmea_is_neither_guessed_nor_dropped(tmp_path):
+    dates = (("GP", "010520"), ("GN", "02052020"), ("GP", "11120"))  # the last has lost a zero
+    bodies = (f"{talker}RMC,100000,A,5000.0,N,00700.0,E,,,{date},," for talker, date in dates)
+    (path := tmp_path / "x.nmea").write_text("".join(f"${body}*{_checksum(body):02X}\n" for body in bodies))
+    found = mobility.read(path, time_zero="first")
+    assert found.trajectories[0].times.tolist() == [0, 86400] and "malformed fields" in str(found.notes)
+
+
 def test_one_wrong_number_does_not_turn_stated_degrees_into_meters(tmp_path):
     (path := tmp_path / "x.fcd").write_text(_fcd((0, "a", 52.5), (1, "a", 152.5), geo="true"))
     with pytest.raises(TraceError, match="says that x and y are degrees"):

@@ -25,6 +25,7 @@ SIGN = re.compile(r"(?m)^[^,\n]{0,80}\$[A-Z]{2}(RMC|GGA|GLL),")
 TPV = re.compile(r'"class": ?"TPV"')  # gpsd's own positions, which gpspipe may mix with the sentences
 _SENTENCE = re.compile(r"\$([^$*]{5,400})\*([0-9A-Fa-f]{2})")
 _CLOCK = re.compile(r"([01]\d|2[0-3])([0-5]\d)((?:[0-5]\d|60)(?:\.\d*)?)")
+_DATE = re.compile(r"(\d\d)(\d\d)(?:19|20)?(\d\d)")
 _ANGLE = re.compile(r"(\d{1,3})([0-5]\d(?:\.\d*)?|60\.0*)")
 _FIELDS = {"RMC": (1, 3, 2), "GGA": (1, 2, 6), "GLL": (5, 1, 6)}  # of the time, the latitude and the status
 _MODES = {"RMC": 12, "GGA": 6, "GLL": 7}  # the field that says how the position was found
@@ -92,9 +93,9 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
         reading.unread.add(reading.path, line, "status", state)
     hours, minutes, seconds = _parts(_CLOCK, fields[clock])
     midnight = height = math.nan
-    if kind == "RMC" and (date := fields[9]):
-        year = 1970 + (int(date[4:]) - 70) % 100
-        midnight = datetime(year, int(date[2:4]), int(date[:2]), tzinfo=UTC).timestamp()
+    if kind == "RMC" and fields[9]:
+        day, month, year = map(int, _parts(_DATE, fields[9]))
+        midnight = datetime(1970 + (year - 70) % 100, month, day, tzinfo=UTC).timestamp()
     if kind == "GGA" and fields[9] and not math.isfinite(height := float(fields[9])):
         raise ValueError(height)
     if not math.isnan(height) and "".join(fields[10:11]).upper() not in ("M", ""):
@@ -124,7 +125,7 @@ def _epochs(reading: Reading) -> np.ndarray:
             continue
         if record is None:
             continue
-        if rows and rows[-5] == record[0] and fields[0] not in seen:
+        if rows and rows[-5] == record[0] and fields[0] not in seen and not abs(rows[-4] - record[1]) > 0:  # or NaN
             east, north, up = (abs(old - new) for old, new in zip(rows[-3:], record[2:]))
             if max(east, north) > max(_APART, grain, own := _grain(fields)) or up > _HIGHER:
                 reading.count(line, _OTHER)
