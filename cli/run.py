@@ -15,6 +15,7 @@ from cli.batch import batch_help, note, run_batch
 from cli.errors import INTERRUPTED, UserError
 from cli.progress import add_talk, say
 from cli.terminal import raw
+from cli.tracetext import say_units
 
 if TYPE_CHECKING:
     from emulation.world import Report
@@ -192,6 +193,7 @@ def _measure(args: Arguments, path: Path) -> int:
         only_sim(scenario.run.world)
     except MeasureError as error:
         raise UserError(f"{path}: {error}") from None
+    say_units([scenario])
     for sentence in (before := notes(scenario)):
         note(sentence)
     found = Measure().measured(scenario, before)
@@ -270,6 +272,7 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
             f"--seeds: found {len(seeds):,} runs; each needs a run directory, so give at most {several.MOST:,}, or "
             "use `roamcast sweep`, which keeps only metrics"
         )
+    say_units([scenario])
     for sentence in runner.notes(scenario):
         note(sentence)
     try:

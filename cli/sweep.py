@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import math
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,6 +12,7 @@ from cli.arguments import add_master, whole
 from cli.errors import UserError, visible
 from cli.progress import add_talk, for_runs, hint, say
 from cli.terminal import raw
+from cli.tracetext import say_units
 
 if TYPE_CHECKING:
     from emulation.studies.study import Outcome
@@ -94,8 +94,7 @@ def load(path: Path) -> Study:
 
     try:
         found = study.load(path)
-        for line in dict.fromkeys(_units(found)):
-            say(visible(line))
+        say_units(setting.scenario for setting in found.settings)
         for note in notes(found):
             say(f"note: {visible(note)}")
     except (topologies.ScenarioError, StudyError) as error:
@@ -103,14 +102,6 @@ def load(path: Path) -> Study:
     except WorkloadError as error:
         raise UserError(f"{path}: {error}") from None
     return found
-
-
-def _units(study: Study) -> Iterator[str]:
-    from topologies.motion import Trace
-
-    for scenario in (setting.scenario for setting in study.settings):
-        if isinstance(scenario.mobility, Trace) and (trace := scenario.trace()) is not None:
-            yield f"in {Path(scenario.mobility.trace).name}, {trace.units}"
 
 
 def counted(study: Study) -> str:

@@ -1,15 +1,20 @@
-"""The text that `roamcast trace` prints."""
+"""The text that `roamcast trace` prints, and what other commands say of a trace."""
 
 from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from pathlib import Path
 from typing import TYPE_CHECKING
+
+from cli.errors import visible
+from cli.progress import say
 
 if TYPE_CHECKING:
     from mobility import Movement
     from mobility.statistics import Legs, Network
+    from topologies import Scenario
 
 NAMES_SHOWN = 5
 BRIEF = 0.001  # s; hosts with a shorter contact only touched the edge of the range
@@ -44,6 +49,18 @@ def with_output_flags(sentence: str) -> str:
     for words, flagged in _OUTPUT_FLAGS.items():
         sentence = sentence.replace(words, flagged)
     return sentence
+
+
+def say_units(scenarios: Iterable[Scenario]) -> None:
+    """Say once for each trace, and each way to read it, which units are assumed. Raises mobility.TraceError."""
+    from topologies.motion import Trace
+
+    for line in dict.fromkeys(
+        f"in {Path(one.mobility.trace).name}, {trace.units}"
+        for one in scenarios
+        if isinstance(one.mobility, Trace) and (trace := one.trace()) is not None
+    ):
+        say(visible(line))
 
 
 def facts(

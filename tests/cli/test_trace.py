@@ -85,6 +85,8 @@ def test_the_units_that_were_assumed_are_said_wherever_a_trace_is_used(trace, tm
         assert f"{said}\n" in done.stdout, done.stderr
     assert dict(setting.facts(run.read(tmp_path / "run")))["units of the trace"] == said
     assert f"units: {said}\n" in trace("contacts", "x.contacts", "--time-unit", "min").stderr
+    for words in (("--seeds", "1", "--no-analysis"), ("--measure",)):
+        assert f"in x.contacts, {said}\n" in here("run", "x.toml", *words, cwd=tmp_path).stderr
 
 
 def test_a_sweep_says_once_for_each_way_to_read_a_trace_which_units_it_assumes(tmp_path, capsys):
