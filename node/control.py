@@ -357,7 +357,7 @@ class _Connection:
 
     async def _written(self, but: int = 0) -> None:
         """Wait until at most `but` bytes are left to write."""
-        while self._waiting > but:
+        while self._waiting > but or not but and self._out:
             self._less = trio.Event()
             await self._less.wait()
 
@@ -367,9 +367,10 @@ class _Connection:
                 self._records.flush()  # what a program has is on record
             while self._out:
                 line = self._out.popleft()
-                if isinstance(line, int):
-                    await self._send(lines.encode({"lost": line, "lost_in_all": self._lost}))
-                    continue
+                if isinstance(line, int):  # from now on a line like any other, which the connection's end waits for
+                    line = lines.encode({"lost": line, "lost_in_all": self._lost})
+                    self._waiting += len(line)
+                    self._control.waiting += len(line)
                 await self._send(line)
                 self._waiting -= len(line)
                 self._control.waiting -= len(line)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from mobility import TraceError
 from node.schema import config
+from topologies.leases import brokers
 from topologies.radio import LogDistanceRadio
 
 if TYPE_CHECKING:
@@ -66,6 +67,12 @@ IDLE = (
         _OF_DEVICES,
         lambda s: not s.workload.roam and _has_programs(s),
         "hosts in workload.roam; give a RoamingClient its own config",
+    ),
+    Idle(
+        "node",
+        _OF_DEVICES,
+        lambda s: bool(s.workload.roam) and len(brokers(s)) == 1,
+        "a second broker to move to",
     ),
     Idle(
         "workload",

@@ -128,6 +128,39 @@ def test_a_program_that_has_ended_its_requests_gets_every_answer(tmp_path):
     assert count == 1000 and [answer["ok"] for answer in answers] == [True] * 1000 + [False]
 
 
+def test_a_slow_program_that_has_ended_its_requests_is_told_of_all_that_it_lost(tmp_path):
+    """Whether the socket is full when the count comes depends on the events' size."""
+    broker = World(1, devices=0).sim.brokers[0]
+    broker.attach("publisher", lambda event: None)
+
+    async def accounted(control: Control, size: int) -> int:
+        with trio.socket.socket(socket.AF_UNIX) as program:
+            await program.connect(str(tmp_path / "node.sock"))
+            await program.send(lines.encode({"do": "subscribe", "filter": WANTED}))
+            got = bytearray()
+            while got.count(b"\n") < 2:
+                got += await program.recv(65536)
+            for _ in range(60):
+                broker.publish("publisher", {"kind": "a"}, bytes(size))
+            program.shutdown(socket.SHUT_WR)
+            while more := await program.recv(65536):
+                got += more
+                await trio.testing.wait_all_tasks_blocked()
+        return sum(json.loads(line).get("lost", 1) for line in got.splitlines()[2:])
+
+    async def both() -> None:
+        control = Control(tmp_path / "node.sock", broker, lambda: None)
+        with trio.fail_after(60):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(control.serve)
+                counts = {await accounted(control, size) for size in range(20_000, 32_001, 1000)}
+                nursery.cancel_scope.cancel()
+        control.close()
+        assert counts == {60} and not control.waiting
+
+    trio.run(both)
+
+
 @pytest.mark.parametrize("receives", [False, True])
 def test_an_answer_that_comes_too_late_is_not_taken_for_that_of_the_next_request(tmp_path, receives):
     with socket.socket(socket.AF_UNIX) as listener, ThreadPoolExecutor(1) as pool:
