@@ -22,13 +22,16 @@ def doubts(values: Mapping[str, Any], roaming: bool) -> Iterator[Doubt]:
         yield "client_age", f"{age:g} s, {told}"
     if values["flush"] == "piggyback" and values["reconcile"] == "path":
         yield "flush", 'with reconcile = "path", no subscriptions go with the FLUSH that answers REC: it is broadcast'
+    if values["flush"] == "piggyback" and values["advertisements"] == "on" and "flush" not in idle:
+        yield "flush", 'with advertisements = "on", a new link gets its subscriptions only after FLUSH: it is broadcast'
     if weak := secret.doubt(values["secret"]):
         yield "secret", weak
 
 
 def keeps_order(values: Mapping[str, Any]) -> bool:
-    """Whether nodes with this configuration look at `order`."""
-    return values["tree"] == "colored" or "exchanges" in config.supplied(values)
+    """Whether `order` matters to nodes with this configuration. The colored tree has rules for it too, but no key
+    starts an exchange there."""
+    return "exchanges" in config.supplied(values)
 
 
 def _links(values: Mapping[str, Any]) -> Iterator[Doubt]:
@@ -50,8 +53,17 @@ def _links(values: Mapping[str, Any]) -> Iterator[Doubt]:
 
 
 def _recovery(values: Mapping[str, Any]) -> Iterator[Doubt]:
-    interval = values["gossip_interval"]
-    for key, then in (("cache_lifetime", "events are gone"), ("lost_patience", "lost events are given up")):
+    interval, is_pushed = values["gossip_interval"], values["recovery"] == "push"
+    kept = {"cache_lifetime": "events are gone"}
+    if not is_pushed:
+        kept["lost_patience"] = "lost events are given up"
+    elif values["lost_patience"] != config.defaults()["lost_patience"]:
+        yield (
+            "lost_patience",
+            'with recovery = "push", it ends no requests and only limits the wait for each answer; a host asks for as '
+            "long as gossip names the event, so use cache_lifetime",
+        )
+    for key, then in kept.items():
         if values[key] < interval:
             yield (
                 key,
@@ -59,14 +71,13 @@ def _recovery(values: Mapping[str, Any]) -> Iterator[Doubt]:
                 "anybody asks for them",
             )
     if values["gossip_forward"] == 0:
-        is_pushed = values["recovery"] == "push"
         told = "gossip ends at the first broker" if is_pushed else "a pull from subscribers ends at the first of them"
         yield "gossip_forward", f"0, so {told}"
 
 
 def _exchanges(values: Mapping[str, Any]) -> Iterator[Doubt]:
     if values["order"] != "none" and not keeps_order(values):
-        yield "order", "has no effect without node.make_before_break, node.optimize or the colored tree"
+        yield "order", "has no effect without node.make_before_break or node.optimize"
     if values["exchange_wait"] < values["rto_initial"]:
         yield (
             "exchange_wait",

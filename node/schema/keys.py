@@ -53,7 +53,7 @@ class Keys:
     gossip_adaptive: bool = False  # idle rounds lengthen the interval, by a factor of up to 16
     gossip_forward: float = 0.9  # P_forward: probability that a broker forwards pushed gossip, and that a subscriber forwards a pull
     gossip_subscribers: float = 0.5  # combined: share of the rounds that try subscribers first; the other pull steps in if there is nobody to ask
-    lost_patience: float = 30.0  # s: how long to keep requesting a lost event
+    lost_patience: float = 30.0  # s: how long to keep requesting a lost event; with push, only how long to wait for each answer
     cache_bytes: int = 262144  # bytes: size of the event cache that serves other hosts
     cache_lifetime: float = 120.0  # s: how long an event may stay in the cache
     cache_eviction: str = "fifo"  # which event a full cache evicts: the oldest or a random one

@@ -101,13 +101,17 @@ def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
         ({"channel_give_up": 0.1}, "channel_give_up: 0.1 s, but"),
         ({"hello_interval": 0.001}, "hello_interval: 0.001 s, so"),
         ({"recovery": "push", "cache_lifetime": 0.1}, "cache_lifetime: 0.1 s is less than a round"),
-        ({"recovery": "push", "lost_patience": 0.1}, "lost_patience: 0.1 s is less than a round"),
+        ({"recovery": "combined", "lost_patience": 0.1}, "lost_patience: 0.1 s is less than a round"),
+        ({"recovery": "push", "lost_patience": 0.1}, 'lost_patience: with recovery = "push", it ends no requests'),
+        ({"recovery": "push", "lost_patience": 5.0}, 'lost_patience: with recovery = "push", it ends no requests'),
         ({"recovery": "push", "gossip_forward": 0.0}, "gossip_forward: 0, so gossip ends at the first broker"),
         ({"recovery": "combined", "gossip_forward": 0.0}, "gossip_forward: 0, so a pull from subscribers ends"),
         ({"optimize": "ci", "exchange_wait": 0.1}, "exchange_wait: 0.1 s is less"),
         ({"optimize": "ci", "optimize_interval": 0.1}, "optimize_interval: 0.1 s is less"),
         ({"order": "fifo"}, "order: has no effect without"),
+        ({"tree": "colored", "strategy": "colored", "diameter": 5, "order": "fifo"}, "order: has no effect without"),
         ({"reconcile": "path", "flush": "piggyback"}, 'flush: with reconcile = "path"'),
+        ({"reconcile": "notified", "advertisements": "on", "flush": "piggyback"}, "flush: with advertisements ="),
     ],
 )
 def test_a_scenario_and_a_field_node_have_the_same_doubts(park, values, told):

@@ -82,7 +82,7 @@ def _doubts(scenario: Scenario) -> Iterator[str]:
 
 def _order(scenario: Scenario) -> Iterator[str]:
     node = scenario.node
-    if node.order != "none" and node.tree != "colored" and doubts.keeps_order(node.model_dump()):  # colors: no replay
+    if node.order != "none" and doubts.keeps_order(node.model_dump()):
         yield (
             f'node.order: "{node.order}" is kept while links are exchanged on purpose; when a link breaks, '
             "replayed or recovered events may come out of order, and the analysis names each one"
