@@ -51,7 +51,7 @@ def _line(packet: Packet, link: int) -> str:
     when = "(no time)"
     if packet.time is not None:
         when = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")
-    found = layers.read(link, packet.length or 0, packet.data)
+    found = layers.read(link, packet.length or 0, packet.data, packet.checked)
     # scapy misses datagrams behind some headers of 802.11, and takes one that ICMP quotes for a frame's own
     ours = found.payload and datagrams.PORT in (found.ports or ()) and dissect.datagram_summary(found.payload)
     what = f"{found.source} > {found.destination} {ours}" if ours else dissect.summary(link, packet.data)

@@ -8,6 +8,7 @@ frame.
 from __future__ import annotations
 
 import struct
+import zlib
 from collections.abc import Iterator
 from dataclasses import dataclass
 from ipaddress import IPv6Address
@@ -60,6 +61,8 @@ RESTART, VENDOR, MORE = 1 << 29, 1 << 30, 1 << 31  # the next bitmap starts agai
 FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 LAST = 0x0C  # flags of an A-MPDU: it is known which frame is its last, and this one is
 FCS_BYTES = 4
+DAMAGED = "802.11: its check sequence is wrong"
+UNEVEN = (10, 26, 30)  # bytes of the headers of 802.11 that drivers pad, with 2 more
 MANAGEMENT = {
     0: "association",
     1: "association",
@@ -106,22 +109,29 @@ class Layers:
         """bit/s."""
         return self.sent.rate if self.sent else None
 
+    @property
+    def own(self) -> bool:
+        """Whether the capturing radio sent it. Its hardware may add checksums afterwards."""
+        return self.failed is not None or self.retries is not None
+
 
 class _Short(Exception):
     """A length leads out of the frame, a header is cut, or a checksum is wrong; str() says where."""
 
 
-def read(link: int | None, length: int, data: bytes) -> Layers:
-    """The layers of a frame of `length` bytes, of which `data` were kept."""
+def read(link: int | None, length: int, data: bytes, checked: bool = False) -> Layers:
+    """The layers of a frame of `length` bytes, of which `data` were kept. `checked`: its file says that it ends in its
+    check sequence; radiotap says that itself."""
     found = Layers()
     try:
         if link == RADIOTAP:
-            data, cut, padded = _radiotap(found, data)
+            data, cut, padded = _radiotap(found, length, data)
             length -= cut
             _ieee802_11(found, length, data, padded)
         elif link == IEEE802_11:
-            found.air = length + FCS_BYTES
-            _ieee802_11(found, length, data)
+            if checked and len(data) == length and _is_damaged(data):
+                found.fault = DAMAGED
+            _ieee802_11(found, length - FCS_BYTES * checked, data)
         elif link == ETHERNET:
             _ethernet(found, length, data)
         else:
@@ -141,7 +151,7 @@ def _need(data: bytes, size: int, what: str) -> None:
         raise _Short(f"{what}: {len(data)} bytes, but its header needs {size}")
 
 
-def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int, bool]:
+def _radiotap(found: Layers, length: int, data: bytes) -> tuple[bytes, int, bool]:
     """The frame behind the header, without its check sequence; how many bytes were cut off; and whether the driver
     padded the header of 802.11 to a multiple of 4 bytes."""
     _need(data, 8, "radiotap")
@@ -183,9 +193,17 @@ def _radiotap(found: Layers, data: bytes) -> tuple[bytes, int, bool]:
         found.signal = max(antennas, default=None)
     frame = data[size:-FCS_BYTES] if flags & FCS_INCLUDED and len(data) >= size + FCS_BYTES else data[size:]
     found.air = len(frame) + FCS_BYTES
-    if flags & FCS_WRONG:
-        found.fault = "802.11: its check sequence is wrong"
-    return frame, len(data) - len(frame), bool(flags & PADDED)
+    padded, checked = bool(flags & PADDED), flags & FCS_INCLUDED and len(data) == length and not found.own
+    if flags & FCS_WRONG or checked and _is_damaged(data[size:], padded):
+        found.fault = DAMAGED
+    return frame, len(data) - len(frame), padded
+
+
+def _is_damaged(frame: bytes, padded: bool = False) -> bool:
+    """By the check sequence at its end (section 9.2.4.8). Drivers that have none write zeros."""
+    rest, stated = frame[:-FCS_BYTES], int.from_bytes(frame[-FCS_BYTES:], "little")
+    sent = [rest, *(rest[:head] + rest[head + 2 :] for head in UNEVEN if padded)]
+    return stated != 0 and stated not in map(zlib.crc32, sent)
 
 
 def _fields(data: bytes, size: int) -> Iterator[tuple[int, int, bool]]:
@@ -299,8 +317,7 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
         raise _Short("ip: invalid version or length")
     if protocol == UDP and not later:
         _datagram(found, whole - head, data[head:whole])
-        sent = found.failed is not None or found.retries is not None  # its radio may add the checksum afterwards
-        if not sent and not found.fault:
+        if not found.own and not found.fault:
             _check_sum(found, data[12:20] if kind == IPV4 else data[8:40], data[head:whole])
     elif protocol not in QUOTING:
         found.unread = data[head:whole]

@@ -117,8 +117,7 @@ def _rows(part: Part, capture: str) -> Iterator[tuple[Any, ...]]:
         if packet.link is None:
             yield (*head, *[None] * (len(COLUMNS) - len(head) - 1), packet.fault)
             continue
-        check = layers.FCS_BYTES if packet.checked and packet.link == layers.IEEE802_11 else 0  # radiotap says it
-        found = layers.read(packet.link, (packet.length or 0) - check, packet.data)
+        found = layers.read(packet.link, packet.length or 0, packet.data, packet.checked)
         link = layers.LINKS.get(packet.link, str(packet.link))
         yield (*head, packet.interface, link, *_contents(packet, found, before))
         before = found

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+import zlib
 
 import pytest
 
@@ -55,6 +56,36 @@ def test_a_frame_is_read_as_its_headers_say(tmp_path, form):
 def test_a_datagram_that_is_not_read_is_named_and_other_traffic_is_not(tmp_path, form):
     assert frames(tmp_path, UNREAD[form])["malformed"][0].as_py().startswith("unread: ")
     assert frames(tmp_path, UNREAD[form].replace(b"Rc", b"xx"))["malformed"].null_count == 1
+
+
+CHECKED = {  # a frame, and the capture of that frame and a check sequence
+    "radiotap": (PLAIN, lambda frame: behind(2, b"\x10", frame)),
+    "padded": (QOS + bytes(2) + BODY, lambda frame: behind(2, b"\x30", frame[:26] + b"??" + frame[26:])),
+    "padded, but not this frame": (PLAIN, lambda frame: behind(2, b"\x30", frame)),
+    "padded acknowledgement": (
+        b"\xd4\0\0\0" + mac(1),
+        lambda frame: behind(2, b"\x30", frame[:10] + b"??" + frame[10:]),
+    ),
+    "pcap": (PLAIN, lambda frame: pcap([frame], 0x24000000 | 105)),
+    "pcapng": (PLAIN, lambda frame: pcapng([frame], 105).replace(b"\x09\0\1\0\x09", b"\x0d\0\1\0\4")),
+}
+
+
+@pytest.mark.parametrize("form", CHECKED)
+def test_a_wrong_check_sequence_is_found_although_the_radio_did_not_flag_it(tmp_path, form):
+    frame, captured = CHECKED[form]
+    frame += zlib.crc32(frame).to_bytes(4, "little")
+    assert frames(tmp_path, captured(frame))["malformed"].to_pylist() == [None]
+    damaged = frames(tmp_path, captured(frame[:9] + b"\7" + frame[10:]))
+    assert damaged["malformed"].to_pylist() == ["802.11: its check sequence is wrong"]
+
+
+def test_no_check_sequence_is_expected_in_a_cut_frame_or_in_one_that_the_radio_sent(tmp_path):
+    beacon = b"\x80" + PLAIN[1:] + b"none"
+    whole = behind(2, b"\x10", beacon)
+    cut = whole[:36] + struct.pack("<I", len(whole)) + whole[40:]
+    for data in (cut, behind(2 | 1 << 15, b"\x10\0\0\0", beacon)):
+        assert frames(tmp_path, data)["malformed"].to_pylist() == [None]
 
 
 def test_a_multicast_takes_as_long_as_a_broadcast(tmp_path):
