@@ -67,11 +67,12 @@ def _lives(tables: dict[str, pd.DataFrame], cut: pd.DataFrame | None) -> pd.Data
     A life is told in two files, whose lines have no common order. So within an instant, the last word decides whether
     the host ends up down or up: the world's where there is one (it also knows of crashes), else the node's.
     """
+    world = _by_the_world(tables)
     told = [
         _rows(tables["node_started"], "life", True, a="node").assign(rank=1),
         _rows(tables["node_stopped"], "life", False, a="node").assign(rank=1),
-        _rows(tables["host_up"], "life", True, a="host").assign(rank=2),
-        _rows(tables["host_down"], "life", False, a="host").assign(rank=2),
+        _rows(world[world["rises"]], "life", True, a="host").assign(rank=2),
+        _rows(world[~world["rises"]], "life", False, a="host").assign(rank=2),
     ]
     if cut is not None and len(cut):  # no record follows such an end, unless the next life begins at that instant
         ends = _rows(cut.assign(line=[(0, 0)] * len(cut)), "life", False, a="node")
@@ -79,6 +80,24 @@ def _lives(tables: dict[str, pd.DataFrame], cut: pd.DataFrame | None) -> pd.Data
     rows = pd.concat(told).sort_values(["rank", "line"], ignore_index=True)
     last = rows["rises"] == rows.groupby(["a", "t"])["rises"].transform("last")
     return rows.drop(columns="rank").assign(line=[(int(one), 0) for one in last])
+
+
+def _by_the_world(tables: dict[str, pd.DataFrame]) -> pd.DataFrame:
+    """`host`, `t`, `line`, `rises`: the world's starts and ends of lives, moved where a node ran all the same.
+
+    In real time, a node stops a moment after it was told to, and may be back before the world has recorded its end.
+    """
+    rows = pd.concat([tables["host_up"].assign(rises=True), tables["host_down"].assign(rises=False)])
+    rows = rows.sort_values("line", ignore_index=True)
+    epoch = rows.groupby("host")["epoch"].ffill()
+
+    def own(kind: str, epochs: pd.Series) -> list[float]:
+        once = tables[kind].drop_duplicates(["node", "epoch"], keep=False)
+        at = dict(zip(zip(once["node"], once["epoch"], strict=True), once["t"], strict=True))
+        return [at.get(life, np.nan) for life in zip(rows["host"], epochs, strict=True)]
+
+    t = np.where(rows["rises"], rows["t"], np.fmax(rows["t"], own("node_stopped", epoch)))
+    return rows.assign(t=np.fmin(t, own("node_started", epoch + ~rows["rises"])))
 
 
 def _changes(tables: dict[str, pd.DataFrame]) -> list[pd.DataFrame]:

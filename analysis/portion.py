@@ -29,7 +29,7 @@ MARKS = ("traffic", "node_started")  # records of a host that lives
 STEP = 1.0  # s; times in a file that step back by more are told
 # Kinds of which the driver needs every record, and which of their fields.
 KEPT = {
-    "host_up": ["host"],
+    "host_up": ["host", "epoch"],
     "host_down": ["host"],
     "node_started": ["epoch", "version"],
     "node_stopped": ["epoch"],

@@ -163,6 +163,31 @@ def test_of_starts_and_stops_at_one_instant_the_last_counts(tmp_path, world, nod
     assert found.lives[found.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == [[20.0, 60.0 if up else 20.0]]
 
 
+@pytest.mark.parametrize(
+    ("how", "down", "stopped", "up", "lives"),
+    [
+        ("stop", 20.0, 20.004, 20.5, [[0.0, 20.004], [20.05, 60.0]]),  # the node takes a moment to obey
+        ("crash", 20.1, None, 20.1001, [[0.0, 20.05], [20.05, 60.0]]),  # the world takes one to write it down
+    ],
+)
+def test_in_real_time_a_node_knows_better_than_the_world_that_it_runs(tmp_path, how, down, stopped, up, lives):
+    log = Log(2, 60.0, world="netns")
+    log.up(0, 1)
+    log.add(-1, down, "host_down", host=1, how=how)
+    log.add(-1, up, "host_up", host=1, epoch=2)
+    log.subscribe(1, 0.0, "app", *WANTED)
+    if stopped:
+        log.add(1, stopped, "node_stopped", epoch=1)
+    log.add(1, 20.05, "node_started", epoch=2, version="test")
+    log.subscribe(1, 20.05, "app", *WANTED)
+    for number, t in enumerate((20.002, 30.0), 1):
+        log.publish(0, t, f"0.1.{number}", {"kind": "walk"})
+        log.deliver(1, t + 0.001, f"0.1.{number}", 1, t)
+    found = findings(Local(), runs.read(log.write(tmp_path / "run")))
+    assert (found.numbers["unsubscribed"], found.numbers["expected"], found.numbers["delivered"]) == (0, 1, 1)
+    assert found.lives[found.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == lives
+
+
 def test_a_tree_link_does_not_outlive_the_lives_of_its_ends():
     """Both ends had a power cut and are back: nobody told of the link's end, and no life of today holds it."""
     life, tree = (
