@@ -27,6 +27,7 @@ WIDEST = 0.03  # degrees of latitude, over 3 km: no building is that large
 SLIVER = 1e-10  # square degrees, about 1 m²
 MOST_NEAR = 10_000_000  # pairs of a footprint and a point in one that are checked for overlap; a town has far fewer
 _DEGREE = 111_200.0  # m of latitude
+_BY_HAND, _DECIMALS = 100, 4  # so many corners with no more decimals are not written by hand
 _OUTWARD = 0.6  # of the way from a footprint's middle to its bounds; an overlap farther out may be sloppy drawing
 _MOST_PIECES = 16  # of a feature that tiles have cut; joining many more takes long
 _IDS = ("osm_id", "osmid", "@id")
@@ -139,6 +140,7 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
         raise TraceError(path, None, f"found no obstacles{details}; give a map with buildings or walls")
     if not from_osm and len(features) > 1:
         notes.append("the file has no OSM tags, so every polygon and line is an obstacle, even a road or a boundary")
+    notes += _rounded(found.values())
     notes += _unused([tag for tag, _ in kinds], features)
     notes += _overridden(kinds, taken)
     return Site(_projected(path, list(found.values()), origin), notes, from_osm, taken.get("", ()), origin, bounds)
@@ -230,6 +232,16 @@ def _doubts(tags: Mapping[str, object], footprints: Collection[Footprint]) -> It
         yield "the depth_loss of their kind applies to all the ground within these barriers"
     if any(one.depth_loss and not one.wall_loss and not one.solid for one in footprints):
         yield "lines have no inside, so these have no effect without a wall_loss"
+
+
+def _rounded(footprints: Collection[Footprint]) -> Iterator[str]:
+    """A note on degrees that an export has rounded to about the size of a house."""
+    corners = shapely.get_coordinates([one.shape for one in footprints if not one.terrain])
+    if len(corners) >= _BY_HAND and np.abs(corners - corners.round(_DECIMALS)).max() < 1e-9:
+        yield (
+            f"its degrees have at most {_DECIMALS} decimals, so walls are rounded to about 10 m or more; export them "
+            "with 6 decimals or more"
+        )
 
 
 def _unused(tags: list[str], features: list[Feature]) -> Iterator[str]:

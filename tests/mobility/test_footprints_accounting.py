@@ -157,3 +157,10 @@ def test_a_collection_that_a_server_has_cut_short_is_noted(tmp_path, member):
     assert notes(1) == notes("unknown") == []
     [note] = notes(5000)
     assert f"{member} = 5,000, although the file has 1" in note
+
+
+@pytest.mark.parametrize(("decimals", "houses"), [(4, 30), (5, 30), (4, 5)])
+def test_a_town_whose_corners_are_rounded_gets_a_note(tmp_path, decimals, houses):
+    rings = ([[round(x + k * 1.013e-3, decimals), y] for x, y in square(1)] for k in range(houses))
+    found = read(tmp_path, collection(*(feature("Polygon", [ring], building="yes") for ring in rings)))
+    assert ("rounded to about 10 m" in str(found.notes)) == ((decimals, houses) == (4, 30))
