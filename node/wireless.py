@@ -293,7 +293,9 @@ def _rates(dev: str) -> list[Step]:
         tc("qdisc", "root pfifo", "forget earlier rates"),
         tc("qdisc", "root handle 1: htb", "rates, so that strangers cannot have the kernel block the radio"),
     ]
-    for number, (rate, what) in enumerate(((LOOKUPS, "address lookups"), (OTHERS, "other frames")), 1):
+    for number, (rate, what) in enumerate(
+        ((LOOKUPS, "address lookups"), (OTHERS, "other frames, such as those of SSH,")), 1
+    ):
         burst = AT_ONCE * WEIGHT
         shape = f"rate {rate * WEIGHT}bps burst {burst} cburst {burst} overhead {WEIGHT} quantum {WEIGHT}"
         steps.append(tc("class", f"parent 1: classid 1:{number} htb {shape}", f"{rate} {what} a second"))
