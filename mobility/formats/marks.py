@@ -195,15 +195,18 @@ def mercator(trajectories: Sequence[Trajectory], confirmable: bool) -> Iterator[
 
 def rounded(degrees: np.ndarray, hosts: np.ndarray) -> Iterator[str]:
     """Degrees (k, 2) that a spreadsheet or an anonymizer has rounded, so that hosts stand and then hop. `hosts`: whose
-    they are; a host's fixes follow each other in time."""
-    if len(degrees) < _FIXES or np.abs(degrees - degrees.round(_DECIMALS)).max() > 1e-9:
-        return
-    moves = np.diff(degrees, axis=0)[np.diff(hosts) == 0].any(axis=1)
-    if 0 < moves.sum() < 0.9 * len(moves):
-        yield (
-            f"its degrees have at most {_DECIMALS} decimals, so places and distances are rounded to about 100 m or "
-            "more; export them with 5 decimals or more"
-        )
+    they are; a host's fixes follow each other in time. It may be only some hosts, or only one axis."""
+    own = hosts.astype(int)
+    for name, values in zip(("longitudes", "latitudes"), degrees.T, strict=True):
+        coarse = np.bincount(own, np.abs(values - values.round(_DECIMALS)) > 1e-9) == 0
+        steps = coarse[own[1:]] & (np.diff(own) == 0)
+        moves = np.diff(values)[steps] != 0
+        if coarse[own].sum() >= _FIXES and 0 < moves.sum() < 0.9 * len(moves):
+            yield (
+                f"the {name} of {len(np.unique(own[coarse[own]]))} of its hosts have at most {_DECIMALS} decimals, so "
+                "places and distances are rounded to about 100 m or more; export them with 5 decimals or more"
+            )
+            return
 
 
 def radians(degrees: np.ndarray) -> Iterator[str]:

@@ -254,6 +254,14 @@ def test_rounded_degrees_are_told(tmp_path, decimals, speed, told):
     assert any("at most 3 decimals" in note for note in mobility.read(tmp_path / "x.csv").notes) == told
 
 
+@pytest.mark.parametrize(("lat", "lon", "told"), [(".3f", ".3f", True), ("g", "g", True), (".4f", ".5f", False)])
+def test_degrees_that_are_rounded_for_one_host_or_one_axis_are_told(tmp_path, lat, lon, told):
+    hosts = (("a", ".7f", ".7f"), ("b", lat, lon))  # awk writes g: six digits
+    rows = (f"{t},{h},{37.7 + t * 7e-6:{y}},{-122.4 + t * 7e-6:{x}}\n" for h, y, x in hosts for t in range(0, 1800, 30))
+    (tmp_path / "x.csv").write_text("time_s,node,lat,lon\n" + "".join(rows))
+    assert any("at most 3 decimals" in note for note in mobility.read(tmp_path / "x.csv").notes) == told
+
+
 @pytest.mark.parametrize(("lat", "lon", "told"), [(0.8395, 0.2007, True), (48.1, 0.2007, False), (0.0, 0.0, False)])
 def test_radians_are_told(tmp_path, lat, lon, told):
     (tmp_path / "x.csv").write_text(f"time_s,lat,lon\n0,{lat},{lon}\n10,{lat + 1e-5},{lon}\n")
