@@ -317,6 +317,8 @@ class SubscriptionForwarding(Replaying):
         for client, plain in subscriptions:
             wanted = self._owners.subscription(client, plain) if self._owners else plain
             self.enter(client, wanted)
+        for hop, key in self.table.surplus(self.table.leaving):
+            self.leave(hop, key)
         self.flush()
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:

@@ -119,6 +119,8 @@ class Leased(Replaying):
     def _subscribe(self, subscriptions: Subscriptions) -> None:
         owners = self._owners
         self._renew([(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions])
+        if surplus := self.table.surplus(self.leases.ending):
+            self._gone([key for hop, key in surplus if self.leases.remove(hop, key)])
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
         self.unsubscribe_all(client, [key])

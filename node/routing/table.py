@@ -30,6 +30,7 @@ FilterHash = bytes  # Filter.hash
 MAX_FILTERS_PER_LINK = 4096  # held for one link; more are refused and recorded
 MAX_TOLD_BYTES = 196608  # of the filters told over one link, so that they fit its channel's queue all at once
 MAX_TOLD_FOOTPRINT = 24 << 20  # of the same filters, so that the far end has room for them (room.py)
+MAX_DEVICES_FOOTPRINT = 36 << 20  # of the entries of devices; a little more than all their shares (roaming/shares.py)
 MAX_PART = 64  # filters in one message (schema/messages.toml)
 PART_BYTES = 900  # of filters in one message, which then fits a datagram; a longer filter goes alone
 
@@ -76,6 +77,7 @@ class SubscriptionTable:
         self.footprint = 0  # of the distinct filters
         self.footprint_of_links = 0  # of the entries of all links, the retired ones included
         self._footprints: dict[LinkId, int] = {}  # likewise of each
+        self.footprint_of_devices = 0  # likewise of all devices
 
     def __len__(self) -> int:
         """Distinct filters."""
@@ -119,6 +121,21 @@ class SubscriptionTable:
             self.footprint_of_links += more
             if footprint := self._footprints.pop(hop, 0) + more:
                 self._footprints[hop] = footprint
+        elif self._index_of(hop) is self.devices:
+            self.footprint_of_devices += more
+
+    def surplus(self, given_up: Mapping[Hop, Iterable[FilterHash]]) -> list[tuple[Hop, FilterHash]]:
+        """Which of these entries cannot wait for their slice. A device gets its share back at once, so it could fill
+        the memory with filters that it has given up."""
+        excess = self.footprint_of_devices - MAX_DEVICES_FOOTPRINT
+        found: list[tuple[Hop, FilterHash]] = []
+        for hop in given_up if excess > 0 else ():
+            for key in given_up[hop] if self._index_of(hop) is self.devices else ():
+                if hop in self.hops_of(key):
+                    found.append((hop, key))
+                    if (excess := excess - self._filters[key].footprint) <= 0:
+                        return found
+        return found
 
     def footprint_of(self, link: LinkId) -> int:
         return self._footprints.get(link, 0)

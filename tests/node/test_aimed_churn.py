@@ -12,8 +12,10 @@ from node.filters import parse
 from node.ids import LinkId
 from node.reconcile import path
 from node.recovery import adverts, cache, lost
-from node.routing import reviews
+from node.roaming import sessions, shares
+from node.routing import reviews, table
 from node.routing.backlog import STEPS
+from tests.node.heavy import SHAPES
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed_filters import lines
@@ -131,6 +133,24 @@ def test_the_leases_of_a_device_that_leaves_are_withdrawn_from_many_links_in_sli
     assert len(FILTERS) // 2 < len(routing.links[links[0]].filters) < len(FILTERS)
     keep_up(intruder, 0.2)
     assert not len(routing.table) and not any(routing.links[link].filters for link in links)
+
+
+@pytest.mark.parametrize("strategy", ["subscription", "leased"])
+def test_the_filters_that_devices_have_given_up_do_not_pile_up(strategy, monkeypatch):
+    """No time passes, as if other work took all slices. One out for one in would trade light filters for heavy ones."""
+    assert table.MAX_DEVICES_FOOTPRINT > sessions.MAX_SESSIONS * shares.OWN_FOOTPRINT + shares.POOL_FOOTPRINT
+    monkeypatch.setattr(table, "MAX_DEVICES_FOOTPRINT", most := 2 << 20)
+    intruder, links = crowd(2, strategy=strategy)
+    routing, light = intruder.broker.routing, [parse(f"x = {number}") for number in range(320)]
+    for name, filters in enumerate([light, *([SHAPES["16 sets"](number)] for number in range(12))], 900):
+        device = intruder.attach(name, 5)
+        for part in table.parts(filters):
+            intruder.broker.link_message(device, wire.Want(part))
+        assert len(routing.table.filters_of(intruder.broker.sessions.links[device].hop)) == len(filters)
+        intruder.say(name, wire.MoveOut(5, True))
+    assert most / 2 < routing.table.footprint <= most
+    keep_up(intruder, 0.2)
+    assert not routing.table.footprint_of_devices and not any(routing.links[link].filters for link in links)
 
 
 def test_a_filter_that_goes_does_not_look_through_the_losses_of_others():
