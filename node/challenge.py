@@ -268,8 +268,7 @@ class Challenges:
             if life is not None:
                 life.proved_at = now
         proven, out = life is not None, self._answer(datagram, flags, life is not None)
-        # A call cannot ask for copies, and a stranger who forces calls could otherwise divert every reply.
-        if out and (flags & (wire.COPY | wire.ASKING) or not proven and not flags & wire.ADDRESSED):
+        if out and (flags & (wire.COPY | wire.ASKING) or self._is_call_to_meet(datagram, flags, proven)):
             self._with_copy(sender.node, "replies", proven)
         due = life is None or now - life.proved_at >= RENEWED * self._pace
         if due and (nonce := self._nonce(sender.node, source, proven)):
@@ -282,6 +281,12 @@ class Challenges:
         if type(messages[0]) in _HANDSHAKE and not unheard:
             return ()
         return tuple(one for one in messages if not isinstance(one, _HANDSHAKE))
+
+    def _is_call_to_meet(self, datagram: wire.Datagram, flags: int, proven: bool) -> bool:
+        """Whether a challenge is a call of its own, from one that may lack our proof; only a partner is known to have
+        it. A call cannot ask for copies, so a stranger who forces calls could divert every reply that has none."""
+        call = not flags & wire.ADDRESSED and type(datagram.messages[0]) in _HANDSHAKE
+        return call and not (proven and self._relies_on(datagram.sender.node))
 
     def _answer(self, datagram: wire.Datagram, flags: int, proven: bool) -> list[wire.Message]:
         """What to send at once for the challenge in a datagram, if it has one."""
@@ -305,11 +310,12 @@ class Challenges:
 
     def _calls_again(self, sender: Peer) -> bool:
         """Whether this life has had a reply too lately for another. A device has no beacon for a reply to wait for, so
-        it always answers its broker."""
-        if self._beacon is None and self._relies_on(sender.node):
+        it always answers its broker. Others than partners get a copy, too, and so wait twice as long."""
+        partner = self._relies_on(sender.node)
+        if self._beacon is None and partner:
             return False
         _, at = self._answered.get((sender, True), (-1, -math.inf))
-        return self._env.now() - at < (self._crowds() - 1) * CALL_PAUSE
+        return self._env.now() - at < (self._crowds() - 1) * CALL_PAUSE * (1 if partner else 2)
 
     def _crowds(self) -> float:
         """How many times CROWD lives are heard; at least 1."""

@@ -17,18 +17,22 @@ sys.path.insert(0, str(ROOT))
 
 from tests.bench import measured  # noqa: E402
 from tests.node.roaming_world import DEVICE  # noqa: E402
+from tests.node.test_aimed_calls import kept_apart_by_diversion  # noqa: E402
 from tests.node.test_aimed_cheap import kept_apart_by_their_own  # noqa: E402
 from tests.node.test_group_key import kept_apart  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_meeting.py --write"
 SEEDS, LONGEST = range(1, 6), 60.0  # s
 HEAD = "| recorded challenges of | who meets | seeds | after |\n|---|---|---|---|\n"
+DIVERTED = "none, but other recordings, and he diverts the replies"
 ROWS: dict[tuple[str, str], Callable[[int], float]] = {
     ("20 lives", "two brokers"): lambda seed: kept_apart(seed, 20, LONGEST),
     ("200 lives", "two brokers"): lambda seed: kept_apart(seed, 200, LONGEST),
     ("1,000 lives", "two brokers"): lambda seed: kept_apart(seed, 1000, LONGEST),
     ("the two nodes themselves", "two brokers"): lambda seed: kept_apart_by_their_own(seed, 3, LONGEST),
     ("the two nodes themselves", "a broker and a device"): lambda seed: kept_apart_by_their_own(seed, DEVICE, LONGEST),
+    (DIVERTED, "two brokers"): lambda seed: kept_apart_by_diversion(seed, 2, 3, LONGEST),
+    (DIVERTED, "a broker and a device"): lambda seed: kept_apart_by_diversion(seed, 2, DEVICE, LONGEST),
 }
 
 

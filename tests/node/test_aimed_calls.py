@@ -1,0 +1,48 @@
+"""A stranger against a key uses up a node's challenges, so that it can only call, and diverts the replies."""
+
+from __future__ import annotations
+
+import pytest
+
+from node import challenge, wire
+from tests.node.roaming_world import DEVICE
+from tests.node.test_copies import Diverted
+from tests.node.test_group_key import recordings
+
+
+def kept_apart_by_diversion(seed: int, caller: int, other: int, longest: float) -> float:
+    """For how long (s) two hosts stay strangers; one of them is host 2. The other one gets its proof first, so it
+    takes the caller for proven."""
+    world, newcomer = Diverted(seed=seed), caller + other - 2
+    hosts = world.sim.brokers
+    world.cut((2, 3))
+    world.hear(DEVICE, [])
+    world.run(challenge.QUIET * 0.5 + 1)  # until they have forgotten each other
+    recordings(world, [caller], wire.Reset(1), 500)
+    world.diverted = {(other, caller)}
+    world.forwards = lambda one: type(wire.decode(one, True).messages[0]) is not wire.Reply
+    world.run(1.0)
+    calls = len(world.sent(caller, wire.Challenge, unicast=False))
+    while len(world.sent(caller, wire.Challenge, unicast=False)) == calls:
+        world.run(0.1)
+    world.restore((2, newcomer))
+    began = world.clock.now()
+    while not (hosts[caller].relies_on(other) and hosts[other].relies_on(caller)):
+        if world.clock.now() >= began + longest:
+            break
+        world.run(0.1)
+    return world.clock.now() - began
+
+
+@pytest.mark.parametrize("caller, other", [(2, 3), (2, DEVICE)], ids=["broker", "device"])
+def test_diverted_replies_to_calls_keep_nobody_apart(caller, other):
+    assert kept_apart_by_diversion(1, caller, other, 4.0) < 3.5
+
+
+def test_replies_to_the_calls_of_a_partner_have_no_copies():
+    """It has its proof, and renews it by a challenge that can ask for copies."""
+    world = Diverted()
+    mark = len(world.tape)
+    recordings(world, [2], wire.Reset(1), 100)
+    world.run(3.0)
+    assert world.sent(3, wire.Reply, mark, unicast=True) and not [one for one in world.copies(mark) if one[0] == 3]
