@@ -20,11 +20,11 @@ CHUNK = 1 << 20  # bytes
 
 
 def checksum(tables: Path, *names: str) -> int | None:
-    """Of all bytes of these tables in a folder, because Parquet does not notice a changed one. None if one cannot be
-    read."""
+    """Of all bytes of these tables in a folder, because Parquet does not notice a changed one, and readers take any
+    file in a table's folder. None if one cannot be read."""
     found = 0
     for table in (tables / f"{name}.parquet" for name in names):
-        for part in filter(Path.is_file, [table, *sorted(table.rglob("part-*"))]):
+        for part in filter(Path.is_file, [table, *sorted(table.rglob("*"))]):
             found = zlib.crc32(os.fsencode(part.relative_to(tables)), found)
             try:
                 with part.open("rb") as file:

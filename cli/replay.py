@@ -155,6 +155,10 @@ def _check(replayed: Iterator[Record], originals: _Originals, until: float) -> i
             print(f"{originals.where}: the first difference")
             print(f"  recorded: {_show(original)}")
             print(f"  replayed: {_show(again)}")
+            if _goes_on(again) and not _goes_on(original):
+                print(
+                    "  the records of this life end here: a node that is killed loses its last records, not its inputs"
+                )
             with contextlib.suppress(JournalError):  # a gap is recorded after the place where it is
                 deque(originals.records, maxlen=0)
             if originals.gaps:
@@ -164,6 +168,11 @@ def _check(replayed: Iterator[Record], originals: _Originals, until: float) -> i
         raise UserError(f"{originals.path}: nothing to compare: neither it nor the replay has a record in that time")
     print(f"{count} records, all the same")
     return 0
+
+
+def _goes_on(record: Record | None) -> bool:
+    """Whether the life of the record before has this one, too."""
+    return record is not None and record.get("kind") != "node_started"
 
 
 def _show(record: Record | None) -> str:

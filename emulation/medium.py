@@ -145,6 +145,7 @@ class Medium:
         self.receptions = 0  # in the whole run
         self.airtime = 0.0  # s of frames on the air, all hosts together
         self._overflowed: dict[int, int] = {}
+        self._reported: float | None = None  # s, when the counts were last recorded
         off = set(off)
         for host in off:
             self._radios[host].on = False
@@ -222,7 +223,9 @@ class Medium:
         """Record the counts since the last call, and which queues overflowed."""
         counts, self.counts = self.counts, dict.fromkeys(COUNTS, 0)
         airtime, self.airtime = self.airtime, 0.0
-        self._record("radio_traffic", **counts, airtime=round(airtime, 6))
+        if self._now() != self._reported or airtime or any(counts.values()):  # two equal lines would seem a bad copy
+            self._record("radio_traffic", **counts, airtime=round(airtime, 6))
+        self._reported = self._now()
         for host, frames in self._overflowed.items():
             self._record("radio_overflow", host=host, frames=frames)
         self._overflowed = {}

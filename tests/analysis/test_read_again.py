@@ -229,7 +229,7 @@ def test_the_table_of_a_study_is_held_against_itself(tmp_path, change):
         assert table.read(tmp_path).edited
 
 
-@pytest.mark.parametrize("damage", ["another run's", "a bit"])
+@pytest.mark.parametrize("damage", ["another run's", "a bit", "a copy beside it"])
 def test_ingested_tables_that_were_swapped_or_damaged_are_not_used_again(two, tmp_path, damage):
     path, other = (analysed(shutil.copytree(one, tmp_path / str(k))) for k, one in enumerate(two))
     numbers = json.loads((path / "summary.json").read_text())["numbers"]
@@ -237,6 +237,9 @@ def test_ingested_tables_that_were_swapped_or_damaged_are_not_used_again(two, tm
         [part] = (path / "tables" / "delivered.parquet").iterdir()
         data = part.read_bytes()
         part.write_bytes(data[:60] + bytes([data[60] ^ 64]) + data[61:])
+    elif damage == "a copy beside it":
+        [part] = (path / "tables" / "delivered.parquet").iterdir()
+        shutil.copy(part, part.with_name(f"Copy of {part.name}"))
     else:
         shutil.copy(other / "tables" / stored.HANDED, path / "tables")
     was_used = stored.has_records(runs.read(path))

@@ -129,6 +129,16 @@ def test_the_transmit_queue_is_bounded_and_its_overflow_recorded():
     assert kinds["radio_overflow"] == {"host": 0, "frames": 11}
 
 
+def test_an_idle_report_is_not_repeated_at_its_instant_because_that_would_pass_for_a_bad_copy():
+    air = Air(line(2))
+    for at in (1.0, 2.0, 2.0):  # in real time, the last second and the run end together
+        air.clock.call_at(at, air.medium.record_traffic)
+    air.at(2.0, 0, None)
+    air.clock.call_at(3.0, air.medium.record_traffic)
+    reports = [(t, fields["broadcasts"]) for t, kind, fields in air.run().records if kind == "radio_traffic"]
+    assert reports == [(1.0, 0), (2.0, 0), (3.0, 1)]
+
+
 def test_delay_is_added_to_every_frame():
     fast, slow = Air(line(2)), Air(line(2), delay=0.25)
     for air in (fast, slow):

@@ -252,6 +252,16 @@ def test_a_difference_has_its_line_and_the_gaps_that_may_explain_it(run, records
     assert f"{records}:9: the first difference" in out and "lacks records (records_limited, records_thinned)" in out
 
 
+@pytest.mark.parametrize("back", [False, True])
+def test_a_life_whose_records_end_before_its_journal_may_have_been_killed(run, records, capsys, back):
+    lines = records.read_text().splitlines(keepends=True)
+    records.write_text("".join(lines[:7] + lines[:1] * back))
+    assert roamcast(run[1] / "1.journal", "--check", records) == 1
+    assert "a node that is killed loses its last records" in capsys.readouterr().out
+    records.write_text("".join(lines[:7] + lines[8:]))
+    assert roamcast(run[1] / "1.journal", "--check", records) == 1 and "killed" not in capsys.readouterr().out
+
+
 def test_a_journal_that_is_only_a_part_says_so(run, tmp_path, capsys):
     lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
     for name in ("1.journal", "1.journal.1"):
