@@ -1,6 +1,6 @@
 """`roamcast radio`: sets an 802.11 interface up for a node, in ad hoc mode or in a mesh, and down again.
 
-It says which commands of `ip`, `iw` and `tc` it will run, and runs them; what they are is decided in node/wireless.py.
+It says which commands of `ip`, `iw`, `tc` and `sysctl` it will run, and runs them; node/wireless.py decides on them.
 """
 
 from __future__ import annotations

@@ -256,6 +256,7 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
         Step(("ip", "link", "set", "dev", dev, "addrgenmode", "eui64"), "an IPv6 link-local address by itself", True),
         # The kernel would first ask whether the address is taken, and give it up for good if a stranger says so.
         Step(("ip", "address", "replace", eui64(interface.address), "dev", dev, "nodad"), "with no veto", True),
+        _heed_routers(dev, False),
         *_rates(dev),
         Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
         Step(("iw", "dev", dev, "set", "power_save", "off"), "no sleep, which costs 100 ms a frame", True),
@@ -279,6 +280,13 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
         broadcast = () if ":" in address else ("brd", "+")
         steps.append(Step(("ip", "address", "replace", address, *broadcast, "dev", dev), "its address"))
     return steps + _pinned(dev, addresses)
+
+
+def _heed_routers(dev: str, heed: bool) -> Step:
+    """An ad hoc network has no router. One forged advertisement would give the host addresses and routes, and set the
+    timers of its address lookups for good."""
+    why = "routers count again" if heed else "no stranger poses as a router"
+    return Step(("sysctl", "-w", f"net/ipv6/conf/{dev}/accept_ra={heed:d}"), why, True)
 
 
 def _rates(dev: str) -> list[Step]:
@@ -342,6 +350,7 @@ def down(interface: Interface) -> list[Step]:
         *steps,
         Step(("tc", "qdisc", "delete", "dev", dev, "root"), "lift the rates", True),
         Step(("ip", "link", "set", "dev", dev, "down"), "switch it off"),
+        _heed_routers(dev, True),
         Step(("ip", "address", "flush", "dev", dev), "take its addresses"),
         Step(("iw", "dev", dev, "set", "type", "managed"), "managed mode, for access points"),
     ]

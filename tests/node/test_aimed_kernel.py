@@ -12,6 +12,7 @@ from collections import Counter
 from contextlib import closing, suppress
 from functools import partial
 from itertools import product
+from pathlib import Path
 
 import pytest
 
@@ -97,7 +98,36 @@ def test_radio_up_asks_nobody_whether_its_link_local_address_is_taken():
     assert found == [("fe80::ba27:ebff:fe01:203", True)]
 
 
-ASKED, ETH_P_ALL = 100, 3
+ASKED, ETH_P_ALL, ETH_P_IPV6 = 100, 3, 0x86DD
+
+
+def _news_after_an_advertisement() -> set[str]:
+    """What a stranger who poses as a router adds to the host's routes and timers (RFC 4861, section 4.2)."""
+
+    def send(protocol: int, body: bytes, at: int) -> None:
+        ends = b"".join(socket.inet_pton(socket.AF_INET6, one) for one in ("fe80::66", "ff02::1"))
+        body = summed(ends + struct.pack("!I3xB", len(body), protocol) + body, 40 + at)[40:]
+        frame = struct.pack("!IHBB", 6 << 28, len(body), protocol, 255) + ends + body
+        air.sendto(frame, ("air", ETH_P_IPV6, 0, 0, bytes.fromhex("333300000001")))
+
+    def state() -> set[str]:
+        routes = ip("-6", "route", "show", "dev", "radio", "root", "::/1").splitlines()
+        return {*routes, Path("/proc/sys/net/ipv6/neigh/radio/retrans_time_ms").read_text()}
+
+    _radio_up("ip", "sysctl")
+    before, prefix = state(), struct.pack("!4B2I4xI12x", 3, 4, 64, 0xC0, 9000, 9000, 0x20010DB8)
+    with closing(Radio(Settings(1, "radio", family="ipv6"))) as radio:
+        with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as air:
+            send(socket.IPPROTO_ICMPV6, struct.pack("!B5xH2I", 134, 9000, 1, 3_600_000) + prefix, 2)
+            send(socket.IPPROTO_UDP, struct.pack("!4H", wire.PORT, wire.PORT, 8, 0), 6)
+        assert select.select([radio._socket], [], [], PATIENCE)[0], "the kernel has not come to the end of them"
+    return state() - before
+
+
+@pytest.mark.needs("sysctl")
+@pytest.mark.skipif(not socket.has_dualstack_ipv6(), reason="this kernel has no IPv6")
+def test_after_radio_up_a_stranger_cannot_pose_as_a_router():
+    assert apart(_news_after_an_advertisement) == set()
 
 
 def _answers_after_radio_up(family: str) -> tuple[Counter[str], float]:
