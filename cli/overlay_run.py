@@ -87,7 +87,7 @@ def _single(parameters: list[str], as_json: bool) -> int:
 def _told(result: Mapping[str, Any], costs: list[tuple[str, float, float]], normalized: float, involved: float) -> str:
     """What a person wants to know of one run. `costs`: (message type, messages, normalized cost), in all `normalized`;
     `involved`: mean share of the dispatchers that a reconfiguration involves."""
-    from emulation.studies.overlay.parameters import TREES
+    from emulation.studies.overlay.parameters import TREES, Parameters
 
     parameters, changes = result["parameters"], result["reconfigurations"]
     each = "per reconfiguration" if changes else "in the whole run"
@@ -103,6 +103,8 @@ def _told(result: Mapping[str, Any], costs: list[tuple[str, float, float]], norm
         f"{name:<20}{messages / (changes or 1):>10.2f}{cost / (changes or 1):>12.2f}" for name, messages, cost in costs
     ]
     lines.append(f"{'all':<20}{'':>10}{normalized / (changes or 1):>12.2f}")
+    if any(parameters[key] != getattr(Parameters(), key) for key in ("pattern_bits", "event_bits", "control_bits")):
+        lines.append("normalized by Table II's weights, which the sizes in bits do not change")
     if parameters["core"] < 1 and parameters["churn"]:
         lines.append("these include what subscribers outside the core send when they change their patterns")
     if changes:

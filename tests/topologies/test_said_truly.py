@@ -9,7 +9,7 @@ import pytest
 
 import topologies
 from cli import node as node_command
-from cli import progress
+from cli import overlay_run, progress
 from cli import radio as radio_command
 from cli import run as run_command
 from cli.arguments import assignments
@@ -242,6 +242,7 @@ SMALL |= {"settled": 0.2, "first": 0.3, "last": 0.8, "duration": 1.0}
     [
         ({}, {"event_bits": 1e6, "number_bits": 1e6, "memory": "none"}),
         ({"recovery": "push"}, {"lost_patience": 0.01, "cache_bytes": 0, "cache_eviction": "random"}),
+        ({"recovery": "combined"}, {"gossip_forward": 0.1, "gossip_subscribers": 0.1}),
         ({"rate": 0}, {"protocol": "informed", "flush": "path", "subscription_timer": 1, "repair": 1}),
         ({"strategy": "event", "publish": 5}, {"pattern_bits": 1e6, "control_bits": 1e6}),
         ({"core": 0.5, "patterns": 4}, {"churn": 50}),
@@ -276,3 +277,11 @@ def test_a_secret_is_no_reference_to_one(text, doubted):
 
 def test_a_real_node_doubts_a_rate_in_kbit():
     assert "expected a rate in bit/s" in dict(NodeConfig(data_rate=54000.0).doubts())["data_rate"]
+
+
+@pytest.mark.parametrize("more", [[], ["control_bits=1000"], ["pattern_bits=10"]])
+def test_the_overlay_says_that_sizes_do_not_change_the_weights(capsys, more):
+    overlay_run.run(
+        [*(f"{key}={value}" for key, value in SMALL.items()), "protocol=notified", *more], False, None, None
+    )
+    assert ("Table II's weights" in capsys.readouterr().out) == bool(more)

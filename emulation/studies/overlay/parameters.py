@@ -281,7 +281,8 @@ class Parameters:
         """Keys, what they need, and whether that is missing."""
         timers = ("unsubscription_timer", "subscription_timer")
         kept = ("lost_patience", "cache_bytes", "cache_lifetime", "cache_eviction")
-        yield ("letters", "loss", "event_bits", *kept), "events; give publish", not self.publish
+        passed_on = ("gossip_forward", "gossip_subscribers")
+        yield ("letters", "loss", "event_bits", *kept, *passed_on), "events; give publish", not self.publish
         yield ("protocol", "flush", *timers, "repair", "replacement"), "reconfigurations; give rate", not self.changes
         yield ("memory",), "a protocol that defers unsubscriptions", self.protocol == "strawman"
         yield ("number_bits",), "recovery", self.recovery == "none"
