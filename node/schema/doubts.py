@@ -10,6 +10,7 @@ from node.schema.air import FRAME
 
 Doubt = tuple[str, str]  # the key, and what follows from its value
 MANY_NEIGHBORS = 10
+FEWEST_TRIES = 3  # of a message before its link is given up, as in node/channel.py
 
 
 def doubts(values: Mapping[str, Any], roaming: bool) -> Iterator[Doubt]:
@@ -44,11 +45,11 @@ def _links(values: Mapping[str, Any]) -> Iterator[Doubt]:
             f"{values['ack_delay']:g} s, but anything not acknowledged within rto_max = {values['rto_max']:g} s is "
             "retransmitted: everything is sent twice, or the link is given up",
         )
-    if values["channel_give_up"] <= values["rto_initial"]:
+    if values["channel_give_up"] < (least := round(FEWEST_TRIES * values["rto_min"], 9)):
         yield (
             "channel_give_up",
-            f"{values['channel_give_up']:g} s, but the first retransmission comes after rto_initial = "
-            f"{values['rto_initial']:g} s, so a link ends at the first loss",
+            f"{values['channel_give_up']:g} s, but a link also needs {FEWEST_TRIES} unanswered tries to close, which "
+            f"take {least:g} s or more with rto_min = {values['rto_min']:g} s",
         )
 
 

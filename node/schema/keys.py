@@ -26,7 +26,7 @@ class Keys:
     rto_max: float = 0.5  # s: maximum retransmission timeout
     channel_window: int = 32  # maximum number of messages in flight on a link
     channel_queue: int = 262144  # bytes: limit per link on messages queued and in flight
-    channel_give_up: float = 1.0  # s: a link closes after this long without an acknowledgement
+    channel_give_up: float = 1.0  # s: a link closes after this long without an acknowledgement, if 3 to 10 tries have failed
     retransmission: bool = True  # retransmit events over tree links; if false, events and gossip are sent once
     ack_delay: float = 0.1  # s: how long an acknowledgement may wait to be piggybacked on another message
     multicast: bool = True  # send one broadcast to several tree neighbors if that is cheaper
@@ -39,7 +39,7 @@ class Keys:
     request_hops: int = 8  # hop limit for a route request within a tree; it takes at most 17 hops in both trees together
     join_wait: float = 0.5  # s: how long to wait for the reply to a join request; proportionally longer beyond 10 hops
     merge_wait: float = 0.3  # s: how long a leader collects merge offers
-    replay_window: float = 10.0  # s: how far back to replay events that a new link may have missed, within 256 kB; 0: no replay
+    replay_window: float = 10.0  # s: how far back to replay events that a new link may have missed (3 s at most after a repair), within 256 kB; 0: no replay
     unsubscription_timer: float = 2.0  # s: T_u, the delay before a lost link's subscriptions are withdrawn
     subscription_timer: float = 2.0  # s: T_s, the delay before informed sends held-back subscriptions over a new link
     activate_wait: float = 0.5  # s: how long a new link's endpoint waits for ACTIVATE from the old endpoint

@@ -21,6 +21,7 @@ from emulation.studies.overlay.run import Run
 from emulation.studies.overlay.script import write
 from emulation.worlds.sim.observe import observe
 from node import settings
+from node.channel import FEWEST_TRIES
 from node.client import ClientError
 from node.config import NodeConfig
 from node.roaming.client import RoamingClient
@@ -98,7 +99,8 @@ def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
     ("values", "told"),
     [
         ({"ack_delay": 1.0}, "ack_delay: 1 s, but"),
-        ({"channel_give_up": 0.1}, "channel_give_up: 0.1 s, but"),
+        ({"channel_give_up": 0.1}, f"channel_give_up: 0.1 s, but a link also needs {FEWEST_TRIES} unanswered tries"),
+        ({"channel_give_up": 0.5}, "channel_give_up: 0.5 s, but"),
         ({"hello_interval": 0.001}, "hello_interval: 0.001 s, so"),
         ({"recovery": "push", "cache_lifetime": 0.1}, "cache_lifetime: 0.1 s is less than a round"),
         ({"recovery": "combined", "lost_patience": 0.1}, "lost_patience: 0.1 s is less than a round"),
