@@ -39,7 +39,7 @@ RECEIVE = 2048  # bytes; longer than any datagram of ours, so that an oversized 
 FETCHED = 256  # datagrams that are taken from the kernel before each turn
 PAUSE = 60.0  # s between two records that some found no room
 TURN = 0.003  # s of handling datagrams, or timers, before the others and programs have their turn
-ECHOES = 64  # broadcasts of ours of which the kernel may still bring us the echo
+ECHOES = 2048  # broadcasts of ours of which the kernel may still bring us the echo; one turn can send hundreds
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
 IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12
 IP_MTU_DISCOVER, IP_PMTUDISC_OMIT = 10, 5  # likewise
@@ -95,7 +95,7 @@ class Radio:
         self._known: Memory[NodeId, str] = Memory(MAX_ADDRESSES)
         self._waiting = Turns()
         self._crowded_at = -math.inf  # when that was last recorded
-        self._echoes: dict[bytes, None] = {}
+        self._echoes: dict[int, None] = {}  # by their hashes
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
         self._room = Room()
         self._outcomes = Outcomes()
@@ -111,7 +111,7 @@ class Radio:
     # ---- sending --------------------------------------------------------------------------------
     def broadcast(self, datagram: bytes) -> None:
         if self._family == "ipv4":
-            self._echoes[datagram] = None
+            self._echoes[hash(datagram)] = None
             if len(self._echoes) > ECHOES:
                 del self._echoes[next(iter(self._echoes))]
         self.called += self._send(datagram, self.broadcast_address)
@@ -190,7 +190,7 @@ class Radio:
             except OSError:
                 self.unsent += 1
                 return False
-            if address == self.address and source_port == self._port and datagram in self._echoes:
+            if address == self.address and source_port == self._port and hash(datagram) in self._echoes:
                 continue
             self.heard += 1
             node = _named(datagram)[0]

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import itertools
+import select
 import socket
+from types import SimpleNamespace
 
 import trio
 import trio.testing
@@ -13,6 +15,7 @@ from node.control import Control
 from node.daemon import Port
 from node.settings import Settings
 from node.shell.radio import TURN, Radio
+from tests.node.field_hosts import PATIENCE, own_port
 from tests.node.radio_world import RadioWorld
 
 REQUEST = lines.encode({"do": "unsubscribe", "filter": "x exists"})
@@ -69,3 +72,17 @@ def test_a_program_is_answered_after_each_costly_input_and_timers_alternate_with
         radio.close()
     assert costly.answers == [1] * 2 * EACH  # the first is the greeting
     assert max(len(list(run)) for _, run in itertools.groupby(costly.kinds)) == 1
+
+
+def test_the_echoes_of_a_long_burst_do_not_pass_for_a_twin():
+    radio = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))
+    try:
+        for number in range(100):  # as answers to a request for lost events go, before the next turn
+            radio.broadcast(number.to_bytes(40))
+        radio._socket.sendto(b"stranger", (radio.address, radio._socket.getsockname()[1]))
+        broker = SimpleNamespace(relies_on=lambda _: False, datagram_received=lambda *_: False)
+        while not radio.heard and select.select([radio._socket], [], [], PATIENCE)[0]:
+            radio.read(SimpleNamespace(tick=lambda: 0.0), broker)
+    finally:
+        radio.close()
+    assert (radio.called, radio.heard) == (100, 1)
