@@ -20,9 +20,9 @@ _BYTES = re.compile(r"0[xX]([0-9a-fA-F]{2})+")
 _SEVERAL = re.compile(r"[,;\s][A-Za-z_][\w.-]*:?=")
 _STRAY = re.compile(r"""^[#{(\[,;"']""")  # of a comment, a list or JSON
 _QUOTED = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\\W""")
-_DROPPED = {  # in a line that has \0 for what is in quotes
+_DROPPED = {  # in a line that has nothing between its quotes, and only the first of each pair
     re.compile(r"\\\w"): "a backslash outside quotes is dropped, as in a shell",
-    re.compile(r"[^\s=\0]\0"): "quotes inside a word are dropped, as in a shell",
+    re.compile(r"""[^\s="']["']|["'][^\s=:"']|(["'])\1"""): "quotes inside a word are dropped, as in a shell",
 }
 HELP = "publish events through a node"
 
@@ -142,7 +142,7 @@ def _new_doubts(line: str, own: Attributes, told: set[str]) -> Iterator[str]:
         if name not in told and (notes := list(doubts({name: own[name]}))):
             told.add(name)
             yield from notes
-    bare = _QUOTED.sub(lambda quoted: " " if quoted[0][0] == "\\" else "\0", line.replace("\0", ""))
+    bare = _QUOTED.sub(lambda quoted: " " if quoted[0][0] == "\\" else quoted[0][0], line)
     for pattern, note in _DROPPED.items():
         if note not in told and pattern.search(bare):
             told.add(note)

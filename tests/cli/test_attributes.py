@@ -92,6 +92,10 @@ def test_lines_get_the_same_notes_once_for_each_name(capsys):
         ("v:=31\nv:=3", "line 2: it has no line end, so it may be cut short"),
         ("name=O'Brien's\nname=O'Hara's\n", "line 1: quotes inside a word are dropped"),
         ('data={"a":1}\n', "line 1: quotes inside a word are dropped"),
+        ('note="say ""hi"""\n', "line 1: quotes inside a word are dropped"),  # as CSV writes them
+        ("note='it''s'\n", "line 1: quotes inside a word are dropped"),  # as SQL does
+        ('title="Moby"-2\n', "line 1: quotes inside a word are dropped"),
+        ('"a b":=3 "c d"=e f=""\n', None),
         ("kind=te\0\0\0or\n", r'line 1: kind is the text "te\u0000\u0000\u0000or"; remove'),
         ("v:=31", None),
         ('v:=31\n{"v": 3}', None),
