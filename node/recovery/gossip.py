@@ -23,7 +23,6 @@ from node.recovery.interval import Interval
 from node.routes import Route, has_come
 from node.routing.duplicates import RecoveredEvents, SeenEvents
 from node.routing.effort import Effort
-from node.routing.table import Hop
 from node.seams import LinkMessages, RoutedMessages
 
 FARTHEST = 64  # ids in a route (schema/messages.toml)
@@ -99,24 +98,24 @@ class Gossip:
     # ---- the way of gossip -------------------------------------------------------------------------------
     def subscribed(self, key: bytes) -> bool:
         """Whether a local client wants this pattern (with covering: one that it covers, or that covers it)."""
-        return any(type(hop) is str for hop in self._hops(key))
+        return any(map(self._table.is_local, self._patterns(key)))
 
     def towards(self, key: bytes, route: Route) -> list[LinkId]:
         """One or more of the links that want the pattern, none of them to who is in the route; none if there are
         none."""
-        links = [hop for hop in self._hops(key) if type(hop) is LinkId and hop.far_end(self._me) not in route]
+        hops = dict.fromkeys(hop for pattern in self._patterns(key) for hop in self._table.hops_of(pattern))
+        links = [hop for hop in hops if type(hop) is LinkId and hop.far_end(self._me) not in route]
         if not links or len(route) >= FARTHEST:
             return []
         first = links[int(self._chance.random() * len(links))]
         return [link for link in links if link is first or self._chance.random() < 0.5]
 
-    def _hops(self, key: bytes) -> list[Hop]:
+    def _patterns(self, key: bytes) -> list[bytes]:
         table = self._table
-        hops: list[Hop] = list(table.hops_of(key))
-        if self._config.forwarding == "covering" and hops:
+        if self._config.forwarding == "covering" and table.hops_of(key):
             # what a filter covers was not told where that filter was, so its events are to be had under its name
-            hops += [hop for other in self._related(table.filter(key)) for hop in table.hops_of(other.hash)]
-        return list(dict.fromkeys(hops))
+            return [key, *(other.hash for other in self._related(table.filter(key)))]
+        return [key]
 
     def _related(self, wanted: Filter) -> list[Filter]:
         """The filters that cover this one or are covered by it, as far as the steps of this input go."""

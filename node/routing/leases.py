@@ -7,6 +7,7 @@ subscriber (simple.py). An entry with a garbled id or filter is thus just anothe
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import islice
 
 from node.filters import Filter
 from node.ids import LinkId
@@ -23,6 +24,7 @@ class Leases:
         self._table = table
         self.stale: ByHop = {}  # flag 0: not renewed since the clock last overran
         self.ending: ByHop = {}  # expired, but not removed yet
+        self._fresh: dict[FilterHash, list[Hop]] = {}  # up to two hops with the flag set; every link asks for them
 
     def entries(self) -> list[Entry]:
         """All of them, in the table's order."""
@@ -39,6 +41,7 @@ class Leases:
         return self._table.remove(hop, key) is not None
 
     def set_flag(self, hop: Hop, key: FilterHash) -> None:
+        self._fresh.pop(key, None)
         for marked in (self.stale, self.ending):
             if hop in marked:
                 marked[hop].pop(key, None)
@@ -51,6 +54,7 @@ class Leases:
         if self.is_stale(hop, key):
             self.set_flag(hop, key)
         else:
+            self._fresh.pop(key, None)
             self.stale.setdefault(hop, {})[key] = None
 
     def overrun(self) -> None:
@@ -59,6 +63,7 @@ class Leases:
             if keys:
                 self.end(hop, keys)
         self.stale = {hop: dict.fromkeys(filters) for hop, filters in self._table.by_hop().items()}
+        self._fresh = {}
 
     def end(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
         """These entries are to be removed, unless they are renewed first."""
@@ -71,4 +76,9 @@ class Leases:
 
     def is_fresh(self, link: LinkId, key: FilterHash) -> bool:
         """Whether a hop other than `link` holds this id with its flag set."""
-        return any(hop != link and not self.is_stale(hop, key) for hop in self._table.hops_of(key))
+        fresh = self._fresh.get(key)
+        if fresh is None:
+            if not (hops := self._table.hops_of(key)):
+                return False
+            fresh = self._fresh[key] = list(islice((hop for hop in hops if not self.is_stale(hop, key)), 2))
+        return len(fresh) > (link in fresh)

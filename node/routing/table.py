@@ -65,6 +65,7 @@ class SubscriptionTable:
         self._filters: dict[FilterHash, Filter] = {}
         self._hops: dict[FilterHash, dict[Hop, None]] = {}  # a dict is a set that keeps its order
         self._of: dict[Hop, dict[FilterHash, Filter]] = {}
+        self._clients: dict[FilterHash, int] = {}  # how many of a filter's hops are no links, if any
         self._digests: dict[Hop, bytes] = {}  # computed when asked for, and kept until the hop's entries change
         self.programs, self.devices, self.links = Index(), Index(), Index()  # hops by what an event matches
         self.effort: Effort | None = None  # a strategy sets it; without one, all matching is exact
@@ -111,17 +112,20 @@ class SubscriptionTable:
             known = self._filters[key]  # one object a filter, however many hops want it
             hops[hop] = None
         self._own(hop, known)
-        self._weigh(hop, known.footprint)
+        self._count(hop, known, 1)
         if not self._index_of(hop).add(known, hop):
             self._repeats[hop, known.key] = self._repeats.get((hop, known.key), 0) + 1
         return True
 
-    def _weigh(self, hop: Hop, more: int) -> None:
+    def _count(self, hop: Hop, known: Filter, entries: int) -> None:
+        more = entries * known.footprint
         if type(hop) is LinkId:
             self.footprint_of_links += more
             if footprint := self._footprints.pop(hop, 0) + more:
                 self._footprints[hop] = footprint
-        elif self._index_of(hop) is self.devices:
+        elif type(hop) is str and (clients := self._clients.pop(known.hash, 0) + entries):
+            self._clients[known.hash] = clients
+        if self._index_of(hop) is self.devices:
             self.footprint_of_devices += more
 
     def surplus(self, given_up: Mapping[Hop, Iterable[FilterHash]]) -> list[tuple[Hop, FilterHash]]:
@@ -167,7 +171,7 @@ class SubscriptionTable:
             return None
         hops = self._hops[key]
         del hops[hop]
-        self._weigh(hop, -known.footprint)
+        self._count(hop, known, -1)
         if not hops:
             del self._hops[key], self._filters[key]
             self.footprint -= known.footprint
@@ -200,7 +204,7 @@ class SubscriptionTable:
 
     def is_local(self, key: FilterHash) -> bool:
         """Whether a local client wants it."""
-        return any(type(hop) is str for hop in self.hops_of(key))
+        return key in self._clients
 
     def digest(self, hop: Hop) -> bytes:
         if hop not in self._of:

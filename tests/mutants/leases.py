@@ -30,7 +30,7 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("no second chance", "in self.stale.items():", "in self._table.by_hop().items():"),
         ("a late renewal does not save an entry", "(self.stale, self.ending)", "(self.stale,)"),
         ("an entry is wanted on its own link", "len(hops) > (link in hops)", "hops"),
-        ("a clear flag counts as set", " and not self.is_stale(hop, key)", ""),
+        ("a clear flag counts as set", " if not self.is_stale(hop, key)", ""),
     ],
     "routing/renewals": [
         ("postponed renewals are dropped", "self.sent.items() if waits}", "self.sent.items() if False}"),

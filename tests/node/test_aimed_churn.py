@@ -10,7 +10,7 @@ import pytest
 from node import wire
 from node.filters import parse
 from node.ids import LinkId
-from node.reconcile import path
+from node.reconcile import OTHERS, path
 from node.recovery import adverts, cache, lost
 from node.roaming import sessions, shares
 from node.routing import reviews, table
@@ -161,3 +161,44 @@ def test_a_filter_that_goes_does_not_look_through_the_losses_of_others():
     assert len(losses) == 984 and not losses.of_pattern(FILTERS[0].hash)
     losses.found([(FILTERS[number % 64].hash, 9, 1, number) for number in range(1000)])
     assert not losses._of
+
+
+def renewal(intruder: Intruder, links: list[LinkId]) -> None:
+    """Each link asks whether any other has renewed the cover, and none has."""
+    intruder.tell(links[0], wire.Sub((parse("x = 0 and y = 0"),), None))
+
+
+def held_back(intruder: Intruder, links: list[LinkId]) -> None:
+    """Each link asks whether a client wants the filter, and that is the last of its hops."""
+    for link in links:
+        intruder.broker.routing.holding.hold(link, OTHERS)
+    intruder.broker.routing.subscribe("program", FILTERS[0])
+
+
+def counted(intruder: Intruder, links: list[LinkId]) -> None:
+    for _ in links:
+        assert not intruder.broker.recovery.subscribed(FILTERS[0].hash)
+
+
+@pytest.mark.parametrize(
+    ("attack", "config"),
+    [
+        (renewal, {"strategy": "leased", "forwarding": "covering"}),
+        (renewal, {"strategy": "leased", "forwarding": "merging"}),
+        (held_back, {}),
+        (counted, {"recovery": "subscriber_pull"}),
+    ],
+)
+def test_the_work_for_a_filter_that_all_links_hold_does_not_grow_with_their_square(attack, config):
+    def work(ids: int) -> int:
+        intruder, links = crowd(ids, **config)
+        for link in links:
+            intruder.tell(link, wire.Sub(FILTERS[:1], None))
+            intruder.world.run(0.001)
+        if attack is renewal:
+            attack(intruder, links)
+            keep_up(intruder, 0.1)
+            intruder.broker.routing._overrun()
+        return lines(lambda: attack(intruder, links))
+
+    assert work(48) < 4.2 * work(12)
