@@ -6,8 +6,8 @@ One broker has three tree links. Over the first, a member subscribes to a wide f
 ones, then withdraws the wide one, then 96 others. Next a fourth link opens, and the member's link is lost. Last, the
 second link sends all filters as a snapshot. With advertisements, that link first advertises 256 filters and later
 withdraws 96. The times include decoding and encoding the messages, but not Python's garbage collector.
-After each step the broker gets at most SLICES slices. members_inputs.py, members_large.py, members_leased.py and
-members_events.py describe the other tables.
+After each step the broker gets at most SLICES slices. members_inputs.py, members_large.py, members_leased.py,
+members_crowd.py and members_events.py describe the other tables.
 """
 
 from __future__ import annotations
@@ -31,7 +31,14 @@ from node.ids import LinkId  # noqa: E402
 from node.routing.advertised import AdvertisedForwarding  # noqa: E402
 from node.routing.forwarding import SubscriptionForwarding  # noqa: E402
 from node.routing.table import parts  # noqa: E402
-from tests.bench import measured, members_events, members_inputs, members_large, members_leased  # noqa: E402
+from tests.bench import (  # noqa: E402
+    measured,
+    members_crowd,
+    members_events,
+    members_inputs,
+    members_large,
+    members_leased,
+)
 from tests.node.tree_world import TreeWorld  # noqa: E402
 
 COMMAND = "tests/bench/bench_members.py --write"
@@ -142,7 +149,7 @@ def main() -> None:
         text += "".join(row(name, *setting, family, arguments.filters) for family in FAMILIES)
     text += whole_tables(arguments.filters) + large_inputs(arguments.filters)
     text += "\n" + members_leased.table({family: filters_of(family, arguments.filters - 1) for family in FAMILIES})
-    text += "\n" + members_events.table()
+    text += "\n" + members_crowd.table() + "\n" + members_events.table()
     if arguments.write:
         measured.write(ROOT / "docs" / "security.md", COMMAND, text)
 

@@ -1,0 +1,98 @@
+"""A table of bench_members.py: a broker with a crowd of tree links, all of which acknowledge everything.
+
+One link subscribes to 256 filters, 64 at a time, withdraws 64 and is lost. Then a device asks for 256 and leaves. With
+leases, all links then hold 32 filters that merge, few renew them, and one renews 64 filters that these cover. Each
+cell is the longest input or timer from the named step until SETTLE s later.
+"""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Callable
+from functools import partial
+from itertools import product
+
+from node import wire
+from node.filters import parse
+from node.filters.language import MAX_CHOICES
+from node.routing.leased import Leased
+from node.routing.table import parts
+from tests.bench.members_inputs import Stopwatch
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld
+
+LINKS, FILTERS, SETTLE = 250, 256, 0.25
+STEPS = ("SUB", "UNSUB", "lost link", "WANT", "session ends", "renewal")
+SETTINGS = {
+    "identity": {},
+    "covering": {"forwarding": "covering"},
+    "hierarchical": {"strategy": "hierarchical"},
+    "leased, identity": {"strategy": "leased"},
+    "leased, covering": {"strategy": "leased", "forwarding": "covering"},
+    "leased, merging": {"strategy": "leased", "forwarding": "merging"},
+}
+
+
+def attack(config: dict[str, str], many: int = LINKS) -> dict[str, float]:
+    """The longest input of each step, s."""
+    world = RadioWorld(1, unsubscription_timer=SETTLE / 2, subscription_timer=SETTLE / 2, **config)
+    intruder, watch = Intruder(world, 0), Stopwatch()
+    for name in range(1, many + 1):
+        intruder.meet(name)
+    member, *others = [intruder.join(name) for name in range(1, many + 1)]
+
+    def do(step: str, action: Callable[[], object]) -> None:
+        watch.timed(step, action)
+        for _ in range(round(SETTLE / 0.05)):
+            watch.run(step, world, 0.05)
+            for link in (member, *others):
+                intruder.acknowledge(link)
+        for link in (member, *others):
+            intruder.beacon(link.high)
+
+    for number in list(intruder.broker.relay._flights):
+        intruder.say(intruder.broker.relay._flights[number].to, wire.RelayAck(number))
+    do("", lambda: None)
+    pieces = list(parts(parse(f"x = {number}") for number in range(FILTERS)))
+    for part in pieces:
+        do("SUB", partial(intruder.tell, member, wire.Sub(part, None)))
+    do("UNSUB", partial(intruder.tell, member, wire.Unsub(tuple(one.hash for one in pieces[0]))))
+    do("lost link", partial(intruder.relay, member.high, wire.Leave(member.nonce)))
+    device = intruder.attach(name := many + 1, nonce := 5)
+    for part in parts(parse(f"y = {number}") for number in range(FILTERS)):
+        do("WANT", partial(intruder.tell, device, wire.Want(part)))
+    assert len(intruder.broker.sessions.of[name].filters) == FILTERS
+    do("session ends", partial(intruder.say, name, wire.MoveOut(nonce, True)))
+    routing = intruder.broker.routing
+    if isinstance(routing, Leased):
+        wide = tuple(parse(f"z = {number}") for number in range(MAX_CHOICES))
+        narrow = wire.Sub(tuple(parse(f"z = 0 and y = {number}") for number in range(64)), None)
+        do("", partial(intruder.tell, others[0], wire.Sub(wide, None)))
+        do("", partial(intruder.tell, others[0], narrow))
+        while routing._is_busy():
+            do("", lambda: None)
+        for link, one in product(others, wide):
+            routing.leases.renew(link, one)
+        routing.leases.overrun()
+        for link in others[-2:]:
+            intruder.tell(link, wire.Sub(wide, None))
+        watch.timed("renewal", partial(intruder.tell, others[0], narrow))
+    assert list(routing.links) == others and not intruder.broker.sessions.of
+    return watch.longest
+
+
+def table() -> str:
+    text = f"| longest input, ms | links | {' | '.join(STEPS)} |\n|{'---|' * (len(STEPS) + 2)}\n"
+    for name, config in SETTINGS.items():
+        gc.collect()
+        longest = attack(config)
+        cells = [f"{1000 * longest[step]:,.1f}" if step in longest else "" for step in STEPS]
+        line = f"| {name} | {LINKS} | {' | '.join(cells)} |\n"
+        print(line, end="", flush=True)
+        text += line
+    return text
+
+
+if __name__ == "__main__":
+    gc.disable()
+    table()
