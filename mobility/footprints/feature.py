@@ -11,6 +11,7 @@ import shapely
 MOST_CORNERS = 500_000  # in one file: a town
 SMALLER = "export only the area in which the hosts move"
 NO_SHAPE = "without a line or polygon"
+CROSSES = "with an outline that crosses itself or has no extent"
 TOO_MANY = f"found more than {MOST_CORNERS:,} corners; {SMALLER}"
 LOSSES = ("wall_loss", "depth_loss")  # properties or tags with which a feature states its own
 LIKE_A_LOSS = re.compile(r"(?i)(wall|depth)[-_:. ]?loss?")

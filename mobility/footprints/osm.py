@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import pairwise
@@ -12,6 +12,7 @@ from pathlib import Path
 import shapely
 
 from mobility.footprints.feature import (
+    CROSSES,
     LOSSES,
     MOST_CORNERS,
     NO_SHAPE,
@@ -31,6 +32,7 @@ MOST_ELEMENTS = 3 * MOST_CORNERS  # a corner takes a node and a reference to it
 MOST_BOUNDS = 1000  # JOSM writes one for each download
 LONGEST = 255  # characters of a key or value, as in OSM itself
 _MISSING, _OPEN = "with nodes or ways missing from the file", "with an outline that is not closed"
+_OUTSIDE = -1  # as the number of a face
 _OBJECT = "id action visible version changeset timestamp user uid"
 _KNOWN = {  # (parent, element) -> its attributes; None where neither they nor anything inside it matters
     (parent, tag): None if attributes is None else frozenset(attributes.split())
@@ -84,8 +86,9 @@ def read(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Feature]:
     for number, item in areas.items():
         name = f"relation {number}"
         complete = item.members and all(way in lines for way in item.members)
-        if not (shapes := _polygons([lines[way] for way in dict.fromkeys(item.members)]) if complete else []):
-            yield Feature(name, item.tags, [], _OPEN if complete else _MISSING)
+        shapes, flaw = _polygons([lines[way] for way in dict.fromkeys(item.members)]) if complete else ([], _MISSING)
+        if flaw:
+            yield Feature(name, item.tags, [], flaw)
             continue
         outer = {at for shape in shapes for at in shape.exterior.coords}
         for what in _unused_members(item, lines, shapes, outer):
@@ -157,15 +160,38 @@ def _edges(line: list[Point]) -> Iterator[tuple[Point, Point]]:
     return ((min(a, b), max(a, b)) for a, b in pairwise(line) if a != b)
 
 
-def _polygons(lines: list[list[Point]]) -> list[shapely.Polygon]:
-    """What the lines enclose, whatever their order, direction and role; nothing unless all of them form rings."""
-    edges = Counter(edge for line in lines for edge in _edges(line))
-    outline = shapely.MultiLineString([edge for edge, count in edges.items() if count % 2])  # touching holes merge
+def _polygons(lines: list[list[Point]]) -> tuple[list[shapely.Polygon], str]:
+    """What the lines enclose, whatever their order, direction and role; or else nothing, and the flaw."""
+    counts = Counter(edge for line in lines for edge in _edges(line))
+    edges = [edge for edge, count in counts.items() if count % 2]  # holes that share a wall merge
+    if any(count % 2 for count in Counter(corner for edge in edges for corner in edge).values()):
+        return [], _OPEN
+    outline = shapely.MultiLineString(edges)
     try:
-        area = shapely.build_area(outline)
-    except shapely.GEOSException:  # rings that cross
-        return []
-    return list(shapely.get_parts(area)) if math.isclose(area.length, outline.length) else []
+        shapes = _every_other(list(shapely.get_parts(shapely.polygonize([outline]))))
+    except shapely.GEOSException:
+        return [], CROSSES
+    area = shapely.MultiPolygon(shapes)
+    return (shapes, "") if shapes and area.is_valid and math.isclose(area.length, outline.length) else ([], CROSSES)
+
+
+def _every_other(faces: list[shapely.Polygon]) -> list[shapely.Polygon]:
+    """The faces that lie behind an odd number of walls. Between rings that touch, there are faces too."""
+    sides: dict[tuple[Point, Point], list[int]] = defaultdict(list)
+    for number, face in enumerate(faces):
+        for ring in shapely.get_rings(face):
+            for edge in _edges(list(ring.coords)):
+                sides[edge].append(number)
+    neighbors: dict[int, set[int]] = defaultdict(set)
+    for one, other, *_ in ((*numbers, _OUTSIDE) for numbers in sides.values()):
+        neighbors[one].add(other)
+        neighbors[other].add(one)
+    inside, queue = {_OUTSIDE: False}, [_OUTSIDE]
+    for one in queue:
+        for other in [other for other in neighbors[one] if other not in inside]:
+            inside[other] = not inside[one]
+            queue.append(other)
+    return [face for number, face in enumerate(faces) if inside.get(number)]
 
 
 def _parse(path: Path, unread: Unread, bounds: list[Bounds]) -> tuple[dict[int, Point], dict[str, dict[int, _Item]]]:

@@ -14,7 +14,17 @@ import numpy as np
 import shapely
 
 from mobility.footprints import geojson, osm
-from mobility.footprints.feature import LIKE_A_LOSS, LOSSES, MOST_CORNERS, TOO_MANY, Feature, has, is_area, is_line
+from mobility.footprints.feature import (
+    CROSSES,
+    LIKE_A_LOSS,
+    LOSSES,
+    MOST_CORNERS,
+    TOO_MANY,
+    Feature,
+    has,
+    is_area,
+    is_line,
+)
 from mobility.footprints.shadows import Footprint, Shadows
 from mobility.footprints.unread import Unread
 from mobility.formats.values import quoted
@@ -107,7 +117,7 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
         if loss is None and feature.tags.keys().isdisjoint(LOSSES):
             remarks = ["skipped features other than buildings and walls, with no stated loss"]
         elif feature.flaw or not shapely.is_valid(shapes := _shapes(feature, tag)).all():
-            remarks = [f"skipped features {feature.flaw or 'with an outline that crosses itself or has no extent'}"]
+            remarks = [f"skipped features {feature.flaw or CROSSES}"]
         else:
             wall, depth = _own_loss(path, feature, loss or (0.0, 0.0))
             yard = not has(feature.tags, "building") and (has(feature.tags, "barrier") or not depth)

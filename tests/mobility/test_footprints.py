@@ -166,6 +166,38 @@ def test_a_relation_is_joined_from_its_ways_and_incomplete_features_are_noted(tm
     ]
 
 
+def rings(*corners):
+    """A building of closed ways, each given by the digits x and y of its corners, as in "00 10 11"."""
+    ids = [[int(f"9{at}") for at in ring.split()] for ring in corners]
+    nodes = (f'<node id="{n}" lon="0.000{n // 10 % 10}" lat="0.000{n % 10}"/>' for n in {*sum(ids, [])})
+    return osm(*nodes, *(way(k, [*ring, ring[0]]) for k, ring in enumerate(ids)), relation(1, *range(len(ids))))
+
+
+@pytest.mark.parametrize(
+    ("corners", "area"),
+    [
+        (["00 20 22 02", "22 42 44 24"], 8),  # two houses at a corner
+        (["00 20 11 22 02", "40 20 31 22 42"], 6),  # at two corners, with a yard between them
+        (["00 30 60 66 06", "30 42 22"], 34),  # a yard at the outer wall
+        (["00 30 60 66 36 06", "30 43 36 23"], 30),  # at two outer walls
+        (["00 60 66 06", "11 31 33 13", "33 53 55 35"], 28),  # two yards at a corner
+        (["00 60 66 06", "11 31 33 13", "31 51 53 33"], 28),  # along a wall
+        (["00 60 66 06", "11 31 22 33 13", "51 31 42 33 53"], 30),  # at two corners, with a house between them
+        (["00 60 66 06", "11 51 55 15", "11 32 23"], 21.5),  # a house in a corner of the yard
+    ],
+)
+def test_the_rings_of_a_multipolygon_may_touch(tmp_path, corners, area):
+    found = read(tmp_path, rings(*corners))
+    assert not found.notes
+    assert sum(one.shape.area for one in found.footprints) == pytest.approx(area * UNIT**2, rel=0.01)
+
+
+@pytest.mark.parametrize("corners", [["00 20 22 02", "11 31 33 13"], ["00 22 20 02"], ["00 10 20"]])
+def test_rings_that_cross_are_not_called_open(tmp_path, corners):
+    with pytest.raises(TraceError, match="crosses itself or has no extent: relation 1"):
+        read(tmp_path, rings(*corners))
+
+
 def test_a_building_that_is_tagged_on_both_relation_and_way_counts_once(tmp_path):
     found = read(tmp_path, osm(way(1, [30, 31, 32, 33, 30], HOUSE), BLOCK[2], relation(1, 1, 3)))
     assert across(found) == pytest.approx(36 + 1.6 * UNIT)
