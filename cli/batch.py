@@ -7,7 +7,7 @@ import os
 import sys
 from pathlib import Path
 
-from cli.errors import UserError
+from cli.errors import UserError, visible
 from cli.progress import say
 
 FAILED = 1  # exit code: some runs of the batch failed
@@ -31,7 +31,8 @@ def run_batch(file: str, out: Path, name: str, at_once: int | None = None) -> in
         given = file if file != "-" else sys.stdin.fileno() if sys.stdin else os.devnull
         with open(given, encoding="utf-8", closefd=isinstance(given, str)) as lines:
             out.mkdir(parents=True, exist_ok=True)
-            return FAILED if batch(lines, out, name, note, at_once, Path(file).parent) else 0
+            failed = batch(lines, out, name, note, at_once, Path(file).parent, lambda units: say(visible(units)))
+            return FAILED if failed else 0
     except OverlayError as error:
         raise UserError(f"{'standard input' if file == '-' else file}: {error}") from None
     except AnalysisError as error:

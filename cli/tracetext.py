@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Mapping
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from cli.errors import visible
@@ -53,13 +52,7 @@ def with_output_flags(sentence: str) -> str:
 
 def say_units(scenarios: Iterable[Scenario]) -> None:
     """Say once for each trace, and each way to read it, which units are assumed. Raises mobility.TraceError."""
-    from topologies.motion import Trace
-
-    for line in dict.fromkeys(
-        f"in {Path(one.mobility.trace).name}, {trace.units}"
-        for one in scenarios
-        if isinstance(one.mobility, Trace) and (trace := one.trace()) is not None
-    ):
+    for line in dict.fromkeys(filter(None, (one.units() for one in scenarios))):
         say(visible(line))
 
 

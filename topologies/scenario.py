@@ -116,6 +116,12 @@ class Scenario(Section):
         """The whole trace that hosts follow, with all its hosts; None without a trace. Raises mobility.TraceError."""
         return _trace_of(self.mobility.model_dump()) if isinstance(self.mobility, Trace) else None
 
+    def units(self) -> str | None:
+        """A sentence on the units in which the trace is read; None without a trace. Raises mobility.TraceError."""
+        if not isinstance(self.mobility, Trace):
+            return None
+        return f"in {Path(self.mobility.trace).name}, {_trace_of(self.mobility.model_dump()).units}"
+
     def movement(self) -> Movement:
         """Where the hosts of this run are from 0 to its duration, from a model, places or a trace.
 

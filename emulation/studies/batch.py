@@ -29,20 +29,24 @@ def batch(
     say: Callable[[str], None] = lambda note: None,
     at_once: int | None = None,
     folder: Path = Path(),
+    say_units: Callable[[str], None] = lambda units: None,
 ) -> int:
     """Execute one run per line, a JSON object {"key": file stem, "parameters": {...}}, and write out/KEY.json.
 
     Prints `ended KEY` for each run and returns the number that failed. A failed run writes {"failed": why}. `say`
     receives each note once, with the key of the first run that has it, and at the end again with the keys of all, if
     there are several. All lines are read first, so an invalid one raises OverlayError before any run starts.
-    `folder`: where the lines are from.
+    `folder`: where the lines are from. `say_units` receives each sentence on the units of a trace once.
     """
     todo = [{"key": key, "parameters": values} for key, values in _read(lines, folder).items()]
-    failed, noted = 0, dict[str, set[str]]()
+    failed, noted, told = 0, dict[str, set[str]](), set[str]()
 
     def keep(given: dict[str, Any], result: dict[str, Any]) -> None:
         nonlocal failed
         failed += "failed" in result
+        if (units := result.get("units")) and units not in told:
+            told.add(units)
+            say_units(units)
         ran_overlay = simulator == "overlay" and "failed" not in result
         for note in Parameters.of(given["parameters"]).notes() if ran_overlay else result.get("notes", ()):
             if note not in noted:

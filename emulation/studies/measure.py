@@ -47,7 +47,8 @@ class Measure:
         raise."""
         scenario = topologies.build(tables_of(values))
         only_sim(scenario.run.world)
-        return {"parameters": values} | self.measured(scenario, notes(scenario))
+        about = {"units": units} if (units := scenario.units()) else {}
+        return {"parameters": values} | about | self.measured(scenario, notes(scenario))
 
     def measured(self, scenario: Scenario, before: Sequence[str] = ()) -> dict[str, Any]:
         """`numbers` (nan as null), `records` by kind, `involved`: brokers of each link lost from the warm-up on, `cpu`

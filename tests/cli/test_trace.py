@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 import tomllib
@@ -12,6 +13,8 @@ import pytest
 import mobility
 from analysis import run, setting, traceplot
 from cli import sweep, tracetext
+from cli.batch import run_batch
+from emulation.studies import engine
 from mobility import statistics
 from tests.cli.command import ROOT, here
 
@@ -95,6 +98,17 @@ def test_a_sweep_says_once_for_each_way_to_read_a_trace_which_units_it_assumes(t
     grid = '[grid]\nmobility.time_unit = ["min", "h"]\nnode.hello_interval = [1, 2]\n'
     (tmp_path / "study.toml").write_text(f'base = "x.toml"\nseeds = "1-2"\n{grid}')
     sweep.load(tmp_path / "study.toml")
+    assert re.findall("in x.contacts, times without a unit are read as (.*)", capsys.readouterr().err) == ["min", "h"]
+
+
+def test_a_batch_says_once_for_each_way_to_read_a_trace_which_units_it_assumes(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(engine, "work", lambda run, todo, ended, _: [ended(one, run(one)) for one in todo])  # no Spark
+    (tmp_path / "x.contacts").write_text("0 1 0 1\n")
+    given = {"run.duration": 12, "mobility.trace": str(tmp_path / "x.contacts")}
+    units = enumerate(("min", "min", "h"))
+    runs = ({"key": f"r{k}", "parameters": given | {"mobility.time_unit": unit}} for k, unit in units)
+    (tmp_path / "runs").write_text("\n".join(map(json.dumps, runs)))
+    assert run_batch(str(tmp_path / "runs"), tmp_path / "out", "measure") == 0
     assert re.findall("in x.contacts, times without a unit are read as (.*)", capsys.readouterr().err) == ["min", "h"]
 
 
