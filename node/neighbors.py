@@ -31,6 +31,7 @@ FORGET = 600.0  # s of silence after which a life is no longer remembered
 
 MISSED = 16  # neighbors whose beacons were missed that one beacon names
 HASTY = 0.6  # intervals; a forged beacon is always closer than this to a true one
+STALL = 2.0  # intervals without a beacon of our own: this node stood still, and those of others have piled up
 UNKNOWN = 16  # beacons in a row that do not fit what is known until they no longer count as listing us
 
 BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)  # bytes that a beacon may take
@@ -57,6 +58,7 @@ class Neighbors:
         self._refusal_recorded = -math.inf
         self._strange = 0  # datagrams of our own id
         self._sequence = 0
+        self._beaconed_at, self._woke_at = math.inf, -math.inf  # our latest beacon, and the latest after a stall
         self._rotation = 0
         self._queue: list[NodeId] = []  # who waits to be named, if even the neighbors must take turns
         self._said = Said()
@@ -181,6 +183,10 @@ class Neighbors:
         interval = config.hello_interval * self._env.random.uniform(0.9, 1.1)
         self._timer = self._env.call_later(self._rhythm.next(interval), self._beacon)
         self._sequence += 1
+        now = self._env.now()
+        if now - self._beaconed_at > STALL * config.hello_interval:
+            self._woke_at = now
+        self._beaconed_at = now
         missed, self._missed = tuple(self._missed), {}
         digests = tuple(self._notices.digests()[:DIGESTS])
         room = BODY - HELLO_BYTES - DIGEST_BYTES * len(digests) - (MISSED_BYTES + MISSED_ENTRY * len(missed))
@@ -281,7 +287,7 @@ class Neighbors:
         if listed:
             entry.listed_at = now
         if entry.two_way:
-            if hasty and (unlisted or entry.unlisted) and not self._station.keyed:
+            if hasty and (unlisted or entry.unlisted) and not self._station.keyed and not self._catches_up(now):
                 entry.contested = True  # more beacons than one node sends, and they disagree about us
             if listed and entry.overruled:
                 entry.overruled = False
@@ -295,6 +301,11 @@ class Neighbors:
             self._up(entry)
         if entry.two_way and hello is not None:
             self._notices.hello_received(sender, hello)
+
+    def _catches_up(self, now: float) -> bool:
+        """Whether this node has just stood still, and reads at once what came over a long time."""
+        interval = self._config.hello_interval
+        return now - self._beaconed_at > STALL * interval or now - self._woke_at < HASTY * interval
 
     def _missed_ours(self, _sender: Peer, message: wire.Missed) -> None:
         if self._me.node in message.nodes:

@@ -286,6 +286,21 @@ def test_of_many_conflicts_the_one_recorded_longest_ago_is_forgotten():
     assert [r["other"] for r in a.recorded("identity_conflict")][PEERS:] == [2, 10_000]
 
 
+@pytest.mark.parametrize("stall", ["none", "timers wait", "timers first"])
+def test_beacons_that_waited_for_a_stalled_node_do_not_pass_for_those_of_twins(stall):
+    air = Air()
+    a, b = hosts(air, 1, 2)
+    air.run(10.0)
+    air.time += 5.0 * (stall != "none")
+    if stall == "timers first":
+        a.neighbors._beacon()
+    sequence, listed = b.neighbors._sequence, (tuple(a.me),)
+    for number, heard in enumerate((listed, (), (), listed), 1):  # it lost us meanwhile, and hears us again
+        a.neighbors.heard(b.me, b.counter + number)
+        a.neighbors._hello(b.me, hello(sequence + number, heard))
+    assert bool(a.recorded("identity_conflict")) == (stall == "none")
+
+
 def test_our_own_echo_is_dropped_in_silence():
     air = Air()
     a, b = hosts(air, 1, 2)
