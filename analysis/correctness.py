@@ -35,21 +35,20 @@ SAYS = {
 
 
 class Ends(NamedTuple):
-    """What records may lack of the end of a life, as a power cut leaves them."""
+    """What records may lack of the ends of a life, as a power cut or a limit on the disk leaves them."""
 
     hosts: Collection[int] | None  # of whose records the last may be lost; None for all
     ended: Collection[str]  # lives that have their end on record, "source.epoch"
     numbers: dict[str, int]  # life -> the highest number that a publication on record has
+    firsts: dict[str, int]  # and the lowest
 
     def cut_off(self, event: Event) -> bool:
-        """Whether it comes after the last publication on record of a life that has no end on record: the numbers of a
-        life grow by one, so the records that it lost are those past the last."""
-        return (
-            event.at is None
-            and (self.hosts is None or event.namesake in self.hosts)
-            and event.life not in self.ended
-            and event.number > self.numbers.get(event.life, 0)
-        )
+        """Whether it comes before its life's first publication on record, or after the last if the life has no end on
+        record: the numbers of a life grow by one from 1, so these are the records that it lost."""
+        if event.at is not None or not (self.hosts is None or event.namesake in self.hosts):
+            return False
+        early = 0 < event.number < self.firsts.get(event.life, 0)
+        return early or event.life not in self.ended and event.number > self.numbers.get(event.life, 0)
 
 
 class Safety:

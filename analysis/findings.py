@@ -229,6 +229,7 @@ def _known(
         _lossy(run),
         {f"{node}.{epoch}" for node, epoch in zip(stopped["node"], stopped["epoch"], strict=True)},
         {} if numbers.empty else numbers.groupby("life")["number"].max().to_dict(),
+        {} if numbers.empty else numbers.groupby("life")["first"].min().to_dict(),
     )
     return Known(
         run.rules,

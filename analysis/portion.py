@@ -314,10 +314,11 @@ def counted(table: pa.Table, by: list[str], sums: list[str], most: list[str]) ->
 
 
 def _numbers(published: pa.Table) -> pa.Table:
-    """`life` ("source.epoch") and the highest `number` that an event of it has."""
+    """`life` ("source.epoch") and the `first` and the highest `number` that an event of it has."""
     parts = pc.split_pattern(published["event"].combine_chunks(), ".", max_splits=1, reverse=True)
     named = pa.table({"life": pc.list_element(parts, 0), "number": pc.list_element(parts, 1).cast(pa.int64())})
-    return named.group_by("life").aggregate([("number", "max")]).rename_columns(["life", "number"])
+    found = named.group_by("life").aggregate([("number", "min"), ("number", "max")])
+    return found.rename_columns(["life", "first", "number"])
 
 
 def _traffic(table: pa.Table) -> Iterator[tuple[str, pa.Table]]:

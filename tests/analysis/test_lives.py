@@ -188,6 +188,22 @@ def test_in_real_time_a_node_knows_better_than_the_world_that_it_runs(tmp_path, 
     assert found.lives[found.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == lives
 
 
+@pytest.mark.parametrize(("recorded", "unpublished"), [((3, 4), 0), ((1, 4), 2)])
+def test_events_whose_records_gave_way_to_later_ones_break_no_safety(tmp_path, recorded, unpublished):
+    log = field(2, 60.0)
+    for node in (0, 1):
+        log.add(node, 0.0, "node_started", epoch=100, version="test")
+        log.add(node, 60.0, "node_stopped", epoch=100)
+    log.subscribe(1, 0.0, "app", *WANTED)
+    for number in range(1, 5):
+        log.deliver(1, 10.0 * number + 0.1, f"0.100.{number}", 1, 10.0 * number)
+        if number in recorded:
+            log.publish(0, 10.0 * number, f"0.100.{number}", {"kind": "walk"})
+    found = findings(Local(), runs.read(write(log, tmp_path / "run")))
+    assert found.numbers["unpublished"] == unpublished
+    assert any(note.startswith("2 publications are not on record") for note in found.notes)
+
+
 def test_a_tree_link_does_not_outlive_the_lives_of_its_ends():
     """Both ends had a power cut and are back: nobody told of the link's end, and no life of today holds it."""
     life, tree = (
