@@ -229,6 +229,8 @@ class Challenges:
             self._questions.pop((sender.node, source), None)  # its pause must not delay the next dispute
             life.counter, life.seen, life.source, life.heard_at, life.proved_at = counter, _MASK, source, now, now
             return self._handshake(datagram, source, flags, life, unheard=True)
+        if drawn_at is not None:  # it has used up the nonce, so the next challenge would not ask for a copy
+            life.proved_at = now
         out = self._answer(datagram, flags, False) if back else []  # it may be disputing our counter, too
         if out and flags & (wire.COPY | wire.ASKING):
             self._with_copy(sender.node, "replies", False)

@@ -46,3 +46,19 @@ def test_replies_to_the_calls_of_a_partner_have_no_copies():
     recordings(world, [2], wire.Reset(1), 100)
     world.run(3.0)
     assert world.sent(3, wire.Reply, mark, unicast=True) and not [one for one in world.copies(mark) if one[0] == 3]
+
+
+def test_replies_that_are_held_back_until_the_window_has_moved_on_still_renew_the_proof():
+    """They use up the nonce. So no challenge is a repetition, and none asks for a copy."""
+    world, held = Diverted(), []
+    asker, other = (world.sim.brokers[host] for host in (1, 2))
+    challenges, source = asker.station._challenges, world.sim.sources[2]
+    world.diverted, world.forwards = {(2, 1)}, held.append
+    asker.station.handshake(2, wire.Challenge(challenges._nonce(2, source, True)))
+    world.run(0.01)
+    for _ in range(challenge.WINDOW + 8):
+        other.station.broadcast(wire.Reset(1))
+        world.run(0.001)
+    counter = challenges._lives[2].counter
+    assert not asker.datagram_received(held[0], None, source)
+    assert (challenges._lives[2].proved_at, challenges._lives[2].counter) == (world.clock.now(), counter)
