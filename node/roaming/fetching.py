@@ -50,3 +50,9 @@ class Handoff:
         """Whether it answers one of our STOPs. If that took certain ways, it must have come back along one of them."""
         ways, back = self.requests.get(message.request), message.route[::-1]
         return ways is not None and (not ways or any(way[: len(back)] == back for way in ways))
+
+    def give_up(self) -> None:
+        """Its timers still hold it for a while, and no limit would count its events."""
+        self.merges = Backlog()
+        for holder in self.holders.values():
+            holder.events = []

@@ -33,7 +33,7 @@ from node.roaming.drops import Drops
 from node.roaming.fetching import Handoff, Holder
 from node.roaming.session import Session
 from node.routes import Route, between, has_come, place
-from node.routing.backlog import STEPS, Backlog, Budget, Job, Unlimited
+from node.routing.backlog import STEPS, Budget, Job, Unlimited
 from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
 from node.turnstile import Turnstile
 
@@ -137,7 +137,7 @@ class Handoffs:
     def forget(self, session: Session) -> None:
         """The session ends, or begins another handoff: what was fetched in part is still where it was."""
         if (handoff := self._open.pop(session.device, None)) is not None:
-            handoff.merges = Backlog()
+            handoff.give_up()
 
     def _ask(self, handoff: Handoff) -> None:
         """Now, and again after a while."""

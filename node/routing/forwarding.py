@@ -219,6 +219,7 @@ class SubscriptionForwarding(Replaying):
             if not self.at_once.allows((1 + self._covering) * weight(wanted)) and self._slices_links:
                 self.budget.allows(STEPS)  # the same REC's withdrawals wait, and so do its comparisons
             state.assume(wanted)
+            self.table.left += wanted.footprint  # the link may hold it although the table does not
 
     def prune(self, link: LinkId) -> None:
         """Withdraw all that the link was told and need not know."""
@@ -568,7 +569,8 @@ class SubscriptionForwarding(Replaying):
     def flush(self) -> None:
         """Send every link its difference: SUB before UNSUB, and equal ones as one message to several."""
         self.unsent.update(self._crowd.settle(self))
-        for link in self.room.turning(self.links, self.links, lambda: any(one.backlog for one in self.links.values())):
+        turning = self.room.turning(self.links, self.links, lambda: any(one.backlog for one in self.links.values()))
+        for link in turning + self.room.restarting(self.links, bool(self._behind), bool(self._removals)):
             state = self.unsent[link] = self.links[link]
             if state.shut:
                 state.shut = False

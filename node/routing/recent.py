@@ -73,13 +73,18 @@ class Recent:
     ) -> Generator[int, None, list[Passed]]:
         """A job (backlog.py) that finds what came since then (s), matches any of the filters and has not been at the
         link's far end as far as is known here, in the order in which it came. What it finds counts as gone over the
-        link. An event that takes too many steps to match counts as matching."""
+        link. An event that takes too many steps to match counts as matching. So does the rest once all are forgotten,
+        because slow searches would each keep other events in memory."""
         found: list[Passed] = []
         index: Index | None = None
         constraints = sum(len(wanted.constraints) for wanted in filters)
         steps = 4 + constraints // 16 if len(filters) > FEW else 1 + constraints // 4
-        for number, one in enumerate(reversed(list(self._events)), 1):
+        events = list(self._events)
+        for number, one in enumerate(reversed(events), 1):
             if one.arrived < since:
+                break
+            if number > 1 and not events[-1].kept:
+                found += [old for old in events[-number::-1] if old.arrived >= since and link not in old.links]
                 break
             if not number % SKIPPED:
                 yield SKIPPED // 8

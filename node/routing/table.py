@@ -76,6 +76,7 @@ class SubscriptionTable:
         self.leaving: dict[Hop, dict[FilterHash, Filter]] = {}  # retired; `hops_of` still lists them
         self.cover: Candidates | None = None  # the distinct filters; covering sets it while the table is empty
         self.footprint = 0  # of the distinct filters
+        self.left = 0  # likewise of all that have left
         self.footprint_of_links = 0  # of the entries of all links, the retired ones included
         self._footprints: dict[LinkId, int] = {}  # likewise of each
         self.footprint_of_devices = 0  # likewise of all devices
@@ -175,6 +176,7 @@ class SubscriptionTable:
         if not hops:
             del self._hops[key], self._filters[key]
             self.footprint -= known.footprint
+            self.left += known.footprint
             if self._by_filter is not None:
                 self._by_filter.remove(known, key)
             if self.cover is not None:

@@ -69,6 +69,8 @@ class Proposals:
             return "busy"
         if at in (0, last) and cycle[last - at] not in self._neighbors.two_way:
             return "unreachable"
+        if at == last and self._link_to(cycle[0]) is not None:  # or it could have ever more links to it
+            return "no_cycle"
         new = LinkId.between(cycle[0], cycle[last], message.nonce)
         before, after = arrival or new, new if at == last else self._link_to(cycle[at + 1])
         if after is None:

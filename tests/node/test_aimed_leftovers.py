@@ -1,0 +1,107 @@
+"""A member that has unfinished work hold on to what a broker has given up, so that no limit counts it."""
+
+from __future__ import annotations
+
+import pytest
+
+from node import wire
+from node.filters import parse
+from node.ids import LinkId, Peer
+from node.roaming import proofs
+from node.roaming.sealing import Sealer, Secrets
+from node.routing import pace, recent, room
+from node.routing.backlog import STEPS
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld
+from tests.node.test_aimed_churn import FILTERS, crowd, keep_up
+
+
+@pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
+def test_links_that_are_behind_do_not_each_keep_the_filters_that_have_left(forwarding, monkeypatch):
+    """Each link is told other filters, and then takes no more changes."""
+    monkeypatch.setattr(room, "LEFT", 40 * FILTERS[0].footprint)
+    intruder, (member, *links) = crowd(9, forwarding=forwarding)
+    routing, name = intruder.broker.routing, f"left_{forwarding}"
+    intruder.tell(member, wire.Sub(FILTERS[:1], None))
+    stalled: list[pace.Pace] = []
+    with monkeypatch.context() as meanwhile:
+        meanwhile.setattr(pace.Pace, "is_used_up", lambda self, now: self in stalled)
+        for link in links:
+            filters = tuple(parse(f"{name}_{link.high}_{number} exists") for number in range(16))
+            intruder.tell(member, wire.Sub(filters, None))
+            keep_up(intruder, 0.1)
+            stalled.append(routing.links[link].pace)
+            intruder.tell(member, wire.Unsub(tuple(one.hash for one in filters)))
+            keep_up(intruder, 0.05)
+        held = {key for told in routing.links.values() for key in (*told.filters, *told.excess)}
+        assert 16 < len(held) <= 1 + 3 * 16
+        assert all(routing.links[link].sheltered or FILTERS[0].hash in routing.links[link].filters for link in links)
+    keep_up(intruder, 0.3)
+    assert all(list(routing.links[link].as_sent().values()) == [FILTERS[0]] for link in links)
+
+
+def test_links_that_are_behind_do_not_each_keep_the_filters_of_their_recs(monkeypatch):
+    """These never enter the table."""
+    monkeypatch.setattr(room, "LEFT", 40 * FILTERS[0].footprint)
+    intruder, links = crowd(8, forwarding="covering", reconcile="path")
+    monkeypatch.setattr(pace.Pace, "must_wait", lambda *_: True)
+    for link in links:
+        filters = tuple(parse(f"x{link.high} = {number}") for number in range(16))
+        intruder.tell(link, wire.Rec(LinkId(98, 99, 1), filters, ()))
+    assert 0 < sum(len(told.filters) for told in intruder.broker.routing.links.values()) <= 4 * 16
+
+
+def test_filters_that_leave_while_no_link_is_behind_restart_none(monkeypatch):
+    monkeypatch.setattr(room, "LEFT", 40 * FILTERS[0].footprint)
+    intruder, (member, _) = crowd(2)
+    for _ in range(3):
+        intruder.tell(member, wire.Sub(FILTERS[:32], None), wire.Unsub(tuple(one.hash for one in FILTERS[:32])))
+        keep_up(intruder, 0.05)
+    assert not intruder.world.of_kind("refused")
+
+
+def test_a_search_for_replay_ends_when_all_its_events_are_forgotten():
+    """They count as found, so that they are given up on record."""
+    memory, link = recent.Recent(1.0), LinkId(0, 1, 1)
+    for number in range(100):
+        memory.passed(wire.Event(9, 1, number, 0.0, 1, {}, b""), number / 1000, 0.0, None, [link] * (number == 50))
+    intruder, _ = crowd(1)
+    search = memory.missed(link, FILTERS[:1], 0.01, intruder.broker.routing.table.effort)
+    assert sum(next(search) for _ in range(2)) < STEPS
+    memory.forget_old(2.0)
+    with pytest.raises(StopIteration) as ended:
+        next(search)
+    assert [one.event.sequence for one in ended.value.value] == [*range(10, 50), *range(51, 99)]
+
+
+def test_a_handoff_that_is_given_up_keeps_no_events_for_its_timers():
+    intruder, (link,) = crowd(1)
+    broker, device = intruder.broker, Peer(900, 1)
+    intruder.say(900, wire.Knock(5))
+    plain = wire.Attach(5, 1, ((1, 1, 0),), ((),), b"", b"", b"", b"", b"")
+    invite, ticket = broker.sessions._door._invites[device, 5][0], bytes(16)
+    intruder.say(900, Sealer(device, b"").seal(Secrets(bytes(16), (ticket,)), broker.me, invite, plain))
+    intruder.tell(LinkId(0, 900, 5), wire.MoveIn(0))
+    handoff = broker.sessions.handoffs._open[900]
+    (request,), events = handoff.requests, (wire.Event(9, 1, 1, 0.0, 1, {}, b""),)
+    proof = proofs.of_handed(ticket, 900, request, 0, False, events, 1, 0)
+    intruder.tell(link, wire.Handed(900, request, "events", 0, False, events, proof, (1, 0)))
+    assert len(handoff.holders[1].events) == 1
+    intruder.say(900, wire.MoveOut(5, True))
+    assert not handoff.holders[1].events
+
+
+def test_a_parent_cannot_give_one_neighbor_ever_more_links_in_the_colored_tree():
+    """It proposes the same exchange in each period, and this broker is the upper end of the new link."""
+    world = RadioWorld(2, tree="colored", strategy="colored", diameter=4, lease=20.0, refresh=1.0)
+    world.link(0, 1)
+    world.run(5.0)
+    victim, intruder = world.brokers[1], Intruder(world, 1)
+    above = victim.tree.new.parent
+    intruder.meet(7)
+    for nonce in range(1, 9):
+        victim.link_message(above, wire.Propose(victim.tree.color, (7, 0, 1), 0, nonce, True))
+        victim.link_message(above, wire.Recolor((victim.tree.color + 1) % 3, 1, ((nonce, True),)))
+        for link in list(victim.tree.silent):
+            victim.link_message(link, wire.Recolored())
+    assert [link.far_end(1) for link in victim.routing.links] == [0, 7]
