@@ -25,7 +25,7 @@ _HARMLESS = frozenset(  # members of any object
     "timeStamp xy_coordinate_resolution".split()
 )
 
-_TOTALS = ("totalFeatures", "numberMatched")  # of a WFS server, which sends only so many features at a time
+_TOTALS = ("totalFeatures", "numberMatched", "numberReturned")  # of a WFS server, which sends only so many at a time
 
 Skip = Callable[[str], None]  # takes what is passed over
 

@@ -192,6 +192,13 @@ def test_the_rings_of_a_multipolygon_may_touch(tmp_path, corners, area):
     assert sum(one.shape.area for one in found.footprints) == pytest.approx(area * UNIT**2, rel=0.01)
 
 
+@pytest.mark.parametrize(("corners", "area"), [("00 20 22 42 44 24 22 02", 8), ("00 60 66 06 00 22 24 44 42 22", 32)])
+def test_the_way_of_a_building_may_touch_itself(tmp_path, corners, area):
+    found = read(tmp_path, re.sub("</way>.*</relation>", f"{HOUSE}</way>", rings(corners), flags=re.DOTALL))
+    assert not found.notes
+    assert sum(one.shape.area for one in found.footprints) == pytest.approx(area * UNIT**2, rel=0.01)
+
+
 @pytest.mark.parametrize("corners", [["00 20 22 02", "11 31 33 13"], ["00 22 20 02"], ["00 10 20"]])
 def test_rings_that_cross_are_not_called_open(tmp_path, corners):
     with pytest.raises(TraceError, match="crosses itself or has no extent: relation 1"):

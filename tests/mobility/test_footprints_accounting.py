@@ -149,7 +149,7 @@ def test_what_has_no_effect_is_noted(tmp_path, note, text):
     assert [note in told for told in read(tmp_path, text).notes] == [True]
 
 
-@pytest.mark.parametrize("member", ["totalFeatures", "numberMatched"])
+@pytest.mark.parametrize("member", ["totalFeatures", "numberMatched", "numberReturned"])
 def test_a_collection_that_a_server_has_cut_short_is_noted(tmp_path, member):
     def notes(count):
         return read(tmp_path, json.dumps(json.loads(collection(feature(building="yes"))) | {member: count})).notes
