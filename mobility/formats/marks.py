@@ -25,6 +25,7 @@ _UTM = (1e5, 0.0), (9e5, 1e7)  # m: its x and y are within these
 _APART, _SOON = 10.0, 30.0  # a change of receivers is a step of at least so many m, in at most so many s
 _RETURNS, _UNDONE = 12, 0.5  # such steps in a row, each of which undoes the one before but for this share
 _FIXES, _DECIMALS = 50, 3  # so many fixes with no more decimals are not written by hand
+_DIGITS = (0.001, 0.01, 0.1, 1.0)  # degrees by which such fixes hop
 _MADE_UP = 0.05  # degrees from the equator, or radians across a region
 DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 
@@ -196,15 +197,17 @@ def mercator(trajectories: Sequence[Trajectory], confirmable: bool) -> Iterator[
 def rounded(degrees: np.ndarray, hosts: np.ndarray) -> Iterator[str]:
     """Degrees (k, 2) that a spreadsheet or an anonymizer has rounded, so that hosts stand and then hop. `hosts`: whose
     they are; a host's fixes follow each other in time. It may be only some hosts, or only one axis."""
-    own = hosts.astype(int)
-    for name, values in zip(("longitudes", "latitudes"), degrees.T, strict=True):
-        coarse = np.bincount(own, np.abs(values - values.round(_DECIMALS)) > 1e-9) == 0
-        steps = coarse[own[1:]] & (np.diff(own) == 0)
-        moves = np.diff(values)[steps] != 0
-        if coarse[own].sum() >= _FIXES and 0 < moves.sum() < 0.9 * len(moves):
+    own, lengths = hosts.astype(int), np.abs(np.diff(degrees, axis=0))
+    fine = np.abs(degrees - degrees.round(_DECIMALS)) > 1e-9
+    coarse = np.column_stack([np.bincount(own, axis) == 0 for axis in fine.T])[own]
+    hops = ((lengths > 0) & coarse[1:]).any(axis=1)
+    for axis, name in enumerate(("longitudes", "latitudes")):
+        steps = coarse[1:, axis] & (np.diff(own) == 0)
+        by_a_digit = np.isin(lengths[steps, axis].round(_DECIMALS), _DIGITS).any()  # which an outlier is not
+        if coarse[:, axis].sum() >= _FIXES and by_a_digit and hops[steps].mean() < 0.9:
             yield (
-                f"the {name} of {len(np.unique(own[coarse[own]]))} of its hosts have at most {_DECIMALS} decimals, so "
-                "places and distances are rounded to about 100 m or more; export them with 5 decimals or more"
+                f"the {name} of {len(np.unique(own[coarse[:, axis]]))} of its hosts have at most {_DECIMALS} decimals, "
+                "so places and distances are rounded to about 100 m or more; export them with 5 decimals or more"
             )
             return
 

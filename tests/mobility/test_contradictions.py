@@ -67,6 +67,21 @@ def _walk(legs: int) -> str:
     return f"# nodes: 1, max time: 300\n{PLACED}{''.join(rows)}"
 
 
+def _late(text: str, line: int, by: int) -> str:
+    lines = text.splitlines(True)
+    lines.insert(line + by, lines.pop(line))
+    return "".join(lines)
+
+
+def _car(start: int, stop: int | None, comment: str = "; # SUMO-ID: a") -> str:
+    """Two cars with their activity. Car 0 has legs from 10 to 19 s, and car 1 from 0 to 39 s."""
+    legs = [(0, time) for time in range(10, 20)] + [(1, time) for time in range(40)]
+    lives = [(0, start, "start"), *[(0, stop, "stop")] * bool(stop), (1, 0, "start"), (1, 40, "stop")]
+    rows = [f'$ns_ at {time} "$node_({car}) setdest {time} 1 1"\n' for car, time in legs]
+    rows += [f'$ns_ at {time} "$g({car}) {verb}"{comment}\n' for car, time, verb in lives]
+    return PLACED + PLACED.replace("(0)", "(1)") + "".join(rows)
+
+
 TIJ, SPAN = "{1} {0} 9\n", "{0} 9 {1} {2}\n"
 BY_PAIR = "".join(sorted(_met(SPAN, 0, 800, 1600).splitlines(True), key=lambda line: line[0]))
 FIX = ("GP", "5000.0000", 9)
@@ -97,6 +112,11 @@ CASES = {  # format, words of the note, the damaged file, a sound one
     "lost first sighting": ("haggle", "count or gap", "1 2 100 120 2 80\n", "1 2 100 120 1 0\n"),
     "joined slots": ("sociopatterns", "start over", _met(TIJ, 20, 60), _met(TIJ, 20, 1820, 920)),
     "joined contacts": ("contacts", "start over", _met(SPAN, 0, 10), BY_PAIR),
+    "a late line": ("contacts", "start over", _met(SPAN, 0, 410), _late(_met(SPAN, 0, 800), 30, 9)),
+    "an early line": ("sociopatterns", "start over", _met(TIJ, 20, 420), _late(_met(TIJ, 20, 820), 30, -9)),
+    "late stop": ("ns2", "without a setdest", _car(10, 30), _car(10, 20)),
+    "early start": ("ns2", "without a setdest", _car(2, 20), _car(2, 20, "")),  # others may let a host wait
+    "lost stop": ("ns2", "without a setdest", _car(10, None), _car(10, 20).replace("at 40 ", "at 90 ")),
     "cut script": ("scen", "of its 300 s", _walk(22), _walk(29)),
     "damaged time": ("haggle", "count or gap", HAGGLE.format(2, 30), HAGGLE.format(2, 80)),
     "joined dumps": ("linkdump", "second line", "0 1 0.0-9.0\n1 0 30.0-40.0\n", "0 1 0.0-9.0 30.0-40.0\n"),
@@ -209,3 +229,11 @@ def test_parquet_that_is_joined_or_fails_its_checksum_is_refused(tmp_path):
 def test_floats_of_16_bits_get_a_note(tmp_path):
     _parquet(tmp_path / "x.parquet", kind="float16")
     assert "floats of 16 bits" in str(mobility.read(tmp_path / "x.parquet").notes)
+
+
+@pytest.mark.parametrize("coordinates", ["meters", "degrees"])
+@pytest.mark.parametrize("geo", ["true", "false"])
+def test_coordinates_that_overrule_the_comment_of_sumo_get_a_note(tmp_path, coordinates, geo):
+    (tmp_path / "x").write_text(_fcd((0, "a", 52.5), geo=geo))
+    notes = mobility.read(tmp_path / "x", coordinates=coordinates).notes
+    assert ("opening comment" in str(notes)) == ((geo == "true") != (coordinates == "degrees"))

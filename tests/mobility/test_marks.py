@@ -262,6 +262,19 @@ def test_degrees_that_are_rounded_for_one_host_or_one_axis_are_told(tmp_path, la
     assert any("at most 3 decimals" in note for note in mobility.read(tmp_path / "x.csv").notes) == told
 
 
+@pytest.mark.parametrize(
+    "places",
+    [
+        [(48 + min(k, 30) / 1000, 11 + max(k, 30) / 1000) for k in range(60)],  # north, then east
+        [(48 + k * 63e-6, 11.574 + (k == 30) * 0.026) for k in range(60)],  # north, with an outlier
+    ],
+)
+def test_a_path_along_the_axes_is_not_taken_for_a_rounded_one(tmp_path, places):
+    rows = (f"{30 * k},{lat:.6f},{lon:.6f}\n" for k, (lat, lon) in enumerate(places))
+    (tmp_path / "x.csv").write_text("time_s,lat,lon\n" + "".join(rows))
+    assert "decimals" not in str(mobility.read(tmp_path / "x.csv").notes)
+
+
 @pytest.mark.parametrize(("lat", "lon", "told"), [(0.8395, 0.2007, True), (48.1, 0.2007, False), (0.0, 0.0, False)])
 def test_radians_are_told(tmp_path, lat, lon, told):
     (tmp_path / "x.csv").write_text(f"time_s,lat,lon\n0,{lat},{lon}\n10,{lat + 1e-5},{lon}\n")

@@ -49,6 +49,7 @@ _TIME_UNITS = {
     }.items()
     for word in (symbol, *(name + plural for name in names.split() for plural in ("", "s")))
 }
+_AGAIN = 3  # lines of each part in the time of the other; fewer have merely come early or late
 _MANY = 20  # contacts, from which on their times should be more varied than their hosts
 
 
@@ -250,8 +251,8 @@ def _joined(table: np.ndarray) -> Iterator[str]:
         return
     parts = np.split(np.column_stack((table[:, 0] * MOST_NODES + table[:, 1], times, table[:, 4])), starts)
     for before, part in pairwise(parts):
-        amid = (((a[0, 1] < b[:, 1]) & (b[:, 1] < a[-1, 1])).any() for a, b in ((before, part), (part, before)))
-        if all(amid) and np.isin(part[:, 0], before[:, 0]).any():
+        amid = (((a[0, 1] < b[:, 1]) & (b[:, 1] < a[-1, 1])).sum() for a, b in ((before, part), (part, before)))
+        if min(amid) >= _AGAIN and np.isin(part[:, 0], before[:, 0]).any():
             yield (
                 f"the times start over in line {part[0, 2]:.0f}, from {before[-1, 1]:.15g} to {part[0, 1]:.15g} s: "
                 "if several recordings were joined, they are played at once"

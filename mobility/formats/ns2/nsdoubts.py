@@ -61,6 +61,21 @@ def leaving(legs: Sequence[np.ndarray]) -> bool:
     return bool(steps[0] > 0 and np.allclose(steps, steps[0], rtol=0.1) and max(ends) - min(ends) > _FEW * steps[0])
 
 
+def idle(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple[float, float]]]) -> Iterator[str]:
+    """Cars that SUMO's activity file has present without legs, although SUMO writes one at each of their steps."""
+    times = np.unique(np.concatenate([of[:, TIME] for of in legs.values()]))
+    found = [
+        name
+        for name, of in legs.items()
+        if np.diff(np.searchsorted(times, lives[name])).sum() - len(np.unique(of[:, TIME])) >= _FEW
+    ]
+    if found:
+        yield (
+            f"hosts are present for steps without a setdest ({len(found)}, the first: host {found[0]}), and stand "
+            "still then; check that movement and activity are complete, and from one SUMO run"
+        )
+
+
 def places(origins: Mapping[str, tuple[float, ...]], legs: Mapping[str, np.ndarray]) -> Iterator[str]:
     """Places and times that stand for something else, as in a BonnMotion file: of the legs as they are written, since a
     node may never come to where one leads."""

@@ -47,6 +47,7 @@ _MOBILITY = re.compile("mobility", re.IGNORECASE)  # in the name of SUMO's file 
 # the header that setdest and CORE write; CORE's has a time
 _HEADER = re.compile(r"\s*#+\s*nodes:\s*(\d{1,9})\s*(?:$|,)(?:.*?\bmax time:\s*([^,\s]+))?", re.IGNORECASE)
 _AREA = re.compile(r"\s*#.*\bmax\s+x\s*[:=]\s*([0-9.eE+]+)\s*,\s*max\s+y\s*[:=]\s*([0-9.eE+]+)", re.IGNORECASE)
+_SUMO = "# SUMO-ID:"
 _STATUS = (0, 1, 2)  # DisasterArea's
 _FEW, _HASTY = 3, 0.01  # legs; share of the time between two: nobody waits a hundred times as long as it moves
 _GOES_ON = "a comment that continues after a backslash, as in Tcl"
@@ -77,6 +78,7 @@ class _Script:
     nodes: dict[str, _Node] = field(default_factory=dict)
     high: bool = False  # it places nodes in z, so a setdest of four numbers is x y z speed
     switches: list[tuple[str, float, bool, int]] = field(default_factory=list)  # id, time, on, line
+    by_sumo: bool = False  # it or its activity file has SUMO's comments
     asides: Counter[str] = field(default_factory=Counter)  # what -> lines
     first_aside: dict[str, int] = field(default_factory=dict)
     twice: list[str] = field(default_factory=list)  # nodes placed a second time, elsewhere
@@ -130,6 +132,7 @@ def read(source: Source) -> Movement:
         *nsdoubts.unfinished(script.left, sum(map(len, legs.values()))),
         *nsdoubts.places({name: nodes[name].origin for name in names}, legs),
         *_comings(path, script, activity, lives),
+        *(nsdoubts.idle(legs, lives) if activity and script.by_sumo else ()),
         *_outside(script, low, high),
         *beside.notes(low, high),
         *_beyond(script, beside),
@@ -154,6 +157,7 @@ def _read(path: Path, unread: Unread) -> _Script:
                 _take(path, number, tcl.Aside("a header that differs from the first"), script)
         if script.area is None and (match := _AREA.match(line)):
             script.area = tcl.as_number(path, number, match[1]), tcl.as_number(path, number, match[2])
+        script.by_sumo |= _SUMO in line
         for said in tcl.understand(path, number, line):
             _take(path, number, said, script)
     for node in script.nodes.values():
@@ -248,6 +252,7 @@ def _activity(path: Path, script: _Script, unread: Unread) -> tuple[dict[str, li
     if not switches and os.path.isfile(beside := activity_file(path)):
         file, switches = beside, []
         for number, line in tcl.joined(beside, enumerate(read_lines(beside), 1), unread):
+            script.by_sumo |= _SUMO in line
             for said in tcl.understand(beside, number, line):
                 if not isinstance(said, tcl.Switch):
                     raise TraceError(

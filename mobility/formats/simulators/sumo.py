@@ -160,10 +160,15 @@ def _complete(reader: Reader, source: Source, samples: Samples) -> Iterator[Snap
 
 def _degrees(source: Source, samples: Samples) -> bool:
     """Only the configuration in SUMO's opening comment says whether x and y are degrees."""
-    if source.options.coordinates:
-        return source.options.coordinates == "degrees"
     text = Head(source.path).text
     stated = re.search(r'<fcd-output\.geo value="(true|false)"', text)
+    if given := source.options.coordinates:
+        if stated and (stated[1] == "true") != (given == "degrees") and samples.could_be_degrees():
+            said = "degrees" if stated[1] == "true" else "meters"
+            samples.notes.append(
+                f'the opening comment says that x and y are {said}, but coordinates = "{given}" applies'
+            )
+        return given == "degrees"
     if not samples.could_be_degrees():
         if stated and stated[1] == "true" and len(samples):
             found = "the opening comment says that x and y are degrees, but some are beyond +-180 or +-90"
