@@ -41,9 +41,9 @@ def _only_broadcasts(scenario: Scenario) -> bool:
     return node.tree == "none" and not node.secret and scenario.run.world != "mininet" and not _has_programs(scenario)
 
 
-def _has_shorter_unicasts(scenario: Scenario) -> bool:
-    """Longer ones also widen the range in which frames disturb each other."""
-    return isinstance(radio := scenario.radio, LogDistanceRadio) and radio.data_sensitivity > radio.sensitivity
+def _unicast_margin(scenario: Scenario) -> float:
+    """dB by which unicasts may be weaker than broadcasts."""
+    return radio.sensitivity - radio.data_sensitivity if isinstance(radio := scenario.radio, LogDistanceRadio) else 0.0
 
 
 def _has_no_node(scenario: Scenario) -> bool:
@@ -104,8 +104,14 @@ IDLE = (
     Idle(
         "radio",
         ("data_sensitivity",),
-        lambda s: _only_broadcasts(s) and _has_shorter_unicasts(s),
+        lambda s: _only_broadcasts(s) and _unicast_margin(s) < 0,
         "unicasts, which a flood does not send",
+    ),
+    Idle(
+        "radio",
+        ("data_sensitivity",),
+        lambda s: _only_broadcasts(s) and _unicast_margin(s) > 0,
+        "unicasts, which a flood does not send, except that it widens the range in which frames disturb each other",
     ),
     Idle("radio", ("range",), _has_contacts, "positions, which a contact trace lacks"),
     Idle("hosts", ("command",), _overrides_command, "a host that has no command or interface of its own"),

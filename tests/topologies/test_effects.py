@@ -71,6 +71,10 @@ def test_the_root_is_named_like_any_other_host(tmp_path):
             '[node]\ntree = "none"\nstrategy = "flood"\n[radio]\nmodel = "log_distance"\ndata_sensitivity = -87',
             "radio.data_sensitivity: has no effect",
         ),
+        (
+            '[node]\ntree = "none"\nstrategy = "flood"\n[radio]\nmodel = "log_distance"\ndata_sensitivity = -95',
+            "radio.data_sensitivity: has no effect without unicasts, which a flood does not send, except",
+        ),
         ("[workload]\nroam = [1, 2]\n[node]\nroam_dwell = 5", "node.roam_dwell: has no effect without a second broker"),
         ("[node]\nhello_up = 1\nhello_window = 2", "node.hello_window: has no effect"),
         (FLOW + "burst = { choice = [0, 1] }\ngap = 1", "publish[0].gap: has no effect"),
