@@ -8,6 +8,7 @@ not only on those that count.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from itertools import pairwise
 from typing import NamedTuple
 
 from analysis.delivery import deliveries
@@ -57,6 +58,7 @@ class Safety:
     def __init__(self, wishes: Wishes, ends: Ends) -> None:
         self._wishes, self._ends = wishes, ends
         self.found: dict[str, tuple[int, list[Breach]]] = {rule: (0, []) for rule in SAYS}
+        self.across_lives = 0  # of the deliveries that came twice, those that only an earlier life of the host had
 
     def check(self, event: Event, filters: Collection[str]) -> list[float]:
         """filters: hashes of those that the event matches. Returns when (s) it reached clients that did not want it."""
@@ -66,6 +68,7 @@ class Safety:
             times = [t for t, _, _ in got]
             if len(times) > 1:
                 self._add("twice", [(max(times), node, client, event.name)], len(times) - 1)
+                self.across_lives += sum(self._wishes.restarted(node, *two) for two in pairwise(sorted(times)))
             for t in times:
                 if not cut_off and (event.at is None or event.at > t):
                     self._add("unpublished", [(t, node, client, event.name)])

@@ -41,6 +41,10 @@ class Wishes:
         """Whether the host was up throughout, which is to say in one life."""
         return node in self._lives and self._lives[node].after(start) >= end
 
+    def restarted(self, node: int, start: float, end: float) -> bool:
+        """Whether the host was up at both times (s), but in different lives."""
+        return self.lived(node, start, start) and self.lived(node, end, end) and not self.lived(node, start, end)
+
     def expected(self, filters: Iterable[str], start: float, end: float) -> list[Pair]:
         """Clients that asked for one of the filters from `start` to `end` (s) without a gap."""
         told = _covering(self._held, filters, start, end)

@@ -286,7 +286,7 @@ def _odd(tables: dict[str, pd.DataFrame], sums: Counter[str]) -> dict[str, Any]:
     were published at another host than their name says; `doubled`, those that have an attribute twice; `links`, changes
     of tree links whose name is another pair's than the one they are told of; `operators` of constraints that nothing
     satisfies here; `filters` told in two ways under one hash; `misfits`, constraints whose values are not as their
-    operator takes them; `versions` of the nodes."""
+    operator takes them; `versions` of the nodes; `across_lives`, deliveries that a host's earlier life had made."""
     told = tables["subscribed"]
     ways = pd.Series(map(repr, told["constraints"]), told["hash"], dtype=object).groupby(level=0).nunique()
     operators = {one["op"] for constraints in told["constraints"] for one in constraints}
@@ -298,6 +298,7 @@ def _odd(tables: dict[str, pd.DataFrame], sums: Counter[str]) -> dict[str, Any]:
     misfits = sum(not fits(one) for constraints in told["constraints"] for one in constraints if one["op"] in OPERATORS)
     return {
         "twice": sums["twice"],
+        "across_lives": sums["across_lives"],
         "foreign": sums["foreign"],
         "doubled": sums["doubled"],
         "links": others,
@@ -362,6 +363,8 @@ def _contradictions(whole: Findings) -> list[str]:
     notes += _apart(whole)
     if odd["twice"]:
         notes.append(remarks.published_twice(odd["twice"]))
+    if odd["across_lives"]:
+        notes.append(remarks.across_lives(odd["across_lives"]))
     if odd["foreign"]:
         notes.append(
             f"{odd['foreign']:,} events were published at a host other than the one in their id; the publishing "

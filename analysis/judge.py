@@ -85,7 +85,8 @@ class Found(NamedTuple):
     """What is told of some events beside their outcomes; it adds up."""
 
     breaches: dict[str, tuple[int, list[Breach]]]  # Safety.found
-    # `sent`, `misrouted` messages; `remote`, `local` deliveries; events published `twice`, `foreign`, `doubled`
+    # `sent`, `misrouted` messages; `remote`, `local` deliveries; events published `twice`, `foreign`, `doubled`;
+    # Safety.across_lives
     sums: Counter[str]
     lives: dict[tuple[int, int], Numbered]  # by source and epoch
     # row of the attachments -> first event (s, inf for none) and duplicates meanwhile
@@ -124,6 +125,7 @@ class Judge:
         outcomes = pa.table(
             [pa.array(column, field.type) for column, field in zip(columns, OUTCOMES, strict=True)], schema=OUTCOMES
         )
+        self._sums["across_lives"] = self._safety.across_lives
         return Verdict(outcomes, Found(self._safety.found, self._sums, self._lives, self._came, self._spoiled))
 
     def _expect(self, event: Published, filters: list[str]) -> None:

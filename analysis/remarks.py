@@ -27,6 +27,13 @@ def published_twice(events: int) -> str:
     )
 
 
+def across_lives(deliveries: int) -> str:
+    return (
+        f"{deliveries:,} deliveries that count as twice came after their host had restarted: a node does not remember "
+        "what its earlier life delivered, and a late event can seem newer than it is"
+    )
+
+
 def about_logs(run: Run, found: Ingest) -> list[str]:
     """What in the log files is not as a run writes it."""
     notes = []

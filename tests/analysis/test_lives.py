@@ -204,6 +204,23 @@ def test_events_whose_records_gave_way_to_later_ones_break_no_safety(tmp_path, r
     assert any(note.startswith("2 publications are not on record") for note in found.notes)
 
 
+@pytest.mark.parametrize(("times", "across"), [((10.1, 21.0), 1), ((10.1, 11.0), 0), ((10.1, 21.0, 22.0), 1)])
+def test_an_event_that_two_lives_deliver_counts_as_twice_and_a_note_says_why(tmp_path, times, across):
+    log = Log(2, 60.0)
+    log.up(0, 1)
+    log.subscribe(1, 0.0, "app", *WANTED)
+    log.add(-1, 20.0, "host_down", host=1, how="crash")
+    log.add(-1, 20.1, "host_up", host=1, epoch=2)
+    log.add(1, 20.1, "node_started", epoch=2, version="test")
+    log.subscribe(1, 20.1, "app", *WANTED)
+    log.publish(0, 10.0, "0.1.1", {"kind": "walk"})
+    for t in times:
+        log.deliver(1, t, "0.1.1", 1, 10.0)
+    found = findings(Local(), runs.read(log.write(tmp_path / "run")))
+    assert found.numbers["twice"] == len(times) - 1
+    assert [note.split()[0] for note in found.notes if "had restarted" in note] == ["1"] * across
+
+
 def test_a_tree_link_does_not_outlive_the_lives_of_its_ends():
     """Both ends had a power cut and are back: nobody told of the link's end, and no life of today holds it."""
     life, tree = (
