@@ -99,6 +99,10 @@ class Backlog:
         """Whether a job of this subject waits, and has not begun."""
         return subject in self._waiting
 
+    def subjects(self) -> list[Hashable]:
+        """Of the jobs that wait."""
+        return list(self._waiting)
+
     def add(self, subject: Hashable, job: Job, budget: Budget) -> bool:
         """Run the job now if it is first in line; returns whether it has finished."""
         self.queue(subject, job)

@@ -66,13 +66,13 @@ class Comparing:
         return True
 
     def offer_all(self) -> Job:
-        for wanted in self._routing.table.distinct():
+        for wanted in self._routing.table.remaining():
             yield from self.offer(wanted, self._state.missed_since)
 
     def follow(self) -> Job:
         """Make up for changes of the table that have passed the link over (crowd.py)."""
         state = self._state
-        for wanted in self._routing.table.distinct():
+        for wanted in self._routing.table.remaining():
             yield 1
             if wanted.hash not in state.filters:
                 yield from self.offer(wanted, None)

@@ -25,6 +25,7 @@ from node.filters import Filter, weight
 from node.filters.candidates import Candidates
 from node.ids import LinkId, NodeId
 from node.reconcile import EVERYTHING, Everything
+from node.routing import leftovers
 from node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Spent, Unlimited
 from node.routing.comparing import Comparing, Question
 from node.routing.crowd import Crowd
@@ -569,8 +570,9 @@ class SubscriptionForwarding(Replaying):
     def flush(self) -> None:
         """Send every link its difference: SUB before UNSUB, and equal ones as one message to several."""
         self.unsent.update(self._crowd.settle(self))
-        turning = self.room.turning(self.links, self.links, lambda: any(one.backlog for one in self.links.values()))
-        for link in turning + self.room.restarting(self.links, bool(self._behind), bool(self._removals)):
+        if self.table.left > leftovers.LEFT and self._slices_links:
+            self.unsent.update(leftovers.purge(self, self._env.now()))
+        for link in self.room.turning(self.links, self.links, lambda: any(one.backlog for one in self.links.values())):
             state = self.unsent[link] = self.links[link]
             if state.shut:
                 state.shut = False

@@ -4,15 +4,12 @@ It has two parts, both counted in `Filter.footprint`. One is for what links have
 there is *crowded out*: it gets the umbrella `*` as an entry, and so every event. The other is for what links are told,
 which grows with the table for each link. The newest links that find no room there are *shut*: they are told only the
 umbrella (told.py). Neither loses an event.
-
-A link that is behind still holds filters that have left the table, and each such link can hold others. So once many
-have left, these links begin again from nothing.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection
 
 from node.allowance import BREATH
 from node.config import NodeConfig
@@ -25,7 +22,6 @@ from node.routing.told import UMBRELLA, Told
 HEARD = TOLD = 96 << 20  # bytes, for all tables of a broker together
 OF_LINK = 2 * MAX_TOLD_FOOTPRINT  # a SUB comes before the UNSUB that makes room for it, and so does a snapshot
 ENTRY = 400  # bytes that a filter takes per link, unless it is compared; then it takes half its footprint
-LEFT = 48 << 20  # bytes of filters that may leave a table while its links are behind
 REOPEN = 0.75  # a shut link opens only within this share of the room, so that it does not flutter
 PAUSE = 60.0  # s between two records of one kind
 
@@ -44,7 +40,6 @@ class Room:
         self.crowded: set[LinkId] = set()  # their far ends cannot withdraw the umbrella, as they do not know of it
         self._per_link = 0  # bytes; unfinished jobs hold filters that have left, so it shrinks only without any
         self._any_shut = False
-        self._most_left, self._left = LEFT if limited else math.inf, 0  # the table's `left` when no link held any
         self._recorded: dict[str, float] = {}
 
     def admits(self, link: LinkId, wanted: Filter, kept: int = 0, full: bool = False) -> bool:
@@ -65,17 +60,6 @@ class Room:
             self.crowded.add(link)
             self._record(what + " over link {}, which gets all events instead", link, limit)
         return False
-
-    def restarting(self, told: Mapping[LinkId, Told], behind: bool, reviewing: bool) -> list[LinkId]:
-        """The links to shut and open again, each twice. `behind`: any has jobs; `reviewing`: jobs wait that concern
-        them all."""
-        if (behind or reviewing) and self._table.left - self._left <= self._most_left:
-            return []
-        self._left = self._table.left
-        links = [link for link in told if told[link].backlog or reviewing] if behind or reviewing else []
-        if links:
-            self._record("bytes of withdrawn filters that links still hold, which are told all again", links[0], LEFT)
-        return [link for link in links if not told[link].shut for _ in range(2)]
 
     def turning(self, links: Collection[LinkId], told: dict[LinkId, Told], busy: Callable[[], bool]) -> list[LinkId]:
         """Which of these links, the oldest first, must now be shut or may open. `busy`: whether any has jobs left."""

@@ -76,7 +76,7 @@ class SubscriptionTable:
         self.leaving: dict[Hop, dict[FilterHash, Filter]] = {}  # retired; `hops_of` still lists them
         self.cover: Candidates | None = None  # the distinct filters; covering sets it while the table is empty
         self.footprint = 0  # of the distinct filters
-        self.left = 0  # likewise of all that have left
+        self.left = 0  # likewise of those that have left since the last purge (leftovers.py)
         self.footprint_of_links = 0  # of the entries of all links, the retired ones included
         self._footprints: dict[LinkId, int] = {}  # likewise of each
         self.footprint_of_devices = 0  # likewise of all devices
@@ -91,6 +91,10 @@ class SubscriptionTable:
     def distinct(self) -> list[Filter]:
         """A copy of the filters."""
         return list(self._filters.values())
+
+    def remaining(self) -> Iterator[Filter]:
+        """The filters of now, for a slow job. It keeps none alive that leaves before its turn."""
+        return (one for key in list(self._filters) if (one := self._filters.get(key)) is not None)
 
     def add(self, hop: Hop, wanted: Filter) -> bool:
         """Enter the pair; False if it was there."""

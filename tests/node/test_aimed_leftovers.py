@@ -9,17 +9,20 @@ from node.filters import parse
 from node.ids import LinkId, Peer
 from node.roaming import proofs
 from node.roaming.sealing import Sealer, Secrets
-from node.routing import pace, recent, room
+from node.routing import backlog, leftovers, pace, recent
 from node.routing.backlog import STEPS
+from node.routing.comparing import Comparing
+from node.routing.table import MAX_FILTERS_PER_LINK
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed_churn import FILTERS, crowd, keep_up
+from tests.node.test_members import history
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
 def test_links_that_are_behind_do_not_each_keep_the_filters_that_have_left(forwarding, monkeypatch):
     """Each link is told other filters, and then takes no more changes."""
-    monkeypatch.setattr(room, "LEFT", 40 * FILTERS[0].footprint)
+    monkeypatch.setattr(leftovers, "LEFT", 40 * FILTERS[0].footprint)
     intruder, (member, *links) = crowd(9, forwarding=forwarding)
     routing, name = intruder.broker.routing, f"left_{forwarding}"
     intruder.tell(member, wire.Sub(FILTERS[:1], None))
@@ -34,7 +37,7 @@ def test_links_that_are_behind_do_not_each_keep_the_filters_that_have_left(forwa
             intruder.tell(member, wire.Unsub(tuple(one.hash for one in filters)))
             keep_up(intruder, 0.05)
         held = {key for told in routing.links.values() for key in (*told.filters, *told.excess)}
-        assert 16 < len(held) <= 1 + 3 * 16
+        assert len(held) <= 1 + 3 * 16
         assert all(routing.links[link].sheltered or FILTERS[0].hash in routing.links[link].filters for link in links)
     keep_up(intruder, 0.3)
     assert all(list(routing.links[link].as_sent().values()) == [FILTERS[0]] for link in links)
@@ -42,7 +45,7 @@ def test_links_that_are_behind_do_not_each_keep_the_filters_that_have_left(forwa
 
 def test_links_that_are_behind_do_not_each_keep_the_filters_of_their_recs(monkeypatch):
     """These never enter the table."""
-    monkeypatch.setattr(room, "LEFT", 40 * FILTERS[0].footprint)
+    monkeypatch.setattr(leftovers, "LEFT", 40 * FILTERS[0].footprint)
     intruder, links = crowd(8, forwarding="covering", reconcile="path")
     monkeypatch.setattr(pace.Pace, "must_wait", lambda *_: True)
     for link in links:
@@ -51,13 +54,22 @@ def test_links_that_are_behind_do_not_each_keep_the_filters_of_their_recs(monkey
     assert 0 < sum(len(told.filters) for told in intruder.broker.routing.links.values()) <= 4 * 16
 
 
-def test_filters_that_leave_while_no_link_is_behind_restart_none(monkeypatch):
-    monkeypatch.setattr(room, "LEFT", 40 * FILTERS[0].footprint)
-    intruder, (member, _) = crowd(2)
-    for _ in range(3):
-        intruder.tell(member, wire.Sub(FILTERS[:32], None), wire.Unsub(tuple(one.hash for one in FILTERS[:32])))
-        keep_up(intruder, 0.05)
-    assert not intruder.world.of_kind("refused")
+@pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
+def test_a_purge_after_every_withdrawal_loses_no_event_and_comes_to_rest(forwarding, monkeypatch):
+    monkeypatch.setattr(leftovers, "LEFT", 0)
+    monkeypatch.setattr(backlog, "STEPS", 30)
+    for seed in range(3):
+        history(seed, forwarding, ads=seed == 2, limit=MAX_FILTERS_PER_LINK)
+
+
+def test_a_slow_job_keeps_no_filter_that_has_left():
+    intruder, (member, slow) = crowd(2)
+    routing = intruder.broker.routing
+    intruder.tell(member, wire.Sub(FILTERS[:3], None))
+    job = Comparing(routing, slow, routing.links[slow]).offer_all()
+    next(job)
+    intruder.tell(member, wire.Unsub((FILTERS[1].hash,)))
+    assert len(list(job)) == 1
 
 
 def test_a_search_for_replay_ends_when_all_its_events_are_forgotten():
