@@ -81,6 +81,7 @@ class _Life:
     heard_at: float
     seen: int = _MASK  # bit i: `counter - i` has come, or is older than the proof
     wary_until: float = -math.inf  # a member has forged its counter
+    called: tuple[wire.Reply, float] | None = None  # the reply to its latest call of its own, and when that came
 
     def leaps(self, counter: int, source: bytes) -> bool:
         """Whether the window cannot hold both this datagram and the newest."""
@@ -158,6 +159,14 @@ class Challenges:
         sharers = self._crowds() if self._env.now() < self._limited_until else 1.0
         self._owed.most = max(int(_BODY // _RIDER_BYTES / sharers), FEWEST_OWED)
         return riders and riders[: max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0) // _RIDER_BYTES]
+
+    def unicast_riders(self, to: NodeId, messages: Messages) -> Messages:
+        """What to add to a unicast. A device has no beacon for the replies that it leaves out, so a broker may lack
+        its proof. Its KNOCK therefore answers that broker's latest call."""
+        life = self._lives.get(to) if type(messages[0]) is wire.Knock else None
+        if life is None or life.called is None or self._env.now() - life.called[1] > NONCE_LASTS:
+            return ()
+        return (life.called[0],)
 
     def must_read(self, datagram: bytes, sender: Peer, counter: int, first: int | None, source: bytes) -> bool:
         """Whether the messages of a datagram matter, if the first has this code. Decoding takes far longer than
@@ -297,7 +306,10 @@ class Challenges:
         riding = reply is not None and type(messages[0]) not in _HANDSHAKE
         if reply is None or riding and not proven:  # or every recorded beacon with a call would cost a reply
             return []
-        again = proven and not riding and not flags & wire.ADDRESSED and self._calls_again(sender)
+        call = proven and not riding and not flags & wire.ADDRESSED
+        if call:
+            self._lives[sender.node].called = reply, self._env.now()
+        again = call and self._calls_again(sender)
         if again or riding and self._beacon is not None and self._interval < NONCE_ASKED:
             self._owe(sender, reply)
             return []

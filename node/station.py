@@ -171,6 +171,8 @@ class Station:
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """One datagram with these messages to one radio neighbor. A wary node may broadcast it instead. Without a key,
         that works only for messages that name their addressee; others are then as if lost."""
+        if self._challenges is not None:
+            messages += self._challenges.unicast_riders(to, messages)
         if self._deafness.holds_back(to):
             if self.keyed:
                 self._copy_alone(to, messages)

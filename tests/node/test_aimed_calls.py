@@ -62,3 +62,24 @@ def test_replies_that_are_held_back_until_the_window_has_moved_on_still_renew_th
     counter = challenges._lives[2].counter
     assert not asker.datagram_received(held[0], None, source)
     assert (challenges._lives[2].proved_at, challenges._lives[2].counter) == (world.clock.now(), counter)
+
+
+def test_a_device_that_has_left_out_its_replies_in_a_crowd_attaches_at_its_first_attempt():
+    """The broker has forgotten it and can only call, and no reply that comes by itself gets through."""
+    world = Diverted()
+    device, broker = (world.sim.brokers[host] for host in (DEVICE, 2))
+    device.move_out()
+    world.hear(DEVICE, [2])
+    world.run(1.0)
+    device.station._challenges._crowds = lambda: 20.0
+    device.station._challenges._answered[broker.me, True] = 0, world.clock.now()
+    del broker.station._challenges._lives[DEVICE]
+    recordings(world, [2], wire.Reset(1), 500)
+    world.diverted = {(DEVICE, 2)}
+    world.run(1.0)
+    mark = len(world.tape)
+    while not world.sent(2, wire.Challenge, mark, unicast=False):  # the next call comes too late for this attempt
+        world.run(0.01)
+    device.move_in()
+    world.run(0.7)
+    assert device.broker == 2
