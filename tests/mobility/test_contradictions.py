@@ -67,6 +67,17 @@ def _walk(legs: int) -> str:
     return f"# nodes: 1, max time: 300\n{PLACED}{''.join(rows)}"
 
 
+def _by_pair(*starts: int, layout: str = "{0} 9 {1} {2}\n") -> str:
+    """Like `_met`, but each recording is in order of pairs."""
+    return "".join("".join(_met(layout, at).splitlines(True)[k::5]) for at in starts for k in range(5))
+
+
+def _by_host(*starts: int) -> str:
+    """Each recording lists a host's contacts with two others in order of time, and then those of the next host."""
+    rows = ((a, 8 + k % 2, at + 20 * k) for at in starts for a in range(3) for k in range(10))
+    return "".join(f"{a} {b} {time} {time + 5}\n" for a, b, time in rows)
+
+
 def _late(text: str, line: int, by: int) -> str:
     lines = text.splitlines(True)
     lines.insert(line + by, lines.pop(line))
@@ -112,6 +123,9 @@ CASES = {  # format, words of the note, the damaged file, a sound one
     "lost first sighting": ("haggle", "count or gap", "1 2 100 120 2 80\n", "1 2 100 120 1 0\n"),
     "joined slots": ("sociopatterns", "start over", _met(TIJ, 20, 60), _met(TIJ, 20, 1820, 920)),
     "joined contacts": ("contacts", "start over", _met(SPAN, 0, 10), BY_PAIR),
+    "joined by pair": ("contacts", "listed again", _by_pair(0, 10), _by_pair(800, 0)),
+    "slots by pair": ("sociopatterns", "listed again", _by_pair(20, 60, layout=TIJ), _met(TIJ, 20, 820)),
+    "joined by host": ("contacts", "listed again", _by_host(0, 10), _by_host(800, 0)),
     "a late line": ("contacts", "start over", _met(SPAN, 0, 410), _late(_met(SPAN, 0, 800), 30, 9)),
     "an early line": ("sociopatterns", "start over", _met(TIJ, 20, 420), _late(_met(TIJ, 20, 820), 30, -9)),
     "late stop": ("ns2", "without a setdest", _car(10, 30), _car(10, 20)),

@@ -49,7 +49,8 @@ _TIME_UNITS = {
     }.items()
     for word in (symbol, *(name + plural for name in names.split() for plural in ("", "s")))
 }
-_AGAIN = 3  # lines of each part in the time of the other; fewer have merely come early or late
+_AGAIN = 3  # lines or pairs that cover a time again; fewer have merely come early or late
+_BLOCK = 4  # lines of one host in a row, on average, that are no accident
 _MANY = 20  # contacts, from which on their times should be more varied than their hosts
 
 
@@ -185,7 +186,7 @@ class Sightings:
         if len(up) >= _MANY and len(others) > 2 * (starts := len(np.unique(up))):
             found_here = f"{len(up)} contacts of {len(names)} hosts begin at only {starts} different times"
             notes.append(f"{found_here}; check that the columns are `{self._layout}`")
-        notes += _joined(table)
+        notes += [*_joined(table)] or _joined_by_host(table)
         if others:
             notes.append(f"hosts known only from their contacts ({len(others)}) are up throughout")
         ways = [self._declared.get(name, way) for name, way in zip(names, found.trajectories)]
@@ -258,6 +259,23 @@ def _joined(table: np.ndarray) -> Iterator[str]:
                 "if several recordings were joined, they are played at once"
             )
             return
+
+
+def _joined_by_host(table: np.ndarray) -> Iterator[str]:
+    """Likewise for lines in order of hosts or pairs: a host's second block has its pairs at the same times."""
+    block = np.cumsum(np.diff(table[:, 0], prepend=-1) != 0)
+    if not 0 < _BLOCK * block.max(initial=0) <= len(table):
+        return
+    order = np.lexsort((table[:, 1], table[:, 0]))
+    starts = np.flatnonzero(np.diff(table[order, 1], prepend=-1).astype(bool) | (np.diff(block[order], prepend=0) != 0))
+    first, last = (end.reduceat(table[order, 2], starts) for end in (np.minimum, np.maximum))
+    a, b, _, _, line = table[order[starts]].T
+    again = line[1:][(np.diff(a) == 0) & (np.diff(b) == 0) & (first[1:] < last[:-1]) & (first[:-1] < last[1:])]
+    if len(again) >= _AGAIN:
+        yield (
+            f"pairs are listed again for the same time ({len(again)}, the first: line {again.min():.0f}): if several "
+            "recordings were joined, they are played at once"
+        )
 
 
 def is_header(words: list[str]) -> bool:
