@@ -130,7 +130,8 @@ CASES = {  # format, words of the note, the damaged file, a sound one
     "an early line": ("sociopatterns", "start over", _met(TIJ, 20, 420), _late(_met(TIJ, 20, 820), 30, -9)),
     "late stop": ("ns2", "without a setdest", _car(10, 30), _car(10, 20)),
     "early start": ("ns2", "without a setdest", _car(2, 20), _car(2, 20, "")),  # others may let a host wait
-    "lost stop": ("ns2", "without a setdest", _car(10, None), _car(10, 20).replace("at 40 ", "at 90 ")),
+    "lost stop": ("ns2", "without a setdest", _car(10, None), _car(10, 20)),
+    "cut legs": ("ns2", "activity goes on until 90 s", _car(10, 20).replace("at 40 ", "at 90 "), _car(10, 20)),
     "cut script": ("scen", "of its 300 s", _walk(22), _walk(29)),
     "damaged time": ("haggle", "count or gap", HAGGLE.format(2, 30), HAGGLE.format(2, 80)),
     "joined dumps": ("linkdump", "second line", "0 1 0.0-9.0\n1 0 30.0-40.0\n", "0 1 0.0-9.0 30.0-40.0\n"),

@@ -74,6 +74,9 @@ def idle(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple[floa
             f"hosts are present for steps without a setdest ({len(found)}, the first: host {found[0]}), and stand "
             "still then; check that movement and activity are complete, and from one SUMO run"
         )
+    end = max(time for spans in lives.values() for span in spans for time in (0.0, *span) if time < np.inf)
+    if len(times) > 1 and end > times[-1] + _FEW * max(1.0, times[-1] - times[-2]):
+        yield f"the activity goes on until {end:.15g} s, but the legs end at {times[-1]:.15g} s; they may be truncated"
 
 
 def places(origins: Mapping[str, tuple[float, ...]], legs: Mapping[str, np.ndarray]) -> Iterator[str]:
