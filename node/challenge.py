@@ -82,6 +82,7 @@ class _Life:
     seen: int = _MASK  # bit i: `counter - i` has come, or is older than the proof
     wary_until: float = -math.inf  # a member has forged its counter
     called: tuple[wire.Reply, float] | None = None  # the reply to its latest call of its own, and when that came
+    answered_at: float = -math.inf  # when such a call last had its reply at once
 
     def leaps(self, counter: int, source: bytes) -> bool:
         """Whether the window cannot hold both this datagram and the newest."""
@@ -318,17 +319,19 @@ class Challenges:
         if not self._within_rate("replies", proven):
             self._owe(sender, reply)
             return []
+        if call:
+            self._lives[sender.node].answered_at = self._env.now()
         if self._beacon is None or 2 * _RIDER_BYTES + wire.encoded_size(self._beacon) > _BODY:
             return [reply]
         return [reply, self._beacon]
 
     def _calls_again(self, sender: Peer) -> bool:
-        """Whether this life has had a reply too lately for another. A device has no beacon for a reply to wait for, so
+        """Whether this life's last call was answered too lately. A device has no beacon for a reply to wait for, so
         it always answers its broker. Others than partners get a copy, too, and so wait twice as long."""
         partner = self._relies_on(sender.node)
         if self._beacon is None and partner:
             return False
-        _, at = self._answered.get((sender, True), (-1, -math.inf))
+        at = self._lives[sender.node].answered_at  # other replies have no copy, so they may have been diverted
         return self._env.now() - at < (self._crowds() - 1) * CALL_PAUSE * (1 if partner else 2)
 
     def _crowds(self) -> float:

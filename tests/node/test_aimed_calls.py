@@ -83,3 +83,17 @@ def test_a_device_that_has_left_out_its_replies_in_a_crowd_attaches_at_its_first
     device.move_in()
     world.run(0.7)
     assert device.broker == 2
+
+
+def test_in_a_crowd_a_reply_without_a_copy_does_not_put_off_the_reply_to_a_call():
+    """A stranger could divert the first again and again, and push the second off every beacon."""
+    world = Diverted()
+    caller, other = (world.sim.brokers[host].station for host in (2, 3))
+    other._challenges._crowds = lambda: 5.0
+    mark = len(world.tape)
+    caller.unicast(3, wire.Challenge(b"directly"))
+    for nonce in (b"1st call", b"2nd call"):
+        world.run(2 * challenge.REPLY_PAUSE)
+        caller.broadcast(wire.Challenge(nonce))
+    world.run(0.1)
+    assert [one.nonce for one in world.sent(3, wire.Reply, mark, unicast=True)] == [b"directly", b"1st call"]
