@@ -317,7 +317,9 @@ class Challenges:
         if not self._is_unanswered(sender, counter, proven) or not self._has_paused(sender, counter, proven):
             return []
         if not self._within_rate("replies", proven):
-            self._owe(sender, reply)
+            disputed = not proven and (life := self._heard_lately(sender)) is not None and self._is_proven(life)
+            if not disputed or sender not in self._owed:  # a recording must not replace a true one
+                self._owe(sender, reply)
             return []
         if call:
             self._lives[sender.node].answered_at = self._env.now()

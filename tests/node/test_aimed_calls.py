@@ -7,7 +7,7 @@ import pytest
 from node import challenge, wire
 from tests.node.roaming_world import DEVICE
 from tests.node.test_copies import Diverted
-from tests.node.test_group_key import recordings
+from tests.node.test_group_key import OLD, recordings
 
 
 def kept_apart_by_diversion(seed: int, caller: int, other: int, longest: float) -> float:
@@ -97,3 +97,16 @@ def test_in_a_crowd_a_reply_without_a_copy_does_not_put_off_the_reply_to_a_call(
         caller.broadcast(wire.Challenge(nonce))
     world.run(0.1)
     assert [one.nonce for one in world.sent(3, wire.Reply, mark, unicast=True)] == [b"directly", b"1st call"]
+
+
+def test_a_recorded_call_does_not_replace_the_reply_that_waits_for_a_beacon():
+    world = Diverted()
+    caller, other = (world.sim.brokers[host] for host in (2, 3))
+    challenges, source = other.station._challenges, world.sim.sources[2]
+    challenges._answered.clear()  # as after a while
+    challenges._rates["replies", False].charge(100, world.clock.now())
+    mark, counter = len(world.tape), caller.station.counter + 2 * challenge.WINDOW
+    for number, messages in (counter, [wire.Beat(1, 1), wire.Challenge(b"riding..")]), (9, [wire.Challenge(bytes(8))]):
+        other.datagram_received(wire.encode(caller.me, number, messages, wire.Seal(OLD, source)), None, source)
+    other.station.broadcast(wire.Beat(1, 1))
+    assert world.sent(3, wire.Reply, mark, unicast=False) == [wire.Reply(b"riding..")]
