@@ -17,6 +17,8 @@ NO_ZONE = "timestamps without a time zone are read as UTC"
 _DATE, _ZONE = r"\d{4}-?(\d\d-?\d\d|W\d\d-?\d)", r"Z|[-+]\d\d(:?[0-5]\d){0,2}"
 _ISO = re.compile(rf"{_DATE}([^\d.,]\d\d(:?\d\d(:?\d\d([.,]\d+|:(\d\d\d){{1,3}})?)?)? ?({_ZONE})?)?")
 _ZONED_DAY = re.compile(r"\d{4}-?\d\d-?\d\d[-+]\d\d(:?\d\d)?")  # Python takes the zone for the time of day
+_ZONES = frozenset(timedelta(minutes=minutes) for minutes in range(-12 * 60, 14 * 60 + 1, 15))
+_ODD_ZONE = "time zones that no place has are applied; if they are the end of a span such as 08:00-08:10, remove them"
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -55,16 +57,17 @@ def members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def timestamp(path: Path, line: int, word: str, notes: list[str]) -> float:
-    """An ISO 8601 date and time as s since 1970. Adds a note, once, if it has no time zone. Raises TraceError."""
+    """An ISO 8601 date and time as s since 1970. Adds a note, once, for a missing or odd zone. Raises TraceError."""
     text = word.strip()
     try:
         moment = datetime.fromisoformat(text if _ISO.fullmatch(text) and not _ZONED_DAY.fullmatch(text) else "")
     except ValueError:
         raise TraceError(path, line, f"found {quoted(word)}; expected a time such as 2020-12-18T06:15:50Z") from None
-    if moment.tzinfo is None:
+    note = NO_ZONE if (offset := moment.utcoffset()) is None else None if offset in _ZONES else _ODD_ZONE
+    if note and note not in notes:
+        notes.append(note)
+    if offset is None:
         moment = moment.replace(tzinfo=UTC)
-        if NO_ZONE not in notes:
-            notes.append(NO_ZONE)
     return (moment - _EPOCH).total_seconds()
 
 

@@ -104,6 +104,7 @@ CONN = "0 CONN p1 p2 up\n10 CONN p1 p2 down\n20 CONN {0} p3 up\n30 CONN {0} p3 d
 PRESENT = "1 2 10 50\n# roamcast host 1 present 0 {}\n"
 PLACED = "$node_(0) set X_ 1\n$node_(0) set Y_ 1\n"
 LEG, SET = '$ns_ at 0 "$node_(0) setdest 20 1 1"\n', '$ns_ at 0 "$node_(0) set X_ 1"\n'
+ZONED = "date,time,x,y\n2020-12-18,{},1,1\n"
 LIFE = _omnet("create", "waypoint", "destroy", "create")
 CASES = {  # format, words of the note, the damaged file, a sound one
     "two cabs": ("cabspotting", "sorting makes", CAB + _cab(37.76123, 1211018449), CAB + _cab(37.78123, 1211021104)),
@@ -132,6 +133,8 @@ CASES = {  # format, words of the note, the damaged file, a sound one
     "early start": ("ns2", "without a setdest", _car(2, 20), _car(2, 20, "")),  # others may let a host wait
     "lost stop": ("ns2", "without a setdest", _car(10, None), _car(10, 20)),
     "cut legs": ("ns2", "activity goes on until 90 s", _car(10, 20).replace("at 40 ", "at 90 "), _car(10, 20)),
+    "span as zone": ("csv", "no place", ZONED.format("08:00-08:10"), ZONED.format("08:00-03:30")),
+    "far zone": ("csv", "no place", ZONED.format("13:00-14:00"), ZONED.format("13:00+14:00")),
     "cut script": ("scen", "of its 300 s", _walk(22), _walk(29)),
     "damaged time": ("haggle", "count or gap", HAGGLE.format(2, 30), HAGGLE.format(2, 80)),
     "joined dumps": ("linkdump", "second line", "0 1 0.0-9.0\n1 0 30.0-40.0\n", "0 1 0.0-9.0 30.0-40.0\n"),
