@@ -13,6 +13,7 @@ from mobility.formats.ns2.legs import LINE, TIME, X, Y
 from mobility.trajectory import Trajectory
 
 _FEW = 3  # legs, from which on something is said of all of them
+_STEPS = 10  # times with legs; a script with fewer may be written by hand
 _BEHIND = 10.0  # m that nodes are away from where they were sent, on average, when they are sent elsewhere
 
 
@@ -75,7 +76,7 @@ def idle(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple[floa
             "still then; check that movement and activity are complete, and from one SUMO run"
         )
     end = max(time for spans in lives.values() for span in spans for time in (0.0, *span) if time < np.inf)
-    if len(times) > 1 and end > times[-1] + _FEW * max(1.0, times[-1] - times[-2]):
+    if len(times) >= _STEPS and end > times[-1] + _FEW * max(1.0, times[-1] - times[-2]):
         yield f"the activity goes on until {end:.15g} s, but the legs end at {times[-1]:.15g} s; they may be truncated"
 
 
