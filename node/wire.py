@@ -463,7 +463,7 @@ def _filters_in(each: Check) -> Check:
 
 
 def _filter_out(value: Any) -> Filter:
-    if type(value) is not Filter:
+    if not isinstance(value, Filter):
         raise _Wrong("is no Filter")
     return value
 
