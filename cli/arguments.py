@@ -12,6 +12,7 @@ import math
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from difflib import get_close_matches
+from pathlib import Path
 from typing import Any, NoReturn, TypeVar, overload
 
 from cli.errors import UserError
@@ -72,6 +73,16 @@ class Parser(argparse.ArgumentParser):
         if others and not self._passes_on:
             self._refuse(f"found {_shown(others[0])}, {self._strange(others[0])}")
         return found, others
+
+    def _get_values(self, action: argparse.Action, arg_strings: list[str]) -> Any:
+        """Refuse what a shell did not fill in: "" would be the current folder, and `--out=--` no --out."""
+        for text in arg_strings if action.nargs not in (argparse.REMAINDER, argparse.PARSER) else ():
+            if not text or text == "--" and action.option_strings:
+                raise argparse.ArgumentError(action, f"found {_shown(text)}; give a value")
+            if action.type is Path and (text == "~" or text.startswith("~/")):
+                cure = f"write the path out, or ./{text[:LONGEST_SHOWN]} for a folder of that name"
+                raise argparse.ArgumentError(action, f"found {_shown(text)}, whose ~ no shell has expanded; {cure}")
+        return super()._get_values(action, arg_strings)
 
     def error(self, message: str) -> NoReturn:
         for pattern, sentence in _SAYINGS:

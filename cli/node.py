@@ -116,6 +116,7 @@ def run(args: Arguments) -> int:
 def _settings(args: Arguments, file: File | None) -> Settings:
     """The file's settings, and over them the flags'."""
     from cli.errors import UserError
+    from node.config import NodeConfig
     from node.schema.bounds import LIFE
     from node.settings import PATHS, Settings, clash, fault
     from node.shell import say
@@ -170,6 +171,9 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     if args.config is not None and args.config.resolve().parent != Path.cwd():
         for key in (key for key in PATHS if key in keys and key not in flags and not keys[key].is_absolute()):
             say(f"{args.config}: {key}: relative to the current folder, not to this file, so {keys[key].absolute()}")
+    if file is not None and "records" not in keys and "journal" not in keys:
+        if file.config.traffic_interval != NodeConfig().traffic_interval:
+            say("node.traffic_interval: has no effect without records or journal")
     keys["key_file"] = keys.pop("keys", None)
     chosen = Settings(**keys) if file is None else Settings(**keys, config=file.config)
     return replace(chosen, keys=_keys(chosen, args.config), signing=_signing(chosen, where))

@@ -90,7 +90,7 @@ def _told(result: Mapping[str, Any], costs: list[tuple[str, float, float]], norm
     from emulation.studies.overlay.parameters import TREES, Parameters
 
     parameters, changes = result["parameters"], result["reconfigurations"]
-    each = "per reconfiguration" if changes else "in the whole run"
+    each = "per reconfiguration" if changes else f"from {parameters['first']:g} s on"
     lines = [
         f"{parameters['protocol']}, {parameters['dispatchers']} dispatchers, seed {parameters['seed']}: "
         f"{result['reconfigurations']} reconfigurations, {result['link_messages']:,} messages, "

@@ -19,6 +19,7 @@ from cli.arguments import number, whole
 
 HELP = "put a radio into an ad hoc or mesh network, or restore it"
 PATIENCE = 10.0  # s that one command may take
+JOINING = 20.0  # s
 
 
 class Arguments(argparse.Namespace):
@@ -31,7 +32,7 @@ class Arguments(argparse.Namespace):
     bssid: str | None
     country: str | None
     config: Path | None
-    wait: float
+    wait: float | None
     dry_run: bool
 
 
@@ -62,8 +63,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--wait",
         type=number(0.1, 3600, "seconds"),
         metavar="S",
-        default=20.0,
-        help="give the radio S seconds to join (default: 20)",
+        help=f"give the radio S seconds to join (default: {JOINING:g})",
     )
     parser.add_argument("--dry-run", action="store_true", help="print the commands without running them")
 
@@ -105,7 +105,7 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
         return name, None  # as a unit calls it, also for a node that goes by its address
     if not name:
         raise UserError("which interface? `iw dev` lists the radios of this host; give its name, such as wlan0")
-    if args.what == "down" and (mode or given):
+    if args.what == "down" and (mode or given or args.wait):
         raise UserError("down: found options of a network, which only `radio up` takes; leave them out")
     if file is not None and file.network is not None:  # flags override the file, key by key
         if mode is not None:
@@ -152,7 +152,7 @@ def _up(args: Arguments, name: str, network: Network) -> int:
     if args.dry_run:
         return 0
     _do(steps)
-    _join(name, network, args.wait)
+    _join(name, network, args.wait or JOINING)
     return 0
 
 

@@ -145,6 +145,8 @@ def _convert(args: Arguments) -> None:
 
 
 def _generate(args: Arguments) -> None:
+    if args.origin and args.range:
+        raise UserError("--origin: found together with --range, but contacts have no places; leave one of them out")
     _write(args, tracemodel.generate(args))
 
 

@@ -53,6 +53,7 @@ def add_model(parser: argparse.ArgumentParser) -> None:
 def generate(args: Arguments) -> Movement:
     """The model's movement, with notes on doubtful parameters. Raises UserError."""
     from mobility.geo import Origin
+    from mobility.models import MODELS
     from topologies import ScenarioError, build
     from topologies.notes.places import model_notes
 
@@ -74,4 +75,6 @@ def generate(args: Arguments) -> Movement:
         text = str(error).replace(": mobility.", ": --set ")
         raise UserError(text.replace("use hosts.count", "use --hosts").replace("use run.", "use --")) from None
     notes = [note.removeprefix("mobility.") for note in model_notes(scenario)]
+    if args.seed != 1 and not MODELS[args.model].seeded:
+        notes.append(f"--seed: has no effect, because {args.model} draws nothing")
     return scenario.movement().replace(notes=notes, origin=Origin(*args.origin) if args.origin else None)

@@ -34,7 +34,7 @@ _WITH_PATHS = {key.partition(".")[0] for key in PATHS}
 # tables of several kinds, and the kind of one that does not say
 KINDS = {"mobility": "random_waypoint", "radio": "unit_disk"}
 _PART = r"""(?:[\w-]++|"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')[ \t]*+\.[ \t]*+"""
-_NAME = re.compile(r"""\s*+(?:("(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')\s*|([^."']+))(\.|\Z)""")
+_NAME = re.compile(r"""\s*+(?:("(?:[^"\\\n]|\\.)*+"|'[^'\n]*+')|([\w-]++))\s*+(\.|\Z)""")
 _DEEP_KEY = re.compile(rf"""(?<![\w'"-])(?:{_PART}){{{MOST_PARTS}}}""")
 
 
@@ -254,15 +254,16 @@ def _around(key: str) -> list[str]:
 
 
 def names_of(key: str) -> list[str]:
-    """The names in a dotted key. As in TOML, one in quotes may contain dots. Raises ScenarioError."""
+    """The names in a dotted key. As in TOML, one with dots or other signs needs quotes. Raises ScenarioError."""
     names, at = [], 0
     with suppress(tomllib.TOMLDecodeError):
         while match := _NAME.match(key, at):
-            names.append(tomllib.loads(f"name = {match[1]}")["name"] if match[1] else match[2].strip())
+            names.append(tomllib.loads(f"name = {match[1]}")["name"] if match[1] else match[2])
             if not match[3]:
                 return names
             at = match.end()
-    raise ScenarioError([f'found the key {show(key)}; give names joined by dots, such as workload.event."a.b"'])
+    cure = 'give names joined by dots, and put one with other signs than _ and - in quotes: workload.event."a.b"'
+    raise ScenarioError([f"found the key {show(key)}; {cure}"])
 
 
 def dotted(names: Iterable[str]) -> str:

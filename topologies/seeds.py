@@ -16,6 +16,10 @@ def seeds(text: str) -> tuple[int, ...]:
     for part in text.split(","):
         if not (match := _ONE.fullmatch(part.strip())):
             raise ValueError(f"found {_shown(text)}; {FORM}")
+        if re.search(r"\b0[0-9]", part):  # the 000 of 1-1,000
+            raise ValueError(
+                f"found {_shown(text)}, with a leading zero; write each number without it and without commas"
+            )
         first, last = int(match[1]), int(match[2] or match[1])
         if last < first:
             raise ValueError(f'found the range "{part.strip()}", which runs backwards; give "{last}-{first}"')

@@ -22,7 +22,7 @@ from analysis.errors import AnalysisError
 from analysis.metrics import BY_KEY
 from analysis.statistics import estimate
 from emulation import runner
-from emulation.studies import engine, results, simulators
+from emulation.studies import engine, measure, results, simulators
 from emulation.studies.folder import alone
 from emulation.studies.inputs import Inputs, files_in
 from emulation.studies.sweep import Report
@@ -85,7 +85,7 @@ def _of_settings(study: Study) -> Iterator[str]:
     """Each note once. One that holds for some settings only says so."""
     labels: dict[str, list[str]] = {}
     for setting in study.settings:
-        for note in dict.fromkeys(runner.notes(setting.scenario)):
+        for note in dict.fromkeys(measure.notes(setting.scenario)):
             labels.setdefault(note, []).append(setting.label)
     for note, (first, *others) in labels.items():
         more = f" and {len(others)} more of {len(study.settings)}" if others else ""

@@ -13,6 +13,7 @@ from __future__ import annotations
 import os
 import stat
 import tomllib
+from contextlib import suppress
 from pathlib import Path
 
 from node.keyring import KEY_BYTES, NUMBERS, Key, Keyring
@@ -78,19 +79,28 @@ def add(path: Path) -> tuple[int, Keyring]:
     if not free:
         raise KeyFileError(f"{path}: found {len(NUMBERS)} keys, which is the most; delete the line of an old one")
     keys = Keyring((*old, Key(free[0], os.urandom(KEY_BYTES))), before.sending if before else free[0])
-    lines = "".join(f'{key.number} = "{key.secret.hex()}"\n' for key in keys.keys)
     try:
-        write(path, f"{_HEAD}send = {keys.sending}\n\n[keys]\n{lines}", path.stat() if before else None)
+        write(path, _text(keys, path.read_bytes() if before else b""), path.stat() if before else None)
     except OSError as error:
         raise KeyFileError(f"{path}: {error.strerror}; give a file in a folder that you may write to") from None
     return free[0], keys
+
+
+def _text(keys: Keyring, before: bytes) -> str:
+    """The file of these keys. It keeps the comments of the one `before`, which lacks the last key."""
+    lines = [f'{key.number} = "{key.secret.hex()}"\n' for key in keys.keys]
+    text = f"{before.decode().rstrip()}\n{lines[-1]}"
+    with suppress(KeyFileError):
+        if _parsed(Path(), text.encode()) == keys:
+            return text
+    return f"{_HEAD}send = {keys.sending}\n\n[keys]\n{''.join(lines)}"
 
 
 def write(path: Path, text: str, before: os.stat_result | None) -> None:
     """Write a private file, whole or not at all. `before`: the file that it replaces. Raises OSError."""
     scratch = path.with_name(f".{path.name}.{os.urandom(4).hex()}")
     try:
-        with open(os.open(scratch, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
+        with open(os.open(scratch, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
             if before is not None and os.geteuid() == 0:  # the node's user must still be able to read it
                 os.fchown(file.fileno(), before.st_uid, before.st_gid)
             file.write(text)

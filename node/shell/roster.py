@@ -24,8 +24,12 @@ MOST_BYTES = 1 << 20
 KEYS_OF_A_NODE = 2  # the old one and the new one
 _KEY_HEAD = "# The signing key of one Roamcast node. Give it to no other node.\n"
 _ROSTER_HEAD = "# The public keys of a Roamcast network, by node id. Give every node a copy.\n"
-_KEY = re.compile(rf"private ([0-9a-f]{{{2 * KEY_BYTES}}})")
-_ENTRY = re.compile(rf"([0-9]{{1,10}})\s+([0-9a-f]{{{2 * KEY_BYTES}}})")
+_HEX = rf"[0-9a-f]{{{2 * KEY_BYTES}}}"
+_KEY = re.compile(rf"private ({_HEX})")
+_ENTRY = re.compile(rf"([0-9]{{1,10}})\s+({_HEX})")
+# another node's line in a comment, as after `cat` of a file without a last line end
+_JOINED = re.compile(rf"\s*+([0-9]++)[^#]*+#(?!.*\b\1\s++{_HEX}).*[0-9]\s++{_HEX}")
+_LINE_END = re.compile("\r\n?|\n")
 _CURE = "give a file that `roamcast key sign` wrote"
 
 
@@ -102,7 +106,7 @@ def _text(path: Path, barred: int) -> str:
 
 def _lines(text: str) -> list[tuple[int, str]]:
     """Those that say something, with their numbers and without their comments."""
-    lines = (line.partition("#")[0].strip() for line in text.split("\n"))
+    lines = (line.partition("#")[0].strip() for line in _LINE_END.split(text))
     return [(number, line) for number, line in enumerate(lines, 1) if line]
 
 
@@ -116,6 +120,11 @@ def _private(path: Path) -> bytes:
 def _entries(path: Path, text: str) -> Roster:
     roster: dict[NodeId, tuple[bytes, ...]] = {}
     owners: dict[bytes, NodeId] = {}
+    for number, line in enumerate(_LINE_END.split(text), 1):
+        if _JOINED.match(line):
+            raise KeyFileError(
+                f"{path}:{number}: found another id and key in this key's comment; begin a new line there"
+            )
     for number, line in _lines(text):
         if not (found := _ENTRY.fullmatch(line)) or int(found[1]) >= 2**32:
             raise KeyFileError(f"{path}:{number}: not a node's id and {2 * KEY_BYTES} hex digits; {_CURE} as a roster")

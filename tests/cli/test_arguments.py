@@ -5,10 +5,12 @@ from __future__ import annotations
 import argparse
 import importlib
 import typing
+from pathlib import Path
 
 import pytest
 
 from cli import main
+from cli.arguments import Parser
 
 
 @pytest.mark.parametrize(("arguments", "told"), [
@@ -20,6 +22,8 @@ from cli import main
     (("run",), "found none of SCENARIO --batch; give one of them"),
     (("analyse",), "found no RUN; give it"),
     (("run", "x.toml", "--seed"), "--seed: found nothing after it; give a value"),
+    (("run", "x.toml", "--out", ""), '--out: found ""; give a value'),
+    (("run", "x.toml", "--out=~/a"), '--out: found "~/a", whose ~ no shell has expanded'),
     (("run", "x.toml", "y.toml"), 'found "y.toml", which is one too many'),
     (("run", "x.toml", "--sed", "3"), 'found "--sed", an unknown option; did you mean --seed?'),
     (("run", "x.toml", "--frobnicate"), 'found "--frobnicate", an unknown option; leave it out'),
@@ -59,3 +63,22 @@ def test_what_a_command_finds_is_what_it_says(name):
     command, parser = importlib.import_module(f"cli.{name}"), argparse.ArgumentParser()
     command.add_arguments(parser)
     assert found(parser) == typing.get_type_hints(command.Arguments).keys() - {"others"}
+
+
+def valued(parser: argparse.ArgumentParser) -> typing.Iterator[tuple[argparse.ArgumentParser, argparse.Action]]:
+    """The options and positional arguments that take a value, those of subcommands included."""
+    for action in parser._actions:
+        if isinstance(action, argparse._SubParsersAction):
+            for command in action.choices.values():
+                yield from valued(command)
+        elif action.nargs not in (0, argparse.REMAINDER):
+            yield parser, action
+
+
+@pytest.mark.parametrize("name", main.commands())
+def test_no_argument_takes_what_a_shell_did_not_fill_in(name):
+    importlib.import_module(f"cli.{name}").add_arguments(whole := Parser("roamcast", ""))
+    for parser, action in valued(whole):
+        for text in ("", *["--"] * bool(action.option_strings), *["~", "~/runs"] * (action.type is Path)):
+            with pytest.raises(argparse.ArgumentError, match=f'found "{text}"'):
+                parser._get_values(action, [text])

@@ -54,6 +54,14 @@ def test_new_keys_are_random_private_and_added_without_changing_the_sender(tmp_p
     assert {path.name: path.stat().st_mode & 0o777 for path in tmp_path.iterdir()} == {"a": 0o600, "b": 0o600}
 
 
+def test_a_new_key_keeps_the_comments_of_its_file(tmp_path):
+    text = f'send = 1\n[keys]\n# 0 = "{DIGITS}"\n1 = "{DIGITS}"  # für März'
+    keys = keyfile.add(path := private(tmp_path / "keys", text))[1]
+    assert path.read_text().startswith(text) and keyfile.read(path) == keys
+    keys = keyfile.add(private(path, f'keys.1 = "{DIGITS}"\nsend = 1\n'))[1]  # where no line can be appended
+    assert keyfile.read(path) == keys
+
+
 def test_numbers_go_round_and_run_out(tmp_path):
     path = private(tmp_path / "keys", f'send = 14\n[keys]\n14 = "{DIGITS}"\n')
     assert [keyfile.add(path)[0] for _ in range(15)] == [15, *range(14)]

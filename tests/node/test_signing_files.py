@@ -79,6 +79,9 @@ def test_keys_are_random_and_private_and_the_roster_keeps_its_comments(tmp_path)
         (FILES + ON, "roster", f"\nprivate {A}", "roster:2: not a node's id"),
         (FILES + ON, "roster", f"{2**32} {A}", "roster:1: not a node's id"),
         (FILES + ON, "roster", f"1 {A}\n1 {B}\n1 {C}", "roster:3: a third key"),
+        (FILES + ON, "roster", f"2 {A}  # Ada's Pi3 {B}\n", "roster:1: found another id and key"),
+        (FILES + ON, "roster", f"2 {A} # Ada\r3 {A}\r", "roster:2: node 3 has the key of node 2"),
+        (FILES + ON, "roster", f"# 2 {A} # 3 {B}\n4 {C} # was 4 {A}", "no line for node 1"),
     ],
 )
 def test_a_node_does_not_start_with_signatures_that_cannot_work(tmp_path, config, file, change, says):

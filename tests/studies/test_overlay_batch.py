@@ -159,5 +159,5 @@ def test_a_storm_is_told_in_a_line(tmp_path, monkeypatch, capsys):
 def test_without_reconfigurations_nothing_is_told_by_them(tmp_path):
     small = ("dispatchers=12", "available=12", "patterns=2", "publish=1")
     calm = here("reproduce", "overlay", *small, "rate=0", cwd=tmp_path).stdout
-    assert "in the whole run" in calm and "reconfiguration " not in calm and "involved" not in calm
+    assert "from 3 s on" in calm and "reconfiguration " not in calm and "involved" not in calm
     assert "per reconfiguration" in here("reproduce", "overlay", *small, cwd=tmp_path).stdout

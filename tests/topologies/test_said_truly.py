@@ -14,6 +14,7 @@ from cli import radio as radio_command
 from cli import run as run_command
 from cli.arguments import assignments
 from cli.errors import UserError
+from cli.main import main
 from emulation.studies import measure
 from emulation.studies import study as sweep
 from emulation.studies.overlay import OverlayError, Parameters
@@ -249,6 +250,11 @@ SMALL |= {"settled": 0.2, "first": 0.3, "last": 0.8, "duration": 1.0}
         ({"strategy": "event", "publish": 5}, {"pattern_bits": 1e6, "control_bits": 1e6}),
         ({"core": 0.5, "patterns": 4}, {"churn": 50}),
         ({"core": 0.5, "subscribers": 0}, {"churn": 50, "patterns": 1}),
+        ({"rate": 0, "protocol": "timed", "memory": "none"}, {"last": 0.5, "entries": "kept"}),
+        ({"subscribers": 0}, {"available": 9, "settled": 0.1, "core": 0.5, "bandwidth": 1e3}),
+        ({"subscribers": 0, "publish": 5}, {"loss": 0.5, "event_bits": 1e6}),
+        ({"strategy": "event"}, {"available": 9, "settled": 0.1, "bandwidth": 1e3}),
+        ({"recovery": "combined", "publish": 5, "rate": 0}, {"gossip_forward": 0.1, "lost_patience": 0.01}),
     ],
 )
 def test_parameters_of_the_overlay_that_have_no_effect_are_noted(chosen, idle):
@@ -287,3 +293,63 @@ def test_the_overlay_says_that_sizes_do_not_change_the_weights(capsys, more):
         [*(f"{key}={value}" for key, value in SMALL.items()), "protocol=notified", *more], False, None, None
     )
     assert ("Table II's weights" in capsys.readouterr().out) == bool(more)
+
+
+def test_the_overlay_counts_from_first_on_and_says_so(capsys):
+    overlay_run.run([f"{key}={value}" for key, value in (SMALL | {"rate": 0}).items()], False, None, None)
+    assert "from 0.3 s on" in capsys.readouterr().out
+    for duration in (8.0, 8.04):
+        with pytest.raises(OverlayError, match="first: found 8 with duration 8"):
+            Parameters(first=8.0, last=duration, duration=duration)
+
+
+@pytest.mark.parametrize("key", ["workload.event.value:", "workload.event.v+", "workload.event.a b", "run.name!"])
+def test_a_key_that_a_file_would_need_quotes_for_needs_them_in_set(key):
+    with pytest.raises(UserError, match="found the key"):
+        assignments([f"{key}=31"], "")
+
+
+def test_a_thousands_comma_makes_no_seed(park):
+    with pytest.raises(UserError, match="with a leading zero"):
+        run_command._seeds(parsed(run_command, park, "--seeds", "1-1,000"))
+    assert run_command._seeds(parsed(run_command, park, "--seeds", "0,10-11,100")) == (0, 10, 11, 100)
+
+
+def test_a_sweep_says_that_it_keeps_no_journal(park):
+    park.write_text("run = { duration = 60, journal = true }\nmobility.positions = [[0, 0], [90, 5]]")
+    notes = sweep.notes(of_study(park, 'seeds = "1-2"\n[grid]\nradio.loss = [0]'))
+    assert "run.journal: has no effect without a run directory" in notes
+
+
+@pytest.mark.parametrize(
+    ("burst", "is_idle"), [(3, True), ({"uniform": [1, 9]}, True), (101, False), ({"exponential": 3}, False)]
+)
+def test_an_until_that_one_burst_never_reaches_is_noted(park, burst, is_idle):
+    row = {"hosts": [0], "at": 10, "until": 20, "burst": burst, "event": {"v": 1}}
+    notes = topologies.notes(topologies.load(park, {"workload.publish": [row]}))
+    assert any("until: has no effect on a single burst" in note for note in notes) == is_idle
+
+
+def test_a_field_node_says_which_keys_lack_records_or_devices(park, capsys):
+    park.write_text('id = 1\ninterface = "lo"\nnode.traffic_interval = 5')
+    for flags in ((), ("--records", "a")):
+        node_command._settings(parsed(node_command, "--config", park, *flags), settings.read(park))
+        assert ("traffic_interval: has no effect" in capsys.readouterr().err) == (not flags)
+    for advertisements in ("on", "off"):
+        doubts = dict(NodeConfig(advertisements=advertisements, client_age=9.0).doubts())
+        assert ("client_age" in doubts) == (advertisements == "on")
+
+
+def test_radio_down_does_not_wait():
+    with pytest.raises(UserError, match="only `radio up` takes"):
+        radio_command.run(parsed(radio_command, "down", "wlan0", "--wait", "5", "--dry-run"))
+
+
+def test_generate_passes_over_no_seed_and_no_origin(tmp_path, capsys):
+    words = ["--hosts", "2", "--duration", "9", "--set", "area=[90,90]", "--seed", "4"]
+    for model in ("static_grid", "static_random"):
+        assert main(["trace", "generate", model, str(tmp_path / f"{model}.movements"), *words]) == 0
+        assert ("--seed: has no effect" in capsys.readouterr().out) == (model == "static_grid")
+    words += ["--to", "contacts", "--range", "50", "--origin", "50", "8"]
+    assert main(["trace", "generate", "static_random", str(tmp_path / "met"), *words]) == 2
+    assert "--origin: found together with --range" in capsys.readouterr().err

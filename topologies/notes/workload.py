@@ -130,12 +130,15 @@ def _publications(scenario: Scenario) -> Iterator[str]:
     for k, row in enumerate(scenario.workload.publish):
         key, hosts = f"workload.publish[{k}]", everybody if row.hosts is None else len(row.hosts)
         end = min(run.duration, math.inf if row.until is None else row.until)
-        if row.every is None and row.until is not None and row.burst == 1 and row.until >= row.at + (row.spread or 0):
-            yield f"{key}.until: has no effect on a single event; add `every`, or leave it out"
+        latest = row.at + (row.spread or 0.0) * (hosts - 1) / hosts  # s: when the last host begins
+        longest = max(round(bounds(row.burst)[1], 0) - 1, 0) * row.gap if row.gap else 0.0  # s, of a burst
+        if row.every is None and row.until is not None and row.until > latest + longest + 1e-9:
+            single = "event" if row.burst == 1 else "burst"
+            yield f"{key}.until: has no effect on a single {single}; add `every`, or leave it out"
         if row.until is not None and row.until > run.duration:
             yield f"{key}.until: {row.until:g} s, but the run ends at {run.duration:g} s"
         if row.every is None and (lasts := (round(bounds(row.burst)[0], 0) - 1) * row.gap) > 0:
-            if instant(row.at + (row.spread or 0.0) * (hosts - 1) / hosts + lasts) >= end:
+            if instant(latest + lasts) >= end:
                 yield f"{key}.burst: it lasts {lasts:g} s or more, so its events from {end:g} s on are not published"
         elif row.every is not None and (lasts := (mean(row.burst) - 1) * row.gap) >= row.every:
             yield (
@@ -149,7 +152,7 @@ def _publications(scenario: Scenario) -> Iterator[str]:
             )
         if row.spread and hosts == 1:
             yield f"{key}.spread: with one host there is nothing to spread; leave it out"
-        if row.spread and row.at + row.spread * (hosts - 1) / hosts >= end:
+        if row.spread and latest >= end:
             yield (
                 f"{key}.spread: {row.spread:g} s from {row.at:g} s on goes beyond "
                 f"{end:g} s, so some hosts publish nothing"

@@ -151,6 +151,11 @@ class Parameters:
                 )
         if abs(self.first / BIN - round(self.first / BIN)) > 1e-6:
             raise OverlayError(f"first: found {_shown(self.first)}; a multiple of {BIN}, as counting begins at one")
+        if round(self.first / BIN) >= round(self.duration / BIN):
+            raise OverlayError(
+                f"first: found {_shown(self.first)} with duration {_shown(self.duration)}; at least {BIN} less, as "
+                "counting begins there"
+            )
         self._bounded()
         for key, what, cure in config.mismatches(
             config.defaults() | {"strategy": self.strategy, "recovery": self.recovery}
@@ -282,14 +287,24 @@ class Parameters:
         timers = ("unsubscription_timer", "subscription_timer")
         kept = ("lost_patience", "cache_bytes", "cache_lifetime", "cache_eviction")
         passed_on = ("gossip_forward", "gossip_subscribers")
-        yield ("letters", "loss", "event_bits", *kept, *passed_on), "events; give publish", not self.publish
-        yield ("protocol", "flush", *timers, "repair", "replacement"), "reconfigurations; give rate", not self.changes
+        lossy = ("loss",) if self.recovery == "none" else ()  # gossip is lost, too
+        yield ("letters", *lossy, "event_bits", *kept, *passed_on), "events; give publish", not self.publish
+        repairs = ("protocol", "flush", *timers, "repair", "replacement", "entries")
+        yield repairs, "reconfigurations; give rate", not self.changes
+        yield ("last",), "reconfigurations or events; give rate", not self.rate and not self.publish
+        is_whole = bool(self.publish) and not self.loss and not self.changes and self.core == 1
+        yield (*kept, *passed_on), "lost events; give loss or rate", is_whole and self.recovery not in ("none", "push")
         yield ("memory",), "a protocol that defers unsubscriptions", self.protocol == "strawman"
         yield ("number_bits",), "recovery", self.recovery == "none"
         yield ("pattern_bits", "control_bits"), 'strategy = "subscription"', self.strategy != "subscription"
         is_plain = self.recovery == "none" and (self.protocol in ("strawman", "timed") or not self.changes)
         yield ("control_bits",), "messages besides SUB and UNSUB; give another protocol, and a rate", is_plain
-        yield ("patterns", "churn"), "subscribers", not self.subscribers
+        yield ("patterns", "available", "settled", "core", "churn"), "subscribers", not self.subscribers
+        is_routed = self.strategy == "subscription"
+        yield (*lossy, "event_bits"), "subscribers, to whom events travel", is_routed and not self.subscribers
+        has_traffic = self.subscribers if is_routed else self.publish
+        yield ("bandwidth",), "messages; give subscribers or publish", is_plain and not has_traffic
+        yield ("available", "settled"), 'events or strategy = "subscription"', not is_routed and not self.publish
         yield ("churn",), "dispatchers outside the core; give a core below 1", self.core == 1
         yield ("churn",), "patterns to change to; give fewer than are available", self.patterns == self.available
 
