@@ -29,11 +29,12 @@ from node.config import NodeConfig
 from node.event import id_of
 from node.filters import Filter, FilterError, parse
 from node.filters.language import Attributes, check_attributes
-from node.ids import LinkId
+from node.ids import LinkId, Peer
 from node.roaming.device import Device
 from node.routing import flooding
 from node.shell.locks import Held, Lock
 from node.shell.logs import Records
+from node.signatures import SIGNATURE_BYTES
 
 MAX_CONNECTIONS = 128
 MAX_OF_ONE = 64  # connections of one process, so that one that leaks them shuts nobody out
@@ -269,7 +270,7 @@ class _Connection:
             return {}
         attributes = lines.attributes_in(request["attributes"])
         payload = lines.binary_in("payload", request.get("payload", ""))
-        _refuse_oversized(self._broker.config, attributes, payload)
+        _refuse_oversized(self._broker.config, self._broker.me, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.kept):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
         self._tick()
@@ -380,16 +381,19 @@ class _Connection:
             await self._more.wait()
 
 
-def _refuse_oversized(config: NodeConfig, attributes: dict[str, object], payload: bytes) -> None:
-    """An event that no neighbor could ever get. Raises ClientError and FilterError."""
+def _refuse_oversized(config: NodeConfig, me: Peer, attributes: dict[str, object], payload: bytes) -> None:
+    """An event that no neighbor could get once the node has published many. Raises ClientError and FilterError."""
     check_attributes(attributes)
-    size, floods = wire.event_bytes(cast(Attributes, attributes), payload), config.strategy == "flood"
+    floods = config.strategy == "flood"
     limit, why = (flooding.MAX_EVENT, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
-    if size >= limit:
-        raise ClientError(
-            f"found {size} bytes of attributes and payload; expected fewer than {limit} ({why}), "
-            "including the event's header"
-        )
+    if limit > 2 * wire.MAX_EVENT:  # the broker's own limit is the lower one
+        return
+    signature = bytes(SIGNATURE_BYTES if config.signatures else 0)
+    event = wire.Event(*me, 2**32 - 1, 0.1, 1, cast(Attributes, attributes), b"", signature)
+    size = wire.encoded_size(wire.Flood(event)) if floods else len(wire.encode_message(event))
+    size += len(payload) + 2 * bool(payload)  # and its length
+    if size > limit:
+        raise ClientError(f"found an event of {size} bytes with its header; expected at most {limit} ({why})")
 
 
 def _program(connection: trio.socket.SocketType) -> int:

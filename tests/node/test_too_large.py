@@ -17,14 +17,14 @@ from node.shell.radio import Radio
 FLOOD = NodeConfig(tree="none", strategy="flood")
 
 
-def publish(folder, config, sizes):
+def publish(folder, config, sizes, attributes=None):
     """Publish payloads of these sizes through the control socket of a node."""
     settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=config)
 
     def program():
         with Client(folder / "c") as client:
             for size in sizes:
-                client.publish({"a": 1}, bytes(size))
+                client.publish(attributes or {"a": 1}, bytes(size))
 
     async def life(radio):
         port = daemon.Port(settings, radio, 1)
@@ -41,12 +41,23 @@ def publish(folder, config, sizes):
 @pytest.mark.parametrize(("config", "limit"), [(FLOOD, 1150), (NodeConfig(channel_queue=4096), 4096)])
 def test_an_event_that_no_neighbor_could_get_is_refused(tmp_path, config, limit):
     publish(tmp_path, config, [limit - 100])
-    with pytest.RaisesGroup(pytest.RaisesExc(ClientError, match=f"found {limit + 1} bytes .* fewer than {limit}")):
-        publish(tmp_path, config, [limit])
+    numbers = {f"a{k}": 0.1 for k in range(32)}
+    for size, attributes in ((limit, {"a": 1}), (limit - 5, {"a": 1}), (limit - 200, numbers)):
+        with pytest.RaisesGroup(pytest.RaisesExc(ClientError, match=f"with its header; expected at most {limit} ")):
+            publish(tmp_path, config, [size], attributes)
 
 
-def test_one_that_only_its_header_makes_too_large_is_said_once(tmp_path, capsys):
-    publish(tmp_path, FLOOD, [1145, 1145])
+def test_one_that_comes_past_the_control_socket_is_said_once(capsys):
+    settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=FLOOD)
+
+    async def life(radio):
+        broker = daemon.make_broker(settings, daemon.Port(settings, radio, 1))
+        broker.attach("app", lambda event: None)
+        for _ in range(2):
+            broker.publish("app", {"a": 1}, bytes(1145))
+
+    with closing(Radio(settings)) as radio:
+        trio.run(life, radio)
     assert capsys.readouterr().err.count("too large for a flood") == 1
 
 
