@@ -6,7 +6,7 @@ them can take ten times as long, and meanwhile the other hosts stop for good.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 
@@ -15,6 +15,7 @@ from mobility.trajectory import Trajectory
 
 _GENERATED = 20  # legs; a script with fewer may be meant to end in rest
 _OVERDUE = 0.1  # share of the hosts that have stood for longer than any pause when the tail begins
+_WITNESSES, _LONGER = 4, 2.0  # hosts whose rests show what is usual; times as long that a rest is not
 _ROUNDING = 1e-3  # s
 _MATTERS = 0.05  # share of the time in use, from which on the tail is worth a note
 
@@ -44,6 +45,27 @@ def unfilled(ways: Sequence[Trajectory], declared: float | None) -> list[str]:
         f"no leg begins after {declared - rest:.0f} s of its {declared:.15g} s, and all hosts stop for good; "
         "the file may be truncated, or the duration that of another run"
     ]
+
+
+def cut_off(names: Sequence[str], ways: Sequence[Trajectory], duration: float) -> Iterator[str]:
+    """For a file that lists one host after another: a note if the last one that moves stops far too early."""
+    moves = [np.flatnonzero((way.points[1:] != way.points[:-1]).any(axis=1)) for way in ways]
+    moving = [host for host, own in enumerate(moves) if len(own)]
+    if len(moving) <= _WITNESSES or sum(map(len, moves)) < _GENERATED or not ways[last := moving[-1]].always_present:
+        return
+    if any(way.times[-1] >= duration - _ROUNDING for way in ways[last:]):
+        return
+    rests = [  # before each move, and after the last
+        np.append(way.times[own], duration) - np.append(way.times[0], way.times[own + 1])
+        for way, own in zip(ways[: last + 1], moves)
+    ]
+    *before, rest = np.concatenate(rests).tolist()
+    if rest > max(_LONGER * max(before), _MATTERS * duration):
+        behind = f", and the hosts after it ({len(ways) - 1 - last}) never move" * (last + 1 < len(ways))
+        yield (
+            f"host {names[last]} stops for good at {duration - rest:.0f} s of {duration:.0f} s, although no other rest "
+            f"takes over {max(before):.0f} s{behind}; the file may be truncated"
+        )
 
 
 def sound_end(movement: Movement, start: float, end: float) -> float:

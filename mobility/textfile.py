@@ -44,6 +44,7 @@ _BREAKS = {
     "\u2028": "a line separator (U+2028)",
     "\u2029": "a paragraph separator (U+2029)",
 }
+_CONTROLS = {chr(code) for code in (*range(32), 127)} - {*"\t\n\r", *_BREAKS}  # a crash leaves blocks of U+0000
 # what a packed file that is neither gzip nor xz begins with
 _PACKED = {b"PK\x03\x04": "zip", b"BZh": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"7z\xbc\xaf": "7z"}
 
@@ -121,7 +122,7 @@ def read_lines(path: Path, doubts: list[str] | None = None, errors: str = "stric
     """The lines of a file without their ends (LF, CRLF or CR); unpacks gzip and xz whatever the file's name.
 
     doubts: gets a sentence if the last line has no end, as in a truncated file, and one if the text has a character
-    that ends a line for some programs only. Without `doubts`, such a character is refused.
+    that ends a line for some programs only, or another control character. Without `doubts`, these are refused.
     errors: "replace" lets bytes through that are not UTF-8, such as the noise of a serial line.
 
     Raises TraceError for a file that cannot be read, is not text, or exceeds the bounds above; some lines
@@ -179,10 +180,13 @@ def _blocks(
     path: Path, stream: io.BufferedReader, doubts: list[str] | None, size: int, errors: str
 ) -> Iterator[list[str]]:
     text = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None)
-    number, told = 0, False
+    number, told, controls = 0, False, _CONTROLS if errors == "strict" else ()
     while block := text.read(size):
         block += text.readline(MOST_LINE + 1)
         lines = block.removesuffix("\n").split("\n")
+        if places := [at for sign in controls if (at := block.find(sign)) >= 0]:
+            at, controls = min(places), ()
+            _tell_control(path, number + block.count("\n", 0, at) + 1, block[at], doubts)
         if block.endswith("\n") and len(block) <= MOST_LINE and not any(sign in block for sign in _BREAKS):
             number += len(lines)  # the usual case, in which no line needs a closer look
             yield lines
@@ -202,6 +206,15 @@ def _blocks(
                 _tell_break(path, number, line, doubts)
                 told = True
         yield lines
+
+
+def _tell_control(path: Path, number: int, sign: str, doubts: list[str] | None) -> None:
+    """Say that a line holds a control character, or refuse it."""
+    found = f"the control character U+{ord(sign):04X}, so the file may be damaged there"
+    cure = "check that nothing is lost, and remove it"
+    if doubts is None:
+        raise TraceError(path, number, f"found {found}; {cure}")
+    doubts.append(f"line {number} contains {found}; {cure}")
 
 
 def _tell_break(path: Path, number: int, line: str, doubts: list[str] | None) -> None:

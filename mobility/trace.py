@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
-import unicodedata
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from pathlib import Path
@@ -12,7 +10,7 @@ from pathlib import Path
 from pydantic import ValidationError
 
 from mobility import detect, losses, trouble
-from mobility.formats import marks, units
+from mobility.formats import marks, names, units
 from mobility.formats.format import Files, Format, Source, Target
 from mobility.formats.registry import FORMATS
 from mobility.formats.values import quoted
@@ -23,8 +21,6 @@ from mobility.textfile import NotUnderstood, TraceError, write_files
 from mobility.trajectory import Trajectory
 
 STEP = 1.0  # s between written samples, by default
-_NOBODY = re.compile(r"(?i)-\d+(\.0)?|n/?a|nan|null|none|unknown|ff(:ff){5}|00(:00){5}")
-_ROUNDED = re.compile(r"\d(?:[.,](\d+)[Ee]|E)\+(\d\d\d?)")  # decimals and exponent; R writes 100000 as 1e+05
 
 
 def read(path: Path | str, format: str | None = None, **options: object) -> Movement:
@@ -48,7 +44,7 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
         if error.path in files and (found := detect.mistaken(error.path, chosen)):
             raise TraceError(error.path, error.line, f"looks like {found[0]}; {found[1]}") from None
         raise
-    notes = [*movement.notes, *source.unread.notes(path), *_name_notes(path, movement)]
+    notes = [*movement.notes, *source.unread.notes(path), *names.notes(path, movement)]
     if skipped:
         first = quoted(skipped[0].name)
         notes.append(
@@ -86,26 +82,6 @@ def _heights(movement: Movement, path: Path, dimensions: int | None) -> Movement
         return movement.replace(trajectories=flat, notes=(*movement.notes, f"{found} are dropped (dimensions = 2)"))
     note = f"{found} count toward distances; if they are GPS noise, drop them with dimensions = 2"
     return movement.replace(notes=(*movement.notes, note)) if low < high else movement
-
-
-def _name_notes(path: Path, movement: Movement) -> list[str]:
-    """Notes if two hosts may be one, or one may be several or none. Raises TraceError for an unprintable name."""
-    spellings, notes = dict[str, str](), dict[str, str]()
-    for name in (*movement.names, *movement.unplaced):
-        if not name.isprintable():
-            raise TraceError(path, None, f"found host {quoted(name)}; expected printable characters")
-        whole = re.fullmatch(r"(\d+)(?:\.0+)?", name)
-        plain = whole[1].lstrip("0") if whole else unicodedata.normalize("NFKC", name).casefold()
-        if (other := spellings.setdefault(plain, name)) != name:
-            both = f"{quoted(other)} and {quoted(name)}"
-            notes.setdefault("two", f"{both} are two hosts; if they are one, spell them alike")
-        if _NOBODY.fullmatch(name):
-            cure = "if it stands for nobody or for unknown devices, remove its records"
-            notes.setdefault("none", f"{quoted(name)} is one host, and relays like any other; {cure}")
-        if (match := _ROUNDED.fullmatch(name)) and len(match[1] or "") < int(match[2]):
-            cure = "if a spreadsheet or a script rounded several ids to it, export them as text"
-            notes.setdefault("several", f"{quoted(name)} is one host; {cure}")
-    return list(notes.values())
 
 
 def write(

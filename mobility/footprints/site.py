@@ -27,7 +27,7 @@ from mobility.footprints.feature import (
 )
 from mobility.footprints.shadows import Footprint, Shadows
 from mobility.footprints.unread import Unread
-from mobility.formats.values import quoted
+from mobility.formats.values import is_number, quoted
 from mobility.geo import Origin
 from mobility.textfile import TraceError, open_bytes
 
@@ -322,10 +322,7 @@ def _check_spelling(path: Path, feature: Feature) -> None:
 def _own_loss(path: Path, feature: Feature, loss: Loss) -> Iterator[float]:
     for key, otherwise in zip(LOSSES, loss, strict=True):
         stated = feature.tags.get(key, otherwise)
-        try:
-            value = float(str(stated))
-        except ValueError:
-            value = math.nan
+        value = float(str(stated)) if is_number(str(stated)) else math.nan
         if not 0 <= value <= MOST_LOSS:
             found = f"{feature.name}: found {key} = {reprlib.repr(stated)}"
             raise TraceError(path, None, f"{found}; expected a number from 0 to {MOST_LOSS:g}")

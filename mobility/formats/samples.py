@@ -12,7 +12,7 @@ import numpy as np
 
 from mobility.formats import marks
 from mobility.formats.format import Source
-from mobility.formats.values import quoted
+from mobility.formats.values import Timestamps, quoted
 from mobility.geo import Origin, origin_of
 from mobility.movement import Movement
 from mobility.textfile import FARTHEST, MOST_NODES, NotUnderstood, TraceError, base_name
@@ -31,13 +31,14 @@ _GONE, _FLAT, _HIGH = 0.0, 2.0, 3.0  # kinds of rows
 class Samples:
     """Hosts may be interleaved. Times are in s and lengths in m. All methods raise TraceError.
 
-    notes: the reader adds its own here, and passes the list to `read_lines` and `timestamp`.
+    notes: the reader adds its own here, and passes the list to `read_lines`.
+    timestamps: reads its dates and times.
     unread: that of the source.
     """
 
     def __init__(self, source: Source) -> None:
         self.notes: list[str] = []
-        self.unread = source.unread
+        self.unread, self.timestamps = source.unread, Timestamps()
         self._source = source
         self._hosts: dict[str, int] = {}
         self._rows = array("d")
@@ -106,6 +107,7 @@ class Samples:
         if not table[:, _KIND].any():
             raise NotUnderstood(self._source.path, None, "found no position with a time; give a trace that has some")
         self._check(table, degrees)
+        self.notes += (*self.timestamps.notes(), *self._idle_units(table, degrees))
         order = self._ordered(table, sort)
         if not jumps:
             order = self._distinct(table, order)
@@ -135,6 +137,12 @@ class Samples:
         lasts = "from the file" if span else "from its last record"
         paths = [ways[name] for name in names]
         return Movement(names, paths, last, self.notes, lasts, origin=origin, projected=degrees, unplaced=unplaced)
+
+    def _idle_units(self, table: np.ndarray, degrees: bool) -> Iterator[str]:
+        if self._source.options.time_unit and self.timestamps.count >= len(table):
+            yield "time_unit has no effect, because all times are timestamps"
+        if self._source.options.length_unit and degrees and not (table[:, _KIND] == _HIGH).any():
+            yield "length_unit has no effect, because positions are degrees without heights"
 
     def _error(self, row: int, found: str, cure: str) -> TraceError:
         path = self._files[bisect_right(self._starts, row) - 1]

@@ -19,7 +19,7 @@ from mobility.formats.format import Files, Format, Head, Holds, Match, Source, T
 from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, RECORDED, Samples
 from mobility.formats.sampling import extent, present_at, segments
 from mobility.formats.unread import Unread
-from mobility.formats.values import is_number, number, quoted, timestamp
+from mobility.formats.values import is_number, number, quoted
 from mobility.movement import Movement
 from mobility.options import METERS, SECONDS, Options
 from mobility.textfile import ALWAYS_UNPACKED, MOST_BYTES, MOST_RATIO, NotUnderstood, TraceError, open_bytes, read_lines
@@ -178,7 +178,7 @@ def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) 
             host = cells[node].strip()
         hosts.add(host)
         when = cells[clock] if date is None else f"{cells[date].replace('/', '-')}T{cells[clock]}"
-        time = timestamp(path, line, when, samples.notes) if ":" in when else number(path, line, when, layout.time_unit)
+        time = samples.timestamps.read(path, line, when) if ":" in when else number(path, line, when, layout.time_unit)
         counted = counted or ":" not in when
         x, y, z = cells[layout.x], cells[layout.y], "" if layout.z is None else cells[layout.z]
         if x or y:

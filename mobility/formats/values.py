@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -17,7 +18,9 @@ NO_ZONE = "timestamps without a time zone are read as UTC"
 _DATE, _ZONE = r"\d{4}-?(\d\d-?\d\d|W\d\d-?\d)", r"Z|[-+]\d\d(:?[0-5]\d){0,2}"
 _ISO = re.compile(rf"{_DATE}([^\d.,]\d\d(:?\d\d(:?\d\d([.,]\d+|:(\d\d\d){{1,3}})?)?)? ?({_ZONE})?)?")
 _ZONED_DAY = re.compile(r"\d{4}-?\d\d-?\d\d[-+]\d\d(:?\d\d)?")  # Python takes the zone for the time of day
-_ZONES = frozenset(timedelta(minutes=minutes) for minutes in range(-12 * 60, 14 * 60 + 1, 15))
+_UNEVEN = (-9.5, -4.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.5, 8.75, 9.5, 10.5, 11.5, 12.75, 13.75)  # h, since 2000
+_ZONES = frozenset(timedelta(hours=hours) for hours in (*range(-12, 15), *_UNEVEN))
+_SPANS = "times such as 08:00-09:00 are read as a time and its zone; if they are spans, remove their ends"
 _ODD_ZONE = "time zones that no place has are applied; if they are the end of a span such as 08:00-08:10, remove them"
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -56,19 +59,35 @@ def members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return found
 
 
-def timestamp(path: Path, line: int, word: str, notes: list[str]) -> float:
-    """An ISO 8601 date and time as s since 1970. Adds a note, once, for a missing or odd zone. Raises TraceError."""
-    text = word.strip()
-    try:
-        moment = datetime.fromisoformat(text if _ISO.fullmatch(text) and not _ZONED_DAY.fullmatch(text) else "")
-    except ValueError:
-        raise TraceError(path, line, f"found {quoted(word)}; expected a time such as 2020-12-18T06:15:50Z") from None
-    note = NO_ZONE if (offset := moment.utcoffset()) is None else None if offset in _ZONES else _ODD_ZONE
-    if note and note not in notes:
-        notes.append(note)
-    if offset is None:
-        moment = moment.replace(tzinfo=UTC)
-    return (moment - _EPOCH).total_seconds()
+class Timestamps:
+    """Reads the ISO 8601 dates and times of one trace, and watches their zones."""
+
+    def __init__(self) -> None:
+        self.count = 0
+        self._zones: set[timedelta | None] = set()
+        self._spans = 0  # timestamps whose zone could be a later time of their day
+
+    def read(self, path: Path, line: int, word: str) -> float:
+        """s since 1970. Raises TraceError."""
+        text = word.strip()
+        try:
+            moment = datetime.fromisoformat(text if _ISO.fullmatch(text) and not _ZONED_DAY.fullmatch(text) else "")
+        except ValueError:
+            found = f"found {quoted(word)}"
+            raise TraceError(path, line, f"{found}; expected a time such as 2020-12-18T06:15:50Z") from None
+        self.count += 1
+        self._zones.add(zone := moment.utcoffset())
+        self._spans += zone is not None and -zone > timedelta(hours=moment.hour, minutes=moment.minute)
+        return ((moment.replace(tzinfo=UTC) if zone is None else moment) - _EPOCH).total_seconds()
+
+    def notes(self) -> Iterator[str]:
+        """On zones that are missing, or may be something else."""
+        if None in self._zones:
+            yield NO_ZONE
+        if self._zones - _ZONES - {None}:
+            yield _ODD_ZONE
+        elif 2 * self._spans > self.count and len(self._zones) > 1:
+            yield _SPANS
 
 
 def iso(path: Path, time: float) -> str:

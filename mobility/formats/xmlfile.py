@@ -1,7 +1,7 @@
 """XML as a stream of elements with line numbers, in bounded memory (expat).
 
-Entity declarations are refused, so nothing expands and no other file is opened. Namespace prefixes are dropped
-unchecked, because some exporters do not declare theirs. A reader with a `Shape` sees only the elements that it
+Entity declarations are refused, so nothing expands and no other file is opened. Namespace prefixes are dropped,
+and need not be declared, as some exporters' are not. A reader with a `Shape` sees only the elements that it
 names there, and all else is counted as unread.
 """
 
@@ -42,12 +42,14 @@ class Shape:
     tags: for each element, what it may hold: `@attribute`, `child`, `!child` if only the first one counts, and `~child`
     if nothing in it matters. A child without an entry holds only text. The first entry is for the root.
     comments: a pattern for those that the format's tools write.
+    foreign: elements that may have another namespace than the root. Any other that has one is not the format's own.
     """
 
-    def __init__(self, tags: Mapping[str, str], comments: str = "") -> None:
+    def __init__(self, tags: Mapping[str, str], comments: str = "", foreign: str = "") -> None:
         self.rules = {tag: _Rule(words) for tag, words in tags.items()}
         self.root = next(iter(self.rules.values()))
         self.comments = re.compile(comments, re.DOTALL)
+        self.foreign = frozenset(foreign.split())
 
 
 @dataclass(slots=True)
@@ -188,6 +190,8 @@ class _Shaped(_Parser):
         self._shape, self._unread = shape, unread
         self._rules: list[_Rule] = []  # of the open elements, down to one that is unknown or harmless
         self._parents: dict[str, Element] = {}  # a tag that counts once -> where it was last seen
+        self._foreign: set[str] = set()  # prefixes that are declared for another namespace than the root's
+        self._own: str | None = None  # that namespace
         self._hidden = 0  # open elements that are not passed on
         self._expat.CommentHandler = self._comment
         self._expat.ProcessingInstructionHandler = self._instruction
@@ -197,13 +201,20 @@ class _Shaped(_Parser):
             self._unread.add(self._path, self._expat.CurrentLineNumber, kind, name)
 
     def _start(self, tag: str, attributes: dict[str, str]) -> None:
-        name, rule = tag.rpartition(":")[2], None
+        (prefix, _, name), rule = tag.rpartition(":"), None
+        if not self._open:
+            self._own = attributes.get(f"xmlns:{prefix}" if prefix else "xmlns")
+        if prefix or not self._open:
+            self._foreign |= {key[6:] for key, uri in attributes.items() if key[:6] == "xmlns:" and uri != self._own}
         if not self._open:
             rule = self._shape.rules.get(name, self._shape.root)
         elif len(self._rules) < len(self._open):
             self._hidden += 1
         elif name not in (outer := self._rules[-1]).children:
             self._tell("element", name)
+            self._hidden += 1
+        elif prefix in self._foreign and name not in outer.harmless and name not in self._shape.foreign:
+            self._tell("element", tag)
             self._hidden += 1
         elif name in outer.once and self._parents.get(name) is self._open[-1]:
             self._tell("second element", name)

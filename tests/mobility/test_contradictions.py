@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import struct
 
 import pyarrow as pa
@@ -93,6 +94,31 @@ def _car(start: int, stop: int | None, comment: str = "; # SUMO-ID: a") -> str:
     return PLACED + PLACED.replace("(0)", "(1)") + "".join(rows)
 
 
+def _by_node(layout: str, legs: int) -> str:
+    """Five hosts, one after another, with a leg every 10 s until 100 s. The last has only so many `legs`."""
+    rows = ((host, k) for host in range(5) for k in range(10 if host < 4 else legs))
+    return "".join(layout.format(host=host, begin=10 * k, end=10 * k + 10, x=9 - k % 2 * 8) for host, k in rows)
+
+
+def _points(*titles: str) -> str:
+    point = {"type": "Point", "coordinates": [7, 50]}
+    features = [{"geometry": point, "properties": {"name": "a", "time": k, "title": x}} for k, x in enumerate(titles)]
+    return json.dumps({"features": features})
+
+
+def _spans(*times: str) -> str:
+    return "date,time,x,y\n" + "".join(f"2020-12-18,{time},1,1\n" for time in times)
+
+
+COURSE = "now=+{}e9ns node={} pos=1:1:0 vel=0:0:0\n"
+SETDEST = "# nodes: 1, pause: 2.00, max speed: {}, max x: 50.00, max y: 50.00\n$node_(0) set Z_ 0\n"
+CLOSING = "# Destination Unreachables: 0\n"
+NS_LEG = '$node_({host}) set X_ 1\n$node_({host}) set Y_ 1\n$ns_ at {begin} "$node_({host}) setdest {x} 1 1"\n'
+GLOMO = "{host} {end}S ({x}, 1, 0)\n"
+IMN = "node n1 {{\n iconcoords {{5 5}}\n interface-peer {{eth0 n2}}\n}}\n{}"
+EEL = "{} nem:{} location gps 50,7,0\n"
+WISE = '<trace id="{}"><timestamp>{}</timestamp><node id="0"><position><x>1</x><y>1</y></position></node></trace>'
+GPX = '<gpx xmlns="g" xmlns:a="{}"><trk><trkpt lat="50" lon="7"><a:ele>9</a:ele><time>0</time></trkpt></trk></gpx>'
 TIJ, SPAN = "{1} {0} 9\n", "{0} 9 {1} {2}\n"
 BY_PAIR = "".join(sorted(_met(SPAN, 0, 800, 1600).splitlines(True), key=lambda line: line[0]))
 FIX = ("GP", "5000.0000", 9)
@@ -135,6 +161,28 @@ CASES = {  # format, words of the note, the damaged file, a sound one
     "cut legs": ("ns2", "activity goes on until 90 s", _car(10, 20).replace("at 40 ", "at 90 "), _car(10, 20)),
     "span as zone": ("csv", "no place", ZONED.format("08:00-08:10"), ZONED.format("08:00-03:30")),
     "far zone": ("csv", "no place", ZONED.format("13:00-14:00"), ZONED.format("13:00+14:00")),
+    "quarter zone": ("csv", "no place", ZONED.format("08:00-08:15"), ZONED.format("08:00+05:45")),
+    "whole spans": ("csv", "are spans", _spans("08:00-09:00", "09:00-10:00"), _spans("01:00-05:00", "09:00-04:00")),
+    "joined logs": (
+        "ns3",
+        "start over in line 3",
+        COURSE.format(0, 0) + COURSE.format(5, 0) + COURSE.format(0, 1),
+        COURSE.format(0, 0) + COURSE.format(0, 1) + COURSE.format(5, 0),
+    ),
+    "two titles": ("geojson", "title differs", _points("ann", "bob"), _points("ann", "", "ann")),
+    "cut setdest": ("ns2", "truncated", SETDEST.format(1) + PLACED + LEG, SETDEST.format(1) + PLACED + LEG + CLOSING),
+    "too fast": ("ns2", "at most 0.5", SETDEST.format(0.5) + PLACED + LEG, SETDEST.format(1) + PLACED + LEG),
+    "lost leg": ("ns2", "pause: 2", *(SETDEST.format(1) + PLACED + LEG.replace("at 0", at) for at in ("at 9", "at 2"))),
+    "cut last node": ("ns2", "host 4 stops for good", _by_node(NS_LEG, 5), _by_node(NS_LEG, 10)),
+    "cut last host": ("glomosim", "host 4 stops for good", _by_node(GLOMO, 5), _by_node(GLOMO, 10)),
+    "cut scenario": ("imn", '"n2" in line 3', IMN.format(""), IMN.format("node n2 {\n type wlan\n}\n")),
+    "lost peer": ("ns2", "(7) named in line 3", PLACED + "$god_ set-dist 0 7 1\n", PLACED + "$god_ set-dist 0 0 0\n"),
+    "lost node": ("ns2", "(7) named", PLACED + "$node_(7) random-motion 0\n", PLACED + "$node_(0) random-motion 0\n"),
+    "zeroed rows": ("csv", "line 2 contains the control", "t,x,y,m\n0,1,1,o\0\0k\n", "t,x,y,m\n0,1,1,o\tk\n"),
+    "joined events": ("eel", "start over", EEL.format(5, 1) + EEL.format(0, 2), EEL.format(5, 1) + EEL.format(5, 2)),
+    "all NEMs": ("eel", "all NEMs", EEL.format(0, 0), EEL.format(0, 1)),
+    "two traces": ("wiseml", "read as one", WISE.format("a", 0) + WISE.format("b", 5), WISE.format("a", 0)),
+    "other namespace": ("gpx", 'element "a:ele"', GPX.format("other"), GPX.format("g")),
     "cut script": ("scen", "of its 300 s", _walk(22), _walk(29)),
     "damaged time": ("haggle", "count or gap", HAGGLE.format(2, 30), HAGGLE.format(2, 80)),
     "joined dumps": ("linkdump", "second line", "0 1 0.0-9.0\n1 0 30.0-40.0\n", "0 1 0.0-9.0 30.0-40.0\n"),
@@ -177,6 +225,69 @@ def test_the_parameters_of_a_longer_run_get_a_note(tmp_path, ending, more, decla
     [beside] = tmp_path.glob("*params")
     beside.write_text(beside.read_text().replace("300.0", str(declared)) + more * generated)
     assert (f"of its {declared} s" in str(mobility.read(path).notes)) == (declared > 300 and generated)
+
+
+@pytest.mark.parametrize(("legs", "most", "told"), [(10, 1, ""), (5, 1, "stops for good"), (10, 0.5, "at most 0.5")])
+def test_a_bonnmotion_file_is_held_to_its_parameters(tmp_path, legs, most, told):
+    rows = (" ".join(f"{10 * k} {k % 2 * 8} 1" for k in range(count + 1)) for count in (10, 10, 10, 10, legs))
+    (path := tmp_path / "x.movements").write_text("#2D\n" + "\n".join(rows) + "\n")
+    (tmp_path / "x.params").write_text(f"model=RandomWaypoint\nnn=5\nduration=100\nmaxspeed={most}\n")
+    assert [told in note for note in mobility.read(path).notes] == [True] * bool(told)
+
+
+@pytest.mark.parametrize(
+    ("one", "same", "other"),
+    [
+        ("00:1b:63:84:45:e6", "00-1B-63-84-45-E6", "00:1b:63:84:45:e7"),
+        ("00:1b:63:04:45:e6", "0:1b:63:4:45:e6", "0:1b:63:44:5:e6"),
+        ("00:11:22:33:44:55", "001122334455", "0011.2233.4456"),
+        ("001b.6384.45e6", "001B638445E6", "01b0.6384.45e6"),
+        ("fe80::1", "fe80:0:0:0:0:0:0:1", "fe80::10"),
+        ("node_1", "Node01", "node_10"),
+        ("f1.10", "f_1_10", "f11.0"),
+        ("01a1", "01A1", "1a01"),
+        ("1", "'1'", "-1"),
+    ],
+)
+def test_two_spellings_of_a_name_get_a_note(tmp_path, one, same, other):
+    for name in (same, other):
+        (path := tmp_path / "x.csv").write_text(f"node,time,x,y\n{one},0,1,1\n{name},0,2,2\n")
+        assert ("are two hosts" in str(mobility.read(path).notes)) == (name == same)
+
+
+def test_a_header_that_the_parameters_overrule_gets_a_note(tmp_path):
+    (path := tmp_path / "x.tcl").write_text(f"# nodes: 1, max time: 50\n{PLACED}")
+    for duration in (9, 50):
+        (tmp_path / "x.ns_params").write_text(f"set val(duration) {duration}\n")
+        assert ("the header says 50 s" in str(mobility.read(path).notes)) == (duration == 9)
+
+
+@pytest.mark.parametrize(
+    ("option", "idle", "used"),
+    [
+        ({"time_unit": "ms"}, "t,x,y\n2020-12-18T08:00Z,1,1\n", "t,x,y\n5,1,1\n"),
+        ({"length_unit": "ft"}, "t,lat,lon\n0,50,7\n", "t,lat,lon,z\n0,50,7,9\n"),
+    ],
+)
+def test_a_unit_without_effect_gets_a_note(tmp_path, option, idle, used):
+    for text in (idle, used):
+        (path := tmp_path / "x.csv").write_text(text)
+        assert ("unit has no effect" in str(mobility.read(path, **option).notes)) == (text is idle)
+
+
+@pytest.mark.parametrize(
+    ("files", "told"),
+    [
+        ({"x.contacts": "# roamcast duration -5\n1 2 0 5\n"}, "duration of -5"),
+        ({"x.wml": WISE.format("a", 0) + '<node id="0"><position/></node>'}, "without <x>"),
+        ({"x.movements": "0 1 1\n", "x.params": "model=\0\0\0\0\n"}, "U\\+0000"),
+    ],
+)
+def test_what_cannot_be_meant_is_refused(tmp_path, files, told):
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    with pytest.raises(TraceError, match=told):
+        mobility.read(tmp_path / next(iter(files)))
 
 
 def test_a_date_in_nmea_is_neither_guessed_nor_dropped(tmp_path):

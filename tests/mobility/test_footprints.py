@@ -289,6 +289,7 @@ BAD = {
     "not swapped": collection(feature("LineString", [[50, 7], [50, 7.1]])),
     "not closed": collection(feature("Polygon", [square(1)[:4]])),
     "wall_loss = -1": collection(feature(wall_loss=-1)),
+    "wall_loss = '1_0'": collection(feature(wall_loss="1_0")),
     "depth_loss = 'nan'": collection(feature(depth_loss="nan")),
     "found WALL_LOSS; rename it to wall_loss": collection(feature(WALL_LOSS=1)),
     '"wall_loss_db"; rename it to wall_loss': collection(feature(wall_loss_db=1)),

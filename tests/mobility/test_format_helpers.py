@@ -10,7 +10,7 @@ import pytest
 from mobility import FORMATS, Movement, Options, TraceError, Trajectory
 from mobility.formats.format import Holds, Source, Target
 from mobility.formats.samples import Samples
-from mobility.formats.values import iso, timestamp
+from mobility.formats.values import Timestamps, iso
 from mobility.formats.xmlfile import elements
 from mobility.losses import fit
 from mobility.textfile import write_files
@@ -40,7 +40,9 @@ def test_a_long_fragment_with_lines_and_prefixes(tmp_path):
 
 
 def test_timestamps(tmp_path):
-    assert iso(tmp_path, timestamp(tmp_path, 1, "2020-12-18T07:15:50.25+01:00", [])) == "2020-12-18T06:15:50.250000Z"
+    assert (
+        iso(tmp_path, Timestamps().read(tmp_path, 1, "2020-12-18T07:15:50.25+01:00")) == "2020-12-18T06:15:50.250000Z"
+    )
 
 
 @pytest.mark.parametrize(
@@ -57,12 +59,12 @@ def test_timestamps(tmp_path):
 )
 def test_timestamps_in_which_python_would_skip_or_misread_a_digit_are_refused(tmp_path, word):
     with pytest.raises(TraceError, match="expected a time such as"):
-        timestamp(tmp_path, 1, word, [])
+        Timestamps().read(tmp_path, 1, word)
 
 
 @pytest.mark.parametrize("word", ["20201218T120000Z", "2020-12-18 13:00 +01", "2020-W51-5T17:30+0530", "2020-12-18_12"])
 def test_other_spellings_of_a_timestamp(tmp_path, word):
-    assert iso(tmp_path, timestamp(tmp_path, 1, word, [])) == "2020-12-18T12:00:00Z"
+    assert iso(tmp_path, Timestamps().read(tmp_path, 1, word)) == "2020-12-18T12:00:00Z"
 
 
 def test_positions_that_hold_and_hosts_that_stay(tmp_path):

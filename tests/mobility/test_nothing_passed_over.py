@@ -289,7 +289,8 @@ def test_altitudes_that_core_computed_from_heights_get_no_note(tmp_path):
 def test_the_note_is_short_and_has_no_escape_codes(tmp_path):
     comments = "".join(f"# \x1b[2J{k} {'x' * 999}\n" for k in range(50))
     table = "time_s,x_m,y_m,id" + "".join(f",\x1b[2J{k}{'y' * 999}" for k in range(50)) + "\n0,5,5,a" + ",1" * 50
-    [note] = _notes(tmp_path, "x.csv", f"\n{comments}{table}\n", format="csv")
+    control, note = _notes(tmp_path, "x.csv", f"\n{comments}{table}\n", format="csv")
+    assert control.isprintable() and "line 2 contains the control character U+001B" in control
     assert note.startswith('not read (100, the first: line 2): comment "?[2J0 x') and 'column "?[2J0y' in note
     assert note.isprintable() and len(note) < 400 and note.endswith(", ...")
 

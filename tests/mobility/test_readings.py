@@ -124,8 +124,8 @@ def test_tcl_that_may_move_nodes_is_refused_with_its_line(tmp_path, line):
     "line",
     [
         "set god_ [God instance]",
-        "$god_ set-dist 0 1 1",
-        '$ns_ at 3 "$god_ set-dist 0 1 1"',
+        "$god_ set-dist 0 0 1",
+        '$ns_ at 3 "$god_ set-dist 0 0 1"',
         "set node_(0) [$ns_ node]",
         "$node_(0) random-motion 0",
         "$ns_ initial_node_pos $node_(0) 20",

@@ -26,6 +26,7 @@ _SETTINGS = """
     noknockover writemoves writevisibilitygraph clargs parts linkmodelparams modeall
 """
 SETTING = re.compile("|".join(_SETTINGS.split()))  # in lower case
+WITHIN_MAXSPEED = ("RandomWaypoint", "RandomWalk", "RandomDirection", "GaussMarkov")
 _ON_MAPS = ("randomstreet", "mslaw")
 _TRUE_TO_SCALE = re.compile("Transverse Mercator|Oblique|Lambert (Conic|Azimuthal)")  # projections made for one region
 

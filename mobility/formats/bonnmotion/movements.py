@@ -23,7 +23,7 @@ import numpy as np
 
 from mobility import tail
 from mobility.formats import lookalikes, marks
-from mobility.formats.area import outside
+from mobility.formats.area import outside, too_fast
 from mobility.formats.bonnmotion import doubts, keys
 from mobility.formats.unread import Unread, heading
 from mobility.formats.values import is_number
@@ -83,6 +83,7 @@ class _Parameters:
     idle: bool = False  # the file is there, and holds nothing of this
     doubts: tuple[str, ...] = ()  # sentences about lines that say nothing
     generated: bool = False  # it names a model, as BonnMotion's own do
+    fastest: float | None = None  # m/s that this model allows
 
 
 def read(path: Path, options: Options, unread: Unread) -> Movement:
@@ -118,6 +119,8 @@ def read(path: Path, options: Options, unread: Unread) -> Movement:
         notes += _partial(trajectories, last if parameters.duration is None else -math.inf)
     notes += _beside(trajectories, parameters)
     names = [str(k) for k in range(len(trajectories))]
+    if parameters.duration is not None:  # otherwise a host that ends early has its note
+        notes += tail.cut_off(names, trajectories, parameters.duration)
     if parameters.duration is None:
         return Movement(
             names,
@@ -225,6 +228,7 @@ def _beside(trajectories: list[Trajectory], parameters: _Parameters) -> Iterator
     yield from parameters.doubts
     if parameters.generated:  # by hand, a longer duration is meant
         yield from tail.unfilled(trajectories, parameters.duration)
+    yield from too_fast(trajectories, parameters.fastest, f"{parameters.path.name} next to it")
     last = max(float(t.times[-1]) for t in trajectories)
     if parameters.duration is not None and last > parameters.duration + _AFTER:
         yield (
@@ -535,6 +539,7 @@ def _parameters(path: Path, unread: Unread) -> _Parameters:
         idle,
         tuple(doubts),
         "model" in others,
+        _side(settings.get("maxspeed")) if settings.get("model") in keys.WITHIN_MAXSPEED else None,
     )
 
 

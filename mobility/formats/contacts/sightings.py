@@ -229,6 +229,8 @@ class Sightings:
         match words:
             case ["duration", word] if self.duration is None:
                 self.duration = number(self._path, self.line, word)
+                if self.duration < 0:
+                    raise self.error(f"found a duration of {self.duration:g}; expected 0 s or more")
             case ["host", name, *rest] if name not in self._declared and rest[:1] in ([], ["present"]):
                 host = self.host(name)
                 times = [float(t) if t in ("inf", "-inf") else number(self._path, self.line, t) for t in rest[1:]]

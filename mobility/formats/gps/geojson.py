@@ -21,10 +21,12 @@ MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
 _NAMES = ("node", "host", "name", "id")
 # members that say nothing about who is where: of any object, and among properties (from GPX, and simplestyle)
 _FRAME = {"type", "bbox"}
+_LABELS = {*"desc description cmt sym title type marker-color marker-size marker-symbol".split()}
 _LOOKS = {
-    *"desc description cmt sym title type _gpxType speed course sat hdop vdop pdop".split(),
-    *"stroke stroke-width stroke-opacity fill fill-opacity marker-color marker-size marker-symbol".split(),
+    *"_gpxType speed course sat hdop vdop pdop stroke stroke-width stroke-opacity fill fill-opacity".split(),
+    *_LABELS,
 }
+_Points = dict[str, tuple[Track, dict[str, object]]]  # by name: its points, and the first value of each label
 _SIGN = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
 
 
@@ -71,7 +73,7 @@ def _parse(reading: Reading) -> None:
     if isinstance(root, dict) and isinstance(root.get("features"), list):
         features = root.pop("features")
         _rest(reading, root, {*_FRAME, "name"})
-    points: dict[str, Track] = {}  # by name
+    points: _Points = {}
     for k, feature in enumerate(features, 1):
         try:
             _feature(reading, feature, points)
@@ -79,7 +81,7 @@ def _parse(reading: Reading) -> None:
             raise TraceError(reading.path, None, f"feature {k}: {error.problem}") from None
 
 
-def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> None:
+def _feature(reading: Reading, feature: object, points: _Points) -> None:
     properties, geometry = _take(feature, "properties"), _take(feature, "geometry") or feature
     name = tidy(str(_take(properties, *_NAMES)))
     match geometry:
@@ -89,8 +91,9 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
             if not reading.accepts_fix(0, str(_take(properties, "fix"))):
                 return
             if name not in points:
-                points[name] = reading.track(0, "series of points", 1, name)
-            _line(reading, points[name], [place], [time])
+                points[name] = reading.track(0, "series of points", 1, name), {}
+            _line(reading, points[name][0], [place], [time])
+            _compare(reading, properties, points[name][1])
             labels = {key for key in _NAMES if tidy(str(properties.get(key))) == name}
         case {"type": "LineString" | "MultiLineString" as kind, "coordinates": parts}:
             nested = _take(properties, "coordinateProperties")
@@ -110,6 +113,13 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
     _rest(reading, geometry, {*_FRAME, "coordinates"})
     if feature is not geometry:
         _rest(reading, feature, _FRAME)
+
+
+def _compare(reading: Reading, properties: dict[str, object], first: dict[str, object]) -> None:
+    """A label is harmless only while it does not tell the points of one host apart."""
+    for key, value in properties.items():
+        if key in _LABELS and value not in (None, "") and first.setdefault(key, value) != value:
+            reading.count(0, f"points with one name are one host, although their property {key} differs")
 
 
 def _repeats(properties: object, times: object) -> bool:

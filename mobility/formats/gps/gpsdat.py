@@ -9,7 +9,7 @@ import numpy as np
 
 from mobility.formats.format import Format, Match, Source
 from mobility.formats.samples import RECORDED, Samples
-from mobility.formats.values import number, timestamp
+from mobility.formats.values import number
 from mobility.movement import Movement
 from mobility.textfile import NotUnderstood, TraceError, read_lines
 
@@ -24,7 +24,7 @@ def _read(source: Source) -> Movement:
         if row := _ROW.fullmatch(text.strip()):
             x, y = number(path, line, row[3]), number(path, line, row[4])
             small = small and abs(x) <= 180 and abs(y) <= 90
-            samples.add(line, row[1], timestamp(path, line, row[2], samples.notes), x, y)
+            samples.add(line, row[1], samples.timestamps.read(path, line, row[2]), x, y)
         elif text.strip():
             cure = "expected id, time, x, y, status and speed, separated by tabs"
             raise NotUnderstood(path, line, f"found another kind of line; {cure}")

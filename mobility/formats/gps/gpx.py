@@ -34,7 +34,8 @@ _SHAPE = Shape(
         "TrackExtension": "~DisplayColor",
         "RouteExtension": "~DisplayColor ~IsAutoNamed",
         "TrackPointExtension": _SENSORS,
-    }
+    },
+    foreign="TrackExtension RouteExtension TrackPointExtension",
 )
 
 

@@ -41,6 +41,7 @@ _SHAPE = Shape(
         "Point": f"coordinates {_DRAWN}",
     },
     comments=r"(Normal|Highlighted) (route|track|multiTrack|waypoint) style",  # GPSBabel's
+    foreign="Track MultiTrack coord when TimeStamp altitudeMode",
 )
 
 

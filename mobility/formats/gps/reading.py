@@ -13,7 +13,7 @@ import numpy as np
 from mobility.formats.format import Source
 from mobility.formats.marks import DEEPEST
 from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, Samples
-from mobility.formats.values import is_number, number, quoted, timestamp
+from mobility.formats.values import is_number, number, quoted
 from mobility.movement import Movement
 from mobility.options import SECONDS
 from mobility.textfile import MOST_NODES, NotUnderstood, TraceError
@@ -74,7 +74,7 @@ class Reading:
     def time(self, line: int, word: str) -> float:
         """A timestamp or a plain number in s; NaN if the word is empty."""
         if not is_number(word):
-            return timestamp(self.path, line, word, self.notes) if word else math.nan
+            return self.samples.timestamps.read(self.path, line, word) if word else math.nan
         unit = self.options.time_unit or "s"
         self.count(line, f"times that are plain numbers are read as {unit}")
         return number(self.path, line, word, SECONDS[unit])

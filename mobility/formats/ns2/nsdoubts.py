@@ -42,6 +42,11 @@ def order(legs: Mapping[str, np.ndarray]) -> Iterator[str]:
         )
 
 
+def by_node(legs: Mapping[str, np.ndarray]) -> bool:
+    """Whether the file has all legs of one node before those of the next, as BonnMotion writes them."""
+    return bool((np.diff(np.concatenate([of[:, LINE] for of in legs.values()])) >= 0).all())
+
+
 def unfinished(left: Sequence[float], legs: int) -> Iterator[str]:
     """Speeds that do not take nodes to where they are sent before they are sent elsewhere. `left`: m, of each leg that
     is replaced."""

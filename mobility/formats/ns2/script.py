@@ -25,9 +25,9 @@ from pathlib import Path
 import numpy as np
 
 from mobility import tail
-from mobility.formats.area import outside
 from mobility.formats.format import Source
 from mobility.formats.ns2 import nsdoubts, nsparams, tcl
+from mobility.formats.ns2.header import Header
 from mobility.formats.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, Bulk, X
 from mobility.formats.unread import Unread
 from mobility.movement import Movement
@@ -44,15 +44,11 @@ from mobility.textfile import (
 from mobility.trajectory import Trajectory
 
 _MOBILITY = re.compile("mobility", re.IGNORECASE)  # in the name of SUMO's file of movement
-# the header that setdest and CORE write; CORE's has a time
-_HEADER = re.compile(r"\s*#+\s*nodes:\s*(\d{1,9})\s*(?:$|,)(?:.*?\bmax time:\s*([^,\s]+))?", re.IGNORECASE)
-_AREA = re.compile(r"\s*#.*\bmax\s+x\s*[:=]\s*([0-9.eE+]+)\s*,\s*max\s+y\s*[:=]\s*([0-9.eE+]+)", re.IGNORECASE)
 _SUMO = "# SUMO-ID:"
 _STATUS = (0, 1, 2)  # DisasterArea's
 _FEW, _HASTY = 3, 0.01  # legs; share of the time between two: nobody waits a hundred times as long as it moves
 _GOES_ON = "a comment that continues after a backslash, as in Tcl"
 _MOST_COUNTS = 3  # wrong numbers of nodes that are reported
-_ROUNDING = 1e-9  # s by which an arrival computed from a speed may be late
 _APART = 0.01  # m; a setdest of speed 0 to a place farther away would have moved the node
 
 
@@ -82,9 +78,9 @@ class _Script:
     asides: Counter[str] = field(default_factory=Counter)  # what -> lines
     first_aside: dict[str, int] = field(default_factory=dict)
     twice: list[str] = field(default_factory=list)  # nodes placed a second time, elsewhere
-    header: tuple[int, float | None] | None = None  # nodes, and s if told, in the header that setdest and CORE write
+    header: Header = field(default_factory=Header)
     doubts: list[str] = field(default_factory=list)  # sentences of the reader of lines
-    area: tuple[float, float] | None = None  # m, in that header
+    named: dict[str, int] = field(default_factory=dict)  # ids in commands that are no movement -> line
     made: dict[str, int] = field(default_factory=dict)  # nodes that ns-2 would have, as written -> line
     counts: dict[str, int] = field(default_factory=dict)  # commands that tell how many there should be -> how many
     still: int = 0  # legs of speed 0 that lead elsewhere
@@ -127,16 +123,17 @@ def read(source: Source) -> Movement:
     notes = [
         *script.doubts,
         *_defaulted(script, source.options.unplaced is not None),
-        *_remarks(script, zero_speed, last),
+        *_remarks(script, zero_speed),
         *nsdoubts.order(legs),
         *nsdoubts.unfinished(script.left, sum(map(len, legs.values()))),
         *nsdoubts.places({name: nodes[name].origin for name in names}, legs),
         *_comings(path, script, activity, lives),
         *(nsdoubts.idle(legs, lives) if activity and script.by_sumo else ()),
-        *_outside(script, low, high),
+        *script.header.notes(trajectories, low, high, script.high),
         *beside.notes(low, high),
         *_beyond(script, beside),
         *(tail.unfilled(trajectories, declared) if generated and not activity else ()),
+        *(tail.cut_off(names, trajectories, duration) if nsdoubts.by_node(legs) else ()),
     ]
     unplaced = [*_without_place(script), *_only_made(script)]
     return Movement(names, trajectories, duration, notes, lasts, tail=rest, unplaced=unplaced)
@@ -150,13 +147,8 @@ def _read(path: Path, unread: Unread) -> _Script:
             script.asides[_GOES_ON] += 1
             script.first_aside.setdefault(_GOES_ON, comment)
         comment = number if line.lstrip().startswith("#") else 0
-        if match := _HEADER.match(line):
-            header = int(match[1]), tcl.as_number(path, number, match[2]) if match[2] else None
-            script.header = script.header or header
-            if header != script.header:
-                _take(path, number, tcl.Aside("a header that differs from the first"), script)
-        if script.area is None and (match := _AREA.match(line)):
-            script.area = tcl.as_number(path, number, match[1]), tcl.as_number(path, number, match[2])
+        if comment and not script.header.take(path, number, line):
+            _take(path, number, tcl.Aside("a header that differs from the first"), script)
         script.by_sumo |= _SUMO in line
         for said in tcl.understand(path, number, line):
             _take(path, number, said, script)
@@ -213,9 +205,12 @@ def _take(path: Path, number: int, said: tcl.Said, script: _Script) -> None:
         if said.node in script.made:
             _take(path, number, tcl.Aside("a new node under the name of an earlier one; both are one host"), script)
         script.made.setdefault(said.node, number)
+    elif isinstance(said, tcl.Mention):
+        for name in said.ids:
+            script.named.setdefault(_name(name), number)
     elif isinstance(said, tcl.Count):
         script.counts[f"`{said.words}` (line {number})"] = said.nodes
-    elif said.what:
+    else:
         script.asides[said.what] += 1
         script.first_aside.setdefault(said.what, number)
 
@@ -329,7 +324,7 @@ def _defaulted(script: _Script, decided: bool) -> Iterator[str]:
         )
 
 
-def _remarks(script: _Script, zero_speed: str, last: float) -> list[str]:
+def _remarks(script: _Script, zero_speed: str) -> list[str]:
     """What was assumed, and what was passed over."""
     notes, nodes = [], script.nodes
     if jumping := [name for name, node in nodes.items() if _jumps(node)]:
@@ -358,7 +353,7 @@ def _remarks(script: _Script, zero_speed: str, last: float) -> list[str]:
         )
     if script.high and (low := [name for name, node in nodes.items() if node.place[2] is None]):
         notes.append(f"{_some(low)} without Z_, while others have one: 0 is used, as in ns-2")
-    return [*notes, *_setdest_remarks(script), *_missing(script, last)]
+    return [*notes, *_setdest_remarks(script), *_missing(script)]
 
 
 def _jumps(node: _Node) -> bool:
@@ -401,26 +396,20 @@ def _setdest_remarks(script: _Script) -> list[str]:
     return notes
 
 
-def _missing(script: _Script, last: float) -> Iterator[str]:
-    """What a file says about hosts and time but does not contain."""
+def _missing(script: _Script) -> Iterator[str]:
+    """What a file says about hosts but does not contain."""
     there = len(script.nodes)
     for said, count in [item for item in script.counts.items() if item[1] != there][:_MOST_COUNTS]:
         yield f"{said} says {count} nodes, but the file has {there}: those take part"
-    if script.header and script.header[0] != there:
-        yield f"the header says {script.header[0]} nodes, but the file has {there}: those take part"
-    if script.header and script.header[1] is not None and script.header[1] < last - _ROUNDING:
-        yield f"the header says {script.header[1]:g} s, but the last leg ends at {last:g} s: the trace lasts until then"
-
-
-def _outside(script: _Script, low: list[float], high: list[float]) -> Iterator[str]:
-    """Places beyond the area that its header tells."""
-    for axis, most in zip(range(2), script.area or ()):
-        if (farthest := outside(low[axis], high[axis], most)) is not None:
-            yield f"hosts reach {'xy'[axis]} = {farthest:.15g} m, but the header says max {'xy'[axis]}: {most:.15g}"
+    known = {*script.nodes, *_only_made(script)}
+    if script.header.nodes is None and (lost := {name: at for name, at in script.named.items() if name not in known}):
+        yield f"{_some(list(lost))} named in line {min(lost.values())} but neither placed nor moved: ignored"
 
 
 def _beyond(script: _Script, beside: nsparams.Parameters) -> Iterator[str]:
-    """Legs that begin after the end that the file of parameters declares."""
+    """Legs that begin after the end that the file of parameters declares, and a header with another end."""
+    if beside.duration is not None and script.header.time not in (None, beside.duration):
+        yield f"the header says {script.header.time:g} s, but the {beside.duration:g} s of {beside.path.name} apply"
     last = max(node.legs[:, TIME].max(initial=0.0) for node in script.nodes.values())
     if beside.duration is not None and last > beside.duration:
         yield (
@@ -569,6 +558,6 @@ def _duration(path: Path, script: _Script, beside: nsparams.Parameters, last: fl
     if beside.duration is not None:
         return beside.duration, f"from {beside.path.name}"
     more = f"a line `set val(duration) SECONDS` in {beside.path.name} next to it declares more"
-    if script.header and script.header[1] is not None and script.header[1] >= last - _ROUNDING:
-        return script.header[1], f"from max time in its header; {more}"
+    if (time := script.header.duration(last)) is not None:
+        return time, f"from max time in its header; {more}"
     return None, f"from its last leg; {more}"

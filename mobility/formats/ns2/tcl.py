@@ -49,7 +49,7 @@ _USUAL = tuple(
 )
 _MADE = re.compile(rf"set\s+(\w+(?:\({_WORD}\))?)\s+\[\s*\$\w+\s+node\s*\]")
 _COUNT = re.compile(r"(create-god|set\s+\w+\((?:nn|num_?nodes)\))\s+(\d{1,9})", re.IGNORECASE)
-_GOD = re.compile(r"(?:\$\w+\s+at\s+\S+\s+\"\s*)?\$god_?\s+set-dist\s+\d+\s+\d+\s+\d+\s*\"?")
+_GOD = re.compile(r"(?:\$\w+\s+at\s+\S+\s+\"\s*)?\$god_?\s+set-dist\s+(\d{1,64})\s+(\d{1,64})\s+\d+\s*\"?")
 # SUMO's traceExporter: when a car is there, by an array of its own
 _SWITCH = re.compile(
     rf"\$\w+\s+at\s+(\S+)\s+[\"{{]\s*\\?\$g\(({_WORD[:-2]}()]+)\)\s+(start|stop)\s*[\"}}]\s*(?:;\s*)?(?:#.*)?"
@@ -118,6 +118,13 @@ class Made:
 
 
 @dataclass(slots=True)
+class Mention:
+    """`$god_ set-dist 0 3 1`, `$node_(3) random-motion 0`: a usual command that needs these nodes to exist."""
+
+    ids: tuple[str, ...]
+
+
+@dataclass(slots=True)
 class Count:
     """`create-god 50`, `set val(nn) 50`: how many nodes there should be."""
 
@@ -127,7 +134,7 @@ class Count:
 
 @dataclass(slots=True)
 class Aside:
-    """A command that is not movement; `what` it is about, "" for what any such file may contain."""
+    """A command that is not movement; `what` it is about."""
 
     what: str
 
@@ -180,7 +187,7 @@ def _joined(path: Path, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int,
         yield begin, " ".join(parts)
 
 
-Said = Place | Leg | Switch | Made | Count | Aside
+Said = Place | Leg | Switch | Made | Mention | Count | Aside
 
 
 def understand(path: Path, number: int, line: str) -> list[Said]:
@@ -194,8 +201,8 @@ def understand(path: Path, number: int, line: str) -> list[Said]:
         return [_place(path, number, match[1], match[2], match[3])]
     if match := _SWITCH.fullmatch(text):
         return [Switch(match[2], as_number(path, number, match[1]), match[3] == "start")]
-    if _GOD.fullmatch(text):
-        return []
+    if match := _GOD.fullmatch(text):
+        return [Mention(match.groups())]
     return [_other(path, number, command) for command in _commands(path, number, text)]
 
 
@@ -270,9 +277,9 @@ def _other(path: Path, number: int, command: str) -> Said:
     raise NotUnderstood(path, number, f"found neither movement nor a known ns-2 command; {PLAIN}")
 
 
-def _aside(command: str) -> Aside | None:
+def _aside(command: str) -> Mention | Aside | None:
     if any(sign.fullmatch(command) for sign in _USUAL):
-        return Aside("")
+        return Mention(tuple(node[2] or node[3] for node in NODE.finditer(command)))
     if any(sign.fullmatch(command) for sign in _STATUS):
         return Aside(STATUS)
     return next((Aside(what) for sign, what in _NO_MOVEMENT if sign.fullmatch(command)), None)

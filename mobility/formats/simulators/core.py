@@ -136,6 +136,7 @@ def _altitudes(samples: Samples, positions: list[Element], scale: float) -> None
 def _blocks(path: Path, samples: Samples) -> Iterator[tuple[int, list[str], dict[str, tuple[int, str]]]]:
     """Each top-level block: its line, the words before its brace, and the settings we need, with their lines."""
     depth, start, title, settings = 0, 0, list[str](), dict[str, tuple[int, str]]()
+    wanted, there = dict[str, int](), set[str]()
     for line, text in all_lines(path, samples.notes):
         key = text.split(None, 1)[0]
         ours = len(title) == 2 and title[0] in _HARMLESS
@@ -143,6 +144,8 @@ def _blocks(path: Path, samples: Samples) -> Iterator[tuple[int, list[str], dict
             if depth == 0 or depth == 1 and ours:  # deeper ones are those of scripts and configurations
                 samples.unread.comment(path, line, text)
             continue
+        if depth == 1 and title[:1] in (["node"], ["link"]) and key in ("interface-peer", "nodes"):
+            wanted |= {name: line for name in re.findall(r"\bn\d+\b", text) if name not in wanted}
         if depth == 0:
             before, _, rest = text.partition("{")
             start, title, settings = line, before.split(), {}
@@ -159,9 +162,20 @@ def _blocks(path: Path, samples: Samples) -> Iterator[tuple[int, list[str], dict
         if depth < 0 or line == start and "{" not in text:
             raise unexpected(path, line, "node n1 {")
         if depth == 0:
+            there.update(title[1:] if title[:1] == ["node"] else ())
             yield start, title, settings
     if depth:
         raise TraceError(path, start, "found a block without its closing brace; give the complete file")
+    samples.notes += _lost(wanted, there)
+
+
+def _lost(wanted: dict[str, int], there: set[str]) -> Iterator[str]:
+    """wanted: the nodes at the ends of links, each with a line."""
+    if lost := [name for name in wanted if name not in there]:
+        yield (
+            f"links lead to nodes that the file lacks ({len(lost)}, the first: {quoted(lost[0])} in line "
+            f"{wanted[lost[0]]}); it may be truncated"
+        )
 
 
 def _read_imn(source: Source) -> Movement:

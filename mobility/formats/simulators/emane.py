@@ -19,11 +19,12 @@ _MOST_NEMS = 65534  # ids have 16 bits
 
 def _read(source: Source) -> Movement:
     path, samples, others, last = source.path, Samples(source), set[str](), -math.inf
-    levels = set()
+    levels, back = set(), list[int]()  # the first line that goes back in time
     for line, text in lines(path, samples):
         if not (event := _EVENT.match(text)):
             raise unexpected(path, line, "time nem:ID event ...")
         time = 0.0 if event[1].lower() == "-inf" else number(path, line, event[1])  # -Inf marks initial conditions
+        back = back or [line] * (time < last and event[1].lower() != "-inf")
         host, last = str(int(event[2])), max(last, time)
         samples.declare(line, host)
         samples.unread.comment(path, line, text[event.end() :])
@@ -37,10 +38,17 @@ def _read(source: Source) -> Movement:
     if others and not len(samples):
         found = f"this EMANE event log has only {', '.join(map(quoted, sorted(others)))} events, and so no movement"
         raise TraceError(path, None, f"{found}; give one with location events")
+    if back and not source.options.unsorted:
+        samples.notes.append(
+            f"the times start over in line {back[0]}: events apply in the order of their times, so joined logs are "
+            "played at once"
+        )
     if len(levels) > 1:
         samples.notes.append("heights above ground (agl) and above sea level (msl) are mixed, and taken as written")
     samples.notes += ignored("events other than locations", others)
-    return samples.movement(degrees=True, stay=True, hold=True).replace(duration=last)
+    movement = samples.movement(degrees=True, stay=True, hold=True)
+    everyone = ["nem:0 is read as one host, although to EMANE it means all NEMs"] * ("0" in movement.names)
+    return movement.replace(duration=last, notes=(*movement.notes, *everyone))
 
 
 def _write(movement: Movement, target: Target) -> Files:

@@ -80,7 +80,8 @@ def _read_glomosim(source: Source) -> Movement:
         samples.notes.append("this file has only starting positions; for the movement, read the .glomo_mobility file")
     elif not _placement(source.path):
         samples.notes.append("found no .glomo_nodes file with starting positions next to it")
-    return _with_tail(samples.movement(stay=True))
+    found = _with_tail(samples.movement(stay=True))
+    return found.replace(notes=(*found.notes, *tail.cut_off(found.names, found.trajectories, found.duration)))
 
 
 def _with_tail(movement: Movement) -> Movement:
@@ -93,9 +94,12 @@ def _read_wiseml(source: Source) -> Movement:
     previous = time = 0.0
     latest: dict[str, tuple[float, list[float]]] = {}
     steps, waits, linear = set[float](), 0, False
+    parts = set[tuple[str, str | None]]()
     events = elements(path, _WISEML, samples.unread, fragment=True, doubts=samples.notes)
-    for record in records(events, ("timestamp", "node", "interpolation", *_WISEML_UNITS), ("x", "y", "z")):
+    for record in records(events, ("timestamp", "node", "interpolation", *_WISEML_UNITS), ("position", *"xyz")):
         element, line = record.element, record.line
+        if element.parent and element.parent.tag in ("trace", "scenario"):
+            parts.add((element.parent.tag, element.parent.attributes.get("id")))
         if record.tag == "timestamp":
             if (now := element.number()) < time and latest:
                 raise TraceError(path, line, f"found time {now:.15g} after {time:.15g}; put the timestamps in order")
@@ -117,6 +121,10 @@ def _read_wiseml(source: Source) -> Movement:
                 )
         elif element.text.lower() != _WISEML_UNITS[record.tag]:
             raise TraceError(path, line, f"found {quoted(element.text)}; expected {_WISEML_UNITS[record.tag]}")
+    if len(parts) > 1:
+        samples.notes.append(
+            f"its {len(parts)} <trace> and <scenario> elements are read as one; keep one if they differ"
+        )
     samples.notes += _between_timestamps(steps, waits, linear)
     return samples.movement(stay=True).replace(duration=time)
 

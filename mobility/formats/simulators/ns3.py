@@ -39,12 +39,14 @@ class _Course(NamedTuple):
 
 def _read(source: Source) -> Movement:
     path, samples, courses, jumps, late = source.path, Samples(source), dict[str, _Course](), 0, 0
+    latest, back = 0.0, list[int]()  # s; lines that are earlier than the one before
     for line, text in lines(path, samples):
         if not (match := _LINE.fullmatch(text)):
             raise unexpected(path, line, "now=+0ns node=0 pos=x:y:z vel=x:y:z")
         time, host = round(number(path, line, match[1], _NS), 9), match[2]
         values = numbers(path, line, match.groups()[2:])
         course, before = _Course(line, time, values[:3], values[3:]), courses.get(host)
+        back, latest = back or [line] * (time < latest and bool(courses)), time
         if before is None:
             late += time > 0
         elif time < before.time:
@@ -63,6 +65,11 @@ def _read(source: Source) -> Movement:
         samples.notes.append(
             f"hosts with a velocity ({moving}) stand still, because the trace ends with its last course change, at 0 "
             "s; add a line with a host's position at the end"
+        )
+    if back:
+        samples.notes.append(
+            f"the times start over in line {back[0]}, but ns-3 logs in order of time: if several logs were joined, "
+            "they are played at once, and hosts keep their last velocity until the longest one ends"
         )
     if late:
         samples.notes.append(f"hosts whose first course change is after 0 s ({late}) wait at its position until then")

@@ -1,0 +1,51 @@
+"""Host names that may not stand for one host each."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+import unicodedata
+from contextlib import suppress
+from pathlib import Path
+
+from mobility.formats.values import quoted
+from mobility.movement import Movement
+from mobility.textfile import TraceError
+
+_NOBODY = re.compile(r"-\d+|n/?a|nan|null|none|unknown|nobody|f{12}")
+_ROUNDED = re.compile(r"\d(?:[.,](\d+)[Ee]|E)\+(\d\d\d?)")  # decimals and exponent; R writes 100000 as 1e+05
+_SEPARATORS = re.compile(r"""[\s:._'"-]+""")
+_ADDRESS = re.compile(r"[0-9a-f]{12,}")  # MAC, IPv6, UUID
+
+
+def notes(path: Path, movement: Movement) -> list[str]:
+    """Notes if two hosts may be one, or one may be several or none. Raises TraceError for an unprintable name."""
+    spellings, found = dict[str, str](), dict[str, str]()
+    for name in (*movement.names, *movement.unplaced):
+        if not name.isprintable():
+            raise TraceError(path, None, f"found host {quoted(name)}; expected printable characters")
+        if (other := spellings.setdefault(plain := _plain(name), name)) != name:
+            both = f"{quoted(other)} and {quoted(name)}"
+            found.setdefault("two", f"{both} are two hosts; if they are one, spell them alike")
+        if _NOBODY.fullmatch(plain):
+            cure = "if it stands for nobody or for unknown devices, remove its records"
+            found.setdefault("none", f"{quoted(name)} is one host, and relays like any other; {cure}")
+        if (match := _ROUNDED.fullmatch(name)) and len(match[1] or "") < int(match[2]):
+            cure = "if a spreadsheet or a script rounded several ids to it, export them as text"
+            found.setdefault("several", f"{quoted(name)} is one host; {cure}")
+    return list(found.values())
+
+
+def _plain(name: str) -> str:
+    """A name without what programs write differently: case, separators, quotes and leading zeros."""
+    name = unicodedata.normalize("NFKC", name).casefold()
+    if whole := re.fullmatch(r"(-?)0*(\d+)(?:\.0+)?", name):
+        return whole[1] + whole[2]
+    with suppress(ValueError):
+        name = ipaddress.IPv6Address(name).exploded if ":" in name else name
+    groups = list(filter(None, _SEPARATORS.split(name)))
+    address = "".join(group.zfill(2) for group in groups)  # macOS leaves out a byte's leading zero
+    if _ADDRESS.fullmatch(address) and not any(len(group) > 1 and len(group) % 2 for group in groups):
+        return address.lstrip("0") or "nobody"
+    name = re.sub(r"(?<!\d) | (?!\d)", "", " ".join(groups))  # 1.10 is not 11.0
+    return re.sub(r"\A(\D*)0+(?=\d+\D*\Z)", r"\1", name)
