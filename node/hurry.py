@@ -5,6 +5,10 @@ link can be as slow, and copies would choke it. But its radio keeps the order, a
 
 So a sender whose messages wait broadcasts a CLAIM, once per window. Unicasts that come long after it count as missing
 (`copies`). The far end answers with an ACK by broadcast, because he can hold back acknowledgements, too.
+
+Copies help only what is still to be sent. After a burst, he could hold back the whole window, and each timeout would
+repeat just one datagram of it. So the sender repeats the last message, whose acknowledgement shows all that is missing
+(the tail loss probe of RFC 8985).
 """
 
 from __future__ import annotations
@@ -38,6 +42,13 @@ class Hurry:
             self._station.broadcast(wire.Claim(channel.far, channel.link.nonce, channel.floor))
         elif channel.queue:
             channel.claim_timer = self._env.call_later(left, partial(self._look, channel))
+
+    def acknowledged(self, channel: Channel) -> None:
+        """An ACK has put off the timeout. Repeat the last message if it is overdue, and nothing else will follow it."""
+        if self._station.keyed and len(channel.flights) > 1 and not channel.queue and not channel.lost:
+            last = next(reversed(channel.flights.values()))
+            if last.tries == 1 and self._env.now() - last.first_at >= self._station.config.rto_max:
+                channel.lost.append(last)
 
     def _look(self, channel: Channel) -> None:
         channel.claim_timer = None

@@ -249,8 +249,6 @@ class Links:
                 continue
             if channel.lost:
                 for flight in channel.take_lost():
-                    if flight.tries > flight.broadcast:  # a broadcast that was missed says nothing about unicasts
-                        self._station.repeating(channel.far)
                     self._put(outgoing, [(channel, flight)])
             if channel.queue:
                 for flight in channel.take():
@@ -321,6 +319,8 @@ class Links:
             batch.append(message)
             room -= size
             for channel, flight in group:
+                if flight.tries > flight.broadcast:  # a broadcast that was missed says nothing about unicasts
+                    self._station.repeating(channel.far)
                 channel.transmitted(flight, now, len(group) > 1)
         self._hand_over(addressees, batch)
 
@@ -585,6 +585,7 @@ class Links:
             self._fail(channel, "overflow")
         elif channel.acknowledged(message.expected, message.beyond, self._env.now()):
             self._station.answered(channel.far, channel.unicast_at)
+            self._hurry.acknowledged(channel)
             if channel.lost or channel.queue:
                 self._wake(channel)
             else:

@@ -102,6 +102,20 @@ def test_a_stranger_who_is_never_late_lets_several_windows_a_second_pass(pairs):
     assert world.longest_delay(200, 3) < 1.0 and not world.kinds("link_lost")
 
 
+@pytest.mark.parametrize("passed_on", ["nothing", "one by one", "the last"])
+def test_a_burst_that_nothing_follows_does_not_arrive_one_datagram_per_timeout(passed_on):
+    """From a child, which has no LEADER to send."""
+    world = Slowed(publisher=1)
+    held = world.drip(1, 0) if passed_on == "one by one" else world.divert(1, 0)
+    for _ in range(30):
+        world.publish(1, kind="a", text="x" * 900)
+    world.run(0.04)
+    if passed_on == "the last":
+        held.pop()()
+    world.run(1.5)
+    assert len(world.got(0)) == 30 and not world.kinds("link_lost")
+
+
 def test_an_honest_link_that_is_full_repeats_nothing_and_sends_one_claim_for_a_window():
     world = Slowed()
     world.sim.medium._rates[False] = world.sim.medium._rates[True]
