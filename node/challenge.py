@@ -48,7 +48,7 @@ STANDS = 3  # beacon intervals of silence before a life gives way to the twin th
 NONCE_BYTES = 8
 NONCE_ASKED, NONCE_LASTS = 3.0, 5.0  # s for which one nonce is sent; for which it may come back
 PAUSE_FIRST, PAUSE_LAST = 0.25, 2.0  # s between two challenges to one id at one source; it doubles
-REPLY_PAUSE = 0.1  # s between two replies to one life
+REPLY_PAUSE = 0.1  # s between two replies to one life; on average, once it is proven
 CALL_PAUSE = 1.0  # s between two calls that stand in for refused challenges
 # Challenges at once and per second, to all proven lives and to all others; replies likewise. A unicast to a recorded
 # sender is never acknowledged, so the radio repeats it, and many of them would block our own queue.
@@ -79,6 +79,8 @@ class _Life:
     counter: int  # likewise
     proved_at: float
     heard_at: float
+    # A stranger can hold challenges back, and play them just before a true one. But no more than the window holds.
+    replies: Bucket = field(default_factory=lambda: Bucket(WINDOW, 1 / REPLY_PAUSE, -math.inf))
     seen: int = _MASK  # bit i: `counter - i` has come, or is older than the proof
     wary_until: float = -math.inf  # a member has forged its counter
     called: tuple[wire.Reply, float] | None = None  # the reply to its latest call of its own, and when that came
@@ -136,8 +138,7 @@ class Challenges:
         self._nonces = blake2s(env.random.randbytes(16), key=key.secret, digest_size=NONCE_BYTES, person=b"nonce")
         self._lives: Memory[NodeId, _Life] = Memory(REMEMBERED)
         self._questions: Memory[tuple[NodeId, bytes], _Question] = Memory(REMEMBERED)
-        # by the challenger and whether it was proven: the challenge's counter, and when
-        self._answered: Memory[tuple[Peer, bool], tuple[int, float]] = Memory(REMEMBERED)
+        self._answered: Memory[Peer, tuple[int, float]] = Memory(REMEMBERED)  # unproven challenges: counter, and when
         self._recorded: Memory[NodeId | str, float] = Memory(REMEMBERED)
         self._rates = {(what, proven): Bucket(*RATES[proven], env.now()) for what in _RATED for proven in RATES}
         self._call = _Call(None, env.now())
@@ -178,7 +179,7 @@ class Challenges:
         life = self._heard_lately(sender)
         if life is not None and self._is_proven(life) and not self._is_disputed(life, counter, source):
             return life.is_new(counter, source)
-        if first is None or first == wire.Challenge.code and self._is_unanswered(sender, counter, False):
+        if first is None or first == wire.Challenge.code and self._is_unanswered(sender, counter):
             return True
         question = self._questions.get((sender.node, source))
         nonces = self._call.nonce, question and question.nonce
@@ -198,7 +199,7 @@ class Challenges:
         proves = any(type(one) is wire.Reply and self._awaits(sender.node, source, one.nonce) for one in messages)
         asks = any(type(one) is wire.Challenge for one in messages) and type(messages[0]) in _HANDSHAKE
         asks = asks and (life is None or counter <= life.counter)
-        if proves or asks and self._is_unanswered(sender, counter, False) or self._would_ask(sender.node, source):
+        if proves or asks and self._is_unanswered(sender, counter) or self._would_ask(sender.node, source):
             return None
         return "unproven" if life is None else "stale"
 
@@ -314,7 +315,7 @@ class Challenges:
         if again or riding and self._beacon is not None and self._interval < NONCE_ASKED:
             self._owe(sender, reply)
             return []
-        if not self._is_unanswered(sender, counter, proven) or not self._has_paused(sender, counter, proven):
+        if not self._may_answer(sender, counter, proven):
             return []
         if not self._within_rate("replies", proven):
             disputed = not proven and (life := self._heard_lately(sender)) is not None and self._is_proven(life)
@@ -444,20 +445,24 @@ class Challenges:
         self._nonces.update(b"\0")
         return self._nonces.digest()
 
-    def _is_unanswered(self, sender: Peer, counter: int, proven: bool) -> bool:
-        """A challenge is answered once, so that replaying it cannot use up the replies of its sender. Its counter
-        is not believed for ever, because a member may have forged it. The window has judged a proven one."""
-        now = self._env.now()
-        latest, at = self._answered.get((sender, proven), (-1, -math.inf))
-        answered = not proven and counter <= latest and now - at <= QUIET * self._interval
-        return not answered
+    def _may_answer(self, sender: Peer, counter: int, proven: bool) -> bool:
+        """Note a challenge; whether it may be answered now. The window has judged a proven one."""
+        if proven:
+            return self._lives[sender.node].replies.take(1, self._env.now())
+        return self._is_unanswered(sender, counter) and self._has_paused(sender, counter)
 
-    def _has_paused(self, sender: Peer, counter: int, proven: bool) -> bool:
-        """Note a challenge; whether it may be answered now. If not, it still makes all earlier ones worthless.
-        Otherwise a stranger could play an earlier one just before each true one, and keep the true one for later."""
-        now, (_, at) = self._env.now(), self._answered.get((sender, proven), (-1, -math.inf))
+    def _is_unanswered(self, sender: Peer, counter: int) -> bool:
+        """A challenge is answered once, so that replaying it cannot use up the replies of its sender. Its counter
+        is not believed for ever, because a member may have forged it."""
+        latest, at = self._answered.get(sender, (-1, -math.inf))
+        return counter > latest or self._env.now() - at > QUIET * self._interval
+
+    def _has_paused(self, sender: Peer, counter: int) -> bool:
+        """A challenge that comes too soon still makes all earlier ones worthless. Otherwise a stranger could play an
+        earlier one just before each true one, and keep the true one for later."""
+        now, (_, at) = self._env.now(), self._answered.get(sender, (-1, -math.inf))
         paused = now - at >= REPLY_PAUSE
-        self._answered.remember((sender, proven), (counter, now if paused else at))
+        self._answered.remember(sender, (counter, now if paused else at))
         return paused
 
     def _within_rate(self, what: str, proven: bool) -> bool:

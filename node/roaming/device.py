@@ -37,6 +37,8 @@ from node.station import Decode, Station
 
 HOLDERS = 8  # brokers that may hold events for this device
 ASK_WAITS = (0.05, 0.1, 0.2, 0.4)  # s for the answer to each KNOCK, and then to each ATTACH
+# The same with a group key. If a stranger diverts the broker's first challenge, its second answers the fourth KNOCK.
+KEYED_WAITS = (0.05, 0.1, 0.2, 0.2, 0.2)
 LEAVE_WAITS = (0.05, 0.1)  # s for the answer to each MOVE_OUT but the last
 
 
@@ -312,11 +314,12 @@ class Device:
     def _ask_again(self, at: Attachment, request: wire.Message) -> None:
         if self._at is not at or at.phase is not Phase.ASKING or request is not at.request:
             return
-        if at.tries == len(ASK_WAITS):
+        waits = KEYED_WAITS if self.station.keyed else ASK_WAITS
+        if at.tries == len(waits):
             self._beacons.bar(at.broker.node)
             self._end(at)
             return
-        wait = ASK_WAITS[at.tries] * self.env.random.uniform(0.85, 1.15)
+        wait = waits[at.tries] * self.env.random.uniform(0.85, 1.15)
         at.tries += 1
         self._say(at.broker.node, request, at.tries > 1)
         self.env.call_later(wait, lambda: self._ask_again(at, request))

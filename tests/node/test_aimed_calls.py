@@ -72,7 +72,6 @@ def test_a_device_that_has_left_out_its_replies_in_a_crowd_attaches_at_its_first
     world.hear(DEVICE, [2])
     world.run(1.0)
     device.station._challenges._crowds = lambda: 20.0
-    device.station._challenges._answered[broker.me, True] = 0, world.clock.now()
     del broker.station._challenges._lives[DEVICE]
     recordings(world, [2], wire.Reset(1), 500)
     world.diverted = {(DEVICE, 2)}
@@ -110,3 +109,48 @@ def test_a_recorded_call_does_not_replace_the_reply_that_waits_for_a_beacon():
         other.datagram_received(wire.encode(caller.me, number, messages, wire.Seal(OLD, source)), None, source)
     other.station.broadcast(wire.Beat(1, 1))
     assert world.sent(3, wire.Reply, mark, unicast=False) == [wire.Reply(b"riding..")]
+
+
+def knocking_with_diverted_handshakes(held_back: int) -> float:
+    """For how long (s) a device asks a broker that has forgotten it, up to 2 s. A stranger diverts challenges and
+    replies. He has held back so many of the broker's, and plays them just before the first that has a copy."""
+    world, held = Diverted(), []
+    device, broker = (world.sim.brokers[host] for host in (DEVICE, 2))
+    device.move_out()
+    world.hear(DEVICE, [2])
+    world.run(5.0)
+    del broker.station._challenges._lives[DEVICE]
+    world.diverted, world.forwards = {(2, DEVICE)}, held.append
+    for number in range(held_back):
+        broker.station.unicast(DEVICE, wire.Challenge(bytes([number]) * 8))
+    world.diverted = {(2, DEVICE), (DEVICE, 2)}
+    world.forwards = lambda one: type(wire.decode(one, True).messages[0]) not in (wire.Challenge, wire.Reply)
+    broadcast = broker.station.env.broadcast
+
+    def preceded(datagram: bytes) -> None:
+        while held and wire.flags_of(datagram) & wire.COPY:
+            device.datagram_received(held.pop(0), None, world.sim.sources[2])
+        broadcast(datagram)
+
+    broker.station.env.broadcast, began = preceded, world.clock.now()
+    device.move_in()
+    while device.broker is None and world.clock.now() < began + 2.0:
+        world.run(0.05)
+    return world.clock.now() - began
+
+
+@pytest.mark.parametrize("held_back", [0, 1, 40])
+def test_diverted_and_held_challenges_do_not_spoil_an_attempt_of_a_device(held_back):
+    """Each failure would double its pause, and the broker would forget the device meanwhile."""
+    assert knocking_with_diverted_handshakes(held_back) < 1.2
+
+
+def test_a_proven_life_gets_a_window_of_replies_at_once_and_then_ten_a_second():
+    world = Diverted()
+    mark, asker = len(world.tape), world.sim.brokers[2].station
+    for _ in range(200):
+        asker.unicast(3, wire.Challenge(bytes(8)))
+        world.run(0.005)
+    own = [wire.decode(one, True) for host, one in world.tape[mark:] if host == 3]
+    replies = {one.counter for one in own if type(one.messages[0]) is wire.Reply}  # a copy has its unicast's
+    assert challenge.WINDOW <= len(replies) <= challenge.WINDOW + 11
