@@ -39,6 +39,7 @@ from node.window import slid
 
 REMEMBERED = 1024  # entries of each table; more than a node has partners
 WINDOW = 64  # counters behind the newest that are still told apart
+OVERTAKEN = 1.0  # s after which the window closes its gaps; twice that is less than the relay remembers a message
 QUIET = 20  # beacon intervals; longer than a neighbor or a device may be silent
 CALLED = 15.0  # s between two calls on beacons
 RENEWED, LASTS = 18.0, 30.0  # s after a proof: no call has renewed it, so we ask its sender alone; it ends
@@ -82,6 +83,7 @@ class _Life:
     # A stranger can hold challenges back, and play them just before a true one. But no more than the window holds.
     replies: Bucket = field(default_factory=lambda: Bucket(WINDOW, 1 / REPLY_PAUSE, -math.inf))
     seen: int = _MASK  # bit i: `counter - i` has come, or is older than the proof
+    mark: tuple[int, float] = 0, -math.inf  # its counter a while ago, and when
     wary_until: float = -math.inf  # a member has forged its counter
     called: tuple[wire.Reply, float] | None = None  # the reply to its latest call of its own, and when that came
     answered_at: float = -math.inf  # when such a call last had its reply at once
@@ -96,10 +98,14 @@ class _Life:
         return behind < 0 or behind < WINDOW and source == self.source and not self.seen >> behind & 1
 
     def accept(self, counter: int, source: bytes, now: float) -> None:
-        """Slide the window over a datagram that is new."""
+        """Slide the window over a datagram that is new. What was overtaken long ago no longer is: it has been
+        repeated, and a stranger could keep it until the repetition is forgotten."""
         window = slid(self.counter, self.seen, counter, _MASK)
         assert window is not None
         (self.counter, self.seen), self.source, self.heard_at = window, source, now
+        if now - self.mark[1] >= OVERTAKEN:
+            self.seen |= _MASK << min(max(self.counter - self.mark[0], 0), WINDOW) & _MASK
+            self.mark = self.counter, now
 
 
 @dataclass(slots=True)

@@ -9,8 +9,10 @@ from __future__ import annotations
 from node import wire
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
+from node.memory import Memory
 from node.trees import Surroundings
 
+UNANSWERED = 64  # brokers that are remembered as such
 MARGIN = 1e-6  # s added to a timeout, so that a message that takes exactly as long as it may is still in time
 
 
@@ -24,6 +26,7 @@ class Places:
         self.depths: dict[NodeId, int] = {}  # of the neighbors whose beacons say that they are in the tree
         self._started_at: set[NodeId] = set()  # in this round
         self._pointers = 0  # followed since the last start
+        self._unanswered: Memory[NodeId, bool] = Memory(UNANSWERED)  # whose latest answer did not come in time
         self._timer: Timer | None = None
 
     def start(self) -> None:
@@ -48,9 +51,16 @@ class Places:
     def _ask(self, node: NodeId) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._timer = self._env.call_later(2 * self._config.hop_delay_max + MARGIN, self.start)
+        self._timer = self._env.call_later(2 * self._config.hop_delay_max + MARGIN, lambda: self._overdue(node))
         self.asked = LinkId.between(self._station.me.node, node, self._env.random.getrandbits(32))
+        if self._unanswered.pop(node, False):
+            self._station.repeating(node)
         self._relay.send(node, wire.AskPlace(self.asked.nonce))
+
+    def _overdue(self, node: NodeId) -> None:
+        """Asking there again is a repetition. The channel of the answer may never last long enough to make one."""
+        self._unanswered.remember(node, True)
+        self.start()
 
     def pointer_received(self, sender: Peer, message: wire.Pointer) -> None:
         if self.asked != LinkId.between(self._station.me.node, sender.node, message.nonce):

@@ -9,6 +9,7 @@ from functools import partial
 import pytest
 
 from node import copies, wire
+from node.memory import LATELY
 from tests.node.roaming_world import World
 
 DATA, ACKS = (0, 1), (1, 0)  # who sends the diverted unicasts, and to whom
@@ -126,3 +127,34 @@ def test_an_honest_link_that_is_full_repeats_nothing_and_sends_one_claim_for_a_w
     sent = [row for _, host, _, fields in world.kinds("traffic") for row in fields["sent"] if host == 0]
     count = {kind: sum(row["messages"] for row in sent if row["type"] == kind) for kind in ("EVENT", "CLAIM")}
     assert len(world.got(1)) == count["EVENT"] == 160 and 0 < count["CLAIM"] <= 160 / 32
+
+
+def colored(takes: Callable[[wire.Message, Callable[[], object]], bool], **config: float) -> World:
+    """Two brokers of a colored tree have just started. The stranger gets each unicast with the call that passes it on,
+    and says whether he `takes` it."""
+    world = World(2, 0, delay=0.0, secret="emulated", tree="colored", strategy="colored", diameter=2, root=0, **config)
+
+    def heard(received: Callable[..., bool], datagram: bytes, *rest: object) -> bool:
+        unicast = wire.flags_of(datagram) & (wire.ADDRESSED | wire.COPY) == wire.ADDRESSED
+        pass_on = partial(received, datagram, *rest)
+        return not (unicast and takes(wire.decode(datagram, True).messages[0], pass_on)) and pass_on()
+
+    for node in world.sim.brokers:
+        node.datagram_received = partial(heard, node.datagram_received)
+    return world
+
+
+def test_a_place_is_found_although_each_request_ends_before_its_diverted_answer_is_repeated():
+    world = colored(lambda message, _: type(message) is wire.Data, hop_delay_max=0.1, seed=3)
+    world.run(4.0)
+    assert world.sim.brokers[1].tree_status().parent == 0
+
+
+def test_a_unicast_that_is_held_until_its_repetition_is_forgotten_does_not_count_again():
+    held = []
+    world = colored(lambda message, pass_on: type(message) is wire.Relay and not held.append(pass_on))
+    world.run(3.0 + LATELY)
+    world.records.clear()
+    assert held and not any([pass_on() for pass_on in held])
+    world.run(1.0)
+    assert not world.kinds("link_lost")
