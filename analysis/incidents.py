@@ -41,10 +41,11 @@ def _forged(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     )
 
 
-def _diverted(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+def _missing(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return (
-        f"{_names(table['node'], hosts)} kept missing unicasts of {_names(table['neighbor'], hosts)} while their "
-        "copies by broadcast arrived: somebody may have forged ARP or neighbor discovery"
+        f"{_names(table['node'], hosts)} kept missing unicasts of {_names(table['neighbor'], hosts)}, or got them "
+        "late, while broadcasts arrived: the radio was overloaded or weak, or somebody diverted them by forged ARP or "
+        "neighbor discovery; the nodes cannot tell which"
     )
 
 
@@ -165,7 +166,7 @@ def _slow_disks(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 _TELL = {
     "identity_conflict": _identities,
     "acknowledgement_forged": _forged,
-    "unicasts_missing": _diverted,
+    "unicasts_missing": _missing,
     "event_rejected": _rejected,
     "refused": _refused,
     "queue_overflow": _queues,

@@ -49,8 +49,8 @@ NOTES = [
     "two running nodes used one identity: h2 (id 2, boot epochs 1, 7; met by hosts h0, h1, 4 times)",
     "host h0 gave up a link once because of forged messages: events may have been lost on it without a "
     "record; use a group key",
-    "host h0 kept missing unicasts of host h1 while their copies by broadcast arrived: somebody may have forged ARP or "
-    "neighbor discovery",
+    "host h0 kept missing unicasts of host h1, or got them late, while broadcasts arrived: the radio was overloaded or "
+    "weak, or somebody diverted them by forged ARP or neighbor discovery; the nodes cannot tell which",
     "host h0 dropped events without a valid signature: unknown_signer (1); unless they were forged, give all nodes the "
     "same roster; the messages that brought them count as misrouted",
     "nodes refused something at a limit: event … of … bytes, to be flooded (limit 1150; 2 times at host h3), "
