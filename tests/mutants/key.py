@@ -23,7 +23,7 @@ MUTANTS = listed(
                 "due = life is None or now - life.proved_at >= RENEWED * self._pace",
                 "due = life is None",
             ),
-            ("a replayed challenge is answered", "return not answered", "return True"),
+            ("a replayed challenge is answered", "return counter > latest or", "return True or"),
             ("challenges have no pause", "if waited < question.pause:", "if False:"),
             ("no call for refused challenges", "self._station.broadcast(self._new_call())", "pass"),
             ("a call counts twice", " and node not in self._call.answered", ""),

@@ -155,6 +155,6 @@ def test_a_unicast_that_is_held_until_its_repetition_is_forgotten_does_not_count
     world = colored(lambda message, pass_on: type(message) is wire.Relay and not held.append(pass_on))
     world.run(3.0 + LATELY)
     world.records.clear()
-    assert held and not any([pass_on() for pass_on in held])
+    assert held and not any(pass_on() for pass_on in held)
     world.run(1.0)
     assert not world.kinds("link_lost")
