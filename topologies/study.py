@@ -146,6 +146,11 @@ def _settings(path: Path, written: Written, numbers: int) -> list[tuple[str, dic
         raise ScenarioError(
             [f"{path}: found {found}; give one of the two: [grid], or a table [[settings]] for each setting"]
         )
+    try:
+        for key in itertools.chain(written.grid or (), *(written.settings or ())):
+            file.names_of(key)
+    except ScenarioError as error:
+        raise ScenarioError([f"{path}: {error}"]) from None
     values = (
         _grid(path, written.grid, numbers) if written.grid is not None else _list(path, written.settings or [], numbers)
     )

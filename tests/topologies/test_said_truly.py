@@ -309,6 +309,11 @@ def test_a_key_that_a_file_would_need_quotes_for_needs_them_in_set(key):
         assignments([f"{key}=31"], "")
 
 
+def test_a_study_names_its_file_for_such_a_key(park):
+    with pytest.raises(topologies.ScenarioError, match='study.toml: found the key "a b"'):
+        of_study(park, 'seeds = "1-2"\n[grid]\n"a b" = [1]')
+
+
 def test_a_thousands_comma_makes_no_seed(park):
     with pytest.raises(UserError, match="with a leading zero"):
         run_command._seeds(parsed(run_command, park, "--seeds", "1-1,000"))
