@@ -1,8 +1,8 @@
 """The pace at which a node takes messages in, if each causes much work for devices or links (docs/security.md).
 
 Anyone can attach under 256 ids, and one datagram can bring dozens of events, or of requests for a device's buffer. So
-deliveries to devices, handoffs and events for a crowd of links share a budget per instant. Once it is spent, a channel
-pauses (links.py), and what comes beside the channels waits here.
+deliveries to devices, handoffs and whatever may go on to a crowd of links share a budget per instant. Once it is spent,
+a channel pauses (links.py), and what comes beside the channels waits here.
 """
 
 from __future__ import annotations
@@ -32,6 +32,11 @@ class Intake:
         """An event went into the queues of so many links."""
         if links > FEW_LINKS:
             self.spend(LINK * links)
+
+    def changed(self, links: int) -> None:
+        """Another message may have to be passed on, which takes twice as long."""
+        if links > FEW_LINKS:
+            self.spend(2 * LINK * links)
 
     def spend(self, steps: int) -> None:
         now = self._env.now()

@@ -525,6 +525,7 @@ class Links:
         """Others are told because of this message; what follows it may have to wait."""
         allowance = self._allowance(channel)
         allowance.charge(message, self._env.now())
+        self.intake.changed(len(self._links))
         self._pause(channel, allowance)
 
     def _allowance(self, channel: Channel) -> Allowance:
@@ -538,9 +539,8 @@ class Links:
         wait, breath = allowance.wait(now), allowance.breath(now)
         if (wait or breath) and not channel.paused:
             channel.paused = True
-            channel.pause_timer = self._resuming.call_later(
-                max(wait, breath), lambda: self._resume(channel, allowance, wait)
-            )
+            resume = partial(self._resume, channel, allowance, wait)
+            channel.pause_timer = self._resuming.call_later(max(wait, breath), resume)
 
     def _resume(self, channel: Channel, allowance: Allowance, waited: float) -> None:
         channel.pause_timer = None

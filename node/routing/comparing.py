@@ -25,6 +25,7 @@ class Forwarding(Protocol):
     table: SubscriptionTable
     holding: Holding
     links: dict[LinkId, Told]
+    audience: dict[LinkId, Told]  # those of them that changes are told to
 
     def is_wanted(self, link: LinkId, key: FilterHash) -> bool: ...
     def is_held(self, link: LinkId, key: FilterHash) -> bool: ...

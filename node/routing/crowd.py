@@ -44,8 +44,8 @@ class Crowd:
 
     def to_tell(self, routing: Forwarding, hop: Hop, since: float | None) -> Iterable[tuple[LinkId, Told]]:
         """The links to visit now because the hop wants a filter: all, or none."""
-        if self._has_time(len(routing.links)):
-            return routing.links.items()
+        if self._has_time(len(routing.audience)):
+            return routing.audience.items()
         self._adding[hop] = None
         if since is not None:
             self._since = since if self._since is None else min(since, self._since)
@@ -53,8 +53,8 @@ class Crowd:
 
     def to_withdraw(self, routing: Forwarding, hop: Hop, key: FilterHash) -> Iterable[tuple[LinkId, Told]]:
         """Likewise, because the last hop has given the filter up."""
-        if self._has_time(len(routing.links)):
-            return routing.links.items()
+        if self._has_time(len(routing.audience)):
+            return routing.audience.items()
         for link in routing.holding.back:
             if link != hop:
                 routing.holding.no_more_wanted(link, key)
@@ -66,7 +66,7 @@ class Crowd:
             return
         adding, since, now = self._adding, self._since, self._env.now()
         self._changed, self._adding, self._since = False, {}, None
-        for link, state in routing.links.items():
+        for link, state in routing.audience.items():
             news = not state.shut and SUBJECT not in state.backlog
             if news:
                 state.backlog.queue(SUBJECT, Comparing(routing, link, state).follow())

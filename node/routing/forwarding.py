@@ -25,13 +25,13 @@ from node.filters import Filter, weight
 from node.filters.candidates import Candidates
 from node.ids import LinkId, NodeId
 from node.reconcile import EVERYTHING, Everything
-from node.routing import leftovers
 from node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Spent, Unlimited
 from node.routing.comparing import Comparing, Question
 from node.routing.crowd import Crowd
 from node.routing.differences import differences
 from node.routing.discarding import take_apart
 from node.routing.holding import Holding
+from node.routing.leftovers import Leftovers
 from node.routing.merged import MergedTold
 from node.routing.refreshing import Refreshing, Subscriptions
 from node.routing.replaying import Replaying
@@ -63,7 +63,8 @@ class SubscriptionForwarding(Replaying):
             self.table.cover = Candidates()
         self._slices_links = around.slices_links
         self.budget = Budget(self._env)
-        self._crowd = Crowd(self._env, around.slices_links)
+        self.audience = self.links  # the links that changes are told to
+        self._crowd, self._leftovers = Crowd(self._env, around.slices_links), Leftovers(self._env, around.slices_links)
         self._behind: dict[LinkId, Told] = {}  # the links that wait for a slice, in turn
         self._removals = Backlog()  # of the entries of lost links
         self.at_once = Budget(self._env)  # for entries that are withdrawn; the rest are retired
@@ -570,9 +571,8 @@ class SubscriptionForwarding(Replaying):
     def flush(self) -> None:
         """Send every link its difference: SUB before UNSUB, and equal ones as one message to several."""
         self.unsent.update(self._crowd.settle(self))
-        if self.table.left > leftovers.LEFT and self._slices_links:
-            self.unsent.update(leftovers.purge(self, self._env.now()))
-        for link in self.room.turning(self.links, self.links, lambda: any(one.backlog for one in self.links.values())):
+        self.unsent.update(self._leftovers.purge(self))
+        for link in self.room.turning(self.audience, lambda: any(one.backlog for one in self.links.values())):
             state = self.unsent[link] = self.links[link]
             if state.shut:
                 state.shut = False
@@ -581,7 +581,7 @@ class SubscriptionForwarding(Replaying):
                 state.shut_down(self._env.now(), state.missed_since if self.holds_back(link) else None)
         if self.unsent:
             self._send_unsent()
-        if self._slicing is None and (self._behind or self._removals or self.table.leaving):
+        if self._slicing is None and (self._behind or self._removals or self.table.leaving or self._leftovers.due):
             self._slicing = self._env.call_later(PAUSE, self._slice)
 
     def _send_unsent(self) -> None:

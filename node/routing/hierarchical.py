@@ -14,7 +14,6 @@ from node.event import AnyEvent
 from node.filters import Filter, parse
 from node.ids import LinkId
 from node.reconcile import Everything
-from node.routing.crowd import Crowd
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.strategy import Surroundings
 from node.routing.table import FilterHash
@@ -29,7 +28,7 @@ class HierarchicalForwarding(SubscriptionForwarding):
     def __init__(self, around: Surroundings) -> None:
         super().__init__(around)
         self._tree = around.tree
-        self._crowd = Crowd(self._env, False)  # only the parent is told
+        self.audience = {}
         self._parent: int | None = None
 
     def tree_changed(self) -> None:
@@ -37,17 +36,32 @@ class HierarchicalForwarding(SubscriptionForwarding):
         if parent == self._parent:
             return
         self._parent = parent
+        self._find_audience()
         for link, state in self.links.items():
             if link.far_end(self._me) == parent:
                 self._tell_wanted(link, state, [key for key, _ in self.table])
             else:
+                if state.shut:
+                    state.shut, self.unsent[link] = False, state
                 self._withdraw_unwanted(("former parent", link), [link], list(state.filters))
         self.flush()
         self._replay_up()
 
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
         super().add_link(link, held)
+        self._find_audience()
         self._replay_up()
+
+    def add_planned_link(self, link: LinkId) -> None:
+        super().add_planned_link(link)
+        self._find_audience()
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        self.audience.pop(link, None)
+        super().remove_link(link, keep)
+
+    def _find_audience(self) -> None:
+        self.audience = {link: state for link, state in self.links.items() if link.far_end(self._me) == self._parent}
 
     def _replay_up(self) -> None:
         """All events go to the parent, whatever it asks for: it lacks what went nowhere while there was no link to
@@ -58,7 +72,7 @@ class HierarchicalForwarding(SubscriptionForwarding):
 
     def _up(self) -> LinkId | None:
         """The link to the parent."""
-        return next((link for link in self.links if link.far_end(self._me) == self._parent), None)
+        return next(iter(self.audience), None)
 
     def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
         return link.far_end(self._me) == self._parent and super().is_wanted(link, key)

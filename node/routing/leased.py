@@ -5,7 +5,8 @@ over each link. A lease has no duration or timestamp that could be corrupted: it
 broker's clock. An entry that expires is withdrawn from the neighbors like any other.
 
 Work that grows with the table is done in slices (backlog.py). Comparisons have a budget of their own, so that they
-never hold up renewals or expiry.
+never hold up renewals or expiry. So have the visits to links beyond a few: a link that an input has no time for notes
+what has changed, and catches up in slices.
 """
 
 from __future__ import annotations
@@ -27,9 +28,10 @@ from node.routing.leases import Leases
 from node.routing.refreshing import Refreshing, Subscriptions
 from node.routing.renewals import CoveringRenewals, Renewals
 from node.routing.replaying import Replaying
+from node.routing.room import SERVED
 from node.routing.simple import Owners
 from node.routing.strategy import Surroundings
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
+from node.routing.table import MAX_FILTERS_PER_LINK, MAX_PART, FilterHash, Hop, parts
 from node.routing.told import UMBRELLA, Told
 
 
@@ -46,6 +48,7 @@ class Leased(Replaying):
         self._budget = Budget(self._env)
         self._upkeep = Budget(self._env) if around.slices_links else Unlimited(self._env)
         self._at_once = type(self._upkeep)(self._env)  # for UNSUBs
+        self._visits = type(self._upkeep)(self._env)
         self._removals = Backlog()  # of the entries that have expired or lost their link
         self._removed: list[FilterHash] = []  # in this input
         self._refreshing = Refreshing(self._env, self._subscribe, self.renewals, around.slices_links)
@@ -120,7 +123,7 @@ class Leased(Replaying):
         owners = self._owners
         self._renew([(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions])
         if surplus := self.table.surplus(self.leases.ending):
-            self._gone([key for hop, key in surplus if self.leases.remove(hop, key)])
+            self._pass_on([key for hop, key in surplus if self.leases.remove(hop, key)])
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
         self.unsubscribe_all(client, [key])
@@ -166,21 +169,37 @@ class Leased(Replaying):
     # ---- entries are renewed, removed, or expire --------------------------------------------------
     def _renew(self, entries: Collection[tuple[Hop, Filter]], since: float | None = None) -> None:
         new = [wanted.hash for hop, wanted in entries if self.leases.renew(hop, wanted)]
-        for link, renewals in self.renewals.items():
-            if new:
-                renewals.changed(new)
-            for hop, wanted in entries:
-                if hop != link:
-                    renewals.renewed(wanted, since)
-            if new:
-                renewals.settle(new)
+        hops, filters = {hop for hop, _ in entries}, [wanted for _, wanted in entries]
+        self._pass_on(new, filters, since, hops)
+
+    def _pass_on(
+        self,
+        changed: Collection[FilterHash],
+        renewed: Collection[Filter] = (),
+        since: float | None = None,
+        hops: Collection[Hop] = (),
+    ) -> None:
+        """Entries with the ids `changed` came or went. `hops`, one link or some clients, have renewed filters."""
+        changes = max(len(changed), len(renewed))
+        few = FEW if changes <= MAX_PART else 0
+        for place, (link, renewals) in enumerate(self.renewals.items() if changes else ()):
+            if self.links[link].shut:
+                if since is not None and link not in hops:
+                    self.links[link].shelter(self._env.now(), since)
+            elif not renewals.due and (place < few or self._visits.allows(VISIT * changes)):
+                renewals.follow(changed, () if link in hops else renewed, since)
+            elif not renewed:
+                renewals.put_off_withdrawals(changed)
+            elif link not in hops:
+                renewals.put_off_renewals(renewed, bool(changed), since)
         self._flush()
 
     def _remove(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
         """What is too much for this input ends like an expired entry. Not so a program's: only links and devices
         sort out the events that they get meanwhile."""
         own, gone = self.table.filters_of(hop), []
-        may_wait, visits = not isinstance(hop, str) or hop.startswith(PREFIX), VISIT * max(len(self.renewals) - FEW, 0)
+        may_wait = not isinstance(hop, str) or hop.startswith(PREFIX)
+        visits = VISIT * max(self._served() - FEW, 0)
         for key in keys:
             if key in own and may_wait and not self._at_once.allows(weight(own[key]) + visits):
                 self.leases.end(hop, [key])
@@ -188,7 +207,10 @@ class Leased(Replaying):
                     self._removals.queue(None, self._removing())
             elif self.leases.remove(hop, key):
                 gone.append(key)
-        self._gone(gone)
+        self._pass_on(gone)
+
+    def _served(self) -> int:
+        return min(len(self.renewals), SERVED)
 
     def _overrun(self) -> None:
         self.leases.overrun()
@@ -200,7 +222,7 @@ class Leased(Replaying):
             self._removals.queue(None, self._removing())
         self._removals.advance(self._upkeep)
         removed, self._removed = self._removed, []
-        self._gone(removed)
+        self._pass_on(removed)
 
     def _removing(self) -> Job:
         while self.leases.ending:
@@ -211,19 +233,12 @@ class Leased(Replaying):
                 if ended is not None:
                     self.leases.remove(hop, key)
                     self._removed.append(key)
-                yield 1 if ended is None else sending(ended) * (2 + len(self.renewals))
+                yield 1 if ended is None else sending(ended) * (2 + self._served())
             del self.leases.ending[hop]
             if keys:  # more have ended meanwhile; the other hops come first
                 self.leases.ending[hop] = keys
             elif not isinstance(hop, str):
                 self.table.lost.discard(hop)
-
-    def _gone(self, keys: Collection[FilterHash]) -> None:
-        if keys:
-            for renewals in self.renewals.values():
-                renewals.changed(keys)
-                renewals.settle(keys)
-        self._flush()
 
     def _next_round(self) -> None:
         for renewals in self.renewals.values():
@@ -254,7 +269,7 @@ class Leased(Replaying):
 
     def _flush(self) -> None:
         """Send what is due on each link, subscriptions before withdrawals."""
-        for link in self.room.turning(self.renewals, self.links, self._is_busy):
+        for link in self.room.turning({link: self.links[link] for link in self.renewals}, self._is_busy):
             self._shut_or_open(link, self.links[link])
         for link, told in self.links.items():
             if told.again or told.to_sub:

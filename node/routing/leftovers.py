@@ -1,34 +1,61 @@
 """Filters that have left the table, but that links still hold because their withdrawal waits (docs/security.md).
 
 Each link that is behind can hold others, and no limit of room.py counts them. So once many have left, all links give
-them up at once. Nothing else is withdrawn, or neighbors could keep each other doing this.
+them up, whatever their pace. Nothing else is withdrawn, or neighbors could keep each other doing this. Each input does
+a share of that, so a member who sends faster also speeds it up.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain, islice
 
+from node.environment import Runtime
 from node.ids import LinkId
+from node.routing.backlog import Budget
 from node.routing.comparing import Comparing, Forwarding
 from node.routing.crowd import SUBJECT
 from node.routing.told import Told
 
 LEFT = 48 << 20  # footprint of the filters that leave a table between two purges
+PORTION, WITHDRAWAL = 256, 16  # filters that a link gives up at a time; steps for each
 
 
-def purge(routing: Forwarding, now: float) -> Iterator[tuple[LinkId, Told]]:
-    """Yields the links that have something to send. A withdrawn filter may have covered others, so the umbrella stands
-    in until these are told."""
-    routing.table.left, hops_of = 0, routing.table.hops_of
-    for link, state in routing.links.items():
-        gone = [key for key in (*state.filters, *state.excess) if not hops_of(key) and not routing.holding.keeps(key)]
+class Leftovers:
+    """It holds no reference to its owner, so that a discarded table leaves no cycle."""
+
+    def __init__(self, env: Runtime, limited: bool) -> None:
+        """The papers' brokers are not `limited`."""
+        self._env, self._limited = env, limited
+        self._budget = Budget(env)
+        self.due: list[LinkId] = []  # the links that the purge has yet to finish
+
+    def purge(self, routing: Forwarding) -> Iterator[tuple[LinkId, Told]]:
+        """Go on with the links that hold most. Yields those that have something to send."""
+        links = routing.links
+        if routing.table.left > LEFT and self._limited:
+            routing.table.left, self.due = 0, sorted(links, key=lambda link: links[link].footprint)
+        while self.due and self._budget.allows(1):
+            link = self.due[-1]
+            gone = self._give_up(routing, link, links[link]) if link in links else 0
+            if gone < PORTION:
+                self.due.pop()
+            if gone:
+                yield link, links[link]
+
+    def _give_up(self, routing: Forwarding, link: LinkId, state: Told) -> int:
+        """A withdrawn filter may have covered others, so the umbrella stands in until these are told."""
+        hops_of, keeps = routing.table.hops_of, routing.holding.keeps
+        held = chain(state.filters, state.excess)
+        gone = list(islice((key for key in held if not hops_of(key) and not keeps(key)), PORTION))
+        self._budget.allows(WITHDRAWAL * len(gone) + (len(state.filters) + len(state.excess) + len(state.backlog)) // 4)
         if gone and state.cover is not None:
-            state.shelter(now, state.missed_since if link in routing.holding.back else None)
+            state.shelter(self._env.now(), state.missed_since if link in routing.holding.back else None)
             state.backlog.queue(SUBJECT, Comparing(routing, link, state).follow())
         for key in gone:
             state.withdraw(key)
-        for subject in state.backlog.subjects():
+            state.backlog.drop(key)
+        for subject in state.backlog.subjects() if len(gone) < PORTION else ():
             if type(subject) is bytes and not hops_of(subject):
                 state.backlog.drop(subject)
-        if gone:
-            yield link, state
+        return len(gone)

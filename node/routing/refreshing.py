@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sized
 from node.environment import Runtime, Timer
 from node.filters import Filter
 from node.routing import backlog
+from node.routing.room import SERVED
 from node.routing.table import FilterHash
 
 MANY = 1024  # subscriptions
@@ -50,7 +51,7 @@ class Refreshing:
         portion, steps = [], 0
         for one in subscriptions:
             portion.append(one)
-            steps += backlog.sending(one[1]) * (2 + len(self._links))
+            steps += backlog.sending(one[1]) * (2 + min(len(self._links), SERVED))
             if steps >= backlog.STEPS:
                 break
         return portion

@@ -7,11 +7,12 @@ wait for the next round. The gap between outgoing renewals is then at most one r
 which is what equation 3.3 needs, at the one message per entry and period of equation 3.26.
 
 The teller keeps the link's limits, as in forwarding.py. The umbrella (told.py) stands in for filters that have no room,
-and for those that a new link has not been told yet. It is a lease like any other, which each round renews.
+and for those that a new or lagging link has not been told yet. It is a lease like any other, which each round renews.
 """
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Collection, Iterable
 
 from node.config import NodeConfig
@@ -24,6 +25,8 @@ from node.routing.leases import Leases
 from node.routing.summary import Summary
 from node.routing.table import FilterHash
 from node.routing.told import UMBRELLA, Told
+
+LATE = 0.25  # s that a link may lag behind with mere renewals before the umbrella stands in
 
 
 class Renewals:
@@ -38,6 +41,8 @@ class Renewals:
         self.sent: dict[FilterHash, bool] = {}  # in this round -> whether another renewal waits for the next
         self._postponed: dict[FilterHash, None] = {}  # those that waited, and that this round has yet to send
         self._opening = False
+        self.due: OrderedDict[FilterHash, bool] = OrderedDict()  # ids that were put off -> whether one was renewed
+        self._lagging: float | None = None  # s; since when
 
     def open(self, keys: Iterable[FilterHash]) -> None:
         """Tell a new link these ids, if they are wanted, and ask for the events that it may have missed."""
@@ -84,9 +89,57 @@ class Renewals:
     def changed(self, keys: Collection[FilterHash]) -> None:
         """Take note that entries with these ids came or went. Queues nothing."""
 
+    def follow(self, changed: Collection[FilterHash], renewed: Iterable[Filter], since: float | None) -> None:
+        """Entries with the ids `changed` came or went, and other hops have renewed these filters."""
+        if changed:
+            self.changed(changed)
+        for wanted in renewed:
+            self.renewed(wanted, since)
+        if changed:
+            self.settle(changed)
+
+    def put_off_renewals(self, renewed: Iterable[Filter], any_new: bool, since: float | None) -> None:
+        """Like `follow`, in later slices."""
+        self._lag()
+        for wanted in renewed:
+            self.due[wanted.hash] = True
+        if any_new or since is not None:
+            self._stand_in(since)
+
+    def put_off_withdrawals(self, keys: Iterable[FilterHash]) -> None:
+        """Likewise. An id that came and went meanwhile is forgotten, so that `due` cannot grow for ever."""
+        self._lag()
+        for key in keys:
+            if self._knows(key):
+                self.due.setdefault(key, False)
+            elif key in self.due and self._leases.wanted(self._link, key) is None:
+                del self.due[key]
+
+    def _knows(self, key: FilterHash) -> bool:
+        return key in self._told.filters or key in self._told.excess
+
+    def _lag(self) -> None:
+        if not self.due:
+            self._told.backlog.queue("due", self._catching_up())
+        if self._lagging is None:
+            self._lagging = self._env.now()
+
+    def _catching_up(self) -> Job:
+        while self.due:
+            key, renewed = self.due.popitem(last=False)
+            wanted = self._leases.wanted(self._link, key)
+            self.follow([key], [wanted] if renewed and wanted is not None else (), None)
+            yield 12 if wanted is None else 2 * sending(wanted)
+
+    def _stand_in(self, since: float | None) -> None:
+        """Put up the umbrella. A wrong entry `*` may have been told, and have expired at the far end."""
+        if not self._told.sheltered:
+            self._shelter(since)
+        self._told.shelter(self._env.now(), since)
+
     def is_behind(self) -> bool:
         """Whether `advance` would find work."""
-        return self._told.is_behind()
+        return self._lagging is not None or self._told.is_behind()
 
     def advance(self) -> None:
         """One slice: continue the jobs, use room that has become free, and take down an umbrella that is not needed."""
@@ -94,8 +147,12 @@ class Renewals:
         if told.backlog.advance(self._upkeep) and told.next_excess() is not None:
             told.backlog.add("refill", self._refilling(), self._upkeep)
         self.settle(())
-        if not self._opening and not told.excess:
+        if not told.backlog:
+            self._lagging = None
+        if self._lagging is None and not self._opening and not told.excess:
             told.unshelter()
+        elif self._lagging is not None and self._env.now() - self._lagging > LATE:
+            self._stand_in(None)
 
     def _refilling(self) -> Job:
         while (wanted := self._told.next_excess()) is not None:
@@ -157,8 +214,7 @@ class Renewals:
         """Send the filter now, or in the next round if it was sent in this one."""
         told, key = self._told, wanted.hash
         if key not in told.filters and not told.has_room(wanted):
-            if not told.sheltered:  # a wrong entry `*` may have been told, and have expired at the far end
-                self._shelter(since)
+            self._stand_in(since)
             told.overflow(self._link, wanted, self._env, since)
             return
         if key not in told.filters:
@@ -198,6 +254,9 @@ class CoveringRenewals(Renewals):
 
     def _enter(self, wanted: Filter) -> None:
         self._summary.update({wanted.hash: wanted})
+
+    def _knows(self, key: FilterHash) -> bool:
+        return key in self._summary.widest or super()._knows(key)
 
     def changed(self, keys: Collection[FilterHash]) -> None:
         self._summary.update({key: self._leases.wanted(self._link, key) for key in keys})

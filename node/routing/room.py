@@ -3,13 +3,14 @@
 It has two parts, both counted in `Filter.footprint`. One is for what links have told. A link whose filter finds no room
 there is *crowded out*: it gets the umbrella `*` as an entry, and so every event. The other is for what links are told,
 which grows with the table for each link. The newest links that find no room there are *shut*: they are told only the
-umbrella (told.py). Neither loses an event.
+umbrella (told.py). So are all beyond the oldest SERVED, because each change costs work and airtime on every link that
+is told it. Neither loses an event, and a member gains nothing by it that a subscription to `*` would not give it.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Mapping
 
 from node.allowance import BREATH
 from node.config import NodeConfig
@@ -22,6 +23,7 @@ from node.routing.told import UMBRELLA, Told
 HEARD = TOLD = 96 << 20  # bytes, for all tables of a broker together
 OF_LINK = 2 * MAX_TOLD_FOOTPRINT  # a SUB comes before the UNSUB that makes room for it, and so does a snapshot
 ENTRY = 400  # bytes that a filter takes per link, unless it is compared; then it takes half its footprint
+SERVED = 64  # links that are told filters
 REOPEN = 0.75  # a shut link opens only within this share of the room, so that it does not flutter
 PAUSE = 60.0  # s between two records of one kind
 
@@ -36,6 +38,7 @@ class Room:
         self._env, self._table = env, table
         self._heard, self._told = (most // _tables(config) if limited else math.inf for most in (HEARD, TOLD))
         self._of_link = OF_LINK if limited else math.inf
+        self._served = SERVED if limited else math.inf
         self._compares = config.forwarding in ("covering", "merging") or config.advertisements == "on"
         self.crowded: set[LinkId] = set()  # their far ends cannot withdraw the umbrella, as they do not know of it
         self._per_link = 0  # bytes; unfinished jobs hold filters that have left, so it shrinks only without any
@@ -61,24 +64,27 @@ class Room:
             self._record(what + " over link {}, which gets all events instead", link, limit)
         return False
 
-    def turning(self, links: Collection[LinkId], told: dict[LinkId, Told], busy: Callable[[], bool]) -> list[LinkId]:
+    def turning(self, links: Mapping[LinkId, Told], busy: Callable[[], bool]) -> list[LinkId]:
         """Which of these links, the oldest first, must now be shut or may open. `busy`: whether any has jobs left."""
         size = self._table.footprint // 2 if self._compares else ENTRY * len(self._table)
         if size > self._per_link or size < self._per_link and not busy():
             self._per_link = size
-        if not self._any_shut and len(links) * self._per_link <= self._told:
+        if not self._any_shut and len(links) <= self._served and len(links) * self._per_link <= self._told:
             return []
         turning, self._any_shut = [], False
-        for place, link in enumerate(links, 1):
-            shut = place * self._per_link > self._told * (REOPEN if told[link].shut else 1)
+        for place, (link, told) in enumerate(links.items(), 1):
+            many = place > self._served
+            shut = many or place * self._per_link > self._told * (REOPEN if told.shut else 1)
             self._any_shut |= shut
-            if shut != told[link].shut:
+            if shut != told.shut:
                 turning.append(link)
-                if shut:
+                if many:
+                    self._record("links that are told filters, so newer ones are asked for all events", link, SERVED)
+                elif shut:
                     what = "bytes of memory for filters told over link {}, which is asked for all events instead"
                     self._record(what, link, self._told)
-                    # Freeing these takes as long as all the rest of shutting, so it gets an input of its own.
-                    self._env.call_later(BREATH, [told[link].cover, told[link].backlog].clear)
+                if shut:  # freeing these takes as long as all the rest of shutting, so it gets an input of its own
+                    self._env.call_later(BREATH, [told.cover, told.backlog].clear)
         return turning
 
     def _record(self, what: str, link: LinkId, limit: float) -> None:

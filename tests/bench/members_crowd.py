@@ -1,8 +1,10 @@
 """A table of bench_members.py: a broker with a crowd of tree links, all of which acknowledge everything.
 
-One link subscribes to 256 filters, 64 at a time, withdraws 64 and is lost. Then a device asks for 256 and leaves. With
-leases, all links then hold 32 filters that merge, few renew them, and one renews 64 filters that these cover. Each
-cell is the longest input or timer from the named step until SETTLE s later.
+One link subscribes to 256 filters, 64 at a time, and withdraws 64. It sends a salvo of small SUBs that ask for ever
+earlier events, and is lost. Then a device asks for 256 and leaves, and another meets the limit of memory for filters
+that were given up. That limit is lowered, and so is the one that starts a purge. With leases, all links then hold 32
+filters that merge, few renew them, and one renews 64 filters that these cover. Each cell is the longest input or timer
+from the named step until SETTLE s later.
 """
 
 from __future__ import annotations
@@ -11,18 +13,22 @@ import gc
 from collections.abc import Callable
 from functools import partial
 from itertools import product
+from unittest.mock import patch
 
 from node import wire
 from node.filters import parse
 from node.filters.language import MAX_CHOICES
+from node.routing import leftovers
+from node.routing import table as tables
 from node.routing.leased import Leased
 from node.routing.table import parts
 from tests.bench.members_inputs import Stopwatch
+from tests.node.heavy import SHAPES
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 
 LINKS, FILTERS, SETTLE = 250, 256, 0.25
-STEPS = ("SUB", "UNSUB", "lost link", "WANT", "session ends", "renewal")
+STEPS = ("SUB", "UNSUB", "salvo", "lost link", "WANT", "session ends", "given up", "purge", "renewal")
 SETTINGS = {
     "identity": {},
     "covering": {"forwarding": "covering"},
@@ -57,13 +63,25 @@ def attack(config: dict[str, str], many: int = LINKS) -> dict[str, float]:
     for part in pieces:
         do("SUB", partial(intruder.tell, member, wire.Sub(part, None)))
     do("UNSUB", partial(intruder.tell, member, wire.Unsub(tuple(one.hash for one in pieces[0]))))
+    salvo = [wire.Sub((parse(f"w = {number}"),), 1 + number) for number in range(40)]
+    do("salvo", partial(intruder.tell, member, *salvo))
     do("lost link", partial(intruder.relay, member.high, wire.Leave(member.nonce)))
-    device = intruder.attach(name := many + 1, nonce := 5)
-    for part in parts(parse(f"y = {number}") for number in range(FILTERS)):
-        do("WANT", partial(intruder.tell, device, wire.Want(part)))
-    assert len(intruder.broker.sessions.of[name].filters) == FILTERS
-    do("session ends", partial(intruder.say, name, wire.MoveOut(nonce, True)))
     routing = intruder.broker.routing
+
+    def want(name: int) -> Callable[[], None]:
+        """Returns how the device leaves."""
+        device = intruder.attach(name, 5)
+        for part in parts(parse(f"y = {number}") for number in range(FILTERS)):
+            do("WANT", partial(intruder.tell, device, wire.Want(part)))
+        assert len(intruder.broker.sessions.of[name].filters) == FILTERS
+        return partial(intruder.say, name, wire.MoveOut(5, True))
+
+    do("session ends", want(many + 1))
+    leave, device = want(many + 2), intruder.attach(many + 3, 5)
+    with patch.object(tables, "MAX_DEVICES_FOOTPRINT", 0):
+        leave()
+        do("given up", partial(intruder.broker.link_message, device, wire.Want((SHAPES["16 sets"](0),))))
+    intruder.say(many + 3, wire.MoveOut(5, True))
     if isinstance(routing, Leased):
         wide = tuple(parse(f"z = {number}") for number in range(MAX_CHOICES))
         narrow = wire.Sub(tuple(parse(f"z = 0 and y = {number}") for number in range(64)), None)
@@ -76,7 +94,12 @@ def attack(config: dict[str, str], many: int = LINKS) -> dict[str, float]:
         routing.leases.overrun()
         for link in others[-2:]:
             intruder.tell(link, wire.Sub(wide, None))
-        watch.timed("renewal", partial(intruder.tell, others[0], narrow))
+        do("renewal", partial(intruder.tell, others[0], narrow))
+    else:
+        leave = want(many + 4)
+        with patch.object(leftovers, "LEFT", FILTERS // 2 * SHAPES["equalities"](0).footprint):
+            routing.table.left = 0
+            do("purge", leave)
     assert list(routing.links) == others and not intruder.broker.sessions.of
     return watch.longest
 

@@ -13,7 +13,7 @@ from emulation.collect import lines
 from emulation.fieldlog import survey
 from node import wire
 from node.filters import parse
-from node.routing import backlog, crowd
+from node.routing import backlog, crowd, room
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.table import MAX_FILTERS_PER_LINK
 from node.routing.told import UMBRELLA, Told
@@ -149,6 +149,7 @@ def test_a_members_stops_leave_room_for_those_of_others(at, made_up):
 # ---- tree links -------------------------------------------------------------------------------------------
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 def test_an_input_visits_a_crowd_of_links_only_a_few_times(forwarding, monkeypatch):
+    monkeypatch.setattr(room, "SERVED", 120)
     world = RadioWorld(1, forwarding=forwarding)
     intruder, links, visits = Intruder(world, 0), [], []
     for name in range(1, 121):
