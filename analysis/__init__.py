@@ -120,11 +120,12 @@ def title(run: Run) -> str:
 
 
 def _save(path: Path, run: Run, summary: Summary) -> None:
+    from analysis.intact import sealed
     from analysis.sides import captures, inputs
     from mobility.wholefile import write_whole
 
     numbers = {k: None if math.isnan(v) else v for k, v in summary.numbers[0].items()}
-    text = json.dumps(
+    content = sealed(
         {
             "rules": RULES,
             "scenario": run.name,
@@ -141,10 +142,9 @@ def _save(path: Path, run: Run, summary: Summary) -> None:
             "numbers": numbers,
             "invalid_because": summary.invalid,
             "notes": summary.notes,
-        },
-        indent=1,
+        }
     )
     try:
-        write_whole(path, text + "\n")
+        write_whole(path, json.dumps(content, indent=1) + "\n")
     except OSError as error:
         raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None

@@ -6,6 +6,7 @@ fingerprint of each, taken when the run ended.
 
 from __future__ import annotations
 
+import json
 import os
 import zlib
 from collections.abc import Iterable, Mapping
@@ -13,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 from analysis.frames import capture
-from mobility.wholefile import fingerprint, fingerprint_unpacked
+from mobility.wholefile import CHUNK, FINGERPRINT, fingerprint, fingerprint_unpacked
 
+SEAL = "crc32"  # key of a JSON file's own checksum
 DRAWN = ("outcomes", "radio_links", "tree_links")  # tables that figures read again
-CHUNK = 1 << 20  # bytes
 
 
 def checksum(tables: Path, *names: str) -> int | None:
@@ -40,12 +41,36 @@ def ingested(tables: Path, kinds: Iterable[str]) -> int | None:
     return checksum(tables, "ingested", *kinds)
 
 
+def sign(path: Path) -> list[object]:
+    """What tables remember of a file that they were made of. Raises OSError."""
+    return [fingerprint(path), path.stat().st_mtime_ns]
+
+
+def sealed(content: Mapping[str, Any]) -> dict[str, Any]:
+    """The content of a JSON file with a checksum of it, which shows an edit."""
+    rest = {key: value for key, value in content.items() if key != SEAL}
+    return rest | {SEAL: zlib.crc32(json.dumps(rest).encode())}
+
+
+def unbroken(content: Mapping[str, Any]) -> bool:
+    """Whether nothing in it contradicts its checksum."""
+    return content.get(SEAL) in (None, sealed(content)[SEAL])
+
+
+def fingerprints(manifest: Mapping[str, Any]) -> dict[str, str]:
+    """File -> its fingerprint. Empty if the run was killed, is of an older version, or its manifest is damaged."""
+    written = manifest.get("files")
+    sound = isinstance(written, dict) and all(
+        _inside(name) and FINGERPRINT.fullmatch(str(one)) for name, one in written.items()
+    )
+    return dict(manifest["files"]) if sound else {}
+
+
 def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> dict[str, list[str]]:
     """What happened -> the names of those files. `logs`: the record files that are read."""
-    written = manifest.get("files")
-    if not isinstance(written, dict):  # the run was killed, or is older than fingerprints
+    if not (written := fingerprints(manifest)):
         return {}
-    found = {name: fingerprint(path / name) for name in written if _inside(name)}
+    found = {name: fingerprint(path / name) for name in written}
     packed = [name for name in found if fingerprint(path / f"{name}.gz") is not None]
     gone = [name for name, now in found.items() if now is None and name not in packed]
     # a field's captures are copied in later, and so may a sniffer's be, whose name is no number
@@ -54,7 +79,7 @@ def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> di
     read = [file.relative_to(path).as_posix() for file in files]
     told = {
         "changed": [name for name, now in found.items() if now not in (None, written[name])]
-        + [f"{name}.gz" for name in packed if not _holds(path / f"{name}.gz", str(written[name]))],
+        + [f"{name}.gz" for name in packed if not _holds(path / f"{name}.gz", written[name])],
         "added": [name for name in read if name.removesuffix(".gz") not in written],
         # other readers miss the other files themselves, and without any captures there is nothing to misread
         "removed": [name for name in gone if name.startswith("captures/") and (path / "captures").is_dir()],
@@ -64,8 +89,7 @@ def changes(path: Path, manifest: Mapping[str, Any], logs: Iterable[Path]) -> di
 
 def _holds(packed: Path, written: str) -> bool:
     """Whether a file unpacks to what has this fingerprint, which begins with the size."""
-    size = written.partition(" ")[0][:20]
-    return size.isdecimal() and fingerprint_unpacked(packed, int(size)) == written
+    return fingerprint_unpacked(packed, int(written.partition(" ")[0])) == written
 
 
 def _inside(name: str) -> bool:

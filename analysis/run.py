@@ -26,6 +26,7 @@ from node.schema.once import Twice, once
 
 SECTIONS = ("run", "hosts", "mobility", "radio", "node", "workload")
 UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}  # by outcome
+UNCHECKED = "manifest.json has no usable fingerprints, so changed files and copied lines may go unnoticed"
 LONGEST = 1e9  # s, or m: what a run can have at most, and more
 MOST_HOSTS = 100_000
 MOST_NAMED = 10  # in one note
@@ -227,6 +228,8 @@ def read(path: Path | str) -> Run:
 
 def file_notes(run: Run) -> list[str]:
     """Notes on files that are not as the run left them."""
+    if run.manifest.keys() & {"roamcast", "files"} and not intact.fingerprints(run.manifest):
+        return [UNCHECKED]
     changes = intact.changes(run.path, run.manifest, run.logs)
     in_vain = "scenario.toml" in changes.get("changed", ()) and run.window[0] < run.warm_up  # else the run has said it
     return [f"run.warm_up = {run.warm_up:g} has no effect: run.window begins at {run.window[0]:g} s"] * in_vain + [

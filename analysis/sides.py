@@ -449,12 +449,15 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
         and ended != min(run.duration, run.ended)
         or any(log.stat().st_mtime > written for log in run.logs if log.is_file())
     )
-    changed = outdated(run, found) or not as_ingested(run)
+    changed = outdated(run, found) or not as_ingested(run, intact.SEAL in found)
     return found if whole and not gone_on and not changed and run.tables.is_dir() else None
 
 
 def outdated(run: Run, summary: Mapping[str, Any]) -> bool:
-    """Whether a summary is of other files than the run has now. Captures may go, to save room: their numbers hold."""
+    """Whether a summary was edited, or is of other files than the run has now. Captures may go, to save room: their
+    numbers hold."""
+    if not intact.unbroken(summary):
+        return True
     digests = {"scenario_sha256": run.digest, "inputs_sha256": inputs(run)}
     known, now = summary.get("captures"), captures(run)
     return any(summary.get(key, digest) != digest for key, digest in digests.items()) or (
@@ -498,9 +501,9 @@ def check_outcomes(folder: Path, pairs: int) -> None:
         )
 
 
-def as_ingested(run: Run) -> bool:
+def as_ingested(run: Run, required: bool = False) -> bool:
     """Whether the records are those of the tables: a file that was put in the place of another keeps its own time of
-    change. And whether the tables are those that were made of them."""
+    change. And whether the tables are those that were made of them. `required`: the tables must say so."""
     try:
         state = json.loads((run.tables / "ingested.json").read_text())
         files = state["records"]["files"]
@@ -509,8 +512,8 @@ def as_ingested(run: Run) -> bool:
         if "drawn" in state and state["drawn"] != intact.checksum(run.tables, *intact.DRAWN):
             return False
     except (OSError, ValueError, TypeError, KeyError):
-        return True  # nothing tells
-    return bool(files == {log.name: [log.stat().st_size, log.stat().st_mtime_ns] for log in run.logs if log.is_file()})
+        return not required  # nothing tells
+    return bool(files == {log.name: intact.sign(log) for log in run.logs if log.is_file()})
 
 
 def families_sent(run: Run, deliveries: float) -> Families:

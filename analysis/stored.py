@@ -1,8 +1,8 @@
 """What was ingested of a run, in its folder `tables`: the records once, and the captures where somebody asked for
 frames.
 
-`tables/ingested.json` says of which files it is: their sizes and times of change (mtime, ns). A file of another size or
-time was changed, and is read again; reading every byte to compare it would cost what the ingest is there to save. It is
+`tables/ingested.json` says of which files it is: their fingerprints and times of change (mtime, ns). A file with another
+of these is read again. The time alone would not do, because a damaged copy and the sound one can share it. A file is
 read again, too, after a change of node/schema/ or of the form of what is stored. `tables/ingested.parquet` has what the
 tasks that read the records handed to the command (analysis/ingest.py). Tables with another checksum are written again.
 """
@@ -36,15 +36,15 @@ MEDIUM = "medium.jsonl"  # beside captures, by the medium of the world netns: wh
 State = dict[str, Any]
 
 
-def signs(files: Sequence[Path]) -> dict[str, list[int]]:
-    """Name -> size (bytes) and time of change (ns). Raises AnalysisError."""
+def signs(files: Sequence[Path]) -> dict[str, list[object]]:
+    """Name -> fingerprint and time of change (ns). Raises AnalysisError."""
     found = {}
     for path in files:
         try:
-            found[path.name] = path.stat()
+            found[path.name] = intact.sign(path)
         except OSError as error:
             raise AnalysisError(f"{path}: cannot be read: {error.strerror}") from None
-    return {name: [stat.st_size, stat.st_mtime_ns] for name, stat in sorted(found.items())}
+    return dict(sorted(found.items()))
 
 
 def state(run: Run) -> State:
@@ -53,14 +53,11 @@ def state(run: Run) -> State:
         found = json.loads((run.tables / STATE).read_text(encoding="utf-8"))
     except (OSError, ValueError, RecursionError):
         return {}
-    return found if isinstance(found, dict) and found.get("form") == _form() else {}
+    return found if isinstance(found, dict) and found.get("form") == _form() and intact.unbroken(found) else {}
 
 
 def write_state(folder: Path, found: State) -> None:
-    write_whole(
-        folder / STATE,
-        json.dumps({"form": _form(), **{key: value for key, value in found.items() if key != "form"}}, indent=1) + "\n",
-    )
+    write_whole(folder / STATE, json.dumps(intact.sealed(found | {"form": _form()}), indent=1) + "\n")
 
 
 def seal(folder: Path) -> None:

@@ -20,7 +20,7 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = (
-        "A run is not read again unless the size or modification time of its files has changed. `analyse` and "
+        "A run is not read again unless the content or modification time of its files has changed. `analyse` and "
         "`frames` reuse the tables."
     )
     parser.add_argument("runs", type=Path, nargs="+", metavar="RUN", help="run directory, with or without captures")

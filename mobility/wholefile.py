@@ -10,13 +10,19 @@ from __future__ import annotations
 import errno
 import gzip
 import os
+import re
 import secrets
 import stat
+import time
 import zlib
+from functools import lru_cache
+from io import BufferedIOBase
 from pathlib import Path
 
 SCRATCH = ".part"  # how the names of files end that are not whole yet
-SAMPLED = 1 << 16  # bytes at each end of a file that its fingerprint covers
+CHUNK = 1 << 20  # bytes that are read at once
+FINGERPRINT = re.compile(r"([0-9]{1,20}) crc32:[0-9a-f]{8}")  # size, and checksum of all bytes
+SETTLED = 3.0  # s after a change of a file from which the next one surely gets another time
 _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
@@ -57,26 +63,35 @@ def write_whole(path: Path, content: bytes | str) -> None:
 
 
 def fingerprint(path: Path) -> str | None:
-    """The size of a file and a checksum of both its ends, which is quick for any size and survives copying. None if it
-    is not a file that can be read."""
+    """The size of a file and a checksum of all its bytes. None if it is not a file that can be read. A process reads a
+    file again only if it may have changed."""
     try:
-        if not path.is_file():
+        now = path.stat()
+        if not stat.S_ISREG(now.st_mode):
             return None
-        with path.open("rb") as file:
-            head, size = file.read(SAMPLED), file.seek(0, os.SEEK_END)
-            file.seek(max(size - SAMPLED, len(head)))
-            return f"{size} {zlib.crc32(head + file.read(SAMPLED)):08x}"
-    except OSError:
+        read = _of_file if time.time() - now.st_ctime > SETTLED else _of_file.__wrapped__
+        return read(path, now.st_dev, now.st_ino, now.st_size, now.st_mtime_ns, now.st_ctime_ns)
+    except (OSError, ValueError):  # a name with a null in it
         return None
+
+
+@lru_cache(maxsize=1 << 16)
+def _of_file(path: Path, *state: int) -> str | None:
+    with path.open("rb") as file:
+        return _summed(file)
 
 
 def fingerprint_unpacked(path: Path, most: int) -> str | None:
     """The fingerprint of what gzip packed into a file. None if that is damaged, or longer than `most` bytes."""
     try:
         with gzip.open(path) as file:
-            head, tail = file.read(SAMPLED), b""
-            while file.tell() <= most and (more := file.read(16 * SAMPLED)):
-                tail = (tail + more)[-SAMPLED:]
-            return f"{file.tell()} {zlib.crc32(head + tail):08x}" if file.tell() <= most else None
+            return _summed(file, most)
     except (OSError, EOFError, zlib.error):
         return None
+
+
+def _summed(file: BufferedIOBase, most: float = float("inf")) -> str | None:
+    size = found = 0
+    while size <= most and (chunk := file.read(CHUNK)):
+        size, found = size + len(chunk), zlib.crc32(chunk, found)
+    return f"{size} crc32:{found:08x}" if size <= most else None

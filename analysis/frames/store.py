@@ -2,7 +2,7 @@
 once.
 
 Tasks read parts of captures and write parts of the table; only counts come back. Whether captures changed since is told
-by analysis/stored.py's rule: by their sizes and times of change.
+by analysis/stored.py's rule: by their fingerprints and times of change.
 """
 
 from __future__ import annotations

@@ -409,7 +409,7 @@ def test_an_analysis_by_other_rules_or_older_than_the_records_is_made_again(tmp_
 def test_an_analysis_of_other_times_or_other_records_is_made_again(tmp_path):
     """Somebody wrote another deadline into scenario.toml, or put another record file in the place of one: its time may
     be older."""
-    from analysis import _save, run
+    from analysis import _save, intact, run
     from analysis.sides import _summary
     from analysis.summary import Summary
 
@@ -418,7 +418,8 @@ def test_an_analysis_of_other_times_or_other_records_is_made_again(tmp_path):
     (path / "nodes" / "0.jsonl").write_text("1")
     os.utime(path / "nodes" / "0.jsonl", (4, 4))
     _save(path / "summary.json", run.with_end(run.read(path), 60.0), Summary("", [NUMBERS]))
-    (path / "tables" / "ingested.json").write_text(json.dumps({"records": {"files": {"0.jsonl": [1, 4 * 10**9]}}}))
+    files = {"0.jsonl": intact.sign(path / "nodes" / "0.jsonl")}
+    (path / "tables" / "ingested.json").write_text(json.dumps({"records": {"files": files}}))
     assert _summary(run.read(path), list(NUMBERS)) is not None
     text = (path / "scenario.toml").read_text()
     (path / "scenario.toml").write_text(text.replace("deadline = 10.0", "deadline = 1.0"))

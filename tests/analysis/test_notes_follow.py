@@ -20,6 +20,7 @@ from analysis import run as runs
 from analysis.errors import AnalysisError
 from analysis.findings import _came, findings
 from analysis.frames import capture, show, store
+from analysis.intact import SEAL, sealed
 from analysis.local import Local
 from analysis.summary import SAFETY, UNSAFE, Summary
 from analysis.tally import Tally
@@ -27,7 +28,7 @@ from cli import dissecttext, hosts
 from emulation import runner
 from emulation.studies.measure import Measure
 from emulation.studies.points import Tables
-from mobility.wholefile import SAMPLED, fingerprint, fingerprint_unpacked
+from mobility.wholefile import CHUNK, fingerprint, fingerprint_unpacked
 from tests.analysis import test_compare, test_signals
 from tests.analysis.test_read_again import analysed, chain
 from tests.cli.command import here
@@ -53,7 +54,9 @@ def path(made, tmp_path):
 
 
 def edit(path: Path, name: str = "manifest.json", **keys: object) -> None:
-    (path / name).write_text(json.dumps(json.loads((path / name).read_text()) | keys))
+    """As if the file had been written with these keys."""
+    content = json.loads((path / name).read_text()) | keys
+    (path / name).write_text(json.dumps(sealed(content) if SEAL in content else content))
 
 
 def notes_in(file: Path) -> str:
@@ -254,7 +257,7 @@ def test_a_packed_capture_is_held_against_its_fingerprint(path, damage):
     assert told == [True] * bool(damage)
 
 
-@pytest.mark.parametrize("size", [0, 5, SAMPLED, SAMPLED + 5, 2 * SAMPLED, 40 * SAMPLED + 5])
+@pytest.mark.parametrize("size", [0, 5, CHUNK, CHUNK + 5, 2 * CHUNK + 5])
 def test_packing_keeps_the_fingerprint(tmp_path, size):
     (tmp_path / "a").write_bytes(data := random.Random(1).randbytes(size))
     (tmp_path / "a.gz").write_bytes(gzip.compress(data, 1))

@@ -9,6 +9,7 @@ import math
 import os
 import re
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -22,7 +23,7 @@ from analysis.frames import capture, show
 from analysis.local import Local
 from analysis.summary import Summary
 from emulation import runner
-from mobility import outside
+from mobility import outside, wholefile
 from tests.analysis import test_compare, test_over, test_roaming, test_signals
 from tests.analysis.rundirs import Log
 from tests.cli.command import here
@@ -53,6 +54,49 @@ def test_a_file_of_another_run_is_named(two, tmp_path, name):
     shutil.copy(two[1] / name, path / name)
     note = runs.read(path).notes[-1]
     assert note.startswith("files were changed after the run") and note.endswith(f": {name}")
+
+
+def damage(file: Path) -> None:
+    """Change one digit in the middle, and keep the size and the time."""
+    before, text = file.stat(), file.read_bytes()
+    at = text.index(b"1", len(text) // 2)
+    file.write_bytes(text[:at] + b"2" + text[at + 1 :])
+    os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+@pytest.mark.parametrize("settled", [-1.0, 60.0])
+def test_a_fingerprint_covers_every_byte(tmp_path, monkeypatch, settled):
+    monkeypatch.setattr(wholefile, "SETTLED", settled)
+    (file := tmp_path / "a").write_bytes(b"1" * 3 * wholefile.CHUNK)
+    before, changed = wholefile.fingerprint(file), file.stat().st_ctime_ns
+    while file.stat().st_ctime_ns == changed:
+        damage(file)
+    assert wholefile.fingerprint(file) != before
+
+
+def test_tables_of_a_damaged_copy_do_not_outlast_it(two, tmp_path):
+    path = shutil.copytree(two[0], tmp_path / "run")
+    damage(path / "nodes" / "3.jsonl")
+    assert stored.has_records(runs.read(analysed(path)))
+    shutil.copy2(two[0] / "nodes" / "3.jsonl", path / "nodes")
+    assert not stored.has_records(runs.read(path))
+
+
+@pytest.mark.parametrize("files", [None, [], {}, {"world.jsonl": "5 0123abcd"}, {"../a": "5 crc32:0123abcd"}])
+def test_a_run_whose_files_cannot_be_checked_says_so(two, files):
+    run = runs.read(two[0])
+    assert runs.file_notes(replace(run, manifest=run.manifest | {"files": files})) == [runs.UNCHECKED]
+
+
+def test_an_edited_summary_and_tables_that_nothing_vouches_for_are_stale(two, tmp_path):
+    run = runs.read(analysed(shutil.copytree(two[0], tmp_path / "run")))
+    summary = sides._summary(run, ())
+    assert sides.outdated(run, summary | {"numbers": summary["numbers"] | {"ratio": 0.5}})
+    state = run.tables / stored.STATE
+    state.write_text(json.dumps(stored.state(run) | {"disagreements": []}))
+    assert not stored.has_records(run)
+    state.unlink()
+    assert sides._summary(run, ()) is None
 
 
 def test_a_warm_up_that_was_edited_in_vain_is_named(two, tmp_path):
