@@ -13,7 +13,7 @@ import pyarrow as pa
 
 from analysis import records
 from analysis.portion import Piece, blocks
-from node.schema.copies import Copies
+from node.schema.copies import FAULTY, Copies
 
 COUNTS = pa.schema([("owner", pa.int64()), ("copies", pa.int64()), ("doubtful", pa.int64())])
 
@@ -32,7 +32,8 @@ def search(tasks: Sequence[Sequence[Piece]], telling: Sequence[pa.Table]) -> tup
                         copies.add((piece, row), t, kind, text)
         for piece, row in copies.found():
             marked[piece].add(row)
-        counts.append({"owner": owner, "copies": len(copies.found()), "doubtful": len(copies.doubtful)})
+        doubtful = sum(copies.doubtful[kind] for kind in FAULTY)  # of the others, the fingerprints or `collect` tell
+        counts.append({"owner": owner, "copies": len(copies.found()), "doubtful": doubtful})
     again = [[piece._replace(copies=frozenset(marked[piece])) for piece in pieces] for pieces in tasks]
     return again, pa.Table.from_pylist(counts, COUNTS)
 

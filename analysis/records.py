@@ -23,7 +23,7 @@ import pyarrow.json
 
 from node.schema import RecordType, faults, parse_record_type
 from node.schema import records as record_kinds
-from node.schema.bounds import FORMS, HOSTS, LIFE, bounds
+from node.schema.bounds import FORMS, HOSTS, LIFE, OF_THE_WORLD, bounds
 
 WORLD = "world.jsonl"
 # ways in which the fields of a kind are not its own, in a block of lines; characters of a name
@@ -31,7 +31,6 @@ MOST_ODD, LONGEST_NAME = 20, 40
 # The highest id of a run's own hosts, so that tables by id stay small. Those write the files, and only the world's
 # records name nobody else: a node names whoever a datagram claims to be.
 MOST_NODES = 100_000
-_OF_THE_WORLD = ("radio_", "host_")  # how these kinds begin
 # where a line stands, to order the records of one instant: start of the piece of the file, then the row in it
 LINE = pa.struct([pa.field("block", pa.int64(), False), pa.field("row", pa.int64(), False)])
 _VALUE = parse_record_type("value")  # has one part
@@ -130,7 +129,7 @@ def _records(
         sound = pa.array(np.ones(len(at), dtype=bool))
         for name, of in fields:
             sound = pc.and_(sound, pc.fill_null(_good(name, of, table[name].combine_chunks()), of.nullable))
-            if name in HOSTS and kind.startswith(_OF_THE_WORLD):
+            if name in HOSTS and kind.startswith(OF_THE_WORLD):
                 sound = pc.and_(sound, pc.fill_null(pc.less_equal(table[name].combine_chunks(), MOST_NODES), False))
         found.append(table.filter(sound))
         kept.append(at[sound.to_numpy(zero_copy_only=False)])

@@ -1,8 +1,8 @@
 """What was ingested of a run, in its folder `tables`: the records once, and the captures where somebody asked for
 frames.
 
-`tables/ingested.json` says of which files it is: their fingerprints and times of change (mtime, ns). A file with another
-of these is read again. The time alone would not do, because a damaged copy and the sound one can share it. A file is
+`tables/ingested.json` says of which files it is: their fingerprints and times of change (mtime, ns). A file is read
+again if one of these differs; the time alone would not do, because a damaged copy and the sound one can share it. It is
 read again, too, after a change of node/schema/ or of the form of what is stored. `tables/ingested.parquet` has what the
 tasks that read the records handed to the command (analysis/ingest.py). Tables with another checksum are written again.
 """

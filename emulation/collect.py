@@ -21,6 +21,7 @@ import tomli_w
 from emulation import clockdoubts, fieldlog, fieldsettings
 from emulation.alignment import ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
+from emulation.fieldnotes import NAMED, counted, file_notes, hole_notes, of_nodes, several
 from emulation.namesakes import Namesakes, is_timed
 from emulation.records import AppendOnly
 from emulation.rundir import COMPLETE, RunDirectory
@@ -35,10 +36,8 @@ from topologies.run import Run
 
 MOST_ID = 9_999  # the analysis has tables that grow with the highest id
 CONFIRMED = 5.0  # s within which a wall clock confirms another
-NAMED = 6  # kinds, lives or files that a sentence names
 QUIET = 2.0  # intervals of its reports on traffic that a living node may be without a record, with some to spare
 DEADLINE, GRACE = (float(Run.model_fields[key].default) for key in ("deadline", "grace"))  # s
-UNKNOWN = "its activity in that time is unknown, and counts as lost or as never sent"
 UNTOLD = (
     "the nodes' settings were not given: [node] in the report shows the defaults, and reasons for losses depend "
     "on them; pass the real ones with collect --config node.toml"
@@ -235,7 +234,7 @@ def _no_life(sources: Sequence[Path], surveys: dict[NodeId, Survey]) -> str:
     mixed = [name for found in surveys.values() for name in found.mixed]
     if mixed:
         return (
-            f"{_names(sources)}: no life can be analysed: the file of {_several(mixed)} mixes its records with "
+            f"{_names(sources)}: no life can be analysed: the file of {several(mixed)} mixes its records with "
             "those of another life; two nodes wrote it at once"
         )
     return f"{_names(sources)}: found no record of a life; give files that roamcast node --records wrote"
@@ -251,7 +250,7 @@ def _unread(sources: Sequence[Path], files: dict[NodeId, Path]) -> Iterator[str]
                 some = ", ".join(left[:NAMED]) + (f" and {len(left) - NAMED} more" if len(left) > NAMED else "")
                 yield f"{source}: not read, because they are neither NAME.jsonl nor a piece of one: {some}"
             if below := sorted({str(p.parent.relative_to(source)) for p in source.glob("*/**/*.jsonl*")}):
-                yield f"{source}: its subfolders with records were not read: {_several(below)}; give them too"
+                yield f"{source}: its subfolders with records were not read: {several(below)}; give them too"
 
 
 # ---- clocks and publications -------------------------------------------------------------------------------------
@@ -383,14 +382,14 @@ def _walks(aligned: Aligned) -> Iterator[str]:
 def _no_walk(number: int | None, walks: Sequence[Walk]) -> str:
     there = "; ".join(f"{one.number}, {_walk(one)}" for one in walks[:NAMED])
     return (
-        f"--walk {number}: the records hold {_count(len(walks), 'walk')}: {there}"
+        f"--walk {number}: the records hold {counted(len(walks), 'walk')}: {there}"
         + (f"; and {len(walks) - NAMED} more" if len(walks) > NAMED else "")
         + "; give one of these numbers"
     )
 
 
 def _walk(walk: Walk) -> str:
-    return f"{_when(walk)} ({_of(sorted({node for node, _ in walk.lives}))})"
+    return f"{_when(walk)} ({of_nodes(sorted({node for node, _ in walk.lives}))})"
 
 
 def _when(walk: Walk) -> str:
@@ -431,14 +430,14 @@ def _early(
 def _settings(surveys: dict[NodeId, Survey], clocks: dict[LifeId, Clock], config: NodeConfig | None) -> Iterator[str]:
     """Settings that differ between the nodes on this walk, and given ones that are not theirs."""
     lives = {node: [life for life in found.lives if life.name in clocks] for node, found in surveys.items()}
-    yield from fieldsettings.mixed(lives, _of)
+    yield from fieldsettings.mixed(lives, of_nodes)
     if config is None:
         yield UNTOLD
         return
     for nodes, why in fieldsettings.contradictions(lives, config):
         yield (
-            f"the settings that were given are not those of {_of(nodes)}: {why}; reasons for losses depend on them; "
-            "pass the node.toml of these nodes with --config"
+            f"the settings that were given are not those of {of_nodes(nodes)}: {why}; reasons for losses depend on "
+            "them; pass the node.toml of these nodes with --config"
         )
 
 
@@ -455,10 +454,10 @@ def _forgotten(gathered: _Gathered, surveys: dict[NodeId, Survey], clocks: dict[
             by.setdefault(other, set()).add(name[0])
     for node in sorted({node for node, _ in by}):
         lives = sorted(life for life in by if life[0] == node)
-        what = f"node {node}" if node not in surveys else _several(lives)
+        what = f"node {node}" if node not in surveys else several(lives)
         yield (
-            f"{what}: heard by {_of(sorted(set().union(*(by[life] for life in lives))))}, but its records were not "
-            "given: its publications and deliveries are missing; give its file, too"
+            f"{what}: heard by {of_nodes(sorted(set().union(*(by[life] for life in lives))))}, but its records were "
+            "not given: its publications and deliveries are missing; give its file, too"
         )
 
 
@@ -493,73 +492,23 @@ def _short(duration: float) -> list[str]:
 def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sleeps: Sleeps) -> Iterator[str]:
     for why, count in Counter(why for found in surveys.values() for why in found.wrong.values() if why).items():
         nodes = [node for node, found in surveys.items() if why in found.wrong.values()]
-        yield f"{_count(count, 'line')} of {_of(nodes)} left out: {why}"
+        yield f"{counted(count, 'line')} of {of_nodes(nodes)} left out: {why}"
     yield from clockdoubts.disputes(aligned)
     if writer.moved:
         yield (
-            f"{_count(writer.moved, 'delivery', 'deliveries')} moved to the time of publication: clocks that are "
+            f"{counted(writer.moved, 'delivery', 'deliveries')} moved to the time of publication: clocks that are "
             f"a little off put them up to {1000 * writer.furthest:,.1f} ms before it"
         )
     yield from writer.namesakes.notes()
     if writer.untold:
         yield (
-            f"{_count(writer.untold, 'delivery', 'deliveries')} of events from lives that are not here: their "
+            f"{counted(writer.untold, 'delivery', 'deliveries')} of events from lives that are not here: their "
             "publication times come from a clock that cannot be aligned with the others"
         )
     usual = fieldlog.rhythm(life for found in surveys.values() for life in found.lives if life.name in aligned.clocks)
     for node, found in surveys.items():
-        yield from _notes_of(node, found)
-        yield from _holes(node, found, aligned.clocks, sleeps, usual)
-
-
-def _notes_of(node: NodeId, found: Survey) -> Iterator[str]:
-    if found.begun_late:
-        yield (
-            f"node {node}: its oldest records were removed to keep within its disk limit, or were not copied; {UNKNOWN}"
-        )
-    if found.missing:
-        yield (
-            f"node {node}: {_several([f'{found.path.name}.{k}' for k in found.missing])} missing among the pieces of "
-            f"its records; {UNKNOWN}"
-        )
-    if found.lost:
-        yield f"node {node}: {_count(found.lost, 'record')} could not be written; their content is unknown"
-    for twin in sorted(found.twins):
-        yield f"node {twin}: node {node} found two running nodes with this id; records about them are mixed up"
-    if found.unknown:
-        yield (
-            f"node {node}: {_count(found.unknown.total(), 'record')} from another version of Roamcast "
-            f"({_several(sorted(found.unknown))}): anything unknown to this version is ignored"
-        )
-
-
-def _holes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps: Sleeps, usual: float) -> Iterator[str]:
-    holes = [
-        [clocks[life.name].run_time(sleeps.time(life.name, t)) for t in hole]
-        for life in found.lives
-        if life.name in clocks
-        for hole in found.pauses(life, usual)
-    ]
-    if holes:
-        some = ", ".join(f"{a:.1f} to {b:.1f} s" for a, b in holes[:NAMED])
-        yield (
-            f"node {node}: no records from {some}"
-            + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
-            + f": it stalled, or records are missing, and {UNKNOWN}"
-        )
-
-
-def _count(number: int, one: str, more: str = "") -> str:
-    return f"1 {one}" if number == 1 else f"{number:,} {more or one + 's'}"
-
-
-def _of(nodes: Sequence[NodeId]) -> str:
-    return f"node {nodes[0]}" if len(nodes) == 1 else "nodes " + _several(nodes)
-
-
-def _several(names: Sequence[object]) -> str:
-    some = [f"node {name[0]}, life {name[1]}" if isinstance(name, tuple) else str(name) for name in names[:NAMED]]
-    return ", ".join(some) + (f" and {len(names) - NAMED} more" if len(names) > NAMED else "")
+        yield from file_notes(node, found, aligned.clocks)
+        yield from hole_notes(node, found, aligned.clocks, sleeps, usual)
 
 
 def _told(clocks: dict[LifeId, Clock]) -> list[dict[str, object]]:
@@ -589,8 +538,8 @@ def _dated(walls: Sequence[tuple[float, NodeId]]) -> Iterator[str]:
     if behind := sorted({node for wall, node in walls if walls[-1][0] - wall > CONFIRMED}):
         yield (
             f"the walk is dated by the wall clock of node {walls[-1][1]}, which is up to "
-            f"{walls[-1][0] - walls[0][0]:,.0f} s ahead of {_of(behind)}: records are aligned, but captures keep the "
-            "times of the clock that stamped them"
+            f"{walls[-1][0] - walls[0][0]:,.0f} s ahead of {of_nodes(behind)}: records are aligned, but captures "
+            "keep the times of the clock that stamped them"
         )
 
 

@@ -23,11 +23,12 @@ from typing import Any, NamedTuple
 
 from node import schema
 from node.ids import NodeId
-from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, TOLD, bounds
+from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
+from node.schema.copies import FAULTY, Copies
 from node.schema.copies import OF_THE_SHELL as OF_THE_SHELL
-from node.schema.copies import Copies
 from node.schema.once import once
-from node.shell.logs import distinct_pieces
+from node.shell.logs import ENDS, STANDING, distinct_pieces
+from node.shell.thinning import PRECIOUS
 
 LONGEST_LINE = 1 << 20  # bytes
 PAUSE = 3600.0  # s between two records of a life at most: it looks at its clock each minute
@@ -46,10 +47,12 @@ TORN, ODD, FOREIGN, DISORDER, LIFELESS, BEHIND, OTHERS = (
 )
 COPIED = "the same as earlier lines, as after a bad copy"
 ENDLESS = "missing at the end of a piece, perhaps with others; copy it again"
+UNREPEATED = "at the head of a piece, which does not repeat the piece before it; copy both again"
 
 _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
 BEACONS = ("HELLO", "BEAT", "NEWS")
+PAIRED = PRECIOUS & set(ENDS.values())  # kinds that take turns with their ends, in thinned pieces too
 _IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last records of a piece
 
 LifeId = tuple[int, int]
@@ -68,32 +71,40 @@ class Line(NamedTuple):
 
 
 def read(path: Path) -> Iterator[Line]:
-    """The lines of a rotated file, oldest first; what a piece carries over from the one before is left out where that
-    one is there. The number of a line is its place here."""
+    """The lines of a rotated file, oldest first; what a piece carries over is left out where it has been read before.
+    The number of a line is its place here."""
     before, last = None, math.inf  # the number of the piece before, and the time of the last record
+    state: set[int] = set()  # hashes of the lines so far that a piece may carry over
     for piece in [*distinct_pieces(path), path]:
-        carried, doubled = 0, False
+        carried, doubled, began = 0, False, 0.0
         for raw in _raw(piece):
-            if not raw.endswith(b"\n"):
-                yield Line(None, TORN)
+            line = _checked(raw) if raw.endswith(b"\n") else Line(None, TORN)
+            if (record := line.record) is None:
+                carried = max(carried - 1, 0)
+                yield line
                 continue
-            line = _checked(raw)
-            if carried:
+            kind, known = record["kind"], hash(line.text) in state
+            if kind in STANDING:
+                state.add(hash(line.text))
+            if carried and kind in STANDING and record["t"] <= began:  # the count is wrong if lines are lost
                 carried -= 1
-                if not doubled:
+                if doubled and not known and kind in PRECIOUS:
+                    yield Line(None, UNREPEATED)
+                if not known:
                     yield line._replace(carried=True)
-            elif line.record is not None and line.record["kind"] == "joined":
-                continue
-            elif line.record is not None and line.record["kind"] == "continued":
-                carried = line.record["carried"]
-                doubled = before is not None and before == line.record["piece"] - 1
-                if doubled and line.record["t"] > last:  # it has the time of the last record of that piece
+            elif kind == "continued":
+                carried, began = record["carried"], record["t"]
+                doubled = before is not None and before == record["piece"] - 1
+                if doubled and began > last:  # it has the time of the last record of that piece
                     yield Line(None, ENDLESS)
-            else:
-                if line.record is not None and line.record["kind"] not in OF_THE_SHELL:
-                    last = line.record["t"]
-                elif line.record is not None and line.record["kind"] in _IN_PLACE:
-                    last = max(last, line.record["t"])
+            elif kind != "joined":
+                if carried:
+                    carried = 0
+                    yield Line(None, UNREPEATED)
+                if kind not in OF_THE_SHELL:
+                    last = record["t"]
+                elif kind in _IN_PLACE:
+                    last = max(last, record["t"])
                 yield line
         before = int(piece.suffix[1:]) if piece != path else None
 
@@ -124,6 +135,8 @@ def _checked(raw: bytes) -> Line:
         return Line(None, ODD)
     if record["kind"] not in schema.records():
         return Line(record, unknown=True, text=raw.strip())  # of another version; said, and the analysis passes it over
+    if record["kind"].startswith(OF_THE_WORLD):
+        return Line(None, ODD)
     faults = schema.faults(record)
     if any(not fault.endswith("no such field") for fault in faults) or not _possible("", record):
         return Line(None, ODD)
@@ -200,6 +213,17 @@ class Life:
     foreign: int = 0  # lines that name them
     stopped: bool = False  # in order
     late: bool = False  # its first records are gone, so that a pause behind its start means nothing
+    standing: set[tuple[object, ...]] = field(default_factory=set)  # what has begun and not ended, of PAIRED
+    unpaired: Counter[str] = field(default_factory=Counter)  # kinds of PAIRED -> how many lack a beginning or an end
+
+    def pair(self, record: Record) -> None:
+        """Count an end of what has not begun, and a beginning of what has not ended."""
+        if (begins := ENDS.get(record["kind"], record["kind"])) in PAIRED:
+            key = begins, *(record[name] for name in STANDING[begins])
+            if (key in self.standing) == (record["kind"] == begins):
+                self.unpaired[record["kind"]] += 1
+            else:
+                self.standing ^= {key}
 
     def take(self, record: Record) -> None:
         """Keep what a record shows of the node's settings."""
@@ -228,6 +252,8 @@ class Survey:
     nodes: Counter[NodeId] = field(default_factory=Counter)  # whose lines these are
     missing: list[int] = field(default_factory=list)  # pieces between others, or before the file itself
     begun_late: bool = False
+    misplaced: list[str] = field(default_factory=list)  # names of pieces whose first line does not fit their number
+    doubtful: Counter[str] = field(default_factory=Counter)  # kinds of lines that may be copies, and are kept
 
     def note(self, number: int, line: Line) -> None:
         """Take in one line."""
@@ -263,6 +289,7 @@ class Survey:
         life.lines.append(number)
         life.times.append(record["t"])
         life.take(record)
+        life.pair(record)
         named = (
             publisher(record["event"])
             if kind == "published"
@@ -321,20 +348,25 @@ def survey(path: Path, node: NodeId) -> Survey:
         for number, line in enumerate(read(path)):
             found.note(number, Line(None, COPIED) if number in copied else line)
     found.finish()
-    held = list(distinct_pieces(path).values())
+    found.doubtful = Counter({kind: n for kind, n in copies.doubtful.items() if kind not in FAULTY})
+    distinct = distinct_pieces(path)
+    held = list(distinct.values())
     numbers = [one[-1] for one in held]
     found.begun_late = bool(held) and held[0].start > 1
     found.missing = [k for a, b in pairwise(held) for k in range(a.stop, b.start)[:MOST_MISSING]]
-    last = range(max(numbers, default=0) + 1, _piece_before(path) + 1)
+    last = range(max(numbers, default=0) + 1, _stated_number(path) or 0)  # who copies `*.jsonl` leaves them all behind
     found.missing += last if numbers and len(last) <= MOST_MISSING else last[-1:]  # the oldest may have been removed
+    found.misplaced = [piece.name for piece, own in distinct.items() if _stated_number(piece) not in (None, own.start)]
+    if numbers and (own := _stated_number(path)) is not None and own < last.start and path.stat().st_size:
+        found.misplaced.append(path.name)
     return found
 
 
-def _piece_before(path: Path) -> int:
-    """The number of the piece before the file itself by the file's own word, 0 for none: who copies `*.jsonl` leaves
-    all pieces behind."""
-    first = next(map(_checked, _raw(path)), Line(None)).record
-    return int(first["piece"]) - 1 if first is not None and first["kind"] == "continued" else 0
+def _stated_number(piece: Path) -> int | None:
+    """The number of a piece by its own word. None if it begins with a life, as any piece may; 0 if with neither."""
+    records = (line.record for line in map(_checked, _raw(piece)) if line.record is not None)
+    first = next((record for record in records if record["kind"] != "joined"), {"kind": ""})
+    return int(first["piece"]) if first["kind"] == "continued" else None if first["kind"] == "node_started" else 0
 
 
 def _disorder(times: array[float], late: bool) -> set[int]:

@@ -15,6 +15,7 @@ TABLE_POLL = 0.1  # s between two looks at a watched table, so a `table_changed`
 ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)  # of a node, and of one of its lives; node/ids.py
 # of whole numbers that no range is for, as beyond 2**53 JSON's may be another's; of others
 COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)
+OF_THE_WORLD = ("radio_", "host_")  # how the kinds begin that no node writes
 # who they name
 HOSTS = frozenset(
     ("from", "to", "host", "neighbor", "other", "leader", "parent", "giver", "broker", "device", "holder")

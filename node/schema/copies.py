@@ -6,6 +6,7 @@ time has moved on since. Within one instant, a node can write equal lines itself
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Generic, TypeVar
 
 # reports on the time since the last one, and records that carry a number which is used only once
@@ -23,10 +24,10 @@ Place = TypeVar("Place")
 
 
 class Copies(Generic[Place]):
-    """Takes the records of one file in their order. `doubtful`: the places of FAULTY ones that may be copies."""
+    """Takes the records of one file in their order. `doubtful`: the kinds of those that may be copies."""
 
     def __init__(self) -> None:
-        self.doubtful: list[Place] = []
+        self.doubtful = Counter[str]()
         self._found: list[Place] = []
         self._seen: set[int] = set()
         self._life = b""  # the line of its start
@@ -48,8 +49,8 @@ class Copies(Generic[Place]):
         elif self._block or kind in ONCE or t != self._latest and kind not in OF_THE_SHELL:
             self._restarts |= starts and not self._block
             self._block.append(place)
-        elif kind in FAULTY:
-            self.doubtful.append(place)
+        else:
+            self.doubtful[kind] += 1
 
     def found(self) -> list[Place]:
         """The places of the copies, once all lines are in."""

@@ -86,3 +86,12 @@ def test_a_second_life_with_the_same_epoch_is_no_copy(tmp_path):
 
 def test_the_kinds_exist():
     assert schema.records().keys() >= ONCE | FAULTY
+
+
+@pytest.mark.parametrize("line", [AGAIN, record(4.5, 0, "refused", what="neighbors", limit=64)])
+@pytest.mark.parametrize("times", [1, 3])
+def test_collect_names_equal_lines_that_a_node_may_have_written(tmp_path, line, times):
+    lines = with_records(a_life(0, None, until=8), *[line] * times)
+    collect([write(tmp_path / "in", n0=lines)], tmp_path / "run")
+    said = [note for note in runs.read(tmp_path / "run").notes if "twice at one instant" in note]
+    assert [f"({line['kind']} 2)" in note for note in said] == [True] * (times > 1)

@@ -1,0 +1,85 @@
+"""The sentences of `collect` on what is wrong with the files of one node."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from emulation.alignment import Clock, LifeId
+from emulation.fieldlog import Survey
+from emulation.sleep import Sleeps
+from node.ids import NodeId
+
+NAMED = 6  # kinds, lives or files that a sentence names
+UNKNOWN = "its activity in that time is unknown, and counts as lost or as never sent"
+
+
+def file_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iterator[str]:
+    """Notes on pieces and lines that are missing, repeated or unknown."""
+    if found.begun_late:
+        yield (
+            f"node {node}: its oldest records were removed to keep within its disk limit, or were not copied; {UNKNOWN}"
+        )
+    if found.missing:
+        yield (
+            f"node {node}: {several([f'{found.path.name}.{k}' for k in found.missing])} missing among the pieces of "
+            f"its records; {UNKNOWN}"
+        )
+    if found.misplaced:
+        yield (
+            f"node {node}: the first line of {several(found.misplaced)} does not fit its place among the pieces: "
+            f"records before it are missing, or the pieces are of different times; {UNKNOWN}"
+        )
+    unpaired = sum((life.unpaired for life in found.lives if life.name in clocks), Counter[str]())
+    if unpaired and not (found.missing or found.misplaced or found.lost):
+        yield (
+            f"node {node}: records end what has not begun, or begin it twice ({_kinds(unpaired)}): lines are missing "
+            "or repeated, so the times of its subscriptions or links may be wrong"
+        )
+    if found.doubtful:
+        yield (
+            f"node {node}: lines stand twice at one instant ({_kinds(found.doubtful)}): all count, because a node "
+            "can write the same lines as a bad copy"
+        )
+    if found.lost:
+        yield f"node {node}: {counted(found.lost, 'record')} could not be written; their content is unknown"
+    for twin in sorted(found.twins):
+        yield f"node {twin}: node {node} found two running nodes with this id; records about them are mixed up"
+    if found.unknown:
+        yield (
+            f"node {node}: {counted(found.unknown.total(), 'record')} from another version of Roamcast "
+            f"({several(sorted(found.unknown))}): anything unknown to this version is ignored"
+        )
+
+
+def hole_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps: Sleeps, usual: float) -> Iterator[str]:
+    holes = [
+        [clocks[life.name].run_time(sleeps.time(life.name, t)) for t in hole]
+        for life in found.lives
+        if life.name in clocks
+        for hole in found.pauses(life, usual)
+    ]
+    if holes:
+        some = ", ".join(f"{a:.1f} to {b:.1f} s" for a, b in holes[:NAMED])
+        yield (
+            f"node {node}: no records from {some}"
+            + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
+            + f": it stalled, or records are missing, and {UNKNOWN}"
+        )
+
+
+def _kinds(counts: Counter[str]) -> str:
+    return several([f"{kind[:40]} {count:,}" for kind, count in sorted(counts.items())])
+
+
+def counted(number: int, one: str, more: str = "") -> str:
+    return f"1 {one}" if number == 1 else f"{number:,} {more or one + 's'}"
+
+
+def of_nodes(nodes: Sequence[NodeId]) -> str:
+    return f"node {nodes[0]}" if len(nodes) == 1 else "nodes " + several(nodes)
+
+
+def several(names: Sequence[object]) -> str:
+    some = [f"node {name[0]}, life {name[1]}" if isinstance(name, tuple) else str(name) for name in names[:NAMED]]
+    return ", ".join(some) + (f" and {len(names) - NAMED} more" if len(names) > NAMED else "")

@@ -1,0 +1,80 @@
+"""`collect` believes nothing that a piece says of itself, and notices lines that lack their counterpart."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from emulation.collect import collect
+from emulation.fieldlog import UNREPEATED
+from node.config import NodeConfig
+from tests.system.test_collect import HASH, a_life, record, write, written
+from tests.system.test_collect_forged import with_records
+
+LIFE = a_life(0, None, until=20)
+STATE, EARLY, MIDDLE, LATE = LIFE[:3], LIFE[:8], LIFE[8:14], LIFE[14:]
+MISPLACED = "does not fit its place among the pieces"
+
+
+def head(piece: int, before: list[dict], carried: int = 3) -> dict:
+    return record(before[-1]["t"], 0, "continued", piece=piece, carried=carried)
+
+
+SOUND = {"1": EARLY, "2": [head(2, EARLY), *STATE, *MIDDLE], "": [head(3, MIDDLE), *STATE, *LATE]}
+
+
+def collected(folder: Path, pieces: dict[str, list]) -> tuple[str, list[dict]]:
+    for number, lines in sorted(pieces.items(), reverse=True):
+        file = write(folder / "in", n0=lines) / "0.jsonl"
+        file.rename(file.with_name(f"0.jsonl.{number}".rstrip(".")))
+    return "\n".join(collect([folder / "in"], folder / "run", NodeConfig()).notes), written(folder / "run")[0]
+
+
+def test_sound_pieces_get_no_note(tmp_path):
+    assert collected(tmp_path, SOUND) == ("", LIFE)
+
+
+@pytest.mark.parametrize(
+    "lines", [[head(2, EARLY, 7), *STATE], [head(2, EARLY), STATE[0], b"\0" * 300 + b"\n"], [head(2, EARLY), STATE[2]]]
+)
+def test_a_head_with_fewer_lines_than_it_says_swallows_no_records(tmp_path, lines):
+    said, kept = collected(tmp_path, SOUND | {"2": [*lines, *MIDDLE]})
+    assert kept == LIFE and UNREPEATED in said
+
+
+def test_a_head_shows_what_the_piece_before_lacks(tmp_path):
+    assert UNREPEATED in collected(tmp_path, SOUND | {"1": EARLY[:2] + EARLY[3:]})[0]
+
+
+@pytest.mark.parametrize(
+    "pieces",
+    [
+        {"1": SOUND["2"], "": [head(2, MIDDLE), *STATE, *LATE]},  # all pieces were removed, and the numbers began again
+        SOUND | {"2": MIDDLE[2:]},
+        SOUND | {"": LATE[2:]},
+        SOUND | {"2": [record(5, 0, "joined", first=1, last=2), *SOUND["2"]]},
+    ],
+)
+def test_a_piece_that_does_not_begin_as_its_number_demands_is_named(tmp_path, pieces):
+    assert MISPLACED in collected(tmp_path, pieces)[0]
+
+
+GAINED = record(2.5, 0, "link_gained", link="0-1.0000000a", neighbor=1)
+LOST = GAINED | {"t": 3.5, "kind": "link_lost", "reason": "silent"}
+TAKEN_BACK = record(4.5, 0, "unsubscribed", client="a", hash=HASH)
+
+
+@pytest.mark.parametrize(
+    ("more", "told"),
+    [
+        ([GAINED, LOST, TAKEN_BACK], ""),
+        ([LOST], "(link_lost 1)"),
+        ([GAINED, GAINED | {"t": 5.5}], "(link_gained 1)"),
+        ([TAKEN_BACK | {"client": "b"}], "(unsubscribed 1)"),
+        ([record(2.5, 0, "host_down", host=0, how="crash")], "not records"),
+    ],
+)
+def test_records_that_no_node_writes_in_this_order_are_named(tmp_path, more, told):
+    said, _ = collected(tmp_path, {"": with_records(LIFE, *more)})
+    assert told in said and bool(said) == bool(told)
