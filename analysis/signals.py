@@ -222,12 +222,14 @@ def heard(receiver: int, path: Path, began: float) -> Read:
     stations: dict[str, int] = {}
     sent_as: set[int] = set()  # the ids in what the capturing radio sent
     seen: Counter[bytes] = Counter()  # headers of datagrams that it received, without the radio's retries
-    damaged = furthest = 0  # `furthest`: how many of NEEDS the best frame met
+    damaged = timeless = furthest = 0  # `furthest`: how many of NEEDS the best frame met
     for packet in capture.packets(capture.parts(path, sys.maxsize)[0]):
         damaged += packet.fault is not None
         if packet.link != layers.RADIOTAP:
             continue
         found = layers.read(packet.link, packet.length or 0, packet.data)
+        damaged += packet.fault is None and str(found.fault).startswith("radiotap")  # not on the air, but in the file
+        timeless += packet.fault is None and packet.time is None and found.signal is not None
         furthest = max(furthest, 1 if found.signal is None else 2 if packet.time is None else 3)
         if packet.fault == capture.GARBLED:
             continue
@@ -245,7 +247,8 @@ def heard(receiver: int, path: Path, began: float) -> Read:
             rows.append(
                 (receiver, stations[found.station], packet.time / 1e9 - began, found.signal, found.rate, found.air or 0)
             )
-    return Read(rows, damaged, NEEDS[furthest], tuple(_doubts(receiver, sent_as, seen)))
+    left = [f"the capture of host {receiver} has {timeless:,} frames without a time: their signals are left out"]
+    return Read(rows, damaged, NEEDS[furthest], (*_doubts(receiver, sent_as, seen), *left * bool(timeless and rows)))
 
 
 def _doubts(receiver: int, sent_as: set[int], seen: Counter[bytes]) -> Iterator[str]:

@@ -22,6 +22,7 @@ from statistics import median, median_low
 from typing import Any, NamedTuple
 
 from node import schema
+from node.filters import FilterError, parse
 from node.ids import NodeId
 from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
 from node.schema.copies import FAULTY, Copies
@@ -31,6 +32,7 @@ from node.shell.logs import ENDS, STANDING, distinct_pieces
 from node.shell.thinning import PRECIOUS
 
 LONGEST_LINE = 1 << 20  # bytes
+LARGEST_DATAGRAM = schema.header().max_datagram  # bytes
 PAUSE = 3600.0  # s between two records of a life at most: it looks at its clock each minute
 HOLE = 3.0  # intervals of its reports on traffic without any record: some are missing
 FEW = 10  # records that such a pause cuts off from all others at an end of their life, and that are not believed
@@ -88,10 +90,8 @@ def read(path: Path) -> Iterator[Line]:
                 state.add(hash(line.text))
             if carried and kind in STANDING and record["t"] <= began:  # the count is wrong if lines are lost
                 carried -= 1
-                if doubled and not known and kind in PRECIOUS:
-                    yield Line(None, UNREPEATED)
-                if not known:
-                    yield line._replace(carried=True)
+                if not known and (kind in PRECIOUS or not doubled):  # others may have been thinned out
+                    yield from [Line(None, UNREPEATED)] * doubled + [line._replace(carried=True)]
             elif kind == "continued":
                 carried, began = record["carried"], record["t"]
                 doubled = before is not None and before == record["piece"] - 1
@@ -179,6 +179,16 @@ def _possible_text(name: str, text: str) -> bool:
     return max(low, high) <= ID[1] and (low < high or name in TOLD)
 
 
+def _contradicts_itself(record: Record) -> bool:
+    """Whether a record says one thing twice, and differently: a filter, or how much was sent."""
+    if record["kind"] == "traffic":
+        return bool(sum(row["bytes"] for row in record["sent"]) > record["datagrams_sent"] * LARGEST_DATAGRAM)
+    try:
+        return record["kind"] == "subscribed" and parse(record["filter"]).as_record() != record["constraints"]
+    except FilterError:
+        return True
+
+
 def event_of(text: str) -> EventId | None:
     """The source, epoch and number that an event's name says."""
     found = _EVENT.fullmatch(text)
@@ -215,6 +225,7 @@ class Life:
     late: bool = False  # its first records are gone, so that a pause behind its start means nothing
     standing: set[tuple[object, ...]] = field(default_factory=set)  # what has begun and not ended, of PAIRED
     unpaired: Counter[str] = field(default_factory=Counter)  # kinds of PAIRED -> how many lack a beginning or an end
+    inconsistent: Counter[str] = field(default_factory=Counter)  # kinds of records whose fields contradict each other
 
     def pair(self, record: Record) -> None:
         """Count an end of what has not begun, and a beginning of what has not ended."""
@@ -290,6 +301,8 @@ class Survey:
         life.times.append(record["t"])
         life.take(record)
         life.pair(record)
+        if _contradicts_itself(record):
+            life.inconsistent[kind] += 1
         named = (
             publisher(record["event"])
             if kind == "published"

@@ -30,7 +30,13 @@ def file_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iter
             f"node {node}: the first line of {several(found.misplaced)} does not fit its place among the pieces: "
             f"records before it are missing, or the pieces are of different times; {UNKNOWN}"
         )
-    unpaired = sum((life.unpaired for life in found.lives if life.name in clocks), Counter[str]())
+    lives = [life for life in found.lives if life.name in clocks]
+    if inconsistent := sum((life.inconsistent for life in lives), Counter[str]()):
+        yield (
+            f"node {node}: records contradict themselves ({_kinds(inconsistent)}), so the file is damaged: a filter "
+            "counts by its constraints, and traffic as written"
+        )
+    unpaired = sum((life.unpaired for life in lives), Counter[str]())
     if unpaired and not (found.missing or found.misplaced or found.lost):
         yield (
             f"node {node}: records end what has not begun, or begin it twice ({_kinds(unpaired)}): lines are missing "

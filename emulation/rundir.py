@@ -32,7 +32,7 @@ MANIFEST_BYTES = 1 << 14  # reserved when the run starts, so that a full disk ca
 MOST_NOTES, LONGEST_NOTE = 20, 300  # on the scenario, in the manifest; bytes of each
 MOST_NAME = 128  # bytes: file systems take 255
 # what an analysis reads, and the manifest has fingerprints of
-READ_AGAIN = ("scenario.toml", "trace.*.gz", "world.jsonl", "nodes/*.jsonl", "captures/*.pcap")
+READ_AGAIN = ("scenario.toml", "trace.*.gz", "footprints", "world.jsonl", "nodes/*.jsonl", "captures/*.pcap")
 PACKAGES = ("numpy", "scipy", "cbor2", "trio", "pydantic")
 
 RUNNING, COMPLETE, INTERRUPTED, DISK_FULL, FAILED = "running", "complete", "interrupted", "disk_full", "failed"

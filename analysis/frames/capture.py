@@ -34,6 +34,8 @@ LARGEST_BLOCK = 1 << 20  # bytes of a block of pcapng; larger ones are no blocks
 READ = 1 << 22  # bytes read at once
 STEP = 1 << 14  # bytes searched at once for where packets begin again
 CHAIN = {"pcap": 4, "pcapng": 2}  # headers in a row that show where packets begin again
+VERSIONS = {"pcap": 2, "pcapng": 1}  # major ones; another may mean anything
+OPTIONS = {9: 1, 13: 1, 14: 8}  # of an interface: code -> bytes; if_tsresol, if_fcslen, if_tsoffset
 CLOSE = 86_400  # s between a packet and the next; headers further apart show nothing
 NAME = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.gz)?", re.IGNORECASE)  # of captures in a folder
 _LIKE_ONE = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.?\d+(\.gz)?|\d*\.(xz|zst|lz4|bz2|zip))", re.IGNORECASE)
@@ -150,6 +152,8 @@ def _first(path: str, head: bytes, packed: bool) -> Part:
     """The part that is the whole file, by how it begins."""
     for order in "<>":
         if len(head) == HEAD and (units := MAGICS.get(struct.unpack_from(order + "I", head)[0])):
+            if (version := struct.unpack_from(order + "H", head, 4)[0]) != VERSIONS["pcap"]:
+                return Part(path, HEAD, None, f"file: of the unknown version {version} of pcap", packed=packed)
             snap, link = struct.unpack_from(order + "II", head, 16)
             checked = bool(link & 1 << 26 and link >> 28)
             return Part(path, HEAD, None, "pcap", order, (Interface(link & 0xFFFF, snap, units, 0, checked),), packed)
@@ -206,7 +210,7 @@ def packets(part: Part) -> Iterator[Packet]:
     file."""
     if part.form not in ("pcap", "pcapng"):
         size = os.stat(part.path).st_size if not part.packed and not part.form.startswith("file: not") else 0
-        yield Packet(0, size, None, None, None, b"", part.form)
+        yield Packet(part.start, max(size - part.start, 0), None, None, None, b"", part.form)
         return
     with _opened(part.path, part.packed) as file:
         yield from _Reader(part, file).packets()
@@ -314,7 +318,7 @@ class _Reader:
             behind = at + size
             if not (behind == len(data) and self._ended or _plausible(part, data, behind) is not None):
                 return self._bad("record: its length is wrong")
-        fault = f"record: says that {kept} bytes of {length} were kept" if kept > length else None
+        fault = None if kept <= length <= LARGEST else f"record: says that {kept} bytes of {length} were kept"
         packet = Packet(
             self._offset,
             size,
@@ -368,13 +372,25 @@ class _Reader:
             counts = _numbers(self._part, data, at + 20, at + size - 4)
             if dropped := counts.get(5, 0) + counts.get(7, 0):  # isb_ifdrop, isb_osdrop
                 return _dropped(offset, size, dropped, "so far")
-        before = len(self._part.interfaces)
         self._part = _described(self._part, data, at, kind, size)
-        if kind == INTERFACE and len(self._part.interfaces) == before:
-            return Packet(offset, size, None, None, None, b"", "block: an interface description is too short")
-        if kind not in _BLOCKS:
-            return Packet(offset, size, None, None, None, b"", f"{UNKNOWN} {kind:#x}")
-        return None
+        why = _flaw(self._part, data, at, kind, size)
+        return None if why is None else Packet(offset, size, None, None, None, b"", why)
+
+
+def _flaw(part: Part, data: bytes, at: int, kind: int, size: int) -> str | None:
+    """What is wrong with a block without a packet."""
+    if kind == SECTION and (version := struct.unpack_from(part.order + "H", data, at + 12)[0]) != VERSIONS["pcapng"]:
+        return f"block: begins a section of the unknown version {version}, which is read as version 1"
+    if kind == INTERFACE and size < 20:
+        return "block: an interface description is too short"
+    if kind == INTERFACE:
+        options = list(_options(part, data, at + 16, at + size - 4))
+        read = [code for code, _ in options if code in OPTIONS]
+        if len(set(read)) < len(read) or any(
+            value is None or len(value) != OPTIONS.get(code, len(value)) for code, value in options
+        ):
+            return "block: an interface has damaged options, so the times of its packets may be wrong"
+    return None if kind in _BLOCKS else f"{UNKNOWN} {kind:#x}"
 
 
 def _nanoseconds(stamp: int, face: Interface) -> int | None:
@@ -427,22 +443,24 @@ def _described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: in
     link, snap = struct.unpack_from(part.order + "HxxI", data, at + 8)
     units, offset, checked = 1_000_000, 0, False
     for code, value in _options(part, data, at + 16, at + size - 4):
-        if code == 9 and len(value) == 1:
+        if value is None or len(value) != OPTIONS.get(code):
+            continue
+        if code == 9:
             units = 2 ** (value[0] & 127) if value[0] & 128 else 10 ** value[0]
         if code == 13:
             checked = any(value)
-        if code == 14 and len(value) == 8:
+        if code == 14:
             (offset,) = struct.unpack(part.order + "q", value)
     return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset, checked)))
 
 
-def _options(part: Part, data: bytes | mmap.mmap, at: int, end: int) -> Iterator[tuple[int, bytes]]:
-    """Code and value of each option of a block."""
+def _options(part: Part, data: bytes | mmap.mmap, at: int, end: int) -> Iterator[tuple[int, bytes | None]]:
+    """Code and value of each option of a block; None for a value that leads out of it."""
     while at + 4 <= end:
         code, length = struct.unpack_from(part.order + "HH", data, at)
         if code == 0:
             break
-        yield code, data[at + 4 : min(at + 4 + length, end)]
+        yield code, data[at + 4 : at + 4 + length] if at + 4 + length <= end else None
         at += 4 + length + -length % 4
 
 
@@ -451,7 +469,7 @@ def _numbers(part: Part, data: bytes, at: int, end: int) -> dict[int, int]:
     return {
         code: int.from_bytes(value, "little" if part.order == "<" else "big")
         for code, value in _options(part, data, at, end)
-        if len(value) in (4, 8)
+        if value is not None and len(value) in (4, 8)
     }
 
 
@@ -482,7 +500,7 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
     start, fault = at + 8 + head, None
     if kept > size - room:
         kept, fault = size - room, f"block: says that {kept} bytes were kept and has room for {size - room}"
-    elif kept > length:
+    elif not kept <= length <= LARGEST:
         fault = f"block: says that {kept} bytes of {length} were kept"
     flags = dropped = 0
     if kind != SIMPLE and size - room - kept >= 4:
@@ -492,10 +510,13 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
         dropped = struct.unpack_from(part.order + "H", data, at + 10)[0] % 0xFFFF  # all ones: unknown
     if flags >> 24:
         fault = fault or GARBLED
+    time = None if stamp is None else _nanoseconds(stamp, face)
+    if time is None and stamp is not None:
+        fault = fault or "block: its time is before 1970 or after 2262"
     return Packet(
         offset,
         size,
-        None if stamp is None else _nanoseconds(stamp, face),
+        time,
         face.link,
         length,
         data[start : start + kept],

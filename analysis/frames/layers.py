@@ -61,6 +61,7 @@ RESTART, VENDOR, MORE = 1 << 29, 1 << 30, 1 << 31  # the next bitmap starts agai
 FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 LAST = 0x0C  # flags of an A-MPDU: it is known which frame is its last, and this one is
 FCS_BYTES = 4
+TRAILER = 64  # bytes that a frame may have behind its packet: padding, a check sequence, a switch's tags
 DAMAGED = "802.11: its check sequence is wrong"
 UNEVEN = (10, 26, 30)  # bytes of the headers of 802.11 that drivers pad, with 2 more
 MANAGEMENT = {
@@ -133,6 +134,8 @@ def read(link: int | None, length: int, data: bytes, checked: bool = False) -> L
                 found.fault = DAMAGED
             _ieee802_11(found, length - FCS_BYTES * checked, data)
         elif link == ETHERNET:
+            if checked and len(data) == length and _is_damaged(data):
+                raise _Short("ethernet: its check sequence is wrong")
             _ethernet(found, length, data)
         else:
             found.fault = f"link: type {link} is not read; capture Ethernet, radiotap or 802.11"
@@ -315,6 +318,8 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
         return
     if not good or whole > length:
         raise _Short("ip: invalid version or length")
+    if len(data) < length and whole + TRAILER < length:  # else the length that the capture states makes its airtime
+        raise _Short(f"ip: has {whole} bytes, and the capture says that it kept a part of {length}")
     if protocol == UDP and not later:
         _datagram(found, whole - head, data[head:whole])
         if not found.own and not found.fault:

@@ -94,10 +94,12 @@ def block(kind: int, body: bytes, order: str = "<") -> bytes:
     return struct.pack(order + "I", kind) + size + body + size
 
 
-def pcapng(frames: list[bytes], link: int = 1, order: str = "<", nano: bool = True, kind: int = 6) -> bytes:
+def pcapng(
+    frames: list[bytes], link: int = 1, order: str = "<", nano: bool = True, kind: int = 6, options: bytes = b""
+) -> bytes:
     """A section with a second interface that has the frames, and a block of statistics behind them."""
     units = 10**9 if nano else 10**6
-    options = struct.pack(order + "HHB3xHH", 9, 1, 9, 0, 0) if nano else b""
+    options += struct.pack(order + "HHB3xHH", 9, 1, 9, 0, 0) if nano else b""
     whole = block(0x0A0D0D0A, struct.pack(order + "IHHq", 0x1A2B3C4D, 1, 0, -1), order)
     described = block(1, struct.pack(order + "HHI", link, 0, 0) + options, order)
     whole += described * (1 if kind == 3 else 2)

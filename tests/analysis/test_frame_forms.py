@@ -31,7 +31,7 @@ FORMS = {
     "padded": (behind(2, b"\x20", QOS + bytes(4) + BODY), "air", len(PLAIN) + 6),
     "check sequence in pcap": (pcap([PLAIN + bytes(4)], 0x24000000 | 105), "air", len(PLAIN) + 4),
     "check sequence in pcapng": (
-        pcapng([PLAIN + bytes(4)], 105).replace(b"\x09\0\1\0\x09", b"\x0d\0\1\0\4"),
+        pcapng([PLAIN + bytes(4)], 105, options=b"\x0d\0\1\0\4\0\0\0"),
         "air",
         len(PLAIN) + 4,
     ),
@@ -67,7 +67,7 @@ CHECKED = {  # a frame, and the capture of that frame and a check sequence
         lambda frame: behind(2, b"\x30", frame[:10] + b"??" + frame[10:]),
     ),
     "pcap": (PLAIN, lambda frame: pcap([frame], 0x24000000 | 105)),
-    "pcapng": (PLAIN, lambda frame: pcapng([frame], 105).replace(b"\x09\0\1\0\x09", b"\x0d\0\1\0\4")),
+    "pcapng": (PLAIN, lambda frame: pcapng([frame], 105, options=b"\x0d\0\1\0\4\0\0\0")),
 }
 
 
@@ -206,3 +206,34 @@ def test_hidden_terminals_claim_nothing_about_the_time_outside_the_captures(tmp_
     path = saved(tmp_path / "x.pcap", [radiotap(node, hello(node, 1)) for node in (1, 2)])
     [shown] = [text for text in show.texts(Local(), None, [path], None) if "Hidden terminals" in text]
     assert "as far as the captures show" in shown
+
+
+def patched(data, at, new):
+    return data[:at] + new + data[at + len(new) :]
+
+
+OLD, NEW, RESOLUTION = pcap([PLAIN] * 2, 105), pcapng([PLAIN], 105), b"\x09\0\1\0\x09"
+DAMAGE = {
+    "version of pcap": patched(OLD, 4, b"\3"),
+    "version of pcapng": patched(NEW, 12, b"\2"),
+    "longer than its packet": patched(OLD, 36, struct.pack("<I", len(PLAIN) + 256)),
+    "longer than any": patched(pcap([b"\x80" + PLAIN[1:]] * 2, 105), 39, b"\1"),
+    "option of another size": NEW.replace(RESOLUTION, b"\x09\0\2\0\x09"),
+    "option that leads out": NEW.replace(RESOLUTION, b"\x02\0\x41\0\x09"),
+    "impossible time": NEW.replace(RESOLUTION, b"\x09\0\1\0\x03"),
+    "check sequence of Ethernet": pcap([WIRED + b"\1\2\3\4"], 0x24000000 | 1),
+}
+
+
+@pytest.mark.parametrize("damage", DAMAGE)
+def test_headers_that_contradict_their_file_are_malformed(tmp_path, damage):
+    assert any(frames(tmp_path, DAMAGE[damage])["malformed"].to_pylist())
+    sound = pcap([WIRED + zlib.crc32(WIRED).to_bytes(4, "little")], 0x24000000 | 1)
+    assert not any(why for data in (OLD, NEW, sound) for why in frames(tmp_path, data)["malformed"].to_pylist())
+
+
+def test_signals_say_which_frames_they_could_not_use(tmp_path):
+    frame = radiotap(1, hello(1, 1))
+    (tmp_path / "0.pcap").write_bytes(pcapng([frame, patched(frame, 3, b"\7")], 127) + pcapng([frame], 127, kind=3))
+    found = signals.heard(0, tmp_path / "0.pcap", SECOND)
+    assert len(found.rows) == found.damaged == 1 and "1 frames without a time" in found.doubts[0]

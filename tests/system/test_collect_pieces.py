@@ -62,19 +62,22 @@ def test_a_piece_that_does_not_begin_as_its_number_demands_is_named(tmp_path, pi
 
 GAINED = record(2.5, 0, "link_gained", link="0-1.0000000a", neighbor=1)
 LOST = GAINED | {"t": 3.5, "kind": "link_lost", "reason": "silent"}
+REPORT = record(2.5, 0, "traffic", sent=[], received=[], dropped=[], datagrams_sent=1, datagrams_received=0)
 TAKEN_BACK = record(4.5, 0, "unsubscribed", client="a", hash=HASH)
 
 
 @pytest.mark.parametrize(
     ("more", "told"),
     [
-        ([GAINED, LOST, TAKEN_BACK], ""),
+        ([GAINED, REPORT, LOST, TAKEN_BACK], ""),
+        ([STATE[2] | {"t": 2.5, "client": "b", "filter": 'kind = "talk"'}], "contradict themselves (subscribed 1)"),
+        ([REPORT | {"sent": [{"type": "HELLO", "messages": 1, "bytes": 90_000, "filters": None}]}], "(traffic 1)"),
         ([LOST], "(link_lost 1)"),
         ([GAINED, GAINED | {"t": 5.5}], "(link_gained 1)"),
         ([TAKEN_BACK | {"client": "b"}], "(unsubscribed 1)"),
         ([record(2.5, 0, "host_down", host=0, how="crash")], "not records"),
     ],
 )
-def test_records_that_no_node_writes_in_this_order_are_named(tmp_path, more, told):
+def test_records_that_no_node_writes_are_named(tmp_path, more, told):
     said, _ = collected(tmp_path, {"": with_records(LIFE, *more)})
     assert told in said and bool(said) == bool(told)
