@@ -49,6 +49,7 @@ TORN, ODD, FOREIGN, DISORDER, LIFELESS, BEHIND, OTHERS = (
 )
 COPIED = "the same as earlier lines, as after a bad copy"
 ENDLESS = "missing at the end of a piece, perhaps with others; copy it again"
+BETWEEN = "missing between two pieces in one file, perhaps with many others; give the pieces as the node wrote them"
 UNREPEATED = "at the head of a piece, which does not repeat the piece before it; copy both again"
 
 _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
@@ -75,38 +76,67 @@ class Line(NamedTuple):
 def read(path: Path) -> Iterator[Line]:
     """The lines of a rotated file, oldest first; what a piece carries over is left out where it has been read before.
     The number of a line is its place here."""
-    before, last = None, math.inf  # the number of the piece before, and the time of the last record
-    state: set[int] = set()  # hashes of the lines so far that a piece may carry over
+    seams = _Seams()
     for piece in [*distinct_pieces(path), path]:
-        carried, doubled, began = 0, False, 0.0
         for raw in _raw(piece):
-            line = _checked(raw) if raw.endswith(b"\n") else Line(None, TORN)
-            if (record := line.record) is None:
-                carried = max(carried - 1, 0)
-                yield line
-                continue
-            kind, known = record["kind"], hash(line.text) in state
-            if kind in STANDING:
-                state.add(hash(line.text))
-            if carried and kind in STANDING and record["t"] <= began:  # the count is wrong if lines are lost
-                carried -= 1
-                if not known and (kind in PRECIOUS or not doubled):  # others may have been thinned out
-                    yield from [Line(None, UNREPEATED)] * doubled + [line._replace(carried=True)]
-            elif kind == "continued":
-                carried, began = record["carried"], record["t"]
-                doubled = before is not None and before == record["piece"] - 1
-                if doubled and began > last:  # it has the time of the last record of that piece
-                    yield Line(None, ENDLESS)
-            elif kind != "joined":
-                if carried:
-                    carried = 0
-                    yield Line(None, UNREPEATED)
-                if kind not in OF_THE_SHELL:
-                    last = record["t"]
-                elif kind in _IN_PLACE:
-                    last = max(last, record["t"])
-                yield line
-        before = int(piece.suffix[1:]) if piece != path else None
+            yield from seams.take(_checked(raw) if raw.endswith(b"\n") else Line(None, TORN))
+        seams.end(int(piece.suffix[1:]) if piece != path else 0)
+
+
+class _Seams:
+    """Holds the head of each piece against the lines before it, also where somebody put pieces into one file."""
+
+    def __init__(self) -> None:
+        self._before = 0  # the number of the piece that a head should follow; 0 for none
+        self._joined = 0  # the last number that the next head stands for
+        self._within = False  # this file has had records
+        self._last = math.inf  # s, of the last record
+        self._state: set[int] = set()  # hashes of the lines so far that a piece may carry over
+        self._carried, self._began, self._follows = 0, 0.0, False  # of the head: lines left, its time, no piece lacks
+
+    def end(self, number: int) -> None:
+        """The file of this piece has no more lines."""
+        self._before, self._joined, self._within, self._carried = number, 0, False, 0
+
+    def take(self, line: Line) -> Iterator[Line]:
+        """The line, unless it is part of a head, and what it shows to be missing."""
+        if (record := line.record) is None:
+            self._carried = max(self._carried - 1, 0)
+            yield line
+        elif record["kind"] == "joined":
+            self._joined = record["last"]
+        elif record["kind"] == "continued":
+            yield from self._begin(record)
+        else:
+            yield from self._record(line, record["kind"], record["t"])
+
+    def _begin(self, head: Record) -> Iterator[Line]:
+        self._follows = 0 != self._before == head["piece"] - 1
+        if self._follows and head["t"] > self._last:  # it has the time of the last record of that piece
+            yield Line(None, ENDLESS)
+        elif self._within and not self._follows:  # between files, `survey` names the pieces
+            yield Line(None, BETWEEN)
+        self._before, self._joined, self._within = max(head["piece"], self._joined), 0, True
+        self._carried, self._began = head["carried"], head["t"]
+
+    def _record(self, line: Line, kind: str, t: float) -> Iterator[Line]:
+        self._before, self._within = self._before + (not self._within), True  # a piece without a head is the next one
+        known = hash(line.text) in self._state
+        if kind in STANDING:
+            self._state.add(hash(line.text))
+        if self._carried and kind in STANDING and t <= self._began:
+            self._carried -= 1
+            if not known and (kind in PRECIOUS or not self._follows):  # others may have been thinned out
+                yield from [Line(None, UNREPEATED)] * self._follows + [line._replace(carried=True)]
+            return
+        if self._carried:  # lines of the head are lost
+            self._carried = 0
+            yield Line(None, UNREPEATED)
+        if kind not in OF_THE_SHELL:
+            self._last = t
+        elif kind in _IN_PLACE:
+            self._last = max(self._last, t)
+        yield line
 
 
 def _raw(piece: Path) -> Iterator[bytes]:

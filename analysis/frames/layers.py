@@ -249,6 +249,8 @@ def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -
     if found.fault:  # what its bytes say means nothing
         return
     _need(data, 10, "802.11")
+    if data[0] & 3:
+        raise _Short(f"802.11: of protocol version {data[0] & 3}; only version 0 is read")
     form, subtype, flags = data[0] >> 2 & 3, data[0] >> 4, data[1]
     found.retry = bool(flags & 8)
     found.target = _mac(data[4:10])

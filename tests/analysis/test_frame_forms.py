@@ -216,6 +216,7 @@ OLD, NEW, RESOLUTION = pcap([PLAIN] * 2, 105), pcapng([PLAIN], 105), b"\x09\0\1\
 DAMAGE = {
     "version of pcap": patched(OLD, 4, b"\3"),
     "version of pcapng": patched(NEW, 12, b"\2"),
+    "version of 802.11": patched(OLD, 40, b"\x09"),
     "longer than its packet": patched(OLD, 36, struct.pack("<I", len(PLAIN) + 256)),
     "longer than any": patched(pcap([b"\x80" + PLAIN[1:]] * 2, 105), 39, b"\1"),
     "option of another size": NEW.replace(RESOLUTION, b"\x09\0\2\0\x09"),

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from emulation.collect import collect
-from emulation.fieldlog import UNREPEATED
+from emulation.fieldlog import BETWEEN, UNREPEATED
 from node.config import NodeConfig
 from tests.system.test_collect import HASH, a_life, record, write, written
 from tests.system.test_collect_forged import with_records
@@ -41,6 +41,13 @@ def test_sound_pieces_get_no_note(tmp_path):
 def test_a_head_with_fewer_lines_than_it_says_swallows_no_records(tmp_path, lines):
     said, kept = collected(tmp_path, SOUND | {"2": [*lines, *MIDDLE]})
     assert kept == LIFE and UNREPEATED in said
+
+
+def test_pieces_in_one_file_are_checked_too(tmp_path):
+    for name in "ab":
+        (tmp_path / name).mkdir()
+    assert collected(tmp_path / "a", {"": SOUND["1"] + SOUND["2"] + SOUND[""]}) == ("", LIFE)
+    assert BETWEEN in collected(tmp_path / "b", {"": SOUND["1"] + SOUND[""]})[0]
 
 
 def test_a_head_shows_what_the_piece_before_lacks(tmp_path):
