@@ -59,8 +59,9 @@ def test_the_analysis_reads_the_extremes_of_every_kind():
 
 def test_collect_reads_the_extremes_of_every_kind(tmp_path):
     lines = [json.dumps({"t": 1.0, "node": 0, "kind": kind, **fields(kind)}) + "\n" for kind in KINDS]
-    (tmp_path / "0.jsonl").write_text("".join(lines[::-1]))
-    assert not [line for line in fieldlog.read(tmp_path / "0.jsonl") if line.record is None]
+    for text in lines:  # each alone, because `continued` makes claims about the lines around it
+        (tmp_path / "0.jsonl").write_text(text)
+        assert not [line for line in fieldlog.read(tmp_path / "0.jsonl") if line.record is None]
 
 
 @pytest.mark.parametrize("kind", [kind for kind in schema.records() if kind not in KINDS and kind != "radio_traffic"])
