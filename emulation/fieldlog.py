@@ -214,7 +214,7 @@ def _contradicts_itself(record: Record) -> bool:
     if record["kind"] == "traffic":
         return bool(sum(row["bytes"] for row in record["sent"]) > record["datagrams_sent"] * LARGEST_DATAGRAM)
     try:
-        return record["kind"] == "subscribed" and parse(record["filter"]).as_record() != record["constraints"]
+        return bool(record["kind"] == "subscribed" and parse(record["filter"]).as_record() != record["constraints"])
     except FilterError:
         return True
 
