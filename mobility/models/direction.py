@@ -40,7 +40,7 @@ class RandomDirection(SpeedRangeModel):
         legs = (self.ignore + duration) / (self._leg() + sum(self.pause) / 2)
         check_work(2 * count * legs, "area", "a larger area, lower speeds, a shorter ignore")
 
-    def notes(self, duration: float) -> Iterator[str]:
+    def notes(self, count: int, duration: float) -> Iterator[str]:
         yield from long_pauses("pause", self.pause, self._leg(), duration)
         yield from short_ignore(self.ignore, 3 * (self._leg() + sum(self.pause) / 2))
 

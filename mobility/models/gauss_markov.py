@@ -41,7 +41,7 @@ class GaussMarkov(SpeedRangeModel):
         if self.bounce:
             check_work(time * bounce_rate(self.area, self.speed[1]), "area", "a larger area, lower speeds")
 
-    def notes(self, duration: float) -> Iterator[str]:
+    def notes(self, count: int, duration: float) -> Iterator[str]:
         if not (self.bounce and self.uniformSpeed):
             yield from short_ignore(self.ignore, 20 * self.updateFrequency)
         if is_fixed := self.speed[0] == self.speed[1]:

@@ -75,8 +75,17 @@ class ReferencePointGroup(SpeedRangeModel):
         changes = candidates * min(1.0, 2 * self.maxdist / min(self._inner()))  # each of which starts another leg
         check_work(legs * (1 + changes) * candidates, "pGroupChange", "a lower probability, a shorter ignore")
 
-    def notes(self, duration: float) -> Iterator[str]:
-        return long_pauses("pause", self.pause, self._leg(), duration)
+    def notes(self, count: int, duration: float) -> Iterator[str]:
+        yield from long_pauses("pause", self.pause, self._leg(), duration)
+        mean, spread = self.groupsize_E, self.groupsize_S
+        if mean > count and "groupsize_E" in self.model_fields_set:
+            yield f"groupsize_E: {mean:g}, but there are only {count} hosts, so groups are smaller than that"
+        elif spread > mean:
+            yield f"groupsize_S: {spread:g}, and sizes below 1 are drawn again, so their mean is well above {mean:g}"
+        elif not spread and mean % 1:
+            yield f"groupsize_E: {mean:g} is rounded to {round(mean)} for all groups, because groupsize_S is 0"
+        elif not spread and mean == count:
+            yield from self._idle("all hosts are in one group", "pGroupChange")
 
     def _inner(self) -> Pair:
         """The size of the reference points' area, which keeps whole groups within the border."""

@@ -60,7 +60,7 @@ class ManhattanGrid(Model):
         tries = self._longest_stretch() / (self.updateDist / fast + self.pauseProb * self.maxPause / 2)
         check_work(count * tries, "minSpeed", "a higher minSpeed, a shorter maxPause")
 
-    def notes(self, duration: float) -> Iterator[str]:
+    def notes(self, count: int, duration: float) -> Iterator[str]:
         if self.pauseProb:
             moving = self.updateDist / self.meanSpeed / self.pauseProb
             yield from long_pauses("maxPause", (0.0, self.maxPause), moving, duration)

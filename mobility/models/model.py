@@ -61,8 +61,8 @@ class Model(BaseModel):
     def check(self, count: int, duration: float) -> None:
         """Raise ParameterError if the parameters conflict, or need too much work for these hosts and `duration` (s)."""
 
-    def notes(self, duration: float) -> Iterator[str]:
-        """Doubts about valid parameters in a run of `duration` (s), each as "key: finding; advice"."""
+    def notes(self, count: int, duration: float) -> Iterator[str]:
+        """Doubts about valid parameters for these hosts and `duration` (s), each as "key: finding; advice"."""
         return iter(())
 
     def _idle(self, because: str, *keys: str) -> Iterator[str]:

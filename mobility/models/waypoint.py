@@ -47,7 +47,7 @@ class RandomWaypoint(SpeedRangeModel):
     def check(self, count: int, duration: float) -> None:
         _check(count, self.area, self.speed, self.pause, duration, self.start)
 
-    def notes(self, duration: float) -> Iterator[str]:
+    def notes(self, count: int, duration: float) -> Iterator[str]:
         return long_pauses("pause", self.pause, mean_leg(self.area) * mean_pace(self.speed), duration)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:

@@ -249,7 +249,7 @@ def test_extreme_parameters_are_refused_or_give_a_bounded_movement(kind, monkeyp
         with suppress(ParameterError):
             movement = model.movement(3, draw.choice([1e-3, 60, 1e7]), seed=1)
             assert sum(len(path.times) for path in movement.trajectories) < 50_000, model
-            assert all(note.split(":")[0] in kind.model_fields for note in model.notes(60))
+            assert all(note.split(":")[0] in kind.model_fields for note in model.notes(10, 60))
             generated += 1
     assert generated > 10
 
@@ -257,9 +257,9 @@ def test_extreme_parameters_are_refused_or_give_a_bounded_movement(kind, monkeyp
 @pytest.mark.parametrize(("key", "value"), [("maxPause", 30), ("speedChangeProb", 0)])
 def test_manhattan_parameters_without_effect_are_noted(key, value):
     grid = MODELS["manhattan_grid"]
-    [note] = grid(area=AREA, **{key: value}).notes(600)
+    [note] = grid(area=AREA, **{key: value}).notes(10, 600)
     assert note.startswith(key) and "no effect" in note
-    assert not list(grid(area=AREA, pauseProb=0.1, **{key: value}).notes(600))
+    assert not list(grid(area=AREA, pauseProb=0.1, **{key: value}).notes(10, 600))
 
 
 OTHERWISE = {  # values with which a parameter changes the movement, if anything does
@@ -303,7 +303,7 @@ def test_a_parameter_changes_the_movement_or_is_noted(name, given, idle):
     usual, noted = places(MODELS[name](**given)), set()
     for key in OTHERWISE[name].keys() - given.keys():
         model = MODELS[name](**given, **{key: OTHERWISE[name][key]})
-        if any(key in note and "no effect" in note for note in model.notes(90)):
+        if any(key in note and "no effect" in note for note in model.notes(10, 90)):
             noted.add(key)
         else:
             assert not np.allclose(places(model), usual), key
@@ -312,5 +312,21 @@ def test_a_parameter_changes_the_movement_or_is_noted(name, given, idle):
 
 def test_a_default_without_effect_is_noted_unless_all_are_listed():
     model = ManhattanGrid(area=AREA, maxPause=120)
-    assert [note[:8] for note in model.notes(600)] == ["maxPause"]
-    assert not list(ManhattanGrid(**model.model_dump()).notes(600))
+    assert [note[:8] for note in model.notes(10, 600)] == ["maxPause"]
+    assert not list(ManhattanGrid(**model.model_dump()).notes(10, 600))
+
+
+@pytest.mark.parametrize(
+    ("given", "keys"),
+    [
+        ({"groupsize_E": 11}, ["groupsize_E"]),
+        ({"groupsize_E": 2, "groupsize_S": 9}, ["groupsize_S"]),
+        ({"groupsize_E": 2.5, "groupsize_S": 0}, ["groupsize_E"]),
+        ({"groupsize_E": 10, "groupsize_S": 0, "pGroupChange": 0.5}, ["pGroupChange"]),
+        ({"groupsize_E": 10, "groupsize_S": 0}, []),
+        ({"groupsize_E": 2.5}, []),
+        ({}, []),
+    ],
+)
+def test_group_sizes_that_are_not_as_given_get_a_note(given, keys):
+    assert [note.partition(":")[0] for note in MODELS["rpgm"](area=AREA, **given).notes(10, 600)] == keys

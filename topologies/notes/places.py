@@ -87,7 +87,7 @@ def model_notes(scenario: Scenario) -> Iterator[str]:
             yield f"mobility.{key}: up to {high:g} m/s ({3.6 * high:.4g} km/h); expected m/s"
     if max(motion.area) < trace.SMALL:
         yield f"mobility.area: {motion.area[0]:g} m x {motion.area[1]:g} m; expected lengths in m"
-    yield from (f"mobility.{note}" for note in motion.notes(duration))
+    yield from (f"mobility.{note}" for note in motion.notes(len(scenario.names), duration))
 
 
 def _trace(scenario: Scenario) -> Iterator[str]:
