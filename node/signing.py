@@ -16,6 +16,8 @@ from node.schema.outside import OutsideError
 
 KEY_BYTES = 32  # of a private key, and of a public one
 MOST_KEYS = 4096  # in a roster
+_P = 2**255 - 19  # the curve's prime, and its d: RFC 8032, section 5.1
+_D = -121665 * pow(121666, -1, _P) % _P
 
 Roster = Mapping[NodeId, tuple[bytes, ...]]  # a node has several public keys while it changes its own
 
@@ -50,6 +52,15 @@ def public(private: bytes) -> bytes:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
     return Ed25519PrivateKey.from_private_bytes(private).public_key().public_bytes_raw()
+
+
+@lru_cache(maxsize=MOST_KEYS)
+def is_public(key: bytes) -> bool:
+    """Whether this is a point of the curve (RFC 8032, section 5.1.3) whose order does not divide 8. The library takes
+    any bytes: no signature holds for other ones, and anybody can sign for those eight points, such as all zeros."""
+    y = int.from_bytes(key, "little") % 2**255
+    is_small = not y * (y * y - 1) * (_D * y**4 + 2 * y * y - 1) % _P  # of order 4, 1 or 2, and 8
+    return y < _P and not is_small and pow((y * y - 1) * (_D * y * y + 1), _P // 2, _P) == 1
 
 
 def signer(private: bytes) -> Callable[[bytes], bytes]:

@@ -23,7 +23,8 @@ from tests.cli.command import ENVIRONMENT, here
 from tests.node import field_hosts
 from tests.node.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
 
-A, B, C = (digits * 32 for digits in ("aa", "bb", "cc"))
+A, B, C = (signing.public(signing.stand_in(node)).hex() for node in range(3))
+OF_ORDER_8 = "26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05"
 FILES = 'keys = "keys"\nsigning_key = "1.key"\nroster = "roster"\n'
 ON = "[node]\nsignatures = true\n"
 SCENARIO = """
@@ -78,6 +79,10 @@ def test_keys_are_random_and_private_and_the_roster_keeps_its_comments(tmp_path)
         (FILES + ON, "roster", f"1 {A}", "no line for node 1"),
         (FILES + ON, "roster", f"\nprivate {A}", "roster:2: not a node's id"),
         (FILES + ON, "roster", f"{2**32} {A}", "roster:1: not a node's id"),
+        *(
+            (FILES + ON, "roster", f"2 {key}", "roster:1: not a public key")
+            for key in ("00" * 32, "01" + "00" * 31, "02" + "00" * 31, "ff" * 32, OF_ORDER_8)
+        ),
         (FILES + ON, "roster", f"1 {A}\n1 {B}\n1 {C}", "roster:3: a third key"),
         (FILES + ON, "roster", f"2 {A}  # Ada's Pi3 {B}\n", "roster:1: found another id and key"),
         (FILES + ON, "roster", f"2 {A} # Ada\r3 {A}\r", "roster:2: node 3 has the key of node 2"),
@@ -93,6 +98,10 @@ def test_a_node_does_not_start_with_signatures_that_cannot_work(tmp_path, config
     done = here("node", "--config", "node.toml", cwd=tmp_path)
     assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
     assert A not in done.stderr
+
+
+def test_every_public_key_passes_for_one():
+    assert all(signing.is_public(signing.public(signing.stand_in(node))) for node in range(100))
 
 
 def test_a_real_device_never_signs_with_the_stand_in():
