@@ -112,4 +112,6 @@ def _read(lines: Iterable[str], folder: Path = Path()) -> dict[str, dict[str, An
             found[key] = values
     except UnicodeDecodeError:
         raise OverlayError(f"line {number + 1}: not UTF-8 text; give one line of JSON per run") from None
+    if not found:
+        raise OverlayError("found no run; give one line of JSON per run")
     return found

@@ -132,7 +132,8 @@ def test_files_and_folders_that_will_not_do_are_one_line(tmp_path, command):
         capture_output=True,
         text=True,
     )
-    assert (closed.returncode, closed.stderr) == (0, "")
+    assert closed.returncode == 2
+    assert closed.stderr == "roamcast: standard input: found no run; give one line of JSON per run\n"
 
 
 @pytest.mark.parametrize(
