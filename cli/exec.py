@@ -34,19 +34,14 @@ def run(args: Arguments) -> int:
     from cli.hosts import host_of
     from emulation import addresses
     from emulation.guest import session
-    from emulation.realtime.live import LiveRun, NotLive
+    from emulation.realtime.live import LiveRun, NotLive, environment
 
     command = args.command[1:] if args.command[:1] == ["--"] else args.command
     command = command or [os.environ.get("SHELL", "/bin/sh")]
     try:
         live = session.connect(args.run) or LiveRun(args.run)
         host = host_of(args.run, args.host)
-        variables = {
-            "ROAMCAST_HOST": str(host),
-            "ROAMCAST_INTERFACE": addresses.INTERFACE,
-            "ROAMCAST_ADDRESS": str(addresses.ipv4(host)),
-            "ROAMCAST_RUN": str(args.run.resolve()),
-        }
+        variables = environment(args.run.resolve(), host, addresses.INTERFACE, str(addresses.ipv4(host)))
         if isinstance(live, LiveRun):
             return live.execute(host, command, variables)
         return session.attach(live, command, variables, (args.run.resolve(), host))

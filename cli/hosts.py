@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
 # where a node of this host is, unless said otherwise
 VARIABLE, DEFAULT = "ROAMCAST_CONTROL", "/run/roamcast/control.sock"
+LONGEST_PATH = 107  # bytes, of a socket
 
 
 def host_of(run: Path, text: str) -> int:
@@ -105,7 +106,7 @@ def unreachable(args: AtNode, error: Exception) -> str:
 def control_of(args: AtNode) -> Path:
     """The control socket of the node that is meant. Raises UserError.
 
-    A socket's path has at most 107 bytes: the process moves to the run directory.
+    A socket's path is short, and a run directory's may be long, so the process moves there.
     """
     from cli.errors import UserError
 
@@ -116,9 +117,13 @@ def control_of(args: AtNode) -> Path:
     if args.live is None:
         if args.host is not None:
             raise UserError("--host goes with --run, the directory of a live run")
-        return Path(os.environ.get(VARIABLE) or DEFAULT)
+        control = Path(os.environ.get(VARIABLE) or DEFAULT)
+        if len(bytes(control)) > LONGEST_PATH and os.access(control.parent, os.X_OK) and control.parent.is_dir():
+            os.chdir(control.parent)
+            return Path(control.name)
+        return control
     from emulation.guest import session  # a host that has the node alone lacks these
-    from emulation.realtime.live import LiveRun, NotLive
+    from emulation.realtime.live import LiveRun, NotLive, control_socket
 
     if args.host is None:
         raise UserError("--run needs --host, the host's id or name")
@@ -129,6 +134,6 @@ def control_of(args: AtNode) -> Path:
             LiveRun(args.live)
     except NotLive as error:
         raise UserError(str(error)) from None
-    control = Path("control", f"{host_of(args.live, args.host)}.sock")
+    control = control_socket(host_of(args.live, args.host))
     os.chdir(args.live)
     return control

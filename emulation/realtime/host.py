@@ -6,7 +6,7 @@ import os
 import signal
 
 from emulation.linux import kernel, watch
-from emulation.realtime import node, probe
+from emulation.realtime import live, node, probe
 from emulation.realtime.channel import Channel
 from emulation.realtime.plan import Plan
 
@@ -47,12 +47,7 @@ def execute(plan: Plan, host: int, space: int, command: list[str], channel: Chan
     for descriptor, at in ((null, 0), (log, 1), (log, 2)):
         os.dup2(descriptor, at)
     os.chdir(plan.cwd)
-    names = {
-        "ROAMCAST_HOST": str(host),
-        "ROAMCAST_INTERFACE": plan.interface(host).name,
-        "ROAMCAST_ADDRESS": plan.interface(host).ip,
-        "ROAMCAST_RUN": str(plan.path),
-    }
+    names = live.environment(plan.path, host, plan.interface(host).name, plan.interface(host).ip)
     try:
         os.execvpe(command[0], command, {**os.environ, **names})
     except OSError as error:

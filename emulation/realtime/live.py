@@ -22,6 +22,23 @@ class NotLive(Exception):
     """There is no such run, or it is over; str() is one sentence."""
 
 
+def control_socket(host: int) -> Path:
+    """Where a host's node listens, relative to the run directory."""
+    return Path("control", f"{host}.sock")
+
+
+def environment(run: Path, host: int, interface: str, address: str) -> dict[str, str]:
+    """The variables of a program in a host; `run` is absolute. Hosts share the machine's files, so `roamcast pub` would
+    otherwise reach the machine's own node."""
+    return {
+        "ROAMCAST_HOST": str(host),
+        "ROAMCAST_INTERFACE": interface,
+        "ROAMCAST_ADDRESS": address,
+        "ROAMCAST_RUN": str(run),
+        "ROAMCAST_CONTROL": str(run / control_socket(host)),
+    }
+
+
 class LiveRun:
     """The hosts of a run directory whose run goes on. Raises NotLive."""
 

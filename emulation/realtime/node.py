@@ -33,6 +33,7 @@ from emulation.realtime.fidelity import (
     UNSENT,
     Tally,
 )
+from emulation.realtime.live import control_socket
 from emulation.realtime.plan import Plan
 from emulation.workload import Workload
 from node import daemon
@@ -66,7 +67,7 @@ def run(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel
 
 
 async def _live(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
-    control_at = Path("control", f"{host}.sock")
+    control_at = control_socket(host)
     settings = Settings(
         node=host,
         interface=plan.interface(host).name,

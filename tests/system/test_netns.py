@@ -418,7 +418,7 @@ def test_addresses_are_resolved_on_the_air_or_known_from_the_start(tmp_path, nei
 
 
 def test_other_programs_beside_and_instead_of_the_node(tmp_path):
-    say = "echo I am $ROAMCAST_HOST at $ROAMCAST_ADDRESS; "
+    say = "echo I am $ROAMCAST_HOST at $ROAMCAST_ADDRESS; test -S ${ROAMCAST_CONTROL:-none} || echo no node; "
     text = (
         CHAIN
         + f"""
