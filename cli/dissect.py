@@ -30,6 +30,7 @@ def run(args: Arguments) -> int:
     from cli.dissecttext import lines
     from cli.errors import UserError
     from cli.hosts import whose
+    from cli.output import print_lines
     from emulation import dissect
     from mobility.wholefile import write_whole
 
@@ -40,10 +41,7 @@ def run(args: Arguments) -> int:
         elif args.capture is not None:  # one of the two is required
             if told := whose(args.capture):
                 say(told)
-            for line in lines(args.capture):
-                print(line)
-    except BrokenPipeError:
-        raise
+            print_lines(lines(args.capture))
     except OSError as error:
         cure = (
             "choose another with --out" if args.out is not None else "give captures/N.pcap of a run, or another capture"

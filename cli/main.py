@@ -120,8 +120,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except MemoryError:
         complain("roamcast: not enough memory; use fewer hosts, a shorter run or more memory")
         return FAILED
-    except BrokenPipeError:  # `roamcast ... | head`
-        return 0
+    except BrokenPipeError:  # not of `print`, which goes on
+        complain("roamcast: stopped early, because a program at the other end of a pipe has ended")
+        return FAILED
     except OSError as error:  # even asking whether a path exists raises these
         if error.filename is None or error.errno not in (errno.ENAMETOOLONG, errno.EACCES):
             raise

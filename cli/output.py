@@ -1,5 +1,8 @@
 """What a command prints, whichever: where it cannot be written, that is a sentence and an exit code, and no
-traceback."""
+traceback.
+
+If nobody reads any more, as behind `| head`, the command still does its work and gives its own exit code.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,8 @@ import os
 import sys
 from collections.abc import Iterable, Iterator
 from typing import TextIO
+
+from cli.errors import UserError
 
 
 class OutputError(Exception):
@@ -19,39 +24,54 @@ class _Checked:
 
     def __init__(self, stream: TextIO) -> None:
         self._stream = stream
+        self.is_read = True
 
     def __getattr__(self, name: str) -> object:
         return getattr(self._stream, name)
 
     def write(self, text: str) -> int:
-        with _told():
-            return self._stream.write(text)
+        with self._told():
+            self._stream.write(text)
+        return len(text)
 
     def writelines(self, lines: Iterable[str]) -> None:
-        with _told():
+        with self._told():
             self._stream.writelines(lines)
 
     def flush(self) -> None:
-        with _told():
+        with self._told():
             self._stream.flush()
 
+    @contextlib.contextmanager
+    def _told(self) -> Iterator[None]:
+        try:
+            yield
+        except BrokenPipeError:
+            self.is_read = False
+            _give_up(self._stream)
+        except OSError as error:
+            cure = "free some space, or send it elsewhere"
+            raise OutputError(f"cannot write the output: {error.strerror}; {cure}") from None
+        except UnicodeEncodeError as error:
+            raise OutputError(f"cannot write the output in {error.encoding}; set PYTHONUTF8=1") from None
 
-@contextlib.contextmanager
-def _told() -> Iterator[None]:
-    try:
-        yield
-    except BrokenPipeError:
-        raise
-    except OSError as error:
-        raise OutputError(f"cannot write the output: {error.strerror}; free some space, or send it elsewhere") from None
-    except UnicodeEncodeError as error:
-        raise OutputError(f"cannot write the output in {error.encoding}; set PYTHONUTF8=1") from None
+
+def is_read() -> bool:
+    """False once the reader has left. A command that only prints may stop then."""
+    return not isinstance(sys.stdout, _Checked) or sys.stdout.is_read
+
+
+def print_lines(lines: Iterable[str]) -> None:
+    """Print them for as long as somebody reads."""
+    for line in lines:
+        print(line)
+        if not is_read():
+            return
 
 
 @contextlib.contextmanager
 def checked() -> Iterator[None]:
-    """Within, sys.stdout raises OutputError, and BrokenPipeError when nobody reads any more; at the end all is
-    written."""
+    """Within, sys.stdout raises OutputError; at the end all is written."""
     stream = sys.stdout
     sys.stdout = _Checked(stream)
     try:
@@ -60,8 +80,12 @@ def checked() -> Iterator[None]:
         except SystemExit:  # of argparse, whose help may be what finds no room
             sys.stdout.flush()
             raise
+        except UserError:
+            with contextlib.suppress(OutputError):  # the error matters more
+                sys.stdout.flush()
+            raise
         sys.stdout.flush()
-    except (OutputError, BrokenPipeError):
+    except OutputError:
         _give_up(stream)
         raise
     finally:

@@ -53,6 +53,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     """0: done, or the records are the same; 1: they differ."""
     from cli.hosts import whose
+    from cli.output import print_lines
     from node.journal import JournalError, NoJournal, replay
     from node.shell.logs import pieces
 
@@ -74,12 +75,9 @@ def run(args: Arguments) -> int:
         replayed = _until(replay(args.journal, say, _keys(args.keys) if args.keys else None), until)
         if args.check is not None:
             return _check(replayed, _Originals(args.check), until)
-        for record in replayed:
-            print(json.dumps(record))
+        print_lines(map(json.dumps, replayed))
     except JournalError as error:
         raise UserError(f"{error}; {JOURNALS}" if isinstance(error, NoJournal) else str(error)) from None
-    except BrokenPipeError:
-        raise
     except OSError as error:
         what = f"; {JOURNALS}" if str(error.filename) == str(args.journal) else ""
         raise UserError(f"{error.filename}: {error.strerror}{what}") from None

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from cli import interrupts
 from cli.arguments import number, whole
 from cli.hosts import AtNode, add_node, control_of, unreachable
+from cli.output import is_read
 from cli.progress import say
 
 if TYPE_CHECKING:
@@ -76,7 +77,7 @@ def run(args: Arguments) -> int:
                 for doubt in doubts(taken):
                     say(doubt)
             seen, deadline = 0, None if args.seconds is None else time.monotonic() + args.seconds
-            while args.count is None or seen < args.count:
+            while is_read() and (args.count is None or seen < args.count):
                 event = client.receive(None if deadline is None else max(deadline - time.monotonic(), 0.0))
                 if event is None or deadline is not None and time.monotonic() > deadline:
                     expired = True

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import subprocess
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from cli import main, output
 from cli.main import commands
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -53,6 +55,24 @@ def test_nobody_who_reads_is_no_error(tmp_path):
     with open(writing, "w") as nobody:
         done = run("--help", stdout=nobody, stderr=subprocess.PIPE)
     assert done.returncode == 0 and done.stderr == ""
+
+
+def test_a_command_goes_on_and_keeps_its_exit_code_when_nobody_reads(monkeypatch):
+    def command(arguments):
+        for number in range(3):
+            print(number, flush=True)
+            done.append(number)
+        output.print_lines(map(str, itertools.count()))
+        return 3
+
+    done = []
+    reading, writing = os.pipe()
+    os.close(reading)
+    with open(writing, "w") as nobody:
+        monkeypatch.setattr(sys, "stdout", nobody)
+        monkeypatch.setattr(sys, "stderr", sys.stderr)  # main wraps it
+        monkeypatch.setattr(main, "_dispatch", command)
+        assert main.main([]) == 3 and done == [0, 1, 2]
 
 
 def test_complaints_that_find_no_room_leave_the_exit_code():
