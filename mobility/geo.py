@@ -16,6 +16,12 @@ import numpy as np
 if TYPE_CHECKING:
     from pyproj import Proj
 
+_WGS84 = re.compile(  # as a code, a URN or an address
+    r"(?i)(urn:(x-)?ogc:def:crs:|https?://(www\.)?(opengis\.net/(def/crs|gml/srs)|spatialreference\.org/ref)/)?"
+    r"((EPSG([:/][\d.]*)?[:/]|epsg\.xml#)?(4326|4979)|(OGC([:/][\d.]*)?[:/])?CRS:?84h?)(/(proj4|ogcwkt|esriwkt))?/?"
+)
+_CRS_TYPES = ("name", "epsg", "ogc", "link", "proj4", "ogcwkt", "esriwkt")
+
 
 class Origin(NamedTuple):
     """The point on Earth at x = y = 0, in degrees."""
@@ -48,10 +54,18 @@ def axes_doubt(origin: Origin) -> str:
 
 
 def crs_problem(crs: object) -> str | None:
-    """What is wrong with the "crs" member of a GeoJSON file, if anything."""
-    if crs and not re.search(r"\b(CRS84h?|4326|4979)\b", str(crs)):
+    """What is wrong with the "crs" member of a GeoJSON file, if anything. All that it says must be WGS 84."""
+    said = [name for outer in _said(crs) for name in _said(outer)]
+    if crs and not (said and all(_WGS84.fullmatch(str(name)) for name in said)):
         return 'found a "crs" other than WGS 84; convert the file with `ogr2ogr -t_srs EPSG:4326`'
     return None
+
+
+def _said(crs: object) -> list[object]:
+    """The values of an object, except a usual "type"."""
+    if not isinstance(crs, dict):
+        return [crs]
+    return [value for key, value in crs.items() if key != "type" or str(value).lower() not in _CRS_TYPES]
 
 
 def origin_of(latitude: np.ndarray, longitude: np.ndarray) -> Origin:

@@ -16,7 +16,15 @@ TOO_MANY = f"found more than {MOST_CORNERS:,} corners; {SMALLER}"
 LOSSES = ("wall_loss", "depth_loss")  # properties or tags with which a feature states its own
 LIKE_A_LOSS = re.compile(r"(?i)(wall|depth)[-_:. ]?loss?")
 _NO = ("", "no", "n", "false", "f", "0", "0.0", "nan", "none", "null", "na", "<na>", "n/a", "-")
-_LINEAR = ("natural=tree_row", "natural=cliff", "man_made=embankment", "man_made=dyke")
+_LINEAR = """
+    natural=tree_row natural=cliff natural=ridge natural=arete natural=earth_bank natural=coastline
+    man_made=embankment man_made=dyke man_made=pipeline man_made=cutline power=line power=minor_line
+    highway railway waterway
+""".split()
+_AREAS = """
+    highway=services highway=rest_area highway=platform railway=station railway=platform railway=turntable
+    railway=roundhouse waterway=riverbank waterway=dock waterway=boatyard waterway=dam natural=water
+""".split()  # even with a linear key
 
 
 class Feature(NamedTuple):
@@ -57,4 +65,5 @@ def is_line(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something without an inside, even if its way is closed."""
     if has(tags, "area=no"):
         return True
-    return any(has(tags, tag) for tag in _LINEAR) and not has(tags, "area") and not is_area(tags)
+    linear = any(has(tags, tag) for tag in _LINEAR) and not any(has(tags, tag) for tag in ("area", *_AREAS))
+    return linear and not is_area(tags)

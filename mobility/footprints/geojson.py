@@ -109,8 +109,9 @@ def _features(path: Path, document: Any, unread: Unread) -> list[Any]:
     skip = partial(unread.add, place="the collection")
     _other_members(document, ("features", *_TOTALS), skip)
     for key in _TOTALS:
-        if isinstance(total := document.get(key), int) and total != len(features):
-            skip(f"{key} = {total:,}, although the file has {len(features):,}, so a part of the map may be missing")
+        if (total := document.get(key)) not in (None, "unknown", len(features), str(len(features))):
+            shown = f"{total:,}" if isinstance(total, int) else quoted(str(total))
+            skip(f"{key} = {shown}, although the file has {len(features):,}, so a part of the map may be missing")
     return features
 
 

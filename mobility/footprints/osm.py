@@ -24,6 +24,7 @@ from mobility.footprints.feature import (
     on_earth,
 )
 from mobility.footprints.unread import Unread
+from mobility.formats import values
 from mobility.formats.values import quoted
 from mobility.formats.xmlfile import Element, elements
 from mobility.textfile import TraceError
@@ -34,7 +35,7 @@ LONGEST = 255  # characters of a key or value, as in OSM itself
 _MISSING, _OPEN = "with nodes or ways missing from the file", "with an outline that is not closed"
 _OUTSIDE = -1  # as the number of a face
 _OBJECT = "id action visible version changeset timestamp user uid"
-_KNOWN = {  # (parent, element) -> its attributes; None where neither they nor anything inside it matters
+_KNOWN = {  # (parent, element) -> its attributes; None where neither they nor its text matter
     (parent, tag): None if attributes is None else frozenset(attributes.split())
     for parents, tags, attributes in (
         ("/", "osm", "version generator timestamp copyright attribution license upload download locked"),
@@ -45,6 +46,7 @@ _KNOWN = {  # (parent, element) -> its attributes; None where neither they nor a
         ("relation", "member", "type ref role"),
         ("osm", "bounds bound note meta changeset", None),
         ("way relation", "bounds center", None),
+        ("changeset", "tag", None),
     )
     for parent in parents.split()
     for tag in tags.split()
@@ -246,9 +248,10 @@ def _id(element: Element, attribute: str) -> int:
 def _known(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Element]:
     """The elements that are read, as they open. All others, and all unknown attributes, go into `unread`."""
     skipped, count = None, 0  # the element whose inside is being passed over
-    for opens, element in elements(path):
+    for opens, element in elements(path, aside=lambda line, kind, _: unread.add(f"an XML {kind}", f"line {line}")):
+        where = element.parent.tag if element.parent else "/", element.tag
         if not opens:
-            if skipped is None and element.has_text:
+            if skipped is None and element.has_text and _KNOWN[where]:
                 unread.add(f"text in the element {quoted(element.tag)}", f"line {element.line}")
             skipped = None if element is skipped else skipped
             continue
@@ -256,18 +259,25 @@ def _known(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Element
         count += 1
         if skipped is not None:
             continue
-        where = element.parent.tag if element.parent else "/", element.tag
         if (known := _KNOWN.get(where)) is None:
-            skipped = element
-            if where == ("osm", "bounds") and element.attributes.keys() >= set(_SIDES) and len(bounds) < MOST_BOUNDS:
-                bounds.append(tuple(map(element.number, _SIDES)))
             if where not in _KNOWN:
+                skipped = element
                 unread.add(f"the element {quoted(element.tag)}", f"line {element.line}")
+            elif where in (("osm", "bounds"), ("osm", "bound")) and len(bounds) < MOST_BOUNDS:
+                bounds += _bounds(element)
             continue
         for key, value in element.attributes.items():
-            if (key not in known and not key.startswith("xmlns")) or (key in _STATES and value not in _STATES[key]):
+            unknown = key not in known and key.partition(":")[0] != "xmlns"
+            if unknown or (key in _STATES and value not in _STATES[key]):
                 unread.add(f"the attribute {quoted(key)}", f"line {element.line}")
         yield element
+
+
+def _bounds(element: Element) -> Iterator[Bounds]:
+    """The exported area, if all its sides are there. Osmosis lists them in one attribute."""
+    sides = dict(zip(_SIDES, element.attributes.get("box", "").split(",", 3), strict=False)) | element.attributes
+    if sides.keys() >= set(_SIDES):
+        yield tuple(values.number(element.path, element.line, sides[side]) for side in _SIDES)
 
 
 def _check(element: Element, count: int) -> None:

@@ -1,15 +1,16 @@
 """XML as a stream of elements with line numbers, in bounded memory (expat).
 
-Entity declarations are refused, so nothing expands and no other file is opened. Namespace prefixes are dropped,
-and need not be declared, as some exporters' are not. A reader with a `Shape` sees only the elements that it
-names there, and all else is counted as unread.
+Entity declarations are refused, so nothing expands and no other file is opened. An element of the root's
+namespace, or of none, has its plain name as its tag. Any other has a prefix, so no reader takes it for its own.
+A reader with a `Shape` sees only the elements that it names there, and all else is counted as unread.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from xml.parsers import expat
 
@@ -22,6 +23,7 @@ _CHUNK = 1 << 16
 _UNIT_KEYS = ("unit", "units", "uom")  # attributes that none of our formats has, but that would change a number
 _OUR_UNITS = ("s", "seconds", "m", "meters", "metres")
 _SCHEMA = re.compile(r"xmlns(:.*)?|xsi:(noNamespaceS|s)chemaLocation")  # attributes that any element may have
+Aside = Callable[[int, str, str], None]  # takes the line, the kind and the text of what is no element
 
 
 class _Rule:
@@ -42,14 +44,17 @@ class Shape:
     tags: for each element, what it may hold: `@attribute`, `child`, `!child` if only the first one counts, and `~child`
     if nothing in it matters. A child without an entry holds only text. The first entry is for the root.
     comments: a pattern for those that the format's tools write.
-    foreign: elements that may have another namespace than the root. Any other that has one is not the format's own.
+    foreign: a pattern for "NAMESPACE name" of the format's elements that may have another namespace than the root.
+    The namespace of a prefix that is not declared is the prefix and its colon.
+    records: elements that are told even inside a harmless one.
     """
 
-    def __init__(self, tags: Mapping[str, str], comments: str = "", foreign: str = "") -> None:
+    def __init__(self, tags: Mapping[str, str], comments: str = "", foreign: str = "", records: str = "") -> None:
         self.rules = {tag: _Rule(words) for tag, words in tags.items()}
         self.root = next(iter(self.rules.values()))
         self.comments = re.compile(comments, re.DOTALL)
-        self.foreign = frozenset(foreign.split())
+        self.foreign = re.compile(foreign)
+        self.records = frozenset(records.split())
 
 
 @dataclass(slots=True)
@@ -88,6 +93,7 @@ def elements(
     fragment: bool = False,
     drop: bytes = b"",
     doubts: list[str] | None = None,
+    aside: Aside = lambda *_: None,
 ) -> Iterator[tuple[bool, Element]]:
     """(True, element) when an element opens and (False, element) when it closes. Raises TraceError.
 
@@ -95,8 +101,9 @@ def elements(
     fragment: a file without an XML declaration may lack a root, and is read as if inside <fragment>.
     drop: a pattern for a known defect near the start of the file, which is removed.
     doubts: gets a sentence if a fragment stops within a line, since it has no closing tag to show that it is complete.
+    aside: gets the comments and instructions, if there is no shape.
     """
-    parser = _Shaped(path, shape, unread or Unread()) if shape else _Parser(path)
+    parser = _Shaped(path, shape, unread or Unread()) if shape else _Parser(path, aside)
     with open_bytes(path) as stream:
         chunk = stream.read(_CHUNK).removeprefix(b"\xef\xbb\xbf")
         chunk = re.sub(drop, b"", chunk, count=1)
@@ -112,8 +119,10 @@ def elements(
 
 
 class _Parser:
-    def __init__(self, path: Path) -> None:
-        self._path = path
+    def __init__(self, path: Path, aside: Aside) -> None:
+        self._path, self._aside = path, aside
+        self._scopes: list[tuple[int, dict[str, str]]] = []  # depth and attributes of open elements with an xmlns
+        self._own = ""  # the root's namespace
         self._events: list[tuple[bool, Element]] = []
         self._open: list[Element] = []
         self._parts: list[str] | None = None  # the text since a start tag; None after an end tag
@@ -125,6 +134,8 @@ class _Parser:
         self._expat.EndElementHandler = self._end
         self._expat.CharacterDataHandler = self._text
         self._expat.StartDoctypeDeclHandler = self._doctype
+        self._expat.CommentHandler = self._comment
+        self._expat.ProcessingInstructionHandler = self._instruction
 
     def feed(self, chunk: bytes, last: bool) -> list[tuple[bool, Element]]:
         self._events = []
@@ -154,17 +165,55 @@ class _Parser:
     def _doctype(self, *_: object) -> None:
         raise self._error("found a DOCTYPE, whose entities could expand without limit; remove it")
 
+    def _tell(self, kind: str, name: str) -> None:
+        self._aside(self._expat.CurrentLineNumber, kind, name)
+
+    def _comment(self, text: str) -> None:
+        if text.strip():
+            self._tell("comment", text.strip())
+
+    def _instruction(self, target: str, _: str) -> None:
+        if target != "xml-stylesheet":
+            self._tell("instruction", target)
+
     def _start(self, tag: str, attributes: dict[str, str]) -> None:
+        if attributes and "xmlns" in "".join(attributes):
+            self._scopes.append((len(self._open), attributes))
+        prefix, _, name = tag.rpartition(":")
+        space = self._namespace(prefix) if prefix or self._scopes else ""
+        if self._is_root(name):
+            self._own = space
+        if space and space != self._own and not self._is_ours(space, name):
+            name = f"{prefix or 'foreign'}:{name}"
+        self._enter(name, attributes)
+
+    def _namespace(self, prefix: str) -> str:
+        key = f"xmlns:{prefix}" if prefix else "xmlns"
+        for _, attributes in reversed(self._scopes):
+            if key in attributes:
+                return attributes[key]
+        return prefix and f"{prefix}:"
+
+    def _is_root(self, name: str) -> bool:
+        return not self._open
+
+    def _is_ours(self, space: str, name: str) -> bool:
+        """Whether an element of another namespace than the root's belongs to the format."""
+        return False
+
+    def _enter(self, name: str, attributes: dict[str, str]) -> None:
         if len(self._open) == MOST_DEPTH:
             raise self._error(f"found elements nested more than {MOST_DEPTH} deep; check that it is the right file")
         parent = self._open[-1] if self._open else None
-        element = Element(self._path, self._expat.CurrentLineNumber, tag.rpartition(":")[2], attributes, parent)
+        element = Element(self._path, self._expat.CurrentLineNumber, name, attributes, parent)
         self._open.append(element)
         self._events.append((True, element))
         self._parts, self._length = [], 0
 
     def _end(self, tag: str) -> None:
         element = self._open.pop()
+        if self._scopes and self._scopes[-1][0] == len(self._open):
+            self._scopes.pop()
         if self._parts:
             element.text = "".join(self._parts).strip()
         self._parts = None
@@ -186,35 +235,33 @@ class _Shaped(_Parser):
     """Passes on only the elements of a shape."""
 
     def __init__(self, path: Path, shape: Shape, unread: Unread) -> None:
-        super().__init__(path)
-        self._shape, self._unread = shape, unread
+        super().__init__(path, partial(unread.add, path))
+        self._shape = shape
         self._rules: list[_Rule] = []  # of the open elements, down to one that is unknown or harmless
         self._parents: dict[str, Element] = {}  # a tag that counts once -> where it was last seen
-        self._foreign: set[str] = set()  # prefixes that are declared for another namespace than the root's
-        self._own: str | None = None  # that namespace
         self._hidden = 0  # open elements that are not passed on
-        self._expat.CommentHandler = self._comment
-        self._expat.ProcessingInstructionHandler = self._instruction
 
     def _tell(self, kind: str, name: str) -> None:
         if len(self._rules) == len(self._open):
-            self._unread.add(self._path, self._expat.CurrentLineNumber, kind, name)
+            super()._tell(kind, name)
 
-    def _start(self, tag: str, attributes: dict[str, str]) -> None:
-        (prefix, _, name), rule = tag.rpartition(":"), None
-        if not self._open:
-            self._own = attributes.get(f"xmlns:{prefix}" if prefix else "xmlns")
-        if prefix or not self._open:
-            self._foreign |= {key[6:] for key, uri in attributes.items() if key[:6] == "xmlns:" and uri != self._own}
+    def _is_root(self, name: str) -> bool:
+        wrapped = len(self._open) == 1 and self._open[0].tag == "fragment"
+        return not self._open or wrapped and self._shape.rules.get(name) is self._shape.root
+
+    def _is_ours(self, space: str, name: str) -> bool:
+        return name in self._rules[-1].harmless or bool(self._shape.foreign.fullmatch(f"{space[:200]} {name}"))
+
+    def _enter(self, name: str, attributes: dict[str, str]) -> None:
+        rule = None
         if not self._open:
             rule = self._shape.rules.get(name, self._shape.root)
         elif len(self._rules) < len(self._open):
+            if name in self._shape.records and self._open[len(self._rules)].tag in self._rules[-1].harmless:
+                super()._tell("element", name)
             self._hidden += 1
         elif name not in (outer := self._rules[-1]).children:
             self._tell("element", name)
-            self._hidden += 1
-        elif prefix in self._foreign and name not in outer.harmless and name not in self._shape.foreign:
-            self._tell("element", tag)
             self._hidden += 1
         elif name in outer.once and self._parents.get(name) is self._open[-1]:
             self._tell("second element", name)
@@ -227,7 +274,7 @@ class _Shaped(_Parser):
             for key in attributes:
                 if key not in rule.attributes and not _SCHEMA.fullmatch(key):
                     self._tell("attribute", key)
-        super()._start(tag, attributes)
+        super()._enter(name, attributes)
         if rule:
             self._rules.append(rule)
         elif self._hidden:
@@ -246,9 +293,5 @@ class _Shaped(_Parser):
             self._tell("text", text.strip())
 
     def _comment(self, text: str) -> None:
-        if not self._shape.comments.fullmatch(text := text.strip()) and text:
-            self._tell("comment", text)
-
-    def _instruction(self, target: str, _: str) -> None:
-        if target != "xml-stylesheet":
-            self._tell("instruction", target)
+        if not self._shape.comments.fullmatch(text.strip()):
+            super()._comment(text)

@@ -36,7 +36,7 @@ def test_bad_xml(tmp_path, problem):
 def test_a_long_fragment_with_lines_and_prefixes(tmp_path):
     (tmp_path / "x").write_text(("<a n='1'>\n<gx:b> 2.5 </gx:b></a>" + " " * 999) * 999, encoding="utf-8-sig")
     *_, b, a, _ = (element for opening, element in elements(tmp_path / "x", fragment=True) if not opening)
-    assert (b.tag, b.line, b.number(), b.parent, a.line, a.number("n")) == ("b", 1000, 2.5, a, 999, 1)
+    assert (b.tag, b.line, b.number(), b.parent, a.line, a.number("n")) == ("gx:b", 1000, 2.5, a, 999, 1)
 
 
 def test_timestamps(tmp_path):

@@ -263,7 +263,7 @@ def _notes(folder: Path, name: str, text: str, **options: object) -> tuple[str, 
     [
         ("gpx", "<trkpt ", '<trkpt ele="90" ', 'not read (2, the first: line 1): attribute "ele"'),
         ("gpx", "<fix>3d</fix>", "<extensions><hr>90</hr><alt>9</alt></extensions>", 'line 1): element "alt"'),
-        ("kml", "<when>", "<gx:altitudeOffset>90</gx:altitudeOffset><when>", 'line 1): element "altitudeOffset"'),
+        ("kml", "<when>", "<gx:altitudeOffset>90</gx:altitudeOffset><when>", '1): element "gx:altitudeOffset"'),
         ("kml", "</Track>", f"</Track><TimeStamp><when>{WHEN(5)}</when></TimeStamp>", 'element "TimeStamp"'),
         ("core-xml", '02" alt="2.0"', '02" alt="500"', "altitudes from 2 to 500 m are not read"),
         ("core-xml", '02" alt="2.0"', '02"', 'attribute "alt"'),

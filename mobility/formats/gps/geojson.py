@@ -65,10 +65,15 @@ def _rest(reading: Reading, holder: object, harmless: Collection[str]) -> None:
             reading.unread.add(reading.path, 0, "member", key)
 
 
+def _check_crs(reading: Reading, *holders: object) -> None:
+    for holder in holders:
+        if problem := crs_problem(_take(holder, "crs")):
+            raise TraceError(reading.path, None, problem)
+
+
 def _parse(reading: Reading) -> None:
     root = _load(reading.path)
-    if problem := crs_problem(_take(root, "crs")):
-        raise TraceError(reading.path, None, problem)
+    _check_crs(reading, root)
     features = [root]
     if isinstance(root, dict) and isinstance(root.get("features"), list):
         features = root.pop("features")
@@ -83,6 +88,7 @@ def _parse(reading: Reading) -> None:
 
 def _feature(reading: Reading, feature: object, points: _Points) -> None:
     properties, geometry = _take(feature, "properties"), _take(feature, "geometry") or feature
+    _check_crs(reading, feature, geometry)
     name = tidy(str(_take(properties, *_NAMES)))
     match geometry:
         case {"type": "Point", "coordinates": place} if (time := _take(properties, "time", "timestamp")) != "":

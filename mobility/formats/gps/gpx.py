@@ -35,7 +35,8 @@ _SHAPE = Shape(
         "RouteExtension": "~DisplayColor ~IsAutoNamed",
         "TrackPointExtension": _SENSORS,
     },
-    foreign="TrackExtension RouteExtension TrackPointExtension",
+    foreign=r"\S+ (Track|Route|TrackPoint)Extension|https?://www\.topografix\.com/GPX/1/[01]/? \w+",
+    records="trkpt rtept",
 )
 
 

@@ -41,7 +41,11 @@ _SHAPE = Shape(
         "Point": f"coordinates {_DRAWN}",
     },
     comments=r"(Normal|Highlighted) (route|track|multiTrack|waypoint) style",  # GPSBabel's
-    foreign="Track MultiTrack coord when TimeStamp altitudeMode",
+    foreign=(  # SUMO does not declare gx
+        r"(gx:|https?://www\.google\.com/kml/ext/2\.\d/?) (Track|MultiTrack|coord|when|TimeStamp|altitudeMode)"
+        r"|https?://(www\.opengis\.net|earth\.google\.com)/kml/2\.\d/? \w+"
+    ),
+    records="Placemark coord coordinates",
 )
 
 
@@ -66,6 +70,8 @@ def _folder(reading: Reading, events: Events, folder: Element, name: str) -> Non
         match opens, parent, element.tag:
             case False, "Folder", "name":
                 name = tidy(f"{name} {element.text}")
+                if points:
+                    points.name = name
             case True, _, "Folder" | "Document":
                 _folder(reading, events, element, name)
             case True, _, "NetworkLink":

@@ -25,13 +25,14 @@ SIGN = re.compile(r"(?m)^[^,\n]{0,80}\$[A-Z]{2}(RMC|GGA|GLL),")
 TPV = re.compile(r'"class": ?"TPV"')  # gpsd's own positions, which gpspipe may mix with the sentences
 _SENTENCE = re.compile(r"\$([^$*]{5,400})\*([0-9A-Fa-f]{2})")
 _CLOCK = re.compile(r"([01]\d|2[0-3])([0-5]\d)((?:[0-5]\d|60)(?:\.\d*)?)")
-_DATE = re.compile(r"(\d\d)(\d\d)(?:19|20)?(\d\d)")
+_DATE = re.compile(r"(\d\d)(\d\d)((?:19|20)?\d\d)")
 _ANGLE = re.compile(r"(\d{1,3})([0-5]\d(?:\.\d*)?|60\.0*)")
 _FIELDS = {"RMC": (1, 3, 2), "GGA": (1, 2, 6), "GLL": (5, 1, 6)}  # of the time, the latitude and the status
 _MODES = {"RMC": 12, "GGA": 6, "GLL": 7}  # the field that says how the position was found
 _WIDTHS = {"RMC": 14, "GGA": 15, "GLL": 8}  # fields, as of NMEA 4.1
 _FIELD = re.compile(r"[-+\d.]*|[A-Za-z]")  # speed, course, precision and the like, or their units
-_STATES = {"", *"AVNEMSDFRP123456789"}  # of the status and the mode, without leading zeros
+_QUALITIES = {"", *"123456789"}  # of GGA, without leading zeros
+_STATUSES, _WAYS = {"", *"AVD"}, {"", *"ANEMSDFRP"}  # of RMC and GLL: the status and the mode
 _DAY, _YEAR_2070 = 86400.0, 3155760000.0  # s
 _APART, _HIGHER = 1e-5, 1.0  # degrees and m, about 1 m each: sentences that differ less agree
 _OTHER = "sentences with another position for the same time, as of a second receiver or a stale fix, are skipped"
@@ -85,17 +86,18 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
         reading.count(line, "sentences without a position are skipped")
         return None
     mode = "".join(fields[_MODES[kind] :][:1])
-    if (fields[status] in ("V", "0", "00", "") or mode == "N") and not reading.accepts_void(line):
+    if (fields[status].lstrip("0") in ("V", "") or mode == "N") and not reading.accepts_void(line):
         return None
     if mode.lstrip("0") in ("E", "M", "S", "6", "7", "8"):
         reading.count(line, UNMEASURED)
-    for state in sorted({fields[status].lstrip("0"), mode.lstrip("0")} - _STATES):
+    odd = {mode.lstrip("0")} - _QUALITIES if kind == "GGA" else ({fields[status]} - _STATUSES) | ({mode} - _WAYS)
+    for state in sorted(odd):
         reading.unread.add(reading.path, line, "status", state)
     hours, minutes, seconds = _parts(_CLOCK, fields[clock])
     midnight = height = math.nan
     if kind == "RMC" and fields[9]:
         day, month, year = map(int, _parts(_DATE, fields[9]))
-        midnight = datetime(1970 + (year - 70) % 100, month, day, tzinfo=UTC).timestamp()
+        midnight = datetime(year if year > 99 else 1970 + (year - 70) % 100, month, day, tzinfo=UTC).timestamp()
     if kind == "GGA" and fields[9] and not math.isfinite(height := float(fields[9])):
         raise ValueError(height)
     if not math.isnan(height) and "".join(fields[10:11]).upper() not in ("M", ""):

@@ -55,7 +55,8 @@ _SHAPE = Shape(
         "mobility_configurations": "mobility_configuration",
         "mobility_configuration": "@node @model ~configuration",
         "session_origin": "@lat @lon @alt @scale",
-    }
+    },
+    records="device",
 )
 
 

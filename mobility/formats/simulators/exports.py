@@ -32,7 +32,9 @@ _WISEML = Shape(
         "trace": f"@id {_STEPS}",
         "node": "@id position x y z ~gateway ~nodeType ~programDetails ~description",
         "position": "x y z ~phi ~theta",
-    }
+    },
+    foreign=r"http://wisebed\.eu/ns/wiseml/\S* \w+",
+    records="node timestamp position",
 )
 _ANSIM_AXES = ("xpos", "ypos", "zpos")
 _ANSIM_HEADER = ("xmin", "xmax", "ymin", "ymax", "numberOfNodes")
@@ -48,7 +50,8 @@ _ANSIM = Shape(
         "position_change": f"node_id start_time end_time destination {_AXES}",
         "position": _AXES,
         "destination": _AXES,
-    }
+    },
+    records="node position_change",
 )
 _DECLARED = re.compile(r"#(Nodes|Duration|[XYZ](?= [\d.E]+$)) (.*)")
 _PATH = re.compile(r"#Waypoints (node \d+:)?[-\d.E ]+")  # what the samples were taken from

@@ -63,6 +63,7 @@ _OMNET = Shape(
         "destination": _AXES,
     },
     comments=_GENERATED,
+    records=_AXES,
 )
 Reader = Callable[[Path, Samples], Iterator[Snapshot]]
 

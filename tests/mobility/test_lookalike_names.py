@@ -1,0 +1,122 @@
+"""What only looks like a part of a format is not read as one: foreign elements, a `crs`, a status in another field."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+import mobility
+from mobility import TraceError
+from mobility.formats.gps.nmea import _checksum
+from mobility.geo import crs_problem
+from tests.mobility.test_footprints import HOUSE, HUT, collection, osm, read, way
+
+RING = [10, 11, 12, 13, 10]
+GPX = '<gpx xmlns="g"><trk {}><trkpt lat="50" lon="7">{}<time>2020-12-18T06:15:50Z</time></trkpt></trk></gpx>'
+TRACK = "<Placemark><{0}:Track><when>0</when><{0}:coord>7 50 9</{0}:coord></{0}:Track></Placemark>"
+
+
+def trace(folder, text, format):
+    (folder / "x").write_text(text)
+    return mobility.read(folder / "x", format)
+
+
+def unread(movement):
+    return "".join(note for note in movement.notes if note.startswith("not read"))
+
+
+@pytest.mark.parametrize("tag", ['a:tag xmlns:a="other"', "a:tag", 'tag xmlns="other"'])
+def test_a_foreign_tag_in_a_map_is_not_read(tmp_path, tag):
+    found = read(tmp_path, osm(way(1, RING, f'{HOUSE}<{tag} k="wall_loss" v="77"/>')))
+    assert found.footprints[0].wall_loss != 77 and ':tag"' in found.notes[0]
+
+
+@pytest.mark.parametrize(
+    ("declared", "height", "own"),
+    [
+        ('xmlns:a="other"', "<a:ele>9</a:ele>", False),
+        ("", "<a:ele>9</a:ele>", False),
+        ("", '<ele xmlns="other">9</ele>', False),
+        ('xmlns:a="g"', '<a:hdop xmlns:a="other"/><a:ele>9</a:ele>', True),
+        ('xmlns=""', "<ele>9</ele>", True),
+        ('xmlns="http://www.topografix.com/GPX/1/0"', "<ele>9</ele>", True),
+    ],
+)
+def test_a_namespace_holds_wherever_it_is_declared(tmp_path, declared, height, own):
+    movement = trace(tmp_path, GPX.format(declared, height), "gpx")
+    assert (movement.dimensions == 3) == own == (not unread(movement))
+
+
+def test_only_googles_tracks_are_tracks(tmp_path):
+    movement = trace(tmp_path, f'<kml xmlns:a="other">{TRACK.format("gx")}{TRACK.format("a")}</kml>', "kml")
+    assert len(movement) == 1 and '"a:Track"' in unread(movement)
+
+
+def test_a_fragment_takes_the_namespace_of_its_root(tmp_path):
+    node = '<node id="0"><position><x>1</x><y>1</y></position></node>'
+    assert not unread(trace(tmp_path, f'<wiseml xmlns="w"><setup>{node}</setup></wiseml>\n', "wiseml"))
+    assert "a:timestamp" in unread(trace(tmp_path, f"<a:timestamp>9</a:timestamp>{node}\n", "wiseml"))
+
+
+def test_a_harmless_element_hides_no_record(tmp_path):
+    assert '"trkpt"' in unread(trace(tmp_path, GPX.format("", '<desc><trkpt lat="1" lon="1"/></desc>'), "gpx"))
+    assert 'element "way"' in read(tmp_path, osm(way(1, RING, HOUSE), f"<note>{way(2, RING, HOUSE)}</note>")).notes[0]
+
+
+def test_a_folder_may_be_named_after_its_points(tmp_path):
+    point = "<Placemark><TimeStamp><when>0</when></TimeStamp><Point><coordinates>7,50</coordinates></Point></Placemark>"
+    assert list(trace(tmp_path, f"<kml><Folder>{point}<name>ann</name></Folder></kml>", "kml").names) == ["ann"]
+
+
+def test_a_map_tells_its_comments_its_totals_and_the_bounds_of_osmosis(tmp_path):
+    found = read(tmp_path, osm('<bound box="0,1,2,3"/><!-- losses per foot -->', way(1, RING, HOUSE)))
+    assert found.bounds == [(0, 1, 2, 3)] and "an XML comment" in found.notes[0]
+    assert "may be missing" in read(tmp_path, collection(HUT, numberMatched="1500")).notes[0]
+
+
+@pytest.mark.parametrize(("value", "solid"), [("primary", False), ("services", True)])
+def test_a_closed_road_has_no_inside(tmp_path, value, solid):
+    found = read(tmp_path, osm(way(1, RING, f'<tag k="highway" v="{value}"/>')), [("highway", (1.0, 0.1))])
+    assert bool(found.footprints[0].shape.area) == solid
+
+
+@pytest.mark.parametrize(
+    ("properties", "sound"),
+    [
+        ({"name": "urn:ogc:def:crs:OGC:1.3:CRS84"}, True),
+        ({"name": "urn:ogc:def:crs:OGC::CRS84"}, True),
+        ({"name": "urn:ogc:def:crs:EPSG::4326"}, True),
+        ({"name": "http://www.opengis.net/def/crs/EPSG/0/4979"}, True),
+        ({"code": 4326}, True),
+        ({"href": "http://spatialreference.org/ref/epsg/4326/proj4/", "type": "proj4"}, True),
+        ({"name": "EPSG:4230", "note": "was 4326"}, False),
+        ({"name": "EPSG:4230", "code": 4326}, False),
+        ({"name": 'PROJCS["local",GEOGCS["WGS 84",AUTHORITY["EPSG","4326"]]]'}, False),
+        ({"name": "ESRI:4326"}, False),
+        ({"code": 4326, "coordinate_order": [1, 0]}, False),
+        ({}, False),
+    ],
+)
+def test_all_of_a_crs_must_say_wgs_84(properties, sound):
+    assert (crs_problem({"type": "name", "properties": properties}) is None) == sound
+
+
+def test_the_crs_of_a_geometry_counts(tmp_path):
+    point = {"type": "Point", "coordinates": [7, 50], "crs": "EPSG:4230"}
+    with pytest.raises(TraceError, match="other than WGS 84"):
+        trace(tmp_path, json.dumps({"type": "Feature", "geometry": point, "properties": {"time": 0}}), "geojson")
+
+
+def rmc(folder, status="A", mode="A", date="010170"):
+    body = f"GPRMC,000000,{status},5000.0,N,00700.0,E,,,{date},,,{mode}"
+    return trace(folder, f"${body}*{_checksum(body):02X}\n", "nmea")
+
+
+@pytest.mark.parametrize(("status", "mode"), [("N", "A"), ("S", ""), ("A", "V"), ("A", "0")])
+def test_a_status_in_the_wrong_field_gets_a_note(tmp_path, status, mode):
+    assert "status" in unread(rmc(tmp_path, status, mode)) and not unread(rmc(tmp_path))
+
+
+def test_a_year_keeps_its_century(tmp_path):
+    assert rmc(tmp_path, date="01012070").trajectories[0].times[0] == 3155760000
