@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from enum import auto
 from hashlib import blake2s
 from typing import Any, TypeAlias
@@ -21,6 +21,7 @@ from node.config import NodeConfig
 from node.environment import Timer
 from node.footprint import footprint_of
 from node.ids import LinkId, NodeId
+from node.seams import Feeder
 from node.state import Changes, State, changed
 
 SPAN = 64  # sequence numbers in flight at most: what `beyond` of an ACK can name
@@ -178,7 +179,7 @@ class Channel:
         self._of_all = of_all
         self._phase = Phase.OPEN
         self.closed = False  # it is open no more: nothing is sent or delivered
-        self.progress: Callable[[], object] | None = None  # told of each acknowledgement
+        self.feeder: Feeder | None = None
         self._window = min(config.channel_window, SPAN)
         self._give_up = config.channel_give_up
         self._all_events = max(ALL_EVENTS, config.channel_queue // 16)
@@ -230,6 +231,11 @@ class Channel:
     def position(self) -> int:
         """The sequence number that the next message queued will have."""
         return self.next_sequence + len(self.queue)
+
+    @property
+    def is_full(self) -> bool:
+        """Whether further messages wait for an acknowledgement, here or at the feeder."""
+        return bool(self.queue) or self.feeder is not None and self.feeder.is_full
 
     def has_its_share(self, channels: int) -> bool:
         """Whether too many events wait in all queues, and this one of so many is not among the short ones. Each event

@@ -36,11 +36,11 @@ class Hurry:
         oldest = next(iter(channel.flights.values()))
         if oldest.tries > 1 or oldest.sequence < channel.hurried:  # a repetition has had a copy
             return
-        left = oldest.first_at + (WAIT if channel.queue else self._station.config.rto_max) - self._env.now()
+        left = oldest.first_at + (WAIT if channel.is_full else self._station.config.rto_max) - self._env.now()
         if left < 1e-9:
             channel.hurried = channel.next_sequence
             self._station.broadcast(wire.Claim(channel.far, channel.link.nonce, channel.floor))
-        elif channel.queue:
+        elif channel.is_full:
             channel.claim_timer = self._env.call_later(left, partial(self._look, channel))
 
     def acknowledged(self, channel: Channel) -> None:

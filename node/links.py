@@ -22,7 +22,7 @@ number is acknowledged that was never sent.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TypeVar
 
@@ -35,7 +35,7 @@ from node.hurry import Hurry
 from node.ids import LinkId, NodeId, Peer
 from node.intake import Intake
 from node.memory import Memory
-from node.seams import HopMessages, LinkNotices, Neighborhood, Radio
+from node.seams import Feeder, HopMessages, LinkNotices, Neighborhood, Radio
 from node.spool import Spool
 from node.turnstile import Turnstile
 
@@ -97,14 +97,13 @@ class Links:
         }
 
     # ---- what others ask --------------------------------------------------------------
-    def open(self, link: LinkId, progress: Callable[[], object] | None = None) -> None:
-        """Begin a channel at sequence number 0; harmless when it is open. `progress()` is called at each
-        acknowledgement that tells something new."""
+    def open(self, link: LinkId, feeder: Feeder | None = None) -> None:
+        """Begin a channel at sequence number 0; harmless when it is open."""
         if link in self._links:
             return
         far = link.far_end(self._me)
         channel = Channel(link, far, self._config, self._footprints)
-        channel.progress = progress
+        channel.feeder = feeder
         self._links[link] = self._channels[far, link.nonce] = channel
         if far in self._allowances:
             self._pause(channel, self._allowances[far])
@@ -590,8 +589,8 @@ class Links:
                 self._wake(channel)
             else:
                 self._set_timer(channel)
-            if channel.progress is not None:
-                channel.progress()
+            if channel.feeder is not None:
+                channel.feeder.acknowledged()
 
     def _reset(self, sender: Peer, message: wire.Reset) -> None:
         """Counts only from the far end: the key is the sender's own id, whoever else knows the nonce."""

@@ -157,10 +157,21 @@ class Transmissions(Protocol):
         """How many transmissions the link's channel has made, and how many of them were repetitions."""
 
 
+class Feeder(Protocol):
+    """Hands messages to a channel by a window of its own."""
+
+    @property
+    def is_full(self) -> bool:
+        """Whether that window is."""
+
+    def acknowledged(self) -> None:
+        """An acknowledgement has told something new."""
+
+
 class DeviceChannels(AcknowledgedChannels, Protocol):
     """Adds the channels to devices, which are not tree links."""
 
-    def open(self, link: LinkId, progress: Callable[[], object] | None = None) -> None: ...
+    def open(self, link: LinkId, feeder: Feeder | None = None) -> None: ...
     def close(self, link: LinkId) -> None: ...
     def has_room(self, link: LinkId) -> bool: ...
 

@@ -131,9 +131,14 @@ class Buffer:
         self._drop(many, "age")
         return many
 
+    @property
+    def is_full(self) -> bool:
+        """Whether there is no more room on the air."""
+        return self._sent == MANY_ON_THE_AIR or self.bytes_on_the_air >= ON_THE_AIR
+
     def next(self) -> Entry | None:
         """The first entry that is not on the air, while there is room for it there."""
-        if self._sent in (len(self._entries), MANY_ON_THE_AIR) or self.bytes_on_the_air >= ON_THE_AIR:
+        if self._sent == len(self._entries) or self.is_full:
             return None
         return self._entries[self._sent]
 

@@ -367,7 +367,7 @@ class Device:
         self._holders = [*others, at.holding][-HOLDERS:]
         at.enter(Phase.ATTACHED)
         at.since = self.env.now()
-        self.links.open(at.link, self.uplink.acknowledged)
+        self.links.open(at.link, self.uplink)
         self._question.begin(at.broker, at.nonce)
         away = None if self._left_at is None else round(at.since - self._left_at, 6)
         self.env.record("moved_in", broker=sender.node, turn=at.turn, holders=[one.broker for one in others], away=away)

@@ -198,7 +198,7 @@ class Sessions:
         session.told = set()
         session.link = LinkId.between(me, session.device, message.nonce)
         self.links[session.link] = session
-        self._channels.open(session.link, session.acknowledged)
+        self._channels.open(session.link, session)
         self._env.record(
             "session_opened",
             device=session.device,

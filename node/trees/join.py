@@ -55,7 +55,8 @@ repeated. That is why the depth rule may be relaxed on later attempts.
 Liveness. The leader that comes first in a connected part never asks to join another, so it is pending
 never, or only to a walk that it is about to refuse; whoever borders on its tree is granted. Two that wait
 for each other both get "busy" at once, and try again after random pauses. A liar can claim a long way, and so a long
-wait. A leader's JOIN therefore times out early if it has been out for `join_wait` when a walk comes.
+wait. A leader's JOIN therefore times out early if it has been out for `join_wait` when a walk comes. Even with a key, a
+stranger can delay each hop until its repetition. After a timeout, a root therefore allows for that until it has joined.
 """
 
 from __future__ import annotations
@@ -67,6 +68,7 @@ from node import wire
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory, Once
+from node.relay import WAITS
 from node.routes import place
 from node.seams import HopMessages
 from node.trees import Surroundings
@@ -75,6 +77,7 @@ from node.trees.position import Position, Standing
 ROUTE = 64  # nodes of a route, from the root that asks to the far new end
 WALK = 128  # nodes of a walk; a join that would go further is refused
 PROMPT_HOPS = 10  # that `join_wait` suffices for; longer ways get their share more
+SLOWED_HOP = 2 * (WAITS[0] + 0.015)  # s there and back, with a repetition each way, its jitter and its airtime
 OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
 REMEMBERED = 32  # joins that crossed to this node and may still be granted, or opened
 LINKS = 256  # beyond these, only a neighbor gets one; a grant outlasts its neighbor
@@ -133,6 +136,7 @@ class Join:
         self._request = self._env.random.getrandbits(31)  # a past life's answers shall not fit
         self._pending: _Pending | None = None
         self._timer: Timer | None = None
+        self._slowed = False  # with a key: a JOIN has timed out, and none has succeeded since
         self.sought = False  # another orphan was granted to join this one
         # (seeker, request) -> its join; one that was granted just now is needed longest
         self._crossings: Memory[tuple[NodeId, int], _Crossing] = Memory(REMEMBERED)
@@ -168,6 +172,8 @@ class Join:
         self._request = (self._request + 1) & 0xFFFFFFFF
         pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now())
         wait = self._config.join_wait * max(1.0, hops / PROMPT_HOPS)
+        if self._slowed:
+            wait = max(wait, SLOWED_HOP * min(hops, ROUTE + WALK))
         self._timer = self._env.call_later(wait, lambda: self._end("timeout"))
         if self._next_hop(route, 0) is None:
             self._timer.cancel()
@@ -187,6 +193,7 @@ class Join:
         if pending is None or (only is not None and pending is not only):
             return
         self.cancel()
+        self._slowed |= outcome == "timeout" and self._station.keyed
         pending.done(outcome)
 
     def _next_hop(self, route: tuple[NodeId, ...], at: int) -> NodeId | None:
@@ -313,6 +320,7 @@ class Join:
             self._end("gone")
         else:
             self.cancel()
+            self._slowed = False
             pending.done("joined")
             self._advance(0, wire.Activate(pending.rid, pending.path or (), pending.route, message.nonce, 0))
 

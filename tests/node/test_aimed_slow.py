@@ -77,10 +77,10 @@ class Slowed(World):
         held = self.divert(sender, to, overtaken)
         self.every(0.01, look, float("inf"))
 
-    def longest_delay(self, rate: int, seconds: int) -> float:
+    def longest_delay(self, rate: int, seconds: int, size: int = 0) -> float:
         """Of a stream of events, s; infinite if one is still missing a second after the last."""
         for _ in range(rate * seconds):
-            self.publish(self.publisher, kind="a")
+            self.publish(self.publisher, kind="a", text="x" * size)
             self.run(1 / rate)
         self.run(1.0)
         got = {event: at for at, event in self.delivered[1 - self.publisher]}
@@ -101,6 +101,14 @@ def test_a_stranger_who_is_never_late_lets_several_windows_a_second_pass(pairs):
     for pair in pairs:
         world.batch(*pair)
     assert world.longest_delay(200, 3) < 1.0 and not world.kinds("link_lost")
+
+
+@pytest.mark.parametrize("publisher", [0, 1], ids=["to", "from a device"])
+def test_so_he_does_if_large_events_fill_a_devices_own_window_before_that_of_its_channel(publisher):
+    world = Slowed(1, publisher)
+    world.batch(*DATA)
+    world.batch(*ACKS)
+    assert world.longest_delay(100, 3, size=900) < 1.0 and not world.kinds("moved_out")
 
 
 @pytest.mark.parametrize("passed_on", ["nothing", "one by one", "the last"])
@@ -129,10 +137,11 @@ def test_an_honest_link_that_is_full_repeats_nothing_and_sends_one_claim_for_a_w
     assert len(world.got(1)) == count["EVENT"] == 160 and 0 < count["CLAIM"] <= 160 / 32
 
 
-def colored(takes: Callable[[wire.Message, Callable[[], object]], bool], **config: float) -> World:
-    """Two brokers of a colored tree have just started. The stranger gets each unicast with the call that passes it on,
-    and says whether he `takes` it."""
-    world = World(2, 0, delay=0.0, secret="emulated", tree="colored", strategy="colored", diameter=2, root=0, **config)
+Takes = Callable[[wire.Message, Callable[[], object]], bool]
+
+
+def intercepted(world: World, takes: Takes) -> World:
+    """The stranger gets each unicast with the call that passes it on, and says whether he `takes` it."""
 
     def heard(received: Callable[..., bool], datagram: bytes, *rest: object) -> bool:
         unicast = wire.flags_of(datagram) & (wire.ADDRESSED | wire.COPY) == wire.ADDRESSED
@@ -142,6 +151,27 @@ def colored(takes: Callable[[wire.Message, Callable[[], object]], bool], **confi
     for node in world.sim.brokers:
         node.datagram_received = partial(heard, node.datagram_received)
     return world
+
+
+def colored(takes: Takes, **config: float) -> World:
+    """Two brokers of a colored tree have just started."""
+    world = World(2, 0, delay=0.0, secret="emulated", tree="colored", strategy="colored", diameter=2, root=0, **config)
+    return intercepted(world, takes)
+
+
+def test_a_deep_tree_is_joined_although_each_hop_is_delayed_until_just_before_its_repetition():
+    def takes(message: wire.Message, pass_on: Callable[[], object]) -> bool:
+        if type(message) is wire.Relay:
+            world.clock.call_at(world.clock.time + 0.0292, pass_on)
+        return type(message) is wire.Relay
+
+    world = World(16, 0, delay=0.0, secret="emulated")
+    world.cut((14, 15))
+    world.run(5.0)
+    assert world.sim.brokers[14].tree_status().depth == 14
+    intercepted(world, takes).restore((14, 15))
+    world.run(5.0)
+    assert world.sim.brokers[15].tree_status().parent == 14
 
 
 def test_a_place_is_found_although_each_request_ends_before_its_diverted_answer_is_repeated():
