@@ -9,6 +9,7 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
+from analysis.run import some
 from analysis.weights import weights
 from node.schema import messages
 from node.schema import records as record_kinds
@@ -72,14 +73,16 @@ def cost(sent: pd.DataFrame, treeless: bool) -> float:
 
 
 def notes(sent: pd.DataFrame, treeless: bool) -> list[str]:
-    """What the normalized cost may lack. `sent`: from `by_type`."""
+    """What the sums by family and the normalized cost may lack. `sent`: from `by_type`."""
     count = int(sent[sent["type"] == FRAGMENT]["messages"].sum())
-    if treeless or not count:
-        return []
+    unknown = [name[:40] for name in sorted(set(sent["type"]) - messages().keys())]
     return [
         f"large messages were sent as {count:,} fragments, which hide their type: the table by type lacks them, and "
         "the normalized cost lacks any filters in them"
-    ]
+    ] * bool(count and not treeless) + [
+        f"reports on traffic name unknown types of messages ({some(unknown)}), as from another version or a damaged "
+        "file: they count as other messages, and have no normalized cost"
+    ] * bool(unknown)
 
 
 def totals(sums: dict[str, pd.DataFrame]) -> dict[str, float]:

@@ -228,12 +228,13 @@ def heard(receiver: int, path: Path, began: float) -> Read:
         if packet.link != layers.RADIOTAP:
             continue
         found = layers.read(packet.link, packet.length or 0, packet.data)
-        damaged += packet.fault is None and str(found.fault).startswith("radiotap")  # not on the air, but in the file
+        snapped = packet.fault is None and len(packet.data) < (packet.length or 0)  # its signal is there all the same
+        unexplained = found.fault not in (None, layers.DAMAGED, layers.BAD_PLCP) and not snapped  # by the air
+        damaged += packet.fault is None and (unexplained or str(found.fault).startswith("radiotap"))
         timeless += packet.fault is None and packet.time is None and found.signal is not None
         furthest = max(furthest, 1 if found.signal is None else 2 if packet.time is None else 3)
         if packet.fault == capture.GARBLED:
             continue
-        snapped = packet.fault is None and len(packet.data) < (packet.length or 0)  # its signal is there all the same
         is_sent = found.failed is not None and found.signal is None and found.kind != layers.RELAYED
         if is_sent and (sender := _sender(found, receiver)) is not None:
             sent_as.add(sender)

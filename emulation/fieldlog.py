@@ -35,6 +35,7 @@ LONGEST_LINE = 1 << 20  # bytes
 LARGEST_DATAGRAM = schema.header().max_datagram  # bytes
 PAUSE = 3600.0  # s between two records of a life at most: it looks at its clock each minute
 HOLE = 3.0  # intervals of its reports on traffic without any record: some are missing
+ON_TIME = 0.05  # of such an interval: a report that is late by less keeps the rhythm
 FEW = 10  # records that such a pause cuts off from all others at an end of their life, and that are not believed
 MOST_MISSING = 1000  # pieces in a row that are counted: a copy may be named by its date, as 0.jsonl.20240501
 MIXED = (3, 0.02)  # lines out of order, at least so many and this share: the records of two lives
@@ -56,6 +57,7 @@ _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
 BEACONS = ("HELLO", "BEAT", "NEWS")
 PAIRED = PRECIOUS & set(ENDS.values())  # kinds that take turns with their ends, in thinned pieces too
+REPAIRS = ("repair_started", "repair_ended")  # take turns for each cause, unless a piece was thinned or is missing
 _IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last records of a piece
 
 LifeId = tuple[int, int]
@@ -212,7 +214,10 @@ def _possible_text(name: str, text: str) -> bool:
 def _contradicts_itself(record: Record) -> bool:
     """Whether a record says one thing twice, and differently: a filter, or how much was sent."""
     if record["kind"] == "traffic":
-        return bool(sum(row["bytes"] for row in record["sent"]) > record["datagrams_sent"] * LARGEST_DATAGRAM)
+        messages, size = (sum(row[name] for row in record["sent"]) for name in ("messages", "bytes"))
+        datagrams = record["datagrams_sent"]
+        fits = all(0 < row["messages"] <= row["bytes"] for row in record["sent"])
+        return not (fits and datagrams <= messages and size <= datagrams * LARGEST_DATAGRAM)
     try:
         return bool(record["kind"] == "subscribed" and parse(record["filter"]).as_record() != record["constraints"])
     except FilterError:
@@ -257,14 +262,29 @@ class Life:
     unpaired: Counter[str] = field(default_factory=Counter)  # kinds of PAIRED -> how many lack a beginning or an end
     inconsistent: Counter[str] = field(default_factory=Counter)  # kinds of records whose fields contradict each other
 
+    counted: int = 0  # datagrams that its reports say it sent
+    numbered: int = 0  # the highest counter of these that is on record
+    unreported: int = 0  # the most by which a counter was ahead of the reports
+    thinned: bool = False  # its records say that some of them are gone
+
     def pair(self, record: Record) -> None:
         """Count an end of what has not begun, and a beginning of what has not ended."""
         if (begins := ENDS.get(record["kind"], record["kind"])) in PAIRED:
             key = begins, *(record[name] for name in STANDING[begins])
-            if (key in self.standing) == (record["kind"] == begins):
-                self.unpaired[record["kind"]] += 1
-            else:
-                self.standing ^= {key}
+        elif record["kind"] in REPAIRS:
+            key = (begins := REPAIRS[0]), record["cause"]
+        else:
+            return
+        if (key in self.standing) == (record["kind"] == begins):
+            self.unpaired[record["kind"]] += 1
+        else:
+            self.standing ^= {key}
+
+    @property
+    def mispaired(self) -> Counter[str]:
+        """`unpaired`, but for what its removed records explain."""
+        excused = REPAIRS if self.thinned or self.late else ()
+        return Counter({kind: count for kind, count in self.unpaired.items() if kind not in excused})
 
     def take(self, record: Record) -> None:
         """Keep what a record shows of the node's settings."""
@@ -272,7 +292,11 @@ class Life:
             self.made.add(record["kind"])
         if record["kind"] == "settings":
             self.settings = {one["key"]: one["value"] for one in record["shared"]}
+        if record["kind"] == "datagram_sent":
+            self.numbered = max(self.numbered, record["counter"])
         if record["kind"] == "traffic":
+            self.counted += record["datagrams_sent"]
+            self.unreported = max(self.unreported, self.numbered - self.counted)
             self.reports.append(record["t"])
             self.beacons.append(min(sum(row["messages"] for row in record["sent"] if row["type"] in BEACONS), ID[1]))
             self.made.update(row["type"] for row in record["sent"] if row["type"] in schema.messages())
@@ -325,6 +349,7 @@ class Survey:
             self.unknown[kind] += 1
         if kind in OF_THE_SHELL:
             life.movable.add(number)
+            life.thinned |= kind in _IN_PLACE
             self.lost += record.get("records", 0) if kind == "records_lost" else 0
             return
         life.lines.append(number)
@@ -372,6 +397,25 @@ class Survey:
             every = max(usual, median_low(b - a for a, b in pairwise([times[0], *life.reports])))
         most = HOLE * every + 1.0
         return [(a, b) for a, b in pairwise(times) if b - a > most]
+
+    def skipped(self, life: Life, usual: float) -> list[tuple[float, float]]:
+        """From when to when of a life's clock it lacks reports on traffic, outside its `pauses`. A stall delays a
+        report and shifts the rhythm; a lost line leaves the next report on time."""
+        if life.thinned or not life.beacons or median(life.beacons) < 2:  # else it may have had nothing to report
+            return []
+        times = [t for line, t in zip(life.lines, life.times, strict=True) if self.wrong.get(line) != DISORDER]
+        marks = [times[0], *sorted(t for t in life.reports if times[0] <= t <= times[-1])]
+        every = rhythm([life]) if len(life.reports) > FEW else usual
+        if not 0 < every < math.inf or min(b - a for a, b in pairwise([*marks, math.inf])) > 1.5 * every:
+            return []  # it has another rhythm
+        gaps = [(a, b) for a, b in pairwise(marks) if b - a > 1.5 * every]
+        found = [(a, b) for a, b in gaps if abs(math.remainder(b - a, every)) < ON_TIME * every]
+        found += [(a, b) for a, b in (*gaps, (marks[-1], times[-1])) if b - a > HOLE * every + 1.0]
+        if life.stopped:  # then it reports what is left, and a beacon is due in less than 0.75 intervals
+            before, most = (marks[-2], 1.25) if marks[-1] == times[-1] else (marks[-1], 0.75)
+            found += [(before, times[-1])] * (times[-1] - before > most * every)
+        pauses = self.pauses(life, usual)
+        return sorted({(a, b) for a, b in found if not any(a < end and begin < b for begin, end in pauses)})
 
 
 def rhythm(lives: Iterable[Life]) -> float:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from emulation.alignment import Clock, LifeId
-from emulation.fieldlog import Survey
+from emulation.fieldlog import Life, Survey
 from emulation.sleep import Sleeps
 from node.ids import NodeId
 
@@ -36,11 +36,11 @@ def file_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iter
             f"node {node}: records contradict themselves ({_kinds(inconsistent)}), so the file is damaged: a filter "
             "counts by its constraints, and traffic as written"
         )
-    unpaired = sum((life.unpaired for life in lives), Counter[str]())
+    unpaired = sum((life.mispaired for life in lives), Counter[str]())
     if unpaired and not (found.missing or found.misplaced or found.lost):
         yield (
             f"node {node}: records end what has not begun, or begin it twice ({_kinds(unpaired)}): lines are missing "
-            "or repeated, so the times of its subscriptions or links may be wrong"
+            "or repeated, so the times of its subscriptions, links or repairs may be wrong"
         )
     if found.doubtful:
         yield (
@@ -59,18 +59,30 @@ def file_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iter
 
 
 def hole_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps: Sleeps, usual: float) -> Iterator[str]:
-    holes = [
-        [clocks[life.name].run_time(sleeps.time(life.name, t)) for t in hole]
-        for life in found.lives
-        if life.name in clocks
-        for hole in found.pauses(life, usual)
-    ]
-    if holes:
+    """Notes on times without any record, and on missing reports on traffic."""
+    lives = [life for life in found.lives if life.name in clocks]
+
+    def spans(of: Callable[[Life, float], list[tuple[float, float]]]) -> str:
+        holes = [
+            [clocks[life.name].run_time(sleeps.time(life.name, t)) for t in hole]
+            for life in lives
+            for hole in of(life, usual)
+        ]
         some = ", ".join(f"{a:.1f} to {b:.1f} s" for a, b in holes[:NAMED])
+        return some + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
+
+    if paused := spans(found.pauses):
+        yield f"node {node}: no records from {paused}: it stalled, or records are missing, and {UNKNOWN}"
+    if skipped := spans(found.skipped):
         yield (
-            f"node {node}: no records from {some}"
-            + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
-            + f": it stalled, or records are missing, and {UNKNOWN}"
+            f"node {node}: no report on traffic from {skipped}: it stalled, or lines are missing and its traffic is "
+            "counted too low"
+        )
+    unreported = sum(life.unreported for life in lives if not (life.thinned or life.late))
+    if unreported and not (paused or skipped or found.missing):
+        yield (
+            f"node {node}: by its counter it sent at least {counted(unreported, 'datagram')} more than it reported: "
+            "lines are missing or damaged, and its traffic is counted too low"
         )
 
 

@@ -24,7 +24,8 @@ def to_all(frames: pa.RecordBatch) -> np.ndarray:
 
 def airtimes(frames: pa.RecordBatch, rates: tuple[float, float]) -> np.ndarray:
     """s of each frame. `rates` (bit/s): of broadcasts and of unicasts, for frames whose capture tells none."""
-    size = _numbers(pc.coalesce(frames["air"], pc.add(frames["length"], AROUND)))
+    wired = pc.subtract(frames["length"], pc.fill_null(frames["trailer"], 0))
+    size = _numbers(pc.coalesce(frames["air"], pc.add(wired, AROUND)))
     told, rate = _numbers(frames["airtime"]), np.where(to_all(frames), *rates)
     symbols = np.ceil((SERVICE_AND_TAIL + 8 * size) / (rate * SYMBOL) - 1e-9)
     preamble = np.where(np.isin(rate, OFDM), PREAMBLE, HT_PREAMBLE)

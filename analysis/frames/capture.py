@@ -28,6 +28,8 @@ from typing import NamedTuple
 
 import numpy as np
 
+from analysis.frames import options
+
 SPLIT = 32 << 20  # bytes of a file for a part
 LARGEST = 1 << 18  # bytes of a packet, as libpcap allows them
 LARGEST_BLOCK = 1 << 20  # bytes of a block of pcapng; larger ones are no blocks
@@ -35,7 +37,6 @@ READ = 1 << 22  # bytes read at once
 STEP = 1 << 14  # bytes searched at once for where packets begin again
 CHAIN = {"pcap": 4, "pcapng": 2}  # headers in a row that show where packets begin again
 VERSIONS = {"pcap": 2, "pcapng": 1}  # major ones; another may mean anything
-OPTIONS = {9: 1, 13: 1, 14: 8}  # of an interface: code -> bytes; if_tsresol, if_fcslen, if_tsoffset
 CLOSE = 86_400  # s between a packet and the next; headers further apart show nothing
 NAME = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.gz)?", re.IGNORECASE)  # of captures in a folder
 _LIKE_ONE = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.?\d+(\.gz)?|\d*\.(xz|zst|lz4|bz2|zip))", re.IGNORECASE)
@@ -224,6 +225,7 @@ class _Reader:
         self._data, self._at, self._base = b"", 0, part.start  # window, place in it, where in the file it begins
         self._ended, self._damaged = False, False
         self._before: int | None = None  # s of the packet before
+        self._promised = 0  # bytes that the file has at least, by the lengths that its sections state
         if part.packed:
             self._skip(part.start)
         else:
@@ -285,6 +287,8 @@ class _Reader:
                 yield found
         if self._damaged:
             yield Packet(self._offset, 0, None, None, None, b"", "gzip: damaged or cut here; the rest is missing")
+        elif self._promised > (self._offset if self._part.packed else os.stat(self._part.path).st_size):
+            yield Packet(self._offset, 0, None, None, None, b"", "cut: the file is shorter than its section says")
 
     def _bad(self, why: str, least: int = 1) -> Packet:
         """What is no packet, up to where packets begin again."""
@@ -369,10 +373,15 @@ class _Reader:
         if kind in (PACKET, OLD_PACKET, SIMPLE):
             return _packet(self._part, data, at, kind, size, offset)
         if kind == STATISTICS:
-            counts = _numbers(self._part, data, at + 20, at + size - 4)
-            if dropped := counts.get(5, 0) + counts.get(7, 0):  # isb_ifdrop, isb_osdrop
+            counts, damaged = options.read(data, at + 20, at + size - 4, self._part.order, options.OF_STATISTICS)
+            if damaged:
+                return Packet(offset, size, None, None, None, b"", "block: statistics have damaged options")
+            if dropped := sum(counts.values()):
                 return _dropped(offset, size, dropped, "so far")
         self._part = _described(self._part, data, at, kind, size)
+        if kind == SECTION:  # a length of -1 states none
+            (stated,) = struct.unpack_from(self._part.order + "q", data, at + 16)
+            self._promised = max(self._promised, offset + size + stated)
         why = _flaw(self._part, data, at, kind, size)
         return None if why is None else Packet(offset, size, None, None, None, b"", why)
 
@@ -383,13 +392,8 @@ def _flaw(part: Part, data: bytes, at: int, kind: int, size: int) -> str | None:
         return f"block: begins a section of the unknown version {version}, which is read as version 1"
     if kind == INTERFACE and size < 20:
         return "block: an interface description is too short"
-    if kind == INTERFACE:
-        options = list(_options(part, data, at + 16, at + size - 4))
-        read = [code for code, _ in options if code in OPTIONS]
-        if len(set(read)) < len(read) or any(
-            value is None or len(value) != OPTIONS.get(code, len(value)) for code, value in options
-        ):
-            return "block: an interface has damaged options, so the times of its packets may be wrong"
+    if kind == INTERFACE and options.read(data, at + 16, at + size - 4, part.order, options.OF_INTERFACE).damaged:
+        return "block: an interface has damaged options, so the times of its packets may be wrong"
     return None if kind in _BLOCKS else f"{UNKNOWN} {kind:#x}"
 
 
@@ -441,36 +445,10 @@ def _described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: in
     if kind != INTERFACE or size < 20:
         return part
     link, snap = struct.unpack_from(part.order + "HxxI", data, at + 8)
-    units, offset, checked = 1_000_000, 0, False
-    for code, value in _options(part, data, at + 16, at + size - 4):
-        if value is None or len(value) != OPTIONS.get(code):
-            continue
-        if code == 9:
-            units = 2 ** (value[0] & 127) if value[0] & 128 else 10 ** value[0]
-        if code == 13:
-            checked = any(value)
-        if code == 14:
-            (offset,) = struct.unpack(part.order + "q", value)
-    return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset, checked)))
-
-
-def _options(part: Part, data: bytes | mmap.mmap, at: int, end: int) -> Iterator[tuple[int, bytes | None]]:
-    """Code and value of each option of a block; None for a value that leads out of it."""
-    while at + 4 <= end:
-        code, length = struct.unpack_from(part.order + "HH", data, at)
-        if code == 0:
-            break
-        yield code, data[at + 4 : at + 4 + length] if at + 4 + length <= end else None
-        at += 4 + length + -length % 4
-
-
-def _numbers(part: Part, data: bytes, at: int, end: int) -> dict[int, int]:
-    """The options of a block that can be numbers, by code."""
-    return {
-        code: int.from_bytes(value, "little" if part.order == "<" else "big")
-        for code, value in _options(part, data, at, end)
-        if value is not None and len(value) in (4, 8)
-    }
+    told = options.read(data, at + 16, at + size - 4, part.order, options.OF_INTERFACE).numbers
+    power, offset, checked = told.get(options.RESOLUTION, 6), told.get(options.OFFSET, 0), told.get(options.CHECK_BYTES)
+    units = 2 ** (power & 127) if power & 128 else 10**power
+    return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset, bool(checked))))
 
 
 def _dropped(offset: int, size: int, count: int, when: str) -> Packet:
@@ -504,8 +482,10 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
         fault = f"block: says that {kept} bytes of {length} were kept"
     flags = dropped = 0
     if kind != SIMPLE and size - room - kept >= 4:
-        options = _numbers(part, data, start + kept + -kept % 4, at + size - 4)
-        flags, dropped = options.get(2, 0), options.get(4, 0)  # epb_flags, epb_dropcount
+        told, damaged = options.read(data, start + kept + -kept % 4, at + size - 4, part.order, options.OF_PACKET)
+        flags, dropped = told.get(options.FLAGS, 0), told.get(options.DROPPED, 0)
+        if damaged:
+            fault = fault or "block: a packet has damaged options, which may hide errors or missed packets"
     if kind == OLD_PACKET:
         dropped = struct.unpack_from(part.order + "H", data, at + 10)[0] % 0xFFFF  # all ones: unknown
     if flags >> 24:

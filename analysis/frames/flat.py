@@ -37,6 +37,7 @@ COLUMNS = (
     "rate",
     "frequency",
     "air",
+    "trailer",
     "airtime",
     "retry",
     "retries",
@@ -145,6 +146,7 @@ SUMS = {
         ]
     ),
     "busy": pa.schema([("capture", _WHOLE), ("slot", _WHOLE), ("first", _WHOLE), ("last", _WHOLE)]),  # of sniffers
+    "steps": pa.schema([("capture", _WHOLE), ("back", _WHOLE)]),  # ns, the most from a frame to the next
     # captures that have a datagram of ours; whether one is to somebody else alone
     "captures": pa.schema([("capture", _WHOLE), ("to_others", _FLAG)]),
 }
@@ -170,6 +172,7 @@ def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iter
         _row("counts", len(frames), pc.sum(theirs).as_py() or 0, len(frames) - len(good), good["rate"].null_count),
     )
     yield "kinds", _kinds(good, capture)
+    yield "steps", _row("steps", capture, _step_back(good))
     if asked.hosts[capture] is None:
         yield "busy", _busy(frames["time"].drop_null().to_numpy(), capture)
     if len(good) < len(frames):
@@ -234,6 +237,13 @@ def _kinds(frames: pa.RecordBatch, capture: int) -> pa.Table:
     return added("kinds", rows)
 
 
+def _step_back(frames: pa.RecordBatch) -> int:
+    """The most (ns) by which the time falls from a frame to the next of its interface."""
+    timed = frames.select(["interface", "time"]).drop_null().sort_by("interface")  # stable
+    same = np.diff(timed["interface"].to_numpy()) == 0
+    return -int(np.diff(timed["time"].to_numpy())[same].min(initial=0))
+
+
 def _busy(times: np.ndarray, capture: int) -> pa.Table:
     rows = _table(SUMS["busy"], capture=np.full(len(times), capture), slot=times // SLOT, first=times, last=times)
     return added("busy", rows)
@@ -282,6 +292,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
         "signals": (["capture", "sender", "signal"], "sum"),
         "rates": (["capture", "target", "rate"], "sum"),
         "busy": (["capture", "slot"], "max"),
+        "steps": (["capture"], "max"),
         "captures": (["capture"], "max"),
     }
     by, usual = how[name]

@@ -62,7 +62,7 @@ FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 LAST = 0x0C  # flags of an A-MPDU: it is known which frame is its last, and this one is
 FCS_BYTES = 4
 TRAILER = 64  # bytes that a frame may have behind its packet: padding, a check sequence, a switch's tags
-DAMAGED = "802.11: its check sequence is wrong"
+DAMAGED, BAD_PLCP = "802.11: its check sequence is wrong", "802.11: the check sequence of its PLCP header is wrong"
 UNEVEN = (10, 26, 30)  # bytes of the headers of 802.11 that drivers pad, with 2 more
 MANAGEMENT = {
     0: "association",
@@ -93,6 +93,7 @@ class Layers:
     stamp: int = 0  # us by the radio's clock; 0 if unknown
     frequency: int | None = None  # MHz
     air: int | None = None  # bytes of the 802.11 frame, its check sequence included
+    trailer: int | None = None  # bytes of an Ethernet frame that 802.11 would not carry: padding, a check sequence
     kind: str | None = None  # data, 802.11 beacon, 802.11 ack, ...
     retry: bool | None = None  # the radio sent it again
     retries: int | None = None  # how often the capturing radio repeated a frame of its own
@@ -136,7 +137,8 @@ def read(link: int | None, length: int, data: bytes, checked: bool = False) -> L
         elif link == ETHERNET:
             if checked and len(data) == length and _is_damaged(data):
                 raise _Short("ethernet: its check sequence is wrong")
-            _ethernet(found, length, data)
+            found.trailer = FCS_BYTES * checked
+            _ethernet(found, length - found.trailer, data)
         else:
             found.fault = f"link: type {link} is not read; capture Ethernet, radiotap or 802.11"
     except _Short as error:
@@ -185,7 +187,7 @@ def _radiotap(found: Layers, length: int, data: bytes) -> tuple[bytes, int, bool
         elif bit == RETRIES:
             found.retries = data[at]
         elif bit == RX_FLAGS and data[at] & 2:
-            found.fault = "802.11: the check sequence of its PLCP header is wrong"
+            found.fault = BAD_PLCP
         elif bit == MCS:
             mcs = data[at : at + 3]
         elif bit == AMPDU:
@@ -320,8 +322,15 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
         return
     if not good or whole > length:
         raise _Short("ip: invalid version or length")
-    if len(data) < length and whole + TRAILER < length:  # else the length that the capture states makes its airtime
+    # else the length that the capture states makes its airtime
+    if len(data) < length and (whole + TRAILER < length or whole == len(data) and found.air is not None):
         raise _Short(f"ip: has {whole} bytes, and the capture says that it kept a part of {length}")
+    # a sender that leaves the checksum to its hardware writes 0
+    is_summed = kind == IPV4 and any(data[10:12]) and len(data) >= head and not found.own
+    if is_summed and int.from_bytes(data[:head], "big") % 0xFFFF:
+        raise _Short("ip: the checksum of its header is wrong")
+    if found.trailer is not None:
+        found.trailer += length - whole
     if protocol == UDP and not later:
         _datagram(found, whole - head, data[head:whole])
         if not found.own and not found.fault:

@@ -196,6 +196,7 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     yield from _misfits(told, asked)
     yield from _pauses(told, asked)
     yield from _gaps(told, asked)
+    yield from _steps(told, asked)
     spans = sorted(
         (min(row["first"] for row in timed), max(row["last"] for row in timed), asked.captures[capture])
         for capture, rows in signals.items()
@@ -277,6 +278,18 @@ def _gaps(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
             yield (
                 f"the times of {name} leap ahead by {min(ahead):,.0f} s from a beacon to the next: its clock was set, "
                 "or the nodes slept, so `first` and `last` may be off by that much"
+            )
+
+
+def _steps(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
+    """Notes on captures whose frames are out of order in time, unless their beacons have shown it."""
+    shown = {row["capture"] for row in told["gaps"].to_pylist() if row["back"] > APART / 1e9}
+    for row in _grouped(told["steps"], ["capture"], {"back": "max"}).sort_by("capture").to_pylist():
+        if row["back"] > APART and row["capture"] not in shown:
+            yield (
+                f"the times of {asked.captures[row['capture']]} step back by {row['back'] / 1e9:,.0f} s from a frame "
+                "to the next: a stamp is damaged, the clock was set, or captures were appended to each other, so "
+                "`first` and `last` may be off by that much"
             )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import struct
 import zlib
 
@@ -10,7 +11,20 @@ import pytest
 from analysis import signals
 from analysis.frames import air, capture, show, table
 from analysis.local import Local
-from tests.analysis.captures import SECOND, datagram, ethernet, hello, ieee802_11, mac, message, pcap, pcapng, radiotap
+from emulation.capture import ethernet_frame
+from tests.analysis.captures import (
+    SECOND,
+    block,
+    datagram,
+    ethernet,
+    hello,
+    ieee802_11,
+    mac,
+    message,
+    pcap,
+    pcapng,
+    radiotap,
+)
 
 PLAIN, WIRED = ieee802_11(1, hello(1, 1)), ethernet(1, hello(1, 1))
 QOS, BODY = b"\x88" + PLAIN[1:24], PLAIN[24:]
@@ -213,11 +227,28 @@ def patched(data, at, new):
 
 
 OLD, NEW, RESOLUTION = pcap([PLAIN] * 2, 105), pcapng([PLAIN], 105), b"\x09\0\1\0\x09"
+SUMMED = ethernet_frame(1, None, 4710, hello(1, 1))
+
+
+def with_options(options):
+    head = struct.pack("<IIIII", 1, 0, 0, len(PLAIN), len(PLAIN))
+    return NEW + block(6, head + PLAIN + bytes(-len(PLAIN) % 4) + options)
+
+
 DAMAGE = {
+    "packet's option that leads out": with_options(struct.pack("<HHI", 2, 40, 1 << 24)),
+    "packet's option of another size": with_options(struct.pack("<HHI", 2, 3, 0)),
+    "packet's option twice": with_options(struct.pack("<HHIHHI", 2, 4, 1 << 24, 2, 4, 0)),
+    "option behind the last": with_options(struct.pack("<IHHI", 0, 2, 4, 1 << 24)),
+    "option of statistics": NEW + block(5, bytes(12) + struct.pack("<HHQ", 5, 40, 7)),
+    "shorter than its section": patched(NEW, 16, struct.pack("<q", len(NEW))),
+    "packed, and shorter than its section": gzip.compress(patched(NEW, 16, struct.pack("<q", len(NEW)))),
+    "checksum of IPv4": pcap([patched(SUMMED, 23, b"\6")]),
     "version of pcap": patched(OLD, 4, b"\3"),
     "version of pcapng": patched(NEW, 12, b"\2"),
     "version of 802.11": patched(OLD, 40, b"\x09"),
     "longer than its packet": patched(OLD, 36, struct.pack("<I", len(PLAIN) + 256)),
+    "a little longer than its packet": patched(OLD, 36, struct.pack("<I", len(PLAIN) + 32)),
     "longer than any": patched(pcap([b"\x80" + PLAIN[1:]] * 2, 105), 39, b"\1"),
     "option of another size": NEW.replace(RESOLUTION, b"\x09\0\2\0\x09"),
     "option that leads out": NEW.replace(RESOLUTION, b"\x02\0\x41\0\x09"),
@@ -233,8 +264,38 @@ def test_headers_that_contradict_their_file_are_malformed(tmp_path, damage):
     assert not any(why for data in (OLD, NEW, sound) for why in frames(tmp_path, data)["malformed"].to_pylist())
 
 
+def test_sound_options_lengths_and_checksums_that_are_left_to_hardware_pass(tmp_path):
+    for data in (
+        with_options(struct.pack("<HH4sHHII", 1, 3, b"abc", 2, 4, 1, 0)),
+        patched(NEW, 16, struct.pack("<q", len(NEW) - 28)),
+        pcap([SUMMED, patched(SUMMED, 24, bytes(2))]),
+    ):
+        assert not any(frames(tmp_path, data)["malformed"].to_pylist())
+
+
+@pytest.mark.parametrize("frame", [WIRED, patched(WIRED, 12, b"\x08\x06")], ids=["ip", "arp"])
+def test_the_trailer_of_an_ethernet_frame_takes_no_airtime(tmp_path, frame):
+    forms = [pcap([frame]), pcap([frame + zlib.crc32(frame).to_bytes(4, "little")], 0x24000000 | 1)]
+    forms += [pcap([frame + bytes(6)])] * (frame == WIRED)
+    assert len({air.airtimes(frames(tmp_path, data), (6e6, 6e6))[0] for data in forms}) == 1
+
+
+@pytest.mark.parametrize("late", [0, 64])
+def test_a_frame_that_is_out_of_order_in_time_gets_a_note(tmp_path, late):
+    data = pcap([ethernet(node, hello(node, 1)) for node in (1, 2, 3)])
+    (tmp_path / "x.pcap").write_bytes(patched(data, 24, struct.pack("<I", SECOND + late)))
+    assert ("step back by 63 s" in "".join(show.texts(Local(), None, [tmp_path / "x.pcap"], None))) == bool(late)
+
+
 def test_signals_say_which_frames_they_could_not_use(tmp_path):
     frame = radiotap(1, hello(1, 1))
     (tmp_path / "0.pcap").write_bytes(pcapng([frame, patched(frame, 3, b"\7")], 127) + pcapng([frame], 127, kind=3))
     found = signals.heard(0, tmp_path / "0.pcap", SECOND)
     assert len(found.rows) == found.damaged == 1 and "1 frames without a time" in found.doubts[0]
+
+
+def test_signals_count_a_frame_as_damaged_that_the_radio_took_for_sound(tmp_path):
+    frame = radiotap(1, hello(1, 1))
+    (tmp_path / "0.pcap").write_bytes(pcap([frame, patched(frame, 15 + 32 + 26, b"\1\2")], 127))  # UDP's checksum
+    found = signals.heard(0, tmp_path / "0.pcap", SECOND)
+    assert len(found.rows) == found.damaged == 1

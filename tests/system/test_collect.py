@@ -470,7 +470,7 @@ def reports(life: list[dict]) -> list[dict]:
     """With a report on traffic each second."""
     node, end = life[0]["node"], int(life[-1]["t"])
     extra = [
-        record(k + 0.5, node, "traffic", sent=[], received=[], dropped=[], datagrams_sent=1, datagrams_received=1)
+        record(k + 0.5, node, "traffic", sent=[], received=[], dropped=[], datagrams_sent=0, datagrams_received=1)
         for k in range(end)
     ]
     return sorted([*life, *extra], key=lambda r: r["t"])

@@ -171,3 +171,34 @@ def test_records_that_were_collected_are_not_collected_again(tmp_path, source):
     notes(tmp_path, n0=a_life(0, 1), n1=a_life(1, 0))
     with pytest.raises(CollectError, match="collect wrote these records"):
         collect([tmp_path / "run" / source], tmp_path / "again")
+
+
+@pytest.mark.parametrize(
+    "times, beacons, told",
+    [
+        ([*range(1, 9), *range(10, 30)], 2, "8.0 to 10.0"),
+        (range(2, 30), 2, "0.0 to 2.0"),
+        ([*range(1, 9), *(t + 0.3 for t in range(10, 30))], 2, None),  # it stalled
+        ([*range(1, 9), *range(10, 30)], 1, None),  # it had nothing to report
+    ],
+)
+def test_one_missing_report_on_traffic_is_named(tmp_path, times, beacons, told):
+    life = reporting(0, times)
+    life[2]["sent"][0]["messages"] = beacons  # all reports share this row
+    said = notes(tmp_path, n0=life)
+    assert f"no report on traffic from {told} s" in said if told else "no report" not in said
+
+
+@pytest.mark.parametrize("counter, thinned, told", [(6, False, False), (8, False, True), (8, True, False)])
+def test_a_counter_that_is_ahead_of_the_reports_is_named(tmp_path, counter, thinned, told):
+    life = reporting(0, range(1, 30), "FLOOD")
+    life.insert(7, record(5.5, 0, "datagram_sent", counter=counter))
+    life += [record(29, 0, "records_thinned", records=2)] * thinned
+    assert ("at least 2 datagrams more than it reported" in notes(tmp_path, n0=life)) == told
+
+
+@pytest.mark.parametrize("last, told", [((28, 29, 29.9), False), ((28, 29.9), True), ((28, 29), True)])
+def test_a_report_that_is_missing_just_before_the_end_is_named(tmp_path, last, told):
+    life = [*reporting(0, [*range(1, 28), *last]), record(29.9, 0, "node_stopped", epoch=100)]
+    life[2]["sent"][0]["messages"] = 2
+    assert (f"no report on traffic from {last[-1 - (29.9 in last)]}.0" in notes(tmp_path, n0=life)) == told

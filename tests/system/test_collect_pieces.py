@@ -69,16 +69,24 @@ def test_a_piece_that_does_not_begin_as_its_number_demands_is_named(tmp_path, pi
 
 GAINED = record(2.5, 0, "link_gained", link="0-1.0000000a", neighbor=1)
 LOST = GAINED | {"t": 3.5, "kind": "link_lost", "reason": "silent"}
-REPORT = record(2.5, 0, "traffic", sent=[], received=[], dropped=[], datagrams_sent=1, datagrams_received=0)
+ROW = {"type": "ACK", "messages": 1, "bytes": 30, "filters": None}
+REPORT = record(2.5, 0, "traffic", sent=[ROW], received=[], dropped=[], datagrams_sent=1, datagrams_received=0)
+BEGUN = record(2.6, 0, "repair_started", rid=None, cause="merge")
+ENDED = BEGUN | {"t": 2.7, "kind": "repair_ended", "outcome": "joined", "attempts": 1, "seconds": 0.1}
 TAKEN_BACK = record(4.5, 0, "unsubscribed", client="a", hash=HASH)
 
 
 @pytest.mark.parametrize(
     ("more", "told"),
     [
-        ([GAINED, REPORT, LOST, TAKEN_BACK], ""),
+        ([GAINED, REPORT, BEGUN, ENDED, LOST, TAKEN_BACK], ""),
         ([STATE[2] | {"t": 2.5, "client": "b", "filter": 'kind = "talk"'}], "contradict themselves (subscribed 1)"),
         ([REPORT | {"sent": [{"type": "HELLO", "messages": 1, "bytes": 90_000, "filters": None}]}], "(traffic 1)"),
+        ([REPORT | {"datagrams_sent": 9}], "(traffic 1)"),
+        ([REPORT | {"sent": [ROW | {"messages": 91}]}], "(traffic 1)"),
+        ([ENDED], "(repair_ended 1)"),
+        ([BEGUN, BEGUN | {"t": 5.5}], "(repair_started 1)"),
+        ([ENDED, record(5.5, 0, "records_thinned", records=1)], ""),
         ([LOST], "(link_lost 1)"),
         ([GAINED, GAINED | {"t": 5.5}], "(link_gained 1)"),
         ([TAKEN_BACK | {"client": "b"}], "(unsubscribed 1)"),
