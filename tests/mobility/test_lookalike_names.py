@@ -120,3 +120,59 @@ def test_a_status_in_the_wrong_field_gets_a_note(tmp_path, status, mode):
 
 def test_a_year_keeps_its_century(tmp_path):
     assert rmc(tmp_path, date="01012070").trajectories[0].times[0] == 3155760000
+
+
+def _line(**more):
+    geometry = {"type": "LineString", "coordinates": [[7, 50], [7.0001, 50]]}
+    return {"type": "Feature", "geometry": geometry, "properties": {"times": [0, 9]}} | more
+
+
+def _boxed(*box):
+    return json.dumps({"type": "FeatureCollection", "features": [_line(bbox=box)]})
+
+
+BOUNDS = GPX.format("", "").replace(
+    "<trk ", '<metadata><bounds minlat="{0}" maxlat="{0}" minlon="7" maxlon="7"/></metadata><trk '
+)
+TPV = '{{"class":"TPV","mode":3,"time":0,"lat":50,"lon":7,"alt":{},"altHAE":57}}\n'
+ROWS = "timestep_time;vehicle_id;vehicle_x;vehicle_y;vehicle_speed\n0;a;500;500;1\n1;;;;{}\n"
+ANSIM = (
+    "<simulation><parameter>{}<xmax>9</xmax></parameter><node_settings><node><node_id>0</node_id><xpos>1</xpos>"
+    "<ypos>1</ypos></node></node_settings></simulation>"
+)
+ONE = "{} 9 0 9 0 9\n0 a 1 1\n9 a 5 5\n"
+
+
+@pytest.mark.parametrize(
+    ("format", "words", "odd", "sound"),
+    [
+        ("gpx", "leave the bounds", BOUNDS.format(40), BOUNDS.format(50.001)),
+        ("geojson", "leave the bounds", _boxed(50, 7, 51, 8), _boxed(7, 50, 0, 8, 51, 0)),
+        ("geojson", "leave the bounds", _boxed(170, 50, -170, 51), _boxed(170, 50, 8, 51)),
+        ("geojson", "bounds", json.dumps(_line(bbox=[7])), json.dumps(_line(bbox=[-180, -90, 180, 90]))),
+        ("geojson", 'type "Gone"', json.dumps(_line(type="Gone")), json.dumps(_line())),
+        ("gpsd", "ellipsoid", TPV.format(57), TPV.format(10)),
+        ("fcd-csv", "without an id", ROWS.format(3), ROWS.format("")),
+        ("ansim", "second element", ANSIM.format("<xmax>0.1</xmax>"), ANSIM.format("")),
+        ("one", "header begins", ONE.format(-50), ONE.format(0)),
+    ],
+)
+def test_what_a_file_says_beside_its_records_is_compared(tmp_path, format, words, odd, sound):
+    assert [any(words in note for note in trace(tmp_path, text, format).notes) for text in (odd, sound)] == [
+        True,
+        False,
+    ]
+
+
+@pytest.mark.parametrize(("words", "x"), [(("false", "true"), 7), (("True",), 700)])
+def test_every_statement_of_degrees_counts(tmp_path, words, x):
+    comment = "".join(f'<fcd-output.geo value="{word}"/>' for word in words)
+    step = f'<timestep time="0"><vehicle id="a" x="{x}" y="50"/></timestep>'
+    with pytest.raises(TraceError, match="coordinates ="):
+        trace(tmp_path, f"<!-- {comment} --><fcd-export>{step}</fcd-export>", "fcd")
+
+
+def test_a_setup_is_no_later_position(tmp_path):
+    setup = '<setup><node id="0"><position><x>1</x><y>1</y></position></node></setup>'
+    with pytest.raises(TraceError, match="<setup> after"):
+        trace(tmp_path, f"<wiseml><timestamp>9</timestamp>{setup}</wiseml>\n", "wiseml")

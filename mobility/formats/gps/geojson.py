@@ -65,6 +65,11 @@ def _rest(reading: Reading, holder: object, harmless: Collection[str]) -> None:
             reading.unread.add(reading.path, 0, "member", key)
 
 
+def _type(reading: Reading, holder: object, expected: str) -> None:
+    if (found := _take(holder, "type")) not in ("", expected):
+        reading.unread.add(reading.path, 0, "type", str(found))
+
+
 def _check_crs(reading: Reading, *holders: object) -> None:
     for holder in holders:
         if problem := crs_problem(_take(holder, "crs")):
@@ -74,9 +79,10 @@ def _check_crs(reading: Reading, *holders: object) -> None:
 def _parse(reading: Reading) -> None:
     root = _load(reading.path)
     _check_crs(reading, root)
-    features = [root]
+    reading.box, features = (0, _take(root, "bbox")), [root]
     if isinstance(root, dict) and isinstance(root.get("features"), list):
         features = root.pop("features")
+        _type(reading, root, "FeatureCollection")
         _rest(reading, root, {*_FRAME, "name"})
     points: _Points = {}
     for k, feature in enumerate(features, 1):
@@ -110,6 +116,8 @@ def _feature(reading: Reading, feature: object, points: _Points) -> None:
                 if track.fixes:
                     reading.count(0, JOINED)
                 _line(reading, track, part, own)
+            for holder in (feature, geometry):
+                reading.compare(0, _take(holder, "bbox"), [track])
             _rest(reading, nested, ())
             labels = {*_NAMES, *["time"] * _repeats(properties, times)}  # a line is a host by any name
         case _:
@@ -118,6 +126,7 @@ def _feature(reading: Reading, feature: object, points: _Points) -> None:
     _rest(reading, properties, _LOOKS | labels)
     _rest(reading, geometry, {*_FRAME, "coordinates"})
     if feature is not geometry:
+        _type(reading, feature, "Feature")
         _rest(reading, feature, _FRAME)
 
 

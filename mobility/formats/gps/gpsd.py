@@ -73,7 +73,7 @@ def _parse(reading: Reading) -> Iterator[Fix]:
         if report.get("device", device) != device:
             raise TraceError(reading.path, line, "found a second device; give a folder with a file for each receiver")
         heights = [key for key in ("altMSL", "alt", "altHAE") if key in report and report.get("mode") != 2]
-        if heights == ["altHAE"]:
+        if "altHAE" in heights and "altMSL" not in heights and report[heights[0]] == report["altHAE"]:
             reading.count(line, "heights above the ellipsoid stand in for missing heights above sea level")
         place = reading.place(line, [str(report[key]) for key in ("lon", "lat", *heights[:1])])
         time = reading.time(line, str(report.get("time", "")))

@@ -21,10 +21,13 @@ _POINT = (
     f"@lat @lon ele time fix {_ABOUT} ~name ~course ~speed ~magvar ~geoidheight ~sym ~sat ~hdop ~vdop ~pdop "
     "~ageofdgpsdata ~dgpsid"
 )
+_FILE = "~name ~author ~email ~time ~keywords ~bounds"
+_SIDES = ("minlon", "minlat", "maxlon", "maxlat")
 _SENSORS = "~hr ~cad ~atemp ~wtemp ~power ~speed ~course ~bearing"
 _SHAPE = Shape(
     {
-        "gpx": f"@version @creator trk rte trkpt ~wpt {_ABOUT} ~name ~metadata ~author ~email ~time ~keywords ~bounds",
+        "gpx": f"@version @creator trk rte trkpt ~wpt {_ABOUT} metadata {_FILE}",
+        "metadata": f"{_FILE} ~desc ~link ~copyright ~extensions",
         "trk": f"!name trkseg trkpt ~number {_ABOUT}",
         "rte": f"!name rtept ~number {_ABOUT}",
         "trkseg": "trkpt extensions",
@@ -51,6 +54,8 @@ def _parse(reading: Reading) -> None:
                 track = reading.track(element.line, "routes", 1)
             case False, "gpx", "trk" | "rte":
                 track = None
+            case True, _, "bounds" if element.attributes.keys() >= set(_SIDES):
+                reading.box = element.line, [element.attributes[side] for side in _SIDES]
             case True, "gpx", "wpt":
                 reading.count(element.line, "landmarks (<wpt>) are skipped")
             case True, "trk", "trkseg" if track and track.fixes:

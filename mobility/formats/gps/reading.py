@@ -22,6 +22,7 @@ Fix = tuple[int, float, float, float, float]  # line, time, x or longitude, y or
 JOINED = "breaks between segments are treated like any other time between two points"
 UNMEASURED = "positions marked as estimated, manual or simulated are used"
 TORN = "torn lines and other text are skipped"
+_ROUNDED = 0.01  # degrees by which stated bounds may be too small
 _STUCK = 1e-3  # s: a clock that advances less than this over a whole track is not running
 
 
@@ -54,12 +55,13 @@ class Reading:
         self.notes, self.unread = self.samples.notes, source.unread
         self.folder = source.files != (source.path,)
         self.tracks: list[Track] = []
+        self.box: tuple[int, object] = 0, None  # the bounds of the whole file, with their line
         self._counts: dict[str, tuple[int, str]] = {}
         self._held = 0
 
     def begin(self, path: Path) -> str:
         """Move on to a file. Returns its name without endings."""
-        self.path, self.tracks = path, []
+        self.path, self.tracks, self.box = path, [], (0, None)
         return self.samples.begin(path)
 
     def count(self, line: int, what: str) -> None:
@@ -86,6 +88,21 @@ class Reading:
             raise TraceError(self.path, line, f"{found}; expected longitude, latitude and an optional height")
         x, y, *z = (number(self.path, line, word) for word in words)
         return x, y, z[0] if z else math.nan
+
+    def compare(self, line: int, box: object, tracks: Iterable[Track]) -> None:
+        """Count the tracks that leave their stated bounds: a list of degrees, as in GeoJSON's "bbox"."""
+        if not box:
+            return
+        if not isinstance(box, list) or len(box) not in (4, 6) or not all(is_number(str(side)) for side in box):
+            self.unread.add(self.path, line, "bounds", str(box))
+            return
+        (west, south, *_), (east, north, *_) = np.reshape([float(str(side)) for side in box], (2, -1)).tolist()
+        half = ((east - west + 360 * (east < west)) / 2, (north - south) / 2)  # it may span the 180th meridian
+        for track in tracks:
+            with np.errstate(all="ignore"):
+                off = np.abs((track.table()[:, 2:4] - (west, south) - half + 180) % 360 - 180)
+                if not (off <= np.add(half, _ROUNDED)).all():
+                    self.count(line, "tracks leave the bounds that the file states, so one of the two is wrong")
 
     def accepts_void(self, line: int) -> bool:
         """Whether to use a position that the receiver marked as having no fix."""
@@ -156,6 +173,7 @@ def read_tracks(parse: Callable[[Reading], None], source: Source) -> Movement:
         stem = reading.begin(path)
         parse(reading)
         tracks = _best(reading)
+        reading.compare(*reading.box, tracks)
         _settle_times(reading, tracks)
         if reading.folder:
             reading.samples.declare(0, stem, once=True)

@@ -42,7 +42,7 @@ _AXES = " ".join(_ANSIM_AXES)
 _ANSIM = Shape(
     {
         "simulation": "parameter node_settings mobility statistics",
-        "parameter": " ".join(("~field_shape ~mobility_model", *_ANSIM_HEADER)),
+        "parameter": " !".join(("~field_shape ~mobility_model", *_ANSIM_HEADER)),
         "statistics": "",
         "node_settings": "node",
         "node": f"node_id position {_AXES}",
@@ -112,6 +112,8 @@ def _read_wiseml(source: Source) -> Movement:
         elif record.tag == "node":
             samples.declare(line, host := element.need("id"))
             if record:
+                if time and element.parent and element.parent.tag == "setup":
+                    raise TraceError(path, line, "found <setup> after a <timestamp>; move it to the beginning")
                 if host in latest and latest[host][0] < previous:  # it was left out while it stood still
                     samples.add(line, host, previous, *latest[host][1])
                     waits += latest[host][1] != record.point("x", "y", "z")

@@ -42,7 +42,8 @@ def _read(source: Source) -> Movement:
         samples.add(line, words[1], *numbers(path, line, (words[0], *words[2:])))
     movement = until(samples.movement(unnamed=True), bounds[0, 1])
     notes, (low, high) = list(movement.notes), bounds[1 : 1 + movement.dimensions].T
-    if (first := extent(movement)[0]) < bounds[0, 0] - 1e-6:
+    first = extent(movement)[0]
+    if first < bounds[0, 0] - 1e-6 or bounds[0, 0] < min(0, first - 1e-6):  # The ONE would count from there
         notes.append(f"the header begins at {bounds[0, 0]:.15g} s, but the trace at its first sample at {first:.15g} s")
     if low[:2].any():
         notes.append(f"coordinates are kept as written; The ONE would subtract {low[0]:g} from x and {low[1]:g} from y")

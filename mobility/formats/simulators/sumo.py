@@ -31,6 +31,7 @@ from mobility.textfile import TraceError, Truncated
 
 _KINDS = ("vehicle", "person")
 _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
+_TRUTHS = dict.fromkeys("true 1 yes on x t".split(), True) | dict.fromkeys("false 0 no off - f".split(), False)
 _SHARED_IDS = 'some vehicles and persons share an id: the one that appears later is named like "person:ID"'
 # what is read of a vehicle or person, and what SUMO adds about its motion and its place on the road
 _FIELDS = (
@@ -127,6 +128,8 @@ def _csv(path: Path, samples: Samples) -> Iterator[Snapshot]:
             name, x, y, z = row[f"{kind}_id"], row[f"{kind}_x"], row[f"{kind}_y"], row.get(f"{kind}_z")
             if name or x or y or z:
                 step.add(line, names.of(kind, name), numbers(path, line, (x, y, z) if z else (x, y)))
+            elif any(row.get(f"{kind}_{field}") for field in _FIELDS) and not any(row[f"{k}_id"] for k in kinds):
+                samples.unread.add(path, line, "row without an id", text)
     if step:
         yield step
 
@@ -162,22 +165,23 @@ def _complete(reader: Reader, source: Source, samples: Samples) -> Iterator[Snap
 def _degrees(source: Source, samples: Samples) -> bool:
     """Only the configuration in SUMO's opening comment says whether x and y are degrees."""
     text = Head(source.path).text
-    stated = re.search(r'<fcd-output\.geo value="(true|false)"', text)
+    geo = {_TRUTHS.get(word.lower()) for word in re.findall(r'<fcd-output\.geo value="([^"]*)"', text)}
+    stated = geo.pop() if len(geo) == 1 else None
     if given := source.options.coordinates:
-        if stated and (stated[1] == "true") != (given == "degrees") and samples.could_be_degrees():
-            said = "degrees" if stated[1] == "true" else "meters"
+        if stated is not None and stated != (given == "degrees") and samples.could_be_degrees():
+            said = "degrees" if stated else "meters"
             samples.notes.append(
                 f'the opening comment says that x and y are {said}, but coordinates = "{given}" applies'
             )
         return given == "degrees"
     if not samples.could_be_degrees():
-        if stated and stated[1] == "true" and len(samples):
+        if stated and len(samples):
             found = "the opening comment says that x and y are degrees, but some are beyond +-180 or +-90"
             cure = 'use coordinates = "meters" if the network has no projection, or "degrees" to find the first'
             raise TraceError(source.path, None, f"{found}; {cure}")
         return False
-    if stated:
-        return stated[1] == "true"
+    if stated is not None:
+        return stated
     if "<fcd-output value=" in text and "<fcd-output.geo" not in text:
         return False
     found = "all x and y could be longitudes and latitudes, and the file does not say whether they are"
