@@ -3,7 +3,8 @@
 A Unix stream socket with the lines of `node.lines`. Every connection is one client of the broker.
 Programs are not trusted: connections, line lengths and queues for slow readers are bounded, and a program that is
 refused gets the reason. A bad line is answered with an error. When a connection ends, its subscriptions end too, a few
-at a time so that the node keeps running meanwhile.
+at a time so that the node keeps running meanwhile. Requests take turns with the node's other work, however many
+connections bring them.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 import trio
 
@@ -34,6 +35,7 @@ from node.roaming.device import Device
 from node.routing import flooding
 from node.shell.locks import Held, Lock
 from node.shell.logs import Records
+from node.shell.radio import TURN
 from node.signatures import SIGNATURE_BYTES
 
 MAX_CONNECTIONS = 128
@@ -48,9 +50,40 @@ MODE = 0o660  # of the socket: the node's user and group
 # (shell/garbage.py).
 _GONE = (trio.BrokenResourceError, trio.ClosedResourceError)
 
+T = TypeVar("T")
+
 
 class ControlError(Exception):
     """The control socket cannot be created; the text says why and what to do."""
+
+
+class _Turn:
+    """All programs share one. Otherwise each connection would work in every round of trio's scheduler, and the radio
+    and the timers would wait for them all."""
+
+    def __init__(self) -> None:
+        self._line = trio.StrictFIFOLock()
+        self._worked = 0.0  # s since the last pause
+        self._ended = 0.0  # s
+
+    async def take(self, work: Callable[[], T]) -> T:
+        """Work now, or after a full turn behind those who wait. A turn that was far too long is followed by as long a
+        pause, because the radio and the timers need several rounds for one of theirs."""
+        if self._worked <= TURN and not self._line.locked():
+            return self._timed(work)
+        async with self._line:
+            if self._worked > TURN:
+                await trio.sleep_until(self._ended + (self._worked if self._worked > 2 * TURN else 0.0))
+                self._worked = 0.0
+            return self._timed(work)
+
+    def _timed(self, work: Callable[[], T]) -> T:
+        began = trio.current_time()
+        try:
+            return work()
+        finally:
+            self._ended = trio.current_time()
+            self._worked += self._ended - began
 
 
 class Control:
@@ -66,6 +99,7 @@ class Control:
         self.broker, self.tick, self.records = broker, tick, records
         self.waiting = 0  # bytes, for all programs
         self.leaving = trio.Lock()  # whose subscriptions leave now
+        self.turn = _Turn()
         self.connections: dict[str, _Connection] = {}  # by the client's name
         if isinstance(broker, Device):
             broker.on_denied = self._denied
@@ -155,7 +189,7 @@ class _Connection:
         self._lost = 0  # events, since the connection began
         self._slow = False
         self._left = False  # it takes no more events
-        self._filters: dict[str, None] = {}  # subscribed, in their canonical form
+        self._filters: dict[Filter, None] = {}  # subscribed
         self._more = trio.Event()  # something to write
         self._less = trio.Event()  # something was written
 
@@ -235,9 +269,7 @@ class _Connection:
 
     async def _answer(self, raw: bytes) -> dict[str, Any]:
         try:
-            request = lines.decode(raw)
-            lines.check(request)
-            done = self._do(request)
+            request, done = await self._control.turn.take(lambda: (read := _request(raw), self._do(read)))
             if request["do"] == "publish":
                 done |= await self._kept(done["event"], request.get("synced", False))
             elif request["do"] == "settle" and not self._left:
@@ -251,14 +283,13 @@ class _Connection:
         what = request["do"]
         if what == "subscribe":
             self._tick()
-            wanted = str(self._broker.subscribe(self._name, request["filter"]))
+            wanted = self._broker.subscribe(self._name, request["filter"])
             self._filters[wanted] = None
-            return {"filter": wanted}
+            return {"filter": str(wanted)}
         if what == "unsubscribe":
-            wanted = str(parse(request["filter"]))
             self._tick()
-            self._broker.unsubscribe(self._name, wanted)
-            return {"held": self._filters.pop(wanted, "") is None}
+            self._broker.unsubscribe(self._name, request["filter"])
+            return {"held": self._filters.pop(request["filter"], "") is None}
         if what == "advertise":
             self._tick()
             self._broker.advertise(self._name, request["filter"])
@@ -379,6 +410,20 @@ class _Connection:
             self._slow = False
             self._more = trio.Event()
             await self._more.wait()
+
+
+def _request(raw: bytes) -> dict[str, Any]:
+    """What a line asks for, with its filter parsed. Reading changes nothing, so not even a fault of our own need end
+    the node. Raises BadLine and FilterError."""
+    try:
+        request = lines.decode(raw)
+        lines.check(request)
+        return request | {"filter": parse(request["filter"])} if "filter" in request else request
+    except (lines.BadLine, FilterError):
+        raise
+    except Exception as error:
+        fault = type(error).__name__
+        raise lines.BadLine(f"the node failed to read this request ({fault}); please report that") from None
 
 
 def _refuse_oversized(config: NodeConfig, me: Peer, attributes: dict[str, object], payload: bytes) -> None:

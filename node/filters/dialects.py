@@ -102,21 +102,21 @@ _ALIKE = {
     "is": "=",
     "equals": "=",
     "startswith": "prefix",
-    "starts_with": "prefix",
-    "starts with": "prefix",
-    "begins with": "prefix",
+    "startwith": "prefix",
+    "beginswith": "prefix",
     "endswith": "suffix",
-    "ends_with": "suffix",
-    "ends with": "suffix",
+    "endwith": "suffix",
     "includes": "contains",
     "matches": "contains",
     "regexp": "contains",
 }
+# Made from the table, and in ASCII, where nothing but `S` passes for `s`: so the table has whatever this finds.
+_ALIKE_WORD = "(?a:" + "|".join(op.replace("with", r"_?\s*with") for op in _ALIKE if op.isalpha()) + ")"
 _NO_PATTERNS = ("=~", "~", "~=", "matches", "regexp")
 
 
 def _alike(found: re.Match[str]) -> str:
-    op = " ".join(found["op"].lower().split())
+    op = re.sub(r"[\s_]", "", found["op"].lower())
     said = f"write `{_name(found['name'])} {_ALIKE[op]} {_value(found['value'])}`"
     return (
         f"there are no patterns; `prefix`, `suffix` and `contains` take text as it is: {said}"
@@ -216,11 +216,7 @@ _KNOWN = [
         ),
     ),
     _known(rf"{_FREE}(?P<name>{_NAME})\s*(?P<op>===|!==|=~|\^=|\$=|\*=|~=|~|≥|≤|≠)\s*(?P<value>{_VALUE})", _alike),
-    _known(
-        rf"{_FREE}(?P<name>{_NAME})\s+(?P<op>eq|ne|gt|ge|lt|le|is|equals|starts?_?\s?with|startswith|begins\s+with|ends_?\s?with|"
-        rf"endswith|includes|matches|regexp)\s+(?P<value>{_VALUE})",
-        _alike,
-    ),
+    _known(rf"{_FREE}(?P<name>{_NAME})\s+(?P<op>{_ALIKE_WORD})\s+(?P<value>{_VALUE})", _alike),
     _known(
         rf"^\s*(?P<name>[A-Za-z_][\w.-]*):\s*(?P<value>{_VALUE})\s*$",
         lambda found: f"write `{_name(found['name'])} = {_value(found['value'])}`",
