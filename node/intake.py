@@ -38,6 +38,11 @@ class Intake:
         if links > FEW_LINKS:
             self.spend(2 * LINK * links)
 
+    def rebuilt(self, links: int) -> None:
+        """A new table has taken so many links."""
+        if links > FEW_LINKS:
+            self.spend(8 * LINK * links)
+
     def spend(self, steps: int) -> None:
         now = self._env.now()
         self._instant, self._steps = now, steps + (self._steps if now == self._instant else 0)

@@ -105,6 +105,10 @@ class AdvertisedForwarding(SubscriptionForwarding):
         super().add_link(link, held)
         self.advertisements.add_link(link)
 
+    def begin_with(self, links: Iterable[LinkId]) -> None:
+        super().begin_with(links)
+        self.advertisements.begin_with(self.links)
+
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         super().remove_link(link, keep)
         self.advertisements.remove_link(link, keep)

@@ -45,7 +45,10 @@ class Table(Rewriting):
         self.inner.at_once = at_once  # one for all tables, because a client leaves them all in one input
 
     def follow(self, links: Sequence[LinkId]) -> None:
-        for link in [link for link in self.inner.links if link not in links]:
+        if not self.inner.links and not len(self.inner.table):
+            self.inner.begin_with(links)
+        staying = set(links)
+        for link in [link for link in self.inner.links if link not in staying]:
             self.inner.remove_link(link)
         for link in links:
             self.inner.add_link(link)
@@ -114,6 +117,8 @@ class ColoredRouting(Strategy):
             table.follow(links)
             if turns == COLORS:
                 table.inner.refresh((client, wanted) for (client, _), wanted in self._renewed.items())
+        if turns and self._intake is not None:
+            self._intake.rebuilt(len(self.links))
         if turns:
             self._begin_waiting(coloring.exchanged)
             early, self._early, idle = self._early, [], not self._due

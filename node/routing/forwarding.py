@@ -56,9 +56,8 @@ class SubscriptionForwarding(Replaying):
         config = config or around.station.config
         super().__init__(around, config.replay_window)
         forwarding = config.forwarding
-        self._covering = forwarding in ("covering", "merging")
+        self._covering = self._compares = forwarding in ("covering", "merging")
         self._merging = forwarding == "merging"
-        self._compares = self._covering
         if self._covering:
             self.table.cover = Candidates()
         self._slices_links = around.slices_links
@@ -100,6 +99,11 @@ class SubscriptionForwarding(Replaying):
         self.holding.hold(link, held)
         if held is not EVERYTHING:
             self._tell_all(link, state)
+
+    def begin_with(self, links: Iterable[LinkId]) -> None:
+        """Like `add_link` for each, while there are no links and no entries. They share one `flush`."""
+        self.links |= {link: self._new_told(self._missed_since(link)) for link in links}
+        self.flush()
 
     def _tell_all(self, link: LinkId, state: Told) -> None:
         if self._compares or self._slices_links and (len(self.table) > MANY_TO_TELL or are_long(self.table)):
@@ -302,8 +306,7 @@ class SubscriptionForwarding(Replaying):
 
     def end_ride(self) -> set[LinkId]:
         """On which links it went along."""
-        self._rider = None
-        ridden, self._ridden = self._ridden, set()
+        ridden, self._rider, self._ridden = self._ridden, None, set()
         return ridden
 
     # ---- local clients --------------------------------------------------------------------------
@@ -359,11 +362,9 @@ class SubscriptionForwarding(Replaying):
         self.flush()
 
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
-        """The part of a neighbor's HELLO that states what it told over its links."""
         self._resync.digests_received(node, digests)
 
     def digests(self) -> list[Digest]:
-        """For the next HELLO: (neighbor, nonce, channel position, digest of what it was told)."""
         return self._resync.digests()
 
     # ---- events -----------------------------------------------------------------------------------

@@ -52,6 +52,11 @@ class HierarchicalForwarding(SubscriptionForwarding):
         self._find_audience()
         self._replay_up()
 
+    def begin_with(self, links: Iterable[LinkId]) -> None:
+        super().begin_with(links)
+        self._find_audience()
+        self._replay_up()
+
     def add_planned_link(self, link: LinkId) -> None:
         super().add_planned_link(link)
         self._find_audience()

@@ -121,8 +121,10 @@ class Wrapped(Replaying):
         self.older, self.newer = self.newer, Table(self._around, self)
         if onward := [link for link in self.links if link != arrival]:
             self._channels.send(onward, wire.Switch(tag))
-        for link in self.links:
-            self.newer.add_link(link, tag)
+        self.newer.tags = dict.fromkeys(self.links, tag)
+        self.newer.inner.begin_with(self.links)
+        if self._around.intake is not None:
+            self._around.intake.rebuilt(len(self.links))
 
     def _catch_up(self) -> None:
         """A SWITCH came before the renewals were due, as happens when two trees merge. Renew on the clients' behalf."""

@@ -3,8 +3,8 @@
 One link subscribes to 256 filters, 64 at a time, and withdraws 64. It sends a salvo of small SUBs that ask for ever
 earlier events, and is lost. Then a device asks for 256 and leaves, and another meets the limit of memory for filters
 that were given up. That limit is lowered, and so is the one that starts a purge. With leases, all links then hold 32
-filters that merge, few renew them, and one renews 64 filters that these cover. Each cell is the longest input or timer
-from the named step until SETTLE s later.
+filters that merge, few renew them, and one renews 64 filters that these cover. The wrapper and the colored tree begin a
+new table instead. Each cell is the longest input or timer from the named step until SETTLE s later.
 """
 
 from __future__ import annotations
@@ -18,17 +18,21 @@ from unittest.mock import patch
 from node import wire
 from node.filters import parse
 from node.filters.language import MAX_CHOICES
+from node.ids import LinkId
 from node.routing import leftovers
 from node.routing import table as tables
+from node.routing.colored import ColoredRouting
 from node.routing.leased import Leased
 from node.routing.table import parts
+from node.routing.wrapped import Wrapped
+from node.trees import colored
 from tests.bench.members_inputs import Stopwatch
 from tests.node.heavy import SHAPES
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 
 LINKS, FILTERS, SETTLE = 250, 256, 0.25
-STEPS = ("SUB", "UNSUB", "salvo", "lost link", "WANT", "session ends", "given up", "purge", "renewal")
+STEPS = ("SUB", "UNSUB", "salvo", "lost link", "WANT", "session ends", "given up", "purge", "renewal", "new table")
 SETTINGS = {
     "identity": {},
     "covering": {"forwarding": "covering"},
@@ -36,12 +40,16 @@ SETTINGS = {
     "leased, identity": {"strategy": "leased"},
     "leased, covering": {"strategy": "leased", "forwarding": "covering"},
     "leased, merging": {"strategy": "leased", "forwarding": "merging"},
+    "wrapped, covering": {"strategy": "wrapped", "forwarding": "covering"},
+    "colored, covering": {"strategy": "colored", "forwarding": "covering", "tree": "colored", "diameter": 3},
 }
 
 
 def attack(config: dict[str, str], many: int = LINKS) -> dict[str, float]:
     """The longest input of each step, s."""
-    world = RadioWorld(1, unsubscription_timer=SETTLE / 2, subscription_timer=SETTLE / 2, **config)
+    timers = {"unsubscription_timer": SETTLE / 2, "subscription_timer": SETTLE / 2}
+    with patch.object(colored, "GRANTS", (many, 4.0)):
+        world = RadioWorld(1, max_children=many, **timers, **config)
     intruder, watch = Intruder(world, 0), Stopwatch()
     for name in range(1, many + 1):
         intruder.meet(name)
@@ -56,17 +64,23 @@ def attack(config: dict[str, str], many: int = LINKS) -> dict[str, float]:
         for link in (member, *others):
             intruder.beacon(link.high)
 
+    def tell(link: LinkId, *messages: wire.Message) -> None:
+        if isinstance(routing, Wrapped | ColoredRouting):
+            tag = routing.newer.tags[link] if isinstance(routing, Wrapped) else routing.current.color
+            messages = tuple(wire.ForTable(tag, one) for one in messages)
+        intruder.tell(link, *messages)
+
+    routing = intruder.broker.routing
     for number in list(intruder.broker.relay._flights):
         intruder.say(intruder.broker.relay._flights[number].to, wire.RelayAck(number))
     do("", lambda: None)
     pieces = list(parts(parse(f"x = {number}") for number in range(FILTERS)))
     for part in pieces:
-        do("SUB", partial(intruder.tell, member, wire.Sub(part, None)))
-    do("UNSUB", partial(intruder.tell, member, wire.Unsub(tuple(one.hash for one in pieces[0]))))
-    salvo = [wire.Sub((parse(f"w = {number}"),), 1 + number) for number in range(40)]
-    do("salvo", partial(intruder.tell, member, *salvo))
+        do("SUB", partial(tell, member, wire.Sub(part, None)))
+    do("UNSUB", partial(tell, member, wire.Unsub(tuple(one.hash for one in pieces[0]))))
+    salvo = [wire.Sub((parse(f"w = {number}"),), 1 + number) for number in range(35)]
+    do("salvo", partial(tell, member, *salvo))
     do("lost link", partial(intruder.relay, member.high, wire.Leave(member.nonce)))
-    routing = intruder.broker.routing
 
     def want(name: int) -> Callable[[], None]:
         """Returns how the device leaves."""
@@ -82,7 +96,9 @@ def attack(config: dict[str, str], many: int = LINKS) -> dict[str, float]:
         leave()
         do("given up", partial(intruder.broker.link_message, device, wire.Want((SHAPES["16 sets"](0),))))
     intruder.say(many + 3, wire.MoveOut(5, True))
-    if isinstance(routing, Leased):
+    if isinstance(routing, Wrapped | ColoredRouting):
+        do("new table", routing._overrun if isinstance(routing, Wrapped) else intruder.broker.tree._period_over)
+    elif isinstance(routing, Leased):
         wide = tuple(parse(f"z = {number}") for number in range(MAX_CHOICES))
         narrow = wire.Sub(tuple(parse(f"z = 0 and y = {number}") for number in range(64)), None)
         do("", partial(intruder.tell, others[0], wire.Sub(wide, None)))

@@ -168,3 +168,31 @@ def test_a_purge_takes_several_inputs_and_ends_without_any(monkeypatch):
     routing.flush()
     keep_up(intruder, 0.1)
     assert max(withdrawals.values()) <= leftovers.PORTION and not any(routing.links[link].filters for link in links)
+
+
+@pytest.mark.parametrize("config", [{}, {"advertisements": "on"}, {"hierarchical": True}])
+def test_a_new_table_of_the_wrapper_takes_a_crowd_of_links_in_one_pass(config, monkeypatch):
+    monkeypatch.setattr(room, "SERVED", 3)
+    intruder, links = crowd(12, strategy="wrapped", **config)
+    routing = intruder.broker.routing
+    passes = calls(monkeypatch, intruder.world, (room.Room, "turning"))
+    routing._overrun()
+    assert passes.total() <= 3 and list(routing.newer.inner.links) == links
+    assert sum(told.sheltered for told in routing.newer.inner.links.values()) == (0 if "hierarchical" in config else 9)
+
+
+@pytest.mark.parametrize("config", [{"strategy": "wrapped"}, {"strategy": "colored", "tree": "colored", "diameter": 3}])
+def test_a_new_table_for_a_crowd_of_links_lets_the_next_message_wait(config, monkeypatch):
+    monkeypatch.setattr(intake, "LINK", 30)
+    broker = crowd(20, max_children=20, **config)[0].broker
+    broker.env.world.run(0.01)
+    assert not broker.links.intake.is_spent
+    (broker.tree._period_over if "tree" in config else broker.routing._overrun)()
+    assert broker.links.intake.is_spent
+
+
+def test_a_new_color_takes_its_links_in_one_pass(monkeypatch):
+    intruder, links = crowd(8, strategy="colored", tree="colored", diameter=3)
+    passes = calls(monkeypatch, intruder.world, (room.Room, "turning"))
+    intruder.broker.tree._period_over()
+    assert passes.total() == 1 and list(intruder.broker.routing.new.inner.links) == links
