@@ -20,6 +20,7 @@ _WGS84 = re.compile(  # as a code, a URN or an address
     r"(?i)(urn:(x-)?ogc:def:crs:|https?://(www\.)?(opengis\.net/(def/crs|gml/srs)|spatialreference\.org/ref)/)?"
     r"((EPSG([:/][\d.]*)?[:/]|epsg\.xml#)?(4326|4979)|(OGC([:/][\d.]*)?[:/])?CRS:?84h?)(/(proj4|ogcwkt|esriwkt))?/?"
 )
+_ROUNDED = 0.01  # degrees by which stated bounds may be too small
 _CRS_TYPES = ("name", "epsg", "ogc", "link", "proj4", "ogcwkt", "esriwkt")
 
 
@@ -66,6 +67,21 @@ def _said(crs: object) -> list[object]:
     if not isinstance(crs, dict):
         return [crs]
     return [value for key, value in crs.items() if key != "type" or str(value).lower() not in _CRS_TYPES]
+
+
+def within_bounds(box: object, places: np.ndarray) -> bool:
+    """Whether longitudes and latitudes (k, 2) fit a box like GeoJSON's "bbox", if any. None fit a malformed one."""
+    if not box:
+        return True
+    if not isinstance(box, list) or len(box) not in (4, 6):
+        return False
+    try:
+        (west, south, *_), (east, north, *_) = np.reshape([float(str(side)) for side in box], (2, -1)).tolist()
+    except ValueError:
+        return False
+    half = np.array((east - west + 360 * (east < west), north - south)) / 2  # it may span the 180th meridian
+    with np.errstate(all="ignore"):
+        return bool((np.abs((places - (west, south) - half + 180) % 360 - 180) <= half + _ROUNDED).all())
 
 
 def origin_of(latitude: np.ndarray, longitude: np.ndarray) -> Origin:

@@ -13,9 +13,9 @@ from typing import Any
 import shapely
 
 from mobility.footprints.feature import LIKE_A_LOSS, NO_SHAPE, SMALLER, Feature, on_earth
-from mobility.footprints.unread import Unread
+from mobility.footprints.unread import Unread, is_nested
 from mobility.formats.values import members, quoted
-from mobility.geo import crs_problem
+from mobility.geo import crs_problem, within_bounds
 from mobility.textfile import TraceError, open_bytes
 
 MOST_TEXT = 1 << 24  # bytes; JSON is parsed as a whole
@@ -32,7 +32,8 @@ Skip = Callable[[str], None]  # takes what is passed over
 
 def read(path: Path, unread: Unread) -> Iterator[Feature]:
     """The features of a collection, or the file's only feature or geometry. Raises TraceError."""
-    for number, item in enumerate(_features(path, _document(path), unread), 1):
+    document, every = _document(path), list[shapely.Geometry]()
+    for number, item in enumerate(_features(path, document, unread), 1):
         name = f"feature {number}"
         skip = partial(unread.add, place=name)
         try:
@@ -45,9 +46,15 @@ def read(path: Path, unread: Unread) -> Iterator[Feature]:
         if item.get("type", "Feature") != "Feature":
             skip(f"the type {quoted(str(item['type']))}")
         shapes = [part for part in parts if part is not None]
+        boxes = [one["bbox"] for one in (item, item.get("geometry") or {}) if "bbox" in one]
+        if boxes and not all(within_bounds(box, shapely.get_coordinates(shapes)) for box in boxes):
+            skip("a bbox that does not hold its feature")
+        every += shapes
         if 0 < len(shapes) < len(parts):
             skip("a point or empty part of a geometry")
         yield Feature(name, tags, shapes, "" if shapes else NO_SHAPE, hidden)
+    if not within_bounds(document.get("bbox"), shapely.get_coordinates(every)):
+        unread.add("a bbox that does not hold the features", "the collection")
 
 
 def _tags(properties: dict[str, Any]) -> tuple[dict[str, object], list[tuple[str, object]]]:
@@ -74,7 +81,7 @@ def _other_members(place: dict[str, Any], used: tuple[str, ...], skip: Skip) -> 
     if problem := crs_problem(place.get("crs")):
         raise ValueError(problem)
     for key, value in place.items():
-        harmless = value in (None, {}, []) or (key in _HARMLESS and not isinstance(value, dict))
+        harmless = value in (None, {}, []) or (key in _HARMLESS and not is_nested(value))
         if key not in ("type", "crs", *used) and not harmless:
             skip(f"the member {quoted(key)}")
 

@@ -60,6 +60,9 @@ class Unread:
 
 
 def _harmless(key: str, value: object) -> bool:
-    """An object can hold anything, so it is never harmless."""
-    nested = any(isinstance(one, dict | list) for one in (value if isinstance(value, list) else [value]))
-    return not nested and _HARMLESS.fullmatch(key) is not None
+    return not is_nested(value) and _HARMLESS.fullmatch(key) is not None
+
+
+def is_nested(value: object) -> bool:
+    """An object can hold anything, so it is never harmless, and neither is a list that may hold one."""
+    return any(isinstance(one, dict | list) for one in (value if isinstance(value, list) else [value]))

@@ -176,3 +176,9 @@ def test_a_setup_is_no_later_position(tmp_path):
     setup = '<setup><node id="0"><position><x>1</x><y>1</y></position></node></setup>'
     with pytest.raises(TraceError, match="<setup> after"):
         trace(tmp_path, f"<wiseml><timestamp>9</timestamp>{setup}</wiseml>\n", "wiseml")
+
+
+@pytest.mark.parametrize("odd", [{"bbox": [50, 7, 51, 8]}, {"title": [{"wall_loss": 70}]}])
+def test_a_harmless_member_of_a_map_must_fit(tmp_path, odd):
+    for text in (collection(HUT, **odd), collection(HUT | odd)):
+        assert next(iter(odd)) in read(tmp_path, text).notes[0]

@@ -14,6 +14,7 @@ from mobility.formats.format import Source
 from mobility.formats.marks import DEEPEST
 from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, Samples
 from mobility.formats.values import is_number, number, quoted
+from mobility.geo import within_bounds
 from mobility.movement import Movement
 from mobility.options import SECONDS
 from mobility.textfile import MOST_NODES, NotUnderstood, TraceError
@@ -22,7 +23,6 @@ Fix = tuple[int, float, float, float, float]  # line, time, x or longitude, y or
 JOINED = "breaks between segments are treated like any other time between two points"
 UNMEASURED = "positions marked as estimated, manual or simulated are used"
 TORN = "torn lines and other text are skipped"
-_ROUNDED = 0.01  # degrees by which stated bounds may be too small
 _STUCK = 1e-3  # s: a clock that advances less than this over a whole track is not running
 
 
@@ -91,18 +91,9 @@ class Reading:
 
     def compare(self, line: int, box: object, tracks: Iterable[Track]) -> None:
         """Count the tracks that leave their stated bounds: a list of degrees, as in GeoJSON's "bbox"."""
-        if not box:
-            return
-        if not isinstance(box, list) or len(box) not in (4, 6) or not all(is_number(str(side)) for side in box):
-            self.unread.add(self.path, line, "bounds", str(box))
-            return
-        (west, south, *_), (east, north, *_) = np.reshape([float(str(side)) for side in box], (2, -1)).tolist()
-        half = ((east - west + 360 * (east < west)) / 2, (north - south) / 2)  # it may span the 180th meridian
         for track in tracks:
-            with np.errstate(all="ignore"):
-                off = np.abs((track.table()[:, 2:4] - (west, south) - half + 180) % 360 - 180)
-                if not (off <= np.add(half, _ROUNDED)).all():
-                    self.count(line, "tracks leave the bounds that the file states, so one of the two is wrong")
+            if not within_bounds(box, track.table()[:, 2:4]):
+                self.count(line, "tracks leave the bounds that the file states, so one of the two is wrong")
 
     def accepts_void(self, line: int) -> bool:
         """Whether to use a position that the receiver marked as having no fix."""
