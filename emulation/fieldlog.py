@@ -57,7 +57,8 @@ _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
 BEACONS = ("HELLO", "BEAT", "NEWS")
 PAIRED = PRECIOUS & set(ENDS.values())  # kinds that take turns with their ends, in thinned pieces too
-REPAIRS = ("repair_started", "repair_ended")  # take turns for each cause, unless a piece was thinned or is missing
+# Kind -> the kind that begins what it is about. These take turns, too, unless a piece was thinned or is missing.
+TURNS = {kind: both[0] for both in (("repair_started", "repair_ended"), ("moved_in", "moved_out")) for kind in both}
 _IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last records of a piece
 
 LifeId = tuple[int, int]
@@ -271,8 +272,8 @@ class Life:
         """Count an end of what has not begun, and a beginning of what has not ended."""
         if (begins := ENDS.get(record["kind"], record["kind"])) in PAIRED:
             key = begins, *(record[name] for name in STANDING[begins])
-        elif record["kind"] in REPAIRS:
-            key = (begins := REPAIRS[0]), record["cause"]
+        elif record["kind"] in TURNS:
+            key = (begins := TURNS[record["kind"]]), record.get("cause")
         else:
             return
         if (key in self.standing) == (record["kind"] == begins):
@@ -283,7 +284,7 @@ class Life:
     @property
     def mispaired(self) -> Counter[str]:
         """`unpaired`, but for what its removed records explain."""
-        excused = REPAIRS if self.thinned or self.late else ()
+        excused = TURNS if self.thinned or self.late else ()
         return Counter({kind: count for kind, count in self.unpaired.items() if kind not in excused})
 
     def take(self, record: Record) -> None:

@@ -40,7 +40,7 @@ def file_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iter
     if unpaired and not (found.missing or found.misplaced or found.lost):
         yield (
             f"node {node}: records end what has not begun, or begin it twice ({_kinds(unpaired)}): lines are missing "
-            "or repeated, so the times of its subscriptions, links or repairs may be wrong"
+            "or repeated, so the times of its subscriptions, links, repairs or moves may be wrong"
         )
     if found.doubtful:
         yield (

@@ -19,7 +19,7 @@ ETHERNET, IEEE802_11, RADIOTAP = 1, 105, 127
 LINKS = {ETHERNET: "ethernet", IEEE802_11: "802.11", RADIOTAP: "radiotap"}
 IPV4, IPV6, VLANS, UDP = 0x0800, 0x86DD, (0x8100, 0x88A8), 17
 QUOTING = (1, 6, 58)  # ICMP, TCP and ICMPv6: a datagram in them is an error's quote, or a part of a file
-ENCRYPTED, RELAYED = "encrypted data", "relayed data"  # kinds
+ENCRYPTED, RELAYED, PREAMBLE = "encrypted data", "relayed data", "802.11 preamble"  # kinds
 PLACEHOLDER = (
     "with a signal of 0 dBm or more, or -127 or less, which drivers report when they have none: they count as written"
 )
@@ -56,7 +56,7 @@ FIELDS = (
     (4, 2),
 )
 TSFT, FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, TX_FLAGS, RETRIES = 0, 1, 2, 3, 5, 14, 15, 17
-XCHANNEL, MCS, AMPDU = 18, 19, 20
+XCHANNEL, MCS, AMPDU, NO_PSDU = 18, 19, 20, 26
 RESTART, VENDOR, MORE = 1 << 29, 1 << 30, 1 << 31  # the next bitmap starts again at field 0, is a vendor's, exists
 FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 LAST = 0x0C  # flags of an A-MPDU: it is known which frame is its last, and this one is
@@ -128,8 +128,10 @@ def read(link: int | None, length: int, data: bytes, checked: bool = False) -> L
     try:
         if link == RADIOTAP:
             data, cut, padded = _radiotap(found, length, data)
-            length -= cut
-            _ieee802_11(found, length, data, padded)
+            if found.kind == PREAMBLE and not data:  # as when a radio sounds the channel
+                found.air = 0
+            else:
+                _ieee802_11(found, length - cut, data, padded)
         elif link == IEEE802_11:
             if checked and len(data) == length and _is_damaged(data):
                 found.fault = DAMAGED
@@ -190,6 +192,8 @@ def _radiotap(found: Layers, length: int, data: bytes) -> tuple[bytes, int, bool
             found.fault = BAD_PLCP
         elif bit == MCS:
             mcs = data[at : at + 3]
+        elif bit == NO_PSDU:
+            found.kind = PREAMBLE
         elif bit == AMPDU:
             found.aggregate, status = struct.unpack_from("<IH", data, at)
             found.last = status & LAST == LAST
@@ -254,6 +258,8 @@ def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -
     if data[0] & 3:
         raise _Short(f"802.11: of protocol version {data[0] & 3}; only version 0 is read")
     form, subtype, flags = data[0] >> 2 & 3, data[0] >> 4, data[1]
+    if form != 2 or subtype & 4:  # it carries no data, unless its header is damaged
+        found.unread = data
     found.retry = bool(flags & 8)
     found.target = _mac(data[4:10])
     if found.retries and data[4] & 1:  # frames to a group are never repeated, but Linux reports 1 for its beacons

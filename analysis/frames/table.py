@@ -189,7 +189,7 @@ def _unread(found: layers.Layers) -> str | None:
     """Why a datagram of ours in this frame is not read, so that it does not pass for other people's traffic."""
     foreign = found.payload if found.ports and datagrams.PORT not in found.ports else None
     if _UDP.search(found.unread or foreign or b""):
-        return "unread: a datagram in an aggregated frame, in fragments, in a tunnel or behind an extension header"
+        return "unread: a datagram in an aggregate, fragments or a tunnel, or behind an extension or damaged header"
     if found.ports and foreign and foreign.startswith(_OURS):
         return f"unread: a datagram on UDP port {found.ports[1]}; only port {datagrams.PORT} is read"
     return None

@@ -54,6 +54,7 @@ FORMS = {
 }
 UNREAD = {
     "aggregated": pcap([QOS + b"\x80\0" + mac(2) + mac(1) + struct.pack("!H", len(BODY)) + BODY], 105),
+    "damaged type": pcap([b"\x80" + PLAIN[1:]], 105),
     "fragment": pcap([WIRED[:20] + b"\x20\0" + WIRED[22:]]),
     "port": pcap([WIRED[:34] + struct.pack("!HH", 5000, 5000) + WIRED[38:]]),
 }
@@ -95,7 +96,7 @@ def test_a_wrong_check_sequence_is_found_although_the_radio_did_not_flag_it(tmp_
 
 
 def test_no_check_sequence_is_expected_in_a_cut_frame_or_in_one_that_the_radio_sent(tmp_path):
-    beacon = b"\x80" + PLAIN[1:] + b"none"
+    beacon = b"\x80" + PLAIN[1:24] + bytes(len(BODY)) + b"none"
     whole = behind(2, b"\x10", beacon)
     cut = whole[:36] + struct.pack("<I", len(whole)) + whole[40:]
     for data in (cut, behind(2 | 1 << 15, b"\x10\0\0\0", beacon)):
@@ -268,6 +269,7 @@ def test_sound_options_lengths_and_checksums_that_are_left_to_hardware_pass(tmp_
     for data in (
         with_options(struct.pack("<HH4sHHII", 1, 3, b"abc", 2, 4, 1, 0)),
         patched(NEW, 16, struct.pack("<q", len(NEW) - 28)),
+        behind(1 << 26, b"\0", b""),  # a preamble alone
         pcap([SUMMED, patched(SUMMED, 24, bytes(2))]),
     ):
         assert not any(frames(tmp_path, data)["malformed"].to_pylist())

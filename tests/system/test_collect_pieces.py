@@ -84,6 +84,7 @@ TAKEN_BACK = record(4.5, 0, "unsubscribed", client="a", hash=HASH)
         ([REPORT | {"sent": [{"type": "HELLO", "messages": 1, "bytes": 90_000, "filters": None}]}], "(traffic 1)"),
         ([REPORT | {"datagrams_sent": 9}], "(traffic 1)"),
         ([REPORT | {"sent": [ROW | {"messages": 91}]}], "(traffic 1)"),
+        ([record(2.5, 0, "moved_out", broker=1, turn=1, reason="silent", announced=False)], "(moved_out 1)"),
         ([ENDED], "(repair_ended 1)"),
         ([BEGUN, BEGUN | {"t": 5.5}], "(repair_started 1)"),
         ([ENDED, record(5.5, 0, "records_thinned", records=1)], ""),
