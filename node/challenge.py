@@ -39,7 +39,7 @@ from node.window import slid
 
 REMEMBERED = 1024  # entries of each table; more than a node has partners
 WINDOW = 64  # counters behind the newest that are still told apart
-OVERTAKEN = 1.0  # s after which the window closes its gaps; twice that is less than the relay remembers a message
+OVERTAKEN = 1.0  # s after which the window closes its gaps; the relay remembers a message over four times as long
 QUIET = 20  # beacon intervals; longer than a neighbor or a device may be silent
 CALLED = 15.0  # s between two calls on beacons
 RENEWED, LASTS = 18.0, 30.0  # s after a proof: no call has renewed it, so we ask its sender alone; it ends
@@ -92,15 +92,19 @@ class _Life:
         """Whether the window cannot hold both this datagram and the newest."""
         return abs(counter - self.counter) >= WINDOW or source != self.source
 
-    def is_new(self, counter: int, source: bytes) -> bool:
+    def is_new(self, counter: int, source: bytes, now: float) -> bool:
         """A late datagram from an address that the life has left is not: it would lead answers there."""
         behind = self.counter - counter
-        return behind < 0 or behind < WINDOW and source == self.source and not self.seen >> behind & 1
+        return behind < 0 or behind < WINDOW and source == self.source and not self._closed(now) >> behind & 1
+
+    def _closed(self, now: float) -> int:
+        """`seen`; a silence closes all gaps, however rare the beacons are."""
+        return self.seen if now - self.heard_at < OVERTAKEN else _MASK
 
     def accept(self, counter: int, source: bytes, now: float) -> None:
         """Slide the window over a datagram that is new. What was overtaken long ago no longer is: it has been
         repeated, and a stranger could keep it until the repetition is forgotten."""
-        window = slid(self.counter, self.seen, counter, _MASK)
+        window = slid(self.counter, self._closed(now), counter, _MASK)
         assert window is not None
         (self.counter, self.seen), self.source, self.heard_at = window, source, now
         if now - self.mark[1] >= OVERTAKEN:
@@ -184,7 +188,7 @@ class Challenges:
             return False
         life = self._heard_lately(sender)
         if life is not None and self._is_proven(life) and not self._is_disputed(life, counter, source):
-            return life.is_new(counter, source)
+            return life.is_new(counter, source, self._env.now())
         if first is None or first == wire.Challenge.code and self._is_unanswered(sender, counter):
             return True
         question = self._questions.get((sender.node, source))
@@ -201,7 +205,8 @@ class Challenges:
         if life is not None and not self._is_proven(life):
             life = None
         if life is not None and not self._is_disputed(life, counter, source):
-            return None if life.is_new(counter, source) else "copy" if flags & wire.COPY else "stale"
+            new = life.is_new(counter, source, self._env.now())
+            return None if new else "copy" if flags & wire.COPY else "stale"
         proves = any(type(one) is wire.Reply and self._awaits(sender.node, source, one.nonce) for one in messages)
         asks = any(type(one) is wire.Challenge for one in messages) and type(messages[0]) in _HANDSHAKE
         asks = asks and (life is None or counter <= life.counter)
@@ -228,7 +233,7 @@ class Challenges:
 
     def _is_disputed(self, life: _Life, counter: int, source: bytes) -> bool:
         now = self._env.now()
-        if life.is_new(counter, source):
+        if life.is_new(counter, source, now):
             return now < life.wary_until and life.leaps(counter, source)
         return life.leaps(counter, source) or now - life.heard_at > STANDS * self._interval  # no mere repeat
 

@@ -159,8 +159,8 @@ class ColoredTree:
 
     def _asked_for_place(self, sender: Peer, message: wire.AskPlace) -> None:
         """Algorithm 15. The child enters all three trees, so it is served at once."""
-        for link in self._links_to(sender.node):  # it asks, so it has no links
-            self._lose(link, "superseded")
+        for link in self._links_to(sender.node):  # it asks, so it has no links, unless a stranger has held this back
+            self._lose(link, "superseded", tell=self._station.keyed)
         overdue = self._env.now() - self._recolored_at > 2 * self._config.hop_delay_max + MARGIN
         children = sorted(self.new.children - self.silent if overdue else self.new.children)
         if not self._is_root and (self.new.parent is None or self.depth >= self._config.diameter):

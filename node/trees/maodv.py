@@ -165,8 +165,8 @@ class Maodv:
         """Open the link to a neighbor, as its child or as its parent."""
         link = LinkId.between(self.me, node, nonce)
         old = self.links.get(node)
-        if old is not None:
-            self.lose(old, "superseded")
+        if old is not None:  # the far end may hold that to be the newer one, if a stranger has held this one back
+            self.lose(old, "superseded", tell=self._station.keyed)
         self.links[node] = link
         if parent:
             self.set_parent(node)

@@ -8,9 +8,9 @@ from functools import partial
 
 import pytest
 
-from node import copies, wire
+from node import challenge, copies, wire
 from node.memory import LATELY
-from tests.node.roaming_world import World
+from tests.node.roaming_world import World, published
 
 DATA, ACKS = (0, 1), (1, 0)  # who sends the diverted unicasts, and to whom
 
@@ -188,3 +188,54 @@ def test_a_unicast_that_is_held_until_its_repetition_is_forgotten_does_not_count
     assert held and not any(pass_on() for pass_on in held)
     world.run(1.0)
     assert not world.kinds("link_lost")
+
+
+def test_a_silence_ends_the_wait_for_a_unicast_that_was_overtaken():
+    """With rare beacons, no later datagram would do that in time."""
+    world = Slowed()
+    held, sender = world.divert(0, 1), world.sim.brokers[0].station
+    sender.unicast(1, wire.Ack(1, 0, 0, 0))
+    sender.broadcast(wire.Reset(0))
+    world.run(0.01)
+    world.cut((0, 1))
+    world.run(challenge.OVERTAKEN)
+    assert not held.pop()()
+
+
+def test_a_request_for_a_place_that_comes_after_a_later_one_leaves_no_child_on_a_dead_link():
+    """The root drops the first request and its repetitions, because the child is not yet its neighbor."""
+    held: dict[int, Callable[[], object]] = {}
+
+    def takes(message: wire.Message, pass_on: Callable[[], object]) -> bool:
+        asks = type(message) is wire.Relay and type(message.message) is wire.AskPlace
+        return asks and held.setdefault(message.number, pass_on) is pass_on
+
+    world = colored(takes)
+    world.subscribe(1, 'kind = "a"')
+    while world.sim.brokers[1].tree_status().parent is None:
+        world.run(0.01)
+    world.run(0.25)
+    assert held[min(held)]() and world.kinds("link_lost")[-1][3]["reason"] == "superseded"
+    world.run(0.5)
+    assert published(world, 3, host=0) == world.got(1)
+
+
+def test_nor_does_an_activation_that_the_parent_has_missed():
+    held = []
+
+    def takes(message: wire.Message, pass_on: Callable[[], object]) -> bool:
+        first = type(message) is wire.Relay and type(message.message) is wire.Activate and not held
+        if first:
+            held.append(pass_on)
+            world.cut((0, 1))
+            world.clock.call_at(world.clock.time + 0.45, lambda: world.restore((0, 1)))
+        return first
+
+    world = intercepted(World(2, 0, delay=0.0, secret="emulated"), takes)
+    world.subscribe(1, 'kind = "a"')
+    while not world.kinds("link_lost") or not world.sim.brokers[0].tree.links:
+        world.run(0.01)
+    world.run(0.15)
+    assert held[0]() and world.kinds("link_lost")[-1][3]["reason"] == "superseded"
+    world.run(1.5)
+    assert published(world, 3, host=0) == world.got(1)
