@@ -327,8 +327,8 @@ MUTANTS = [
     _in(
         "buffer",
         "any number on the air",
-        " or self.bytes_on_the_air >= ON_THE_AIR:",
-        ":",
+        " or self.bytes_on_the_air >= ON_THE_AIR",
+        "",
         "all that waits is handed to the channel at once",
     ),
     # ---- the device

@@ -47,6 +47,7 @@ class Core:
         self.config = config
         self.env = self
         self.random = random.Random(f"{world.seed}/{node}/{epoch}")
+        self.keyed = False
         self.alive = True
         self.open = set()
         self.heard = {}  # node -> [peer, beacons, last heard]
