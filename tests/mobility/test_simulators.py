@@ -153,6 +153,14 @@ def test_a_person_and_a_vehicle_may_share_an_id(read):
     assert movement.names == table.names == ["7", "person:7"] and noted(movement, '"container"')
 
 
+def test_sumos_own_csv_has_persons_and_containers_among_the_vehicles(read):
+    head = CSV.strip() + ";vehicle_type;vehicle_lane;vehicle_edge\n0;7;200;50;bus;ab_1;\n"
+    movement = read(head + "0;7;300;50;DEFAULT_PEDTYPE;;ab\n0;k;400;50;DEFAULT_CONTAINERTYPE;;ab\n")
+    assert movement.names == ["7", "person:7"] and noted(movement, 'container "k"') and not noted(movement, "lane")
+    assert noted(read(head + "0;k;400;50;parcel;;ab\n"), "may be of persons or containers")
+    assert not read(head + "0;8;400;50;DEFAULT_VEHTYPE;;ab\n").notes  # as with --mesosim
+
+
 def test_degrees_are_never_guessed(read):
     with pytest.raises(TraceError, match="use coordinates"):
         read(fcd(car(7)))

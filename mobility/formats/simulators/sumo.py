@@ -33,6 +33,8 @@ _KINDS = ("vehicle", "person")
 _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
 _TRUTHS = dict.fromkeys("true 1 yes on x t".split(), True) | dict.fromkeys("false 0 no off - f".split(), False)
 _SHARED_IDS = 'some vehicles and persons share an id: the one that appears later is named like "person:ID"'
+_TYPES = {"DEFAULT_VEHTYPE": "vehicle", "DEFAULT_PEDTYPE": "person", "DEFAULT_CONTAINERTYPE": "container"}
+_LANELESS = "rows without a lane are read as vehicles, but may be of persons or containers; SUMO's XML tells them apart"
 # what is read of a vehicle or person, and what SUMO adds about its motion and its place on the road
 _FIELDS = (
     "id x y z angle type speed pos lane edge slope signals acceleration accelerationLat distance odometer posLat "
@@ -126,12 +128,23 @@ def _csv(path: Path, samples: Samples) -> Iterator[Snapshot]:
             step = Snapshot(path, line, time)
         for kind in kinds:
             name, x, y, z = row[f"{kind}_id"], row[f"{kind}_x"], row[f"{kind}_y"], row.get(f"{kind}_z")
-            if name or x or y or z:
-                step.add(line, names.of(kind, name), numbers(path, line, (x, y, z) if z else (x, y)))
+            if (own := _kind(row, kind, samples.notes)) not in _KINDS:
+                samples.unread.add(path, line, own, name)
+            elif name or x or y or z:
+                step.add(line, names.of(own, name), numbers(path, line, (x, y, z) if z else (x, y)))
             elif any(row.get(f"{kind}_{field}") for field in _FIELDS) and not any(row[f"{k}_id"] for k in kinds):
                 samples.unread.add(path, line, "row without an id", text)
     if step:
         yield step
+
+
+def _kind(row: dict[str, str], kind: str, notes: list[str]) -> str:
+    """SUMO's own CSV has persons and containers in the columns of vehicles. Only default types tell them apart."""
+    if own := _TYPES.get(row.get(f"{kind}_type", "")):
+        return own
+    if kind == "vehicle" and row.get("vehicle_edge") and not row.get("vehicle_lane") and _LANELESS not in notes:
+        notes.append(_LANELESS)
+    return kind
 
 
 def _shawn(path: Path, samples: Samples) -> Iterator[Snapshot]:
