@@ -94,6 +94,7 @@ class Radio:
         self._asker: NodeId | None = None  # the sender that it names
         self._known: Memory[NodeId, str] = Memory(MAX_ADDRESSES)
         self._waiting = Turns()
+        self._ranks: dict[NodeId, int] = {}  # of the partners, from 1 for the oldest
         self._crowded_at = -math.inf  # when that was last recorded
         self._echoes: dict[int, None] = {}  # by their hashes
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
@@ -195,9 +196,15 @@ class Radio:
             self.heard += 1
             node = _named(datagram)[0]
             partner = self._known.get(node) == address and broker.relies_on(node)
-            if not self._waiting.put((address, source_port), datagram, partner):
+            if not self._waiting.put((address, source_port), datagram, self._rank(node, broker) if partner else 0):
                 self._crowded(port.tick())
         return True
+
+    def _rank(self, partner: NodeId, broker: Receiver) -> int:
+        """A new partner comes last, and the others move up for those that have left."""
+        if partner not in self._ranks:
+            self._ranks = {node: rank for rank, node in enumerate([*filter(broker.relies_on, self._ranks), partner], 1)}
+        return self._ranks[partner]
 
     def _crowded(self, now: float) -> None:
         if self.record is not None and now - self._crowded_at >= PAUSE:

@@ -3,27 +3,38 @@
 One datagram can take a hundred times as long as another, and addresses cost an attacker nothing. So processor time is
 shared among *accounts*, by start-time fair queueing (Goyal, Vin and Cheng, SIGCOMM 1996). Each address of a partner has
 one, and all other senders share one. Within an account, the senders take turns.
+
+Anyone can make up hundreds of partners, and one round of their datagrams would outlast a link. So the time is first
+shared among *bands*, in the same way: the oldest partner, the next two, the next four and so on, and the strangers.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from operator import attrgetter
+from collections import defaultdict, deque
 
 from node.memory import Memory
 
 OF_ONE, WAITING = 512, 1024  # datagrams that wait: of one sender, and of all
 
 Sender = tuple[str, int]  # address and port
-_DUE, _SIZE = attrgetter("due"), attrgetter("size")
+
+
+class _Band:
+    __slots__ = ("due", "now", "size")
+
+    def __init__(self) -> None:
+        self.due = 0.0  # s of processor time at which it is served next
+        self.now = 0.0  # when its latest account was due
+        self.size = 0
 
 
 class _Account:
-    __slots__ = ("due", "name", "queues", "size")
+    __slots__ = ("band", "due", "name", "queues", "size")
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, band: _Band) -> None:
+        self.band = band
         self.name = name  # the address; "" for strangers
-        self.due = 0.0  # s of processor time at which it is served next
+        self.due = 0.0  # s of its band's processor time at which it is served next
         self.queues: dict[Sender, deque[bytes]] = {}  # whose turn is next first
         self.size = 0
 
@@ -32,19 +43,18 @@ class Turns:
     def __init__(self) -> None:
         self._accounts: dict[str, _Account] = {}  # those with datagrams
         self._idle: Memory[str, _Account] = Memory(WAITING)  # those without, which keep their debts
-        self._served, self._now = _Account(""), 0.0  # the latest account, and when it was due
+        self._bands: defaultdict[int, _Band] = defaultdict(_Band)
+        self._served, self._now = _Account("", _Band()), 0.0  # the latest account, and when its band was due
         self._size = 0
 
     def __len__(self) -> int:
         return self._size
 
-    def put(self, sender: Sender, datagram: bytes, partner: bool) -> bool:
-        """Returns False if a datagram was dropped for want of room: this one, or one of the fullest account."""
-        name = sender[0] if partner else ""
-        account = self._accounts.get(name)
-        if account is None:
-            account = self._accounts[name] = self._idle.pop(name) if name in self._idle else _Account(name)
-            account.due = max(account.due, self._now)
+    def put(self, sender: Sender, datagram: bytes, rank: int) -> bool:
+        """`rank`: 1 for the oldest partner, and so on; 0 for a stranger. Returns False if a datagram was dropped for
+        want of room: this one, or one of the fullest account in the fullest band."""
+        name = sender[0] if rank else ""
+        account = self._accounts.get(name) or self._wake(name, self._bands[rank.bit_length()])
         queue = account.queues.get(sender)
         if queue is None:
             queue = account.queues[sender] = deque()
@@ -52,21 +62,30 @@ class Turns:
             return False
         queue.append(datagram)
         account.size += 1
+        account.band.size += 1
         self._size += 1
         if self._size <= WAITING:
             return True
-        self._pop(max(self._accounts.values(), key=_SIZE))
+        self._pop(max(self._accounts.values(), key=lambda one: (one.band.size, one.size)))
         return False
+
+    def _wake(self, name: str, band: _Band) -> _Account:
+        """Being idle earns nothing, for an account or for a band."""
+        idle = self._idle.pop(name, None)
+        account = self._accounts[name] = idle if idle is not None and idle.band is band else _Account(name, band)
+        account.due, band.due = max(account.due, band.now), max(band.due, self._now)
+        return account
 
     def take(self) -> tuple[Sender, bytes]:
         """The next datagram; some must wait."""
-        account = self._served = min(self._accounts.values(), key=_DUE)
-        self._now = account.due
+        account = self._served = min(self._accounts.values(), key=lambda one: (one.band.due, one.due))
+        self._now, account.band.now = account.band.due, account.due
         return self._pop(account)
 
     def charge(self, seconds: float) -> None:
         """The datagram that was taken last has taken so long."""
         self._served.due += seconds
+        self._served.band.due += seconds
 
     def _pop(self, account: _Account) -> tuple[Sender, bytes]:
         sender = next(iter(account.queues))
@@ -75,6 +94,7 @@ class Turns:
         if queue:
             account.queues[sender] = queue
         account.size -= 1
+        account.band.size -= 1
         self._size -= 1
         if not account.size:
             self._idle.remember(account.name, self._accounts.pop(account.name))

@@ -13,6 +13,7 @@ from node.ids import Peer
 from node.settings import Settings
 from node.shell.kinds import of_the_shell
 from node.shell.radio import MAX_ADDRESSES, Radio
+from node.shell.turns import WAITING
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, begun
 
@@ -78,6 +79,29 @@ def test_costly_datagrams_neither_push_out_nor_hold_up_those_of_a_neighbor(host,
     assert host.handled == list(range(len(host.handled)))
     refusals = [record for record in host.records if record["kind"] == "refused"]
     assert len(refusals) == 1 and of_the_shell(refusals[0])
+
+
+@pytest.mark.parametrize("earlier", [0, 1], ids=["oldest", "second"])
+def test_nor_do_those_of_a_crowd_of_later_partners_at_many_addresses(host, earlier):
+    """They keep all places taken. The neighbor sends a burst whenever its last one has been handled."""
+    crowd = range(100, 340)
+    host.partners |= set(crowd)
+    for number, node in enumerate(crowd):
+        if number == earlier:
+            host.hear(FRIEND, f"127.0.0.{FRIEND}", 1)
+        for _ in range(2):  # the first teaches the address
+            host.hear(node, f"127.0.1.{node - 99}")
+            host.turn()
+    for number in range(WAITING + 100):
+        host.hear(crowd[number % len(crowd)], f"127.0.1.{1 + number % len(crowd)}")
+        if not number % 100:
+            host.turn()
+    for first in range(2, 42, 8):
+        for counter in range(first, first + 8):
+            host.hear(FRIEND, f"127.0.0.{FRIEND}", counter)
+        for _ in range(20):
+            host.turn()
+        assert host.handled == list(range(first + 8))
 
 
 def test_a_crowd_of_ids_does_not_make_the_radio_forget_the_address_of_a_partner(host):
