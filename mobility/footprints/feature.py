@@ -67,3 +67,9 @@ def is_line(tags: Mapping[str, object]) -> bool:
         return True
     linear = any(has(tags, tag) for tag in _LINEAR) and not any(has(tags, tag) for tag in ("area", *_AREAS))
     return linear and not is_area(tags)
+
+
+def is_ground(tags: Mapping[str, object]) -> bool:
+    """Whether OSM tags describe something that usually has an inside, such as scrub, water or a park."""
+    usually = any(has(tags, key) for key in ("natural", "leisure", "amenity", "area"))
+    return is_area(tags) or (usually and not is_line(tags))

@@ -20,6 +20,7 @@ from mobility.footprints.feature import (
     TOO_MANY,
     Feature,
     is_area,
+    is_ground,
     is_line,
     on_earth,
 )
@@ -131,7 +132,7 @@ def _tags_of_outline(relation: _Item, outline: list[_Item]) -> dict[str, str]:
     """The tags of an area that stand only on the outer ways of its relation, as was usual until 2017."""
     tagged = [way.tags for way in outline if way.tags]
     same = tagged and all(tags == tagged[0] for tags in tagged)
-    return tagged[0] if same and relation.tags.keys() <= _BARE and is_area(tagged[0]) else {}
+    return tagged[0] if same and relation.tags.keys() <= _BARE and is_ground(tagged[0]) else {}
 
 
 def _alike(way: _Item, relation: _Item) -> bool:

@@ -23,6 +23,7 @@ from mobility.footprints.feature import (
     Feature,
     has,
     is_area,
+    is_ground,
     is_line,
 )
 from mobility.footprints.shadows import Footprint, Shadows
@@ -43,7 +44,6 @@ _MOST_PIECES = 16  # of a feature that tiles have cut; joining many more takes l
 _IDS = ("osm_id", "osmid", "@id")
 OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", *_IDS))
 _OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys that say nothing of what it encloses
-_OF_GROUND = ("landuse", "natural", "leisure", "amenity", "area")
 _REPEATED = "features that repeat an earlier outline count only once"
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
 _MAYBE_NO_WALLS = ("parking=underground", "wall=no", "amenity=shelter", "building=canopy", "building=underground")
@@ -166,14 +166,8 @@ def _lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> I
             yield filled[key] if is_line(tags) else key, _REPEATED
         elif shapely.is_ring(one.shape) and all(key[1:]) and not has(tags, "barrier") and not is_line(tags):
             yield key, "closed lines are only walls, and need to be polygons for a depth_loss"
-        elif not one.solid and all(key[1:]) and _needs_inside(tags):
+        elif not one.solid and all(key[1:]) and ("depth_loss" in tags or is_ground(tags)):
             yield key, "lines have no inside, so these get no depth_loss"
-
-
-def _needs_inside(tags: Mapping[str, object]) -> bool:
-    """Whether a line with these tags stands for an area, as when an export has cut its outline open."""
-    ground = any(has(tags, key) for key in _OF_GROUND) and not is_line(tags)
-    return ground or "depth_loss" in tags or has(tags, "building")
 
 
 def _overlapping(found: Mapping[_Key, Footprint]) -> Iterator[_Key]:

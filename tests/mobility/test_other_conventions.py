@@ -215,3 +215,9 @@ def test_sorting_that_mixes_two_trips_gets_a_note(tmp_path, rows, told):
 def test_a_building_that_a_kind_of_terrain_takes_gets_a_note(tmp_path, tags, kind, told):
     notes = read(tmp_path, collection(feature(**tags)), [kind]).notes
     assert any("count as terrain" in note for note in notes) == told
+
+
+def test_any_terrain_that_is_tagged_only_on_its_outer_way_keeps_its_holes(tmp_path):
+    lake = way(1, OUTER, '<tag k="natural" v="water"/>'), way(2, INNER, ""), BARE
+    found = read(tmp_path, osm(*lake), [("natural=water", (0, 1))])
+    assert across(found) == pytest.approx(4 * UNIT) and not found.notes
