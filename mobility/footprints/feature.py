@@ -56,6 +56,11 @@ def has(tags: Mapping[str, object], tag: str) -> bool:
     return text.strip() not in _NO
 
 
+def is_filled(tags: Mapping[str, object]) -> bool:
+    """Whether it has area=yes. In a GIS, a column of that name more often holds a size or a district."""
+    return any(has(tags, f"area={yes}") for yes in ("yes", "true", "1"))
+
+
 def is_area(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something with an inside, however it is drawn."""
     return any(has(tags, tag) for tag in ("building", "landuse", "natural=wood"))
@@ -65,11 +70,11 @@ def is_line(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something without an inside, even if its way is closed."""
     if has(tags, "area=no"):
         return True
-    linear = any(has(tags, tag) for tag in _LINEAR) and not any(has(tags, tag) for tag in ("area", *_AREAS))
-    return linear and not is_area(tags)
+    linear = any(has(tags, tag) for tag in _LINEAR) and not any(has(tags, tag) for tag in _AREAS)
+    return linear and not is_filled(tags) and not is_area(tags)
 
 
 def is_ground(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something that usually has an inside, such as scrub, water or a park."""
-    usually = any(has(tags, key) for key in ("natural", "leisure", "amenity", "area"))
+    usually = is_filled(tags) or any(has(tags, key) for key in ("natural", "leisure", "amenity"))
     return is_area(tags) or (usually and not is_line(tags))

@@ -23,6 +23,7 @@ from mobility.footprints.feature import (
     Feature,
     has,
     is_area,
+    is_filled,
     is_ground,
     is_line,
 )
@@ -238,7 +239,7 @@ def _doubts(tags: Mapping[str, object], footprints: Collection[Footprint]) -> It
         yield "features that may be underground or have no walls count as obstacles"
     if any(has(tags, f"building={state}") for state in _NOT_STANDING):
         yield "buildings that are planned, unfinished or gone count as obstacles"
-    open_ground = has(tags, "barrier") and not has(tags, "area") and not is_area(tags) and "depth_loss" not in tags
+    open_ground = has(tags, "barrier") and not is_filled(tags) and not is_area(tags) and "depth_loss" not in tags
     if open_ground and any(one.depth_loss and one.solid for one in footprints):
         yield "the depth_loss of their kind applies to all the ground within these barriers"
     if any(one.depth_loss and not one.wall_loss and not one.solid for one in footprints):
@@ -300,7 +301,7 @@ def _shapes(feature: Feature, kind: str) -> list[shapely.Geometry]:
     kind: the tag that gave the feature its loss, if any.
     """
     tags = feature.tags
-    as_barrier = not kind or (kind.partition("=")[0] in _OF_A_BARRIER and not has(tags, "area"))
+    as_barrier = not kind or (kind.partition("=")[0] in _OF_A_BARRIER and not is_filled(tags))
     if as_barrier and has(tags, "barrier") and not has(tags, "building") and "depth_loss" not in tags:
         return [line for shape in feature.shapes for line in list(shapely.get_rings(shape)) or [shape]]
     if is_area(tags):
