@@ -218,8 +218,8 @@ class Port:
         self.broadcast = radio.broadcast
         self.unicast = radio.unicast
         self.source = radio.source
-        wall = time.time()
-        self._offset = wall - (wall if settings.began is None else settings.began) - trio.current_time()
+        ahead = max(time.time() - trio.current_time() for _ in range(5))  # the reading that was delayed least
+        self._offset = -trio.current_time() if settings.began is None else ahead - settings.began
         self._now = 0.0
         self._wall: float | None = None  # the wall clock less now() at its last record; None unless it is watched
         self._heap: list[tuple[float, int, _Timer]] = []

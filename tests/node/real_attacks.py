@@ -390,7 +390,8 @@ def _common(chain: Chain) -> Numbers:
         "forged": chain.forged,
         "misled": sum(heard.to == ATTACKER for heard in chain.heard),
         "dropped": chain.dropped(),
-        "links_lost": sum(lost["t"] < chain.stopped for node in NODES for lost in chain.records(node, "link_lost")),
+        "links_lost": [one for node in NODES for one in chain.records(node, "link_lost") if one["t"] < chain.stopped],
+        "stopped": chain.stopped,
         "late": chain.late,
         "crowded": any(one["what"].startswith(CROWDED) for node in NODES for one in chain.records(node, "refused")),
     } | {

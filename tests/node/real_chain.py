@@ -93,8 +93,8 @@ class Chain:
         self.arrived: dict[str, float] = {}
         self.late = 0.0  # s that this process has overslept at worst
         self.clients: dict[int, Client] = {}
-        self._began = time.time()
         self._zero = time.monotonic()
+        self._began = self._zero + max(time.time() - time.monotonic() for _ in range(5))  # a stall may part one pair
         self._due: list[tuple[float, int, Callable[[], object]]] = []
         self._order = itertools.count()
         self._namespaces: dict[int, int] = {}

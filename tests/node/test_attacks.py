@@ -59,7 +59,7 @@ def judge(results):
         if ("failed" in numbers or not holds(numbers)) and starved:
             numbers = measure([trial], 1)[trial]
         assert "failed" not in numbers, numbers["failed"]
-        assert holds(numbers), numbers
+        assert holds(numbers), str(numbers)  # as text, or pytest cuts it short
 
     return judged
 

@@ -6,6 +6,7 @@ the namespaces, and they are taken down at the end.
 
 from __future__ import annotations
 
+import itertools
 import json
 import random
 import select
@@ -15,10 +16,12 @@ import subprocess
 import sys
 import textwrap
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 import trio
+from trio.testing import MockClock
 
 from node import lines
 from node.client import Client, ClientError
@@ -386,6 +389,25 @@ def test_a_broadcast_address_that_is_none_is_said(capsys, address, heard):
     radio.warn()
     radio.close()
     assert ("is not a broadcast address of lo" in capsys.readouterr().err) != heard
+
+
+@pytest.mark.parametrize("stalled", range(5))
+def test_a_stall_between_two_readings_at_start_does_not_shift_a_nodes_clock(monkeypatch, stalled):
+    clock, readings = MockClock(), itertools.count()
+
+    def wall():
+        now = 1000.0 + clock.current_time()
+        clock.jump(0.5 if next(readings) == stalled else 0.0)
+        return now
+
+    async def life(radio):
+        with monkeypatch.context() as patch:
+            patch.setattr(time, "time", wall)
+            port = Port(Settings(node=1, began=990.0), radio, 1)
+        assert port.tick() == pytest.approx(10.0 + clock.current_time())
+
+    with closing(Radio(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
+        trio.run(life, radio, clock=clock)
 
 
 def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):
