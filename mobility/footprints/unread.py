@@ -6,11 +6,11 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterator
 
-from mobility.footprints.feature import LOSSES, Feature, has
-from mobility.formats.values import quoted
+from mobility.footprints.feature import LOSSES, Feature, has, is_filled
+from mobility.formats.values import is_number, quoted
 
 NAMED = 6  # different things in the note
-_READ_KEYS = (*LOSSES, "building", "barrier", "landuse", "natural", "man_made", "parking", "area", "layer")
+_READ_KEYS = (*LOSSES, "building", "barrier", "landuse", "natural", "man_made", "parking", "layer")
 _READ_TAGS = {"location": "location=underground", "wall": "wall=no"}
 # Keys that say nothing of where walls stand or what they are made of. Each may go on after a colon, as in addr:city.
 _HARMLESS_KEYS = """
@@ -60,6 +60,8 @@ class Unread:
 
 
 def _harmless(key: str, value: object) -> bool:
+    if key == "area":  # yes, no, or a size
+        return is_filled({key: value}) or not has({key: value}, key) or is_number(str(value))
     return not is_nested(value) and _HARMLESS.fullmatch(key) is not None
 
 

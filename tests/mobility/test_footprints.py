@@ -235,6 +235,7 @@ WOOD = '<tag k="natural" v="wood"/>'
         ([feature("MultiLineString", natural="tree_row")], [("natural", (0, 1))], 0, "no inside"),
         ([feature(barrier="hedge")], [("barrier=hedge", (2, 1))], 4, ""),
         ([feature(barrier="hedge", area=495.6)], [("barrier=hedge", (2, 1))], 4, ""),
+        ([feature(barrier="hedge", area="ja")], [("barrier=hedge", (2, 1))], 4, 'ignored the tag "area"'),
         ([feature(barrier="hedge", area="yes")], [("barrier=hedge", (2, 1))], 4 + 2 * UNIT, ""),
         ([feature(code=1.0)], [("code=1", (1, 0))], 2, ""),
         ([feature(building="yes", material="steel; glass")], [("material=glass", (1, 0))], 2, ""),
