@@ -394,6 +394,10 @@ def _flaw(part: Part, data: bytes, at: int, kind: int, size: int) -> str | None:
         return "block: an interface description is too short"
     if kind == INTERFACE and options.read(data, at + 16, at + size - 4, part.order, options.OF_INTERFACE).damaged:
         return "block: an interface has damaged options, so the times of its packets may be wrong"
+    if kind in OTHER_BLOCKS and size >= 32:
+        face, kept, length = struct.unpack_from(part.order + "I8xII", data, at + 8)
+        if face < len(part.interfaces) and 0 < kept <= min(length, size - 32) and length <= LARGEST:
+            return f"block: holds a packet, but has the type {kind:#x}"
     return None if kind in _BLOCKS else f"{UNKNOWN} {kind:#x}"
 
 

@@ -141,6 +141,12 @@ def test_a_packet_of_an_interface_that_nobody_described_and_blocks_of_unknown_ty
     assert found[-1]["malformed"] == "block: of the unknown type 0x4242"
 
 
+def test_a_packet_under_the_type_of_another_block_is_said(tmp_path):
+    data = bytearray(made.pcapng(frames()))
+    data[rows(written(tmp_path, bytes(data)))[1]["offset"]] ^= 2
+    assert rows(written(tmp_path, bytes(data)))[1]["malformed"] == "block: holds a packet, but has the type 0x4"
+
+
 @pytest.mark.parametrize("form", [made.pcap, made.pcapng])
 def test_parts_of_a_large_file_have_the_rows_of_the_whole(tmp_path, form):
     rng = random.Random(5)
