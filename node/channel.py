@@ -207,6 +207,7 @@ class Channel:
         self.timer: Timer | None = None
         self.timer_at = 0.0
         self.objected = False  # to a CLAIM of the far end
+        self._corrected = False  # the far end has said from where on acknowledgements were forged
         self.claims = 0  # CLAIMs still to send
         self.claim_timer: Timer | None = None
         self.hurried = 0  # with a key: a CLAIM has followed all lower sequence numbers
@@ -386,6 +387,7 @@ class Channel:
         there on count as undelivered."""
         if expected >= self.next_sequence or expected in self.flights:
             return False
+        self._corrected = True
         self._waiting |= {s: event for s, _, event in self._acknowledged if s >= expected and event is not None}
         return True
 
@@ -419,6 +421,8 @@ class Channel:
     def undelivered_events(self) -> list[str]:
         """Events that are not known to be delivered at the far end, each once, in order."""
         sent = self._waiting | {s: f.parcel.event for s, f in self.flights.items()}
+        if self.objected and not self._corrected:  # forged one way, so perhaps both, and the far end may be gone
+            sent |= {s: event for s, _, event in self._acknowledged}
         events = [sent[s] for s in sorted(sent)] + [p.event for p in self.queue]
         return list(dict.fromkeys(event for event in events if event is not None))
 

@@ -151,6 +151,29 @@ def test_an_attacker_who_diverts_all_and_acknowledges_all_is_exposed_by_broadcas
     assert field.of_kind("acknowledgement_forged", 0)[0]["t"] - field.began < (4.0 if loss else 2.0)
 
 
+@pytest.mark.parametrize("first", [0, 1], ids=["the sender objects", "the receiver objects"])
+def test_no_event_vanishes_if_the_sender_hears_no_objection_but_has_one_itself(first):
+    """The receiver may have left the link before the sender's first CLAIM."""
+    field = Field(leader_interval=30.0)
+    (link,), env = field.brokers[0].routing.links, field.envs[1]
+    broadcast = env.broadcast
+    env.broadcast = lambda datagram: type(field.decode(datagram, False).messages[0]) is wire.Lack or broadcast(datagram)
+    lose_unicasts(field, lambda: True)
+    env.unicast = lambda to, datagram: None
+    acknowledge(field, MIDDLE, 3.0)
+
+    def claim(i):
+        end = (first + i) % 2
+        station = field.brokers[1 - end].station
+        station.counter += 1  # the attacker has used the next one
+        station.broadcast(wire.Claim(end, link.nonce, 1000))
+
+    field.every(0.5, 1.0, claim)
+    assert field.stream(2.0) == 0
+    sent = {record["event"] for record in field.of_kind("forwarded", 0) if record["to"]}
+    assert len(sent) > 3 and sent <= {record["event"] for record in field.of_kind("event_dropped", 0)}
+
+
 def test_the_end_that_objects_gives_the_link_up_too():
     field = Field(leader_interval=30.0)
     (link,) = field.brokers[2].routing.links
