@@ -196,7 +196,12 @@ class Clients:
                 "advertise first, with `roamcast pub --advertise FILTER` or `client.advertise(FILTER)`"
             )
         if own and not any(offered.matches(attributes) for offered in own):
-            shown = shorten(" or ".join(map(str, own)), LONGEST_SHOWN, placeholder=" ...")
+            text = ""
+            for offered in own:  # spelling out all of them can take a second
+                text += f" or {offered}" if text else str(offered)
+                if len(text) > LONGEST_SHOWN:
+                    break
+            shown = shorten(text, LONGEST_SHOWN, placeholder=" ...")
             raise ClientError(
                 f"event: found attributes outside what this client advertised ({shown}); "
                 "correct the event, or advertise a filter that matches it"

@@ -42,6 +42,7 @@ MAX_CONNECTIONS = 128
 MAX_OF_ONE = 64  # connections of one process, so that one that leaks them shuts nobody out
 MAX_WAITING = 1 << 20  # bytes that wait for one slow reader; events past that are dropped and counted
 MAX_WAITING_IN_ALL = 1 << 24  # for all of them
+OWN_WAITING = MAX_WAITING_IN_ALL // MAX_CONNECTIONS  # for each even then, or a few that never read would starve all
 BACKLOG = 1024  # programs that may knock at once; the kernel takes fewer where it is set so
 SLICE = 16  # subscriptions that leave at a time
 SETTLE_POLL = 0.02  # s between two looks at what tree neighbors have acknowledged
@@ -353,7 +354,8 @@ class _Connection:
                 "recovered": recovered,
             }
         )
-        if self._waiting + len(raw) > MAX_WAITING or self._control.waiting + len(raw) > MAX_WAITING_IN_ALL:
+        crowded = self._control.waiting + len(raw) > MAX_WAITING_IN_ALL
+        if self._waiting + len(raw) > (OWN_WAITING if crowded else MAX_WAITING):
             self._lose()
             return False
         self._put(raw)

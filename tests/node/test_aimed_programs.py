@@ -9,8 +9,9 @@ import trio
 import trio.testing
 
 from node import control, lines
+from node.clients import ClientError
 from node.control import Control
-from node.filters import FilterError, parse
+from node.filters import Filter, FilterError, parse
 from node.shell.radio import TURN
 from tests.node.radio_world import RadioWorld
 
@@ -79,3 +80,29 @@ def test_a_costly_request_is_followed_by_as_long_a_pause(tmp_path, monkeypatch):
     monkeypatch.setattr(control, "parse", costly)
     found = trio.run(answers, tmp_path / "control", ["x = 1"] * 8, clock=clock)
     assert all(one["ok"] for one in found) and [b - a for a, b in pairwise(begun)] == [2.0] * 7
+
+
+def test_programs_that_stop_reading_cost_others_no_events(tmp_path):
+    broker = RadioWorld(1).brokers[0]
+    listening = Control(tmp_path / "control", broker, lambda: None)
+    *stalled, honest = (control._Connection(f"local-{number}", None, listening) for number in range(18))
+    for one in (*stalled, honest):
+        broker.attach(one._name, one._deliver)
+        broker.subscribe(one._name, "x = 1" if one is honest else "x = 2")
+    for size in (32768, 1024, 0):  # until not even the smallest finds room
+        for _ in range(40):
+            broker.publish(honest._name, {"x": 2}, bytes(size))
+    broker.publish(honest._name, {"x": 1}, bytes(32768))
+    listening.close()
+    assert all(one._lost for one in stalled) and len(honest._out) == 1 and not honest._lost
+
+
+def test_a_refused_event_spells_out_only_the_advertisements_that_its_error_shows(monkeypatch):
+    broker, spelled = RadioWorld(1).brokers[0], []
+    broker.attach("p", print)
+    for number in range(32):
+        broker.advertise("p", f'x{number} = "{"y" * 200}"')
+    monkeypatch.setattr(Filter, "__str__", lambda one, text=Filter.__str__: spelled.append(one) or text(one))
+    with pytest.raises(ClientError, match=r"advertised \(x0 = \.\.\.\)"):
+        broker.publish("p", {"x": 1})
+    assert len(spelled) == 1
