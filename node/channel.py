@@ -418,10 +418,11 @@ class Channel:
         lost, self.lost = self.lost, []
         return lost
 
-    def undelivered_events(self) -> list[str]:
-        """Events that are not known to be delivered at the far end, each once, in order."""
+    def undelivered_events(self, suspect: bool) -> list[str]:
+        """Events that are not known to be delivered at the far end, each once, in order. `suspect`: acknowledgements
+        may have been forged, so they prove nothing unless the far end has said what it lacks."""
         sent = self._waiting | {s: f.parcel.event for s, f in self.flights.items()}
-        if self.objected and not self._corrected:  # forged one way, so perhaps both, and the far end may be gone
+        if suspect and not self._corrected:
             sent |= {s: event for s, _, event in self._acknowledged}
         events = [sent[s] for s in sorted(sent)] + [p.event for p in self.queue]
         return list(dict.fromkeys(event for event in events if event is not None))

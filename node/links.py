@@ -12,12 +12,8 @@ state of one channel is in `channel`.
 A neighbor that has had this node tell others more than it may (`allowance`) waits: what follows in its channel is
 neither delivered nor acknowledged for a while, so its own window and queue hold it back.
 
-Without a key, an attacker can divert a link's unicasts and acknowledge them. Broadcasts still arrive, so a node that
-doubts its neighbor's datagrams broadcasts what was acknowledged (CLAIM), and the neighbor objects (LACK). It also
-sends LACK for a gap that nobody fills: an ACK cannot say that, because a channel that has paused sends the same.
-
 A forged message takes the number of a true one. So a channel ends when one number carries two messages, or when a
-number is acknowledged that was never sent.
+number is acknowledged that was never sent. `forgery` exposes the other forged acknowledgements.
 """
 
 from __future__ import annotations
@@ -29,8 +25,9 @@ from typing import TypeVar
 from node import wire
 from node.airtime import broadcast_is_cheaper
 from node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
-from node.channel import MOST_TRIES, PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel, take_ready
+from node.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel, take_ready
 from node.event import event_in
+from node.forgery import Forgeries
 from node.hurry import Hurry
 from node.ids import LinkId, NodeId, Peer
 from node.intake import Intake
@@ -53,7 +50,6 @@ STUCK = 16  # links on which one message may be dropped; further ones end, becau
 RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
 PRESSING = 16  # messages behind one another that wait for the allowance of their neighbor: a record
-CLAIMS = 10  # sent after the latest doubt, one per beacon interval
 NEIGHBORS = 256  # whose allowances are remembered, over all links that they ever had
 
 Send = tuple[Channel, Flight]  # one transmission to one neighbor
@@ -80,6 +76,7 @@ class Links:
         self.drops: Spool[str] = Spool(self._env)  # the ids of events that were lost with their link
         self._resuming = Turnstile(self._env)
         self._hurry = Hurry(station)
+        self._forgeries = Forgeries(station, self._fail)
         self._flush_set = False
         self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
@@ -116,7 +113,8 @@ class Links:
         del self._channels[channel.far, link.nonce]
         self._ready.pop(channel, None)
         self._failing.pop(channel, None)
-        self.drops.write(channel.undelivered_events(), partial(self._record_lost, link))
+        undelivered = channel.undelivered_events(self._forgeries.is_suspect(channel.far))
+        self.drops.write(undelivered, partial(self._record_lost, link))
         channel.end()
 
     def _record_lost(self, link: LinkId, event: str) -> None:
@@ -422,11 +420,11 @@ class Links:
 
     def _arrived(self, channel: Channel, sequence: int, message: wire.Data | wire.Fragment) -> None:
         if sequence >= channel.expected + SPAN and channel.left_behind(sequence):
-            self._forged(channel)
+            self._forgeries.proven(channel)
         elif channel.contradicts(sequence, message):
             # the far end may have taken the forgery's ACK for that of its own message
             self._station.broadcast(wire.Lack(channel.far, channel.link.nonce, sequence))
-            self._forged(channel)
+            self._forgeries.proven(channel)
         else:
             self._take_in(channel, channel.arrived(sequence, message))
 
@@ -454,7 +452,7 @@ class Links:
                 self._allowance(channel).spend(STEPS + 1, self._env.now())
                 self._pause(channel, self._allowance(channel))
         if channel.held:
-            self._watch_gap(channel)
+            self._forgeries.watch_gap(channel)
         if channel.ack_now:
             self._wake(channel)
         elif channel.ack_timer is None:
@@ -467,57 +465,23 @@ class Links:
         """Somebody else may be sending in this neighbor's name: have it check what was acknowledged."""
         for channel in self._links.values():
             if channel.far == node:
-                channel.claims = CLAIMS
-                if channel.claim_timer is None:
-                    channel.claim_timer = self._env.call_later(0.0, partial(self._send_claim, channel))
-
-    def _send_claim(self, channel: Channel) -> None:
-        channel.claim_timer = None
-        if channel.claims and not channel.closed:
-            channel.claims -= 1
-            self._station.broadcast(wire.Claim(channel.far, channel.link.nonce, channel.floor))
-            channel.claim_timer = self._env.call_later(self._config.hello_interval, lambda: self._send_claim(channel))
+                self._forgeries.doubt(channel)
 
     def _addressed(self, sender: Peer, message: wire.Claim | wire.Lack) -> Channel | None:
         channel = self._channels.get((sender.node, message.nonce))
         return channel if message.to == self._me and channel is not None and not channel.closed else None
 
     def _claim(self, sender: Peer, message: wire.Claim) -> None:
-        """The link ends here, too, but only after the next CLAIM, in case this answer gets lost."""
         channel = self._addressed(sender, message)
         if channel is not None and channel.expected < message.acknowledged:
-            self._station.broadcast(wire.Lack(channel.far, message.nonce, channel.expected))
-            if not channel.objected:
-                channel.objected = True
-                self._env.call_later(1.5 * self._config.hello_interval, lambda: self._forged(channel))
+            self._forgeries.object_to_claim(channel)
         elif channel is not None:
             self._hurry.claimed(channel)
-
-    def _watch_gap(self, channel: Channel) -> None:
-        """Wait until the far end must have filled the gap or given up."""
-        if channel.gap_timer is None and channel.has_gap:
-            wait = self._config.channel_give_up + MOST_TRIES * self._config.rto_max
-            channel.gap_timer = self._env.call_later(wait, partial(self._gap_lasted, channel, channel.expected))
-
-    def _gap_lasted(self, channel: Channel, expected: int) -> None:
-        channel.gap_timer = None
-        if channel.closed:
-            return
-        if channel.has_gap and channel.expected == expected:
-            self._station.broadcast(wire.Lack(channel.far, channel.link.nonce, expected))
-        self._watch_gap(channel)
 
     def _lack(self, sender: Peer, message: wire.Lack) -> None:
         channel = self._addressed(sender, message)
         if channel is not None and channel.lacks(message.expected):
-            self._forged(channel)
-
-    def _forged(self, channel: Channel) -> None:
-        """Somebody has acknowledged or sent in the name of one end. That cannot be undone, so a new link is made."""
-        if channel.closed:
-            return
-        self._env.record("acknowledgement_forged", link=str(channel.link), neighbor=channel.far)
-        self._fail(channel, "forged")
+            self._forgeries.proven(channel)
 
     # ---- neighbors that spread too much -----------------------------------------------------------
     def _charge(self, channel: Channel, message: wire.Message) -> None:
@@ -576,9 +540,9 @@ class Links:
         if channel is None or channel.closed:
             return
         if channel.exposes_forgery(message.expected, message.beyond):
-            self._forged(channel)
+            self._forgeries.proven(channel)
         elif channel.names_unsent(message.expected, message.beyond):
-            self._forged(channel)
+            self._forgeries.proven(channel)
         elif channel.is_clogged(self._env.now()):
             self._env.record("refused", what=f"seconds of waiting changes on link {channel.link}", limit=int(CLOGGED))
             self._fail(channel, "overflow")

@@ -81,6 +81,7 @@ NOUNS = {
     "node.binding",
     "node.bucket",
     "node.footprint",
+    "node.forgery",
     "node.hurry",
     "node.intake",
     "node.channel",

@@ -252,7 +252,7 @@ MUTANTS = [
     _in(
         "links",
         "dropped in silence",
-        "self.drops.write(channel.undelivered_events(), partial(self._record_lost, link))\n        channel.end()",
+        "self.drops.write(undelivered, partial(self._record_lost, link))\n        channel.end()",
         "pass\n        channel.end()",
         "events lost with a link are not recorded",
     ),

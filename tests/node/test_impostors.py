@@ -6,8 +6,8 @@ import pytest
 
 from node import wire
 from node.channel import PAST, SPAN
+from node.forgery import CLAIMS
 from node.ids import Peer
-from node.links import CLAIMS
 from tests.node.attacked_chain import ATTACKER, Field, hello
 
 MIDDLE = b"host 1"
@@ -172,6 +172,25 @@ def test_no_event_vanishes_if_the_sender_hears_no_objection_but_has_one_itself(f
     assert field.stream(2.0) == 0
     sent = {record["event"] for record in field.of_kind("forwarded", 0) if record["to"]}
     assert len(sent) > 3 and sent <= {record["event"] for record in field.of_kind("event_dropped", 0)}
+
+
+@pytest.mark.parametrize(
+    ("sign", "later", "recorded"),
+    [(None, 0.0, False), ("counter", 0.0, True), ("counter", 6.0, False), ("proof", 6.0, True), ("proof", 60.0, False)],
+)
+def test_after_a_sign_of_forgery_a_link_that_ends_unexposed_records_its_acknowledged_events(sign, later, recorded):
+    field = Field()
+    sender = field.brokers[0]
+    known, (link,) = sender.neighbors._table[1], sender.routing.links
+    if sign == "counter":
+        field.forge(0, known.peer, known.counter, wire.Reset(0), source=MIDDLE)
+    elif sign == "proof":
+        field.brokers[1].station.unicast(0, wire.Ack(0, link.nonce, 1000, 0))
+    field.run(later)
+    field.stream(0.5)
+    (link,) = sender.routing.links
+    sender.tree.lose(link, "far_end")
+    assert [record["event"] for record in field.of_kind("event_dropped")] == field.published * recorded
 
 
 def test_the_end_that_objects_gives_the_link_up_too():
