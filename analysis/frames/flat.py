@@ -162,8 +162,11 @@ class Asked(NamedTuple):
     began: int  # ns since 1970
 
 
-def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iterator[tuple[str, pa.Table]]:
-    """What a batch of one capture tells. `first`: the number of its first frame."""
+def flat(
+    frames: pa.RecordBatch, capture: int, first: int, asked: Asked, latest: dict[int, int] | None = None
+) -> Iterator[tuple[str, pa.Table]]:
+    """What a batch of one capture tells. `first`: the number of its first frame. `latest`: interface -> the time (ns)
+    of its last frame in the batches before, which this brings up to date."""
     good = frames.filter(pc.is_null(frames["malformed"]))
     air = airtimes(good, asked.rates)
     theirs = pc.is_valid(good["sender"])
@@ -172,7 +175,7 @@ def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iter
         _row("counts", len(frames), pc.sum(theirs).as_py() or 0, len(frames) - len(good), good["rate"].null_count),
     )
     yield "kinds", _kinds(good, capture)
-    yield "steps", _row("steps", capture, _step_back(good))
+    yield "steps", _row("steps", capture, _step_back(good, {} if latest is None else latest))
     if asked.hosts[capture] is None:
         yield "busy", _busy(frames["time"].drop_null().to_numpy(), capture)
     if len(good) < len(frames):
@@ -237,11 +240,15 @@ def _kinds(frames: pa.RecordBatch, capture: int) -> pa.Table:
     return added("kinds", rows)
 
 
-def _step_back(frames: pa.RecordBatch) -> int:
+def _step_back(frames: pa.RecordBatch, latest: dict[int, int]) -> int:
     """The most (ns) by which the time falls from a frame to the next of its interface."""
-    timed = frames.select(["interface", "time"]).drop_null().sort_by("interface")  # stable
-    same = np.diff(timed["interface"].to_numpy()) == 0
-    return -int(np.diff(timed["time"].to_numpy())[same].min(initial=0))
+    timed, most = frames.select(["interface", "time"]).drop_null(), 0
+    interfaces, times = timed["interface"].to_numpy(), timed["time"].to_numpy()
+    for interface in np.unique(interfaces).tolist():
+        own = times[interfaces == interface]
+        most = max(most, -int(np.diff(own, prepend=latest.get(interface, own[0])).min()))
+        latest[interface] = int(own[-1])
+    return most
 
 
 def _busy(times: np.ndarray, capture: int) -> pa.Table:

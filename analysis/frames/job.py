@@ -88,9 +88,9 @@ def _flat(pieces: Iterable[tuple[int, Piece]], asked: Asked) -> Iterator[Named]:
         elif piece.kind == "delivered":
             yield "delivered", _delivered(str(piece.source))
         else:
-            first = number << 32
+            first, latest = number << 32, dict[int, int]()
             for batch in _batches(piece):
-                yield from flat.flat(batch, piece.capture, first, asked)
+                yield from flat.flat(batch, piece.capture, first, asked, latest)
                 first += len(batch)
 
 

@@ -180,9 +180,11 @@ def numbered(line: int, cells: Sequence[str]) -> Iterator[str]:
 def mercator(trajectories: Sequence[Trajectory], confirmable: bool) -> Iterator[str]:
     """Lengths that may be a web map's coordinates. From 1 to 8 degrees east, the same numbers are places in UTM too, so
     the note says where on Earth they would be. confirmable: the format takes `coordinates`."""
-    if not _TROPICAL < abs(trajectories[0].points[0, 1]) / _RADIUS:  # most traces
-        return
     points = np.concatenate([way.points[:, :2] for way in trajectories])
+    far = np.abs(points[:, 1]) > _TROPICAL * _RADIUS
+    if 2 * far.sum() < len(far):  # most points decide: a stray one near zero says nothing of the others
+        return
+    points = points[far]
     x, y = points[np.abs(points[:, 1]).argmin()] / _RADIUS
     if _TROPICAL < abs(y) < math.pi and abs(x) <= math.pi:
         utm = ((_UTM[0] < points) & (points < _UTM[1])).all()

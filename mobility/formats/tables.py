@@ -53,7 +53,8 @@ def _heading(cell: str) -> tuple[str | None, str | None]:
     if not (match := _UNIT.fullmatch(name)):
         return _ROLES.get(name), None
     name, unit = filter(None, match.groups())
-    return _ROLES.get(name.strip()), unit
+    mega = re.search(r"[_(\[](M[ms])[)\]]?$", cell.strip(' "'))  # not milli, so it keeps its case and is refused
+    return _ROLES.get(name.strip()), mega[1] if mega else unit
 
 
 def _complete(headings: Sequence[str]) -> bool:

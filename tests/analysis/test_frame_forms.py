@@ -282,8 +282,10 @@ def test_the_trailer_of_an_ethernet_frame_takes_no_airtime(tmp_path, frame):
     assert len({air.airtimes(frames(tmp_path, data), (6e6, 6e6))[0] for data in forms}) == 1
 
 
+@pytest.mark.parametrize("batch", [1, table.BATCH])
 @pytest.mark.parametrize("late", [0, 64])
-def test_a_frame_that_is_out_of_order_in_time_gets_a_note(tmp_path, late):
+def test_a_frame_that_is_out_of_order_in_time_gets_a_note(tmp_path, monkeypatch, late, batch):
+    monkeypatch.setattr(table, "BATCH", batch)
     data = pcap([ethernet(node, hello(node, 1)) for node in (1, 2, 3)])
     (tmp_path / "x.pcap").write_bytes(patched(data, 24, struct.pack("<I", SECOND + late)))
     assert ("step back by 63 s" in "".join(show.texts(Local(), None, [tmp_path / "x.pcap"], None))) == bool(late)

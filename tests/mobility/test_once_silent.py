@@ -124,6 +124,23 @@ def test_web_mercator_gets_a_note_at_every_longitude(tmp_path, name, place):
     assert ('coordinates = "meters"' in note) == (name == "x.csv")
 
 
+@pytest.mark.parametrize("stray", [0, 7])
+def test_a_point_near_zero_does_not_hide_web_mercator(tmp_path, stray):
+    points = EAST[:20] + Proj("EPSG:3857")(13.4, 52.5)
+    points[stray] = 1, 2
+    mobility.write(Movement(["0"], [Trajectory(TIMES[:20], points)], 19.0), tmp_path / "x.csv")
+    assert _noted(tmp_path / "x.csv", "latitude 52.5")
+
+
+@pytest.mark.parametrize("head", ["t,x (Mm),y", "t,x,y_Mm", "Time [Ms],x,y"])
+def test_mega_is_not_read_as_milli(tmp_path, head):
+    (tmp_path / "x.csv").write_text(f"{head}\n0,1,1\n5,2,2\n")
+    with pytest.raises(mobility.TraceError, match='in "M[ms]"'):
+        mobility.read(tmp_path / "x.csv")
+    (tmp_path / "x.csv").write_text(f"{head.upper()}\n0,1,1\n5,2,2\n")
+    mobility.read(tmp_path / "x.csv")
+
+
 def _sampled(path: Path, times: np.ndarray, **options: object) -> Movement:
     """Host 0 has these times; ten others have a sample every 120 s."""
     ways = [Trajectory(own, np.column_stack((own, 0 * own))) for own in (times, *[np.arange(0.0, 3601, 120)] * 10)]
