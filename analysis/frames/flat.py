@@ -146,7 +146,8 @@ SUMS = {
         ]
     ),
     "busy": pa.schema([("capture", _WHOLE), ("slot", _WHOLE), ("first", _WHOLE), ("last", _WHOLE)]),  # of sniffers
-    "steps": pa.schema([("capture", _WHOLE), ("back", _WHOLE)]),  # ns, the most from a frame to the next
+    # batch: the number of its first frame; ns: its first and last time, and the most it falls from a frame to the next
+    "steps": pa.schema([(name, _WHOLE) for name in ("capture", "interface", "batch", "first", "last", "back")]),
     # captures that have a datagram of ours; whether one is to somebody else alone
     "captures": pa.schema([("capture", _WHOLE), ("to_others", _FLAG)]),
 }
@@ -162,11 +163,8 @@ class Asked(NamedTuple):
     began: int  # ns since 1970
 
 
-def flat(
-    frames: pa.RecordBatch, capture: int, first: int, asked: Asked, latest: dict[int, int] | None = None
-) -> Iterator[tuple[str, pa.Table]]:
-    """What a batch of one capture tells. `first`: the number of its first frame. `latest`: interface -> the time (ns)
-    of its last frame in the batches before, which this brings up to date."""
+def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iterator[tuple[str, pa.Table]]:
+    """What a batch of one capture tells. `first`: the number of its first frame."""
     good = frames.filter(pc.is_null(frames["malformed"]))
     air = airtimes(good, asked.rates)
     theirs = pc.is_valid(good["sender"])
@@ -175,7 +173,7 @@ def flat(
         _row("counts", len(frames), pc.sum(theirs).as_py() or 0, len(frames) - len(good), good["rate"].null_count),
     )
     yield "kinds", _kinds(good, capture)
-    yield "steps", _row("steps", capture, _step_back(good, {} if latest is None else latest))
+    yield from _steps(good, capture, first)
     if asked.hosts[capture] is None:
         yield "busy", _busy(frames["time"].drop_null().to_numpy(), capture)
     if len(good) < len(frames):
@@ -240,15 +238,13 @@ def _kinds(frames: pa.RecordBatch, capture: int) -> pa.Table:
     return added("kinds", rows)
 
 
-def _step_back(frames: pa.RecordBatch, latest: dict[int, int]) -> int:
-    """The most (ns) by which the time falls from a frame to the next of its interface."""
-    timed, most = frames.select(["interface", "time"]).drop_null(), 0
+def _steps(frames: pa.RecordBatch, capture: int, batch: int) -> Iterator[tuple[str, pa.Table]]:
+    """For each interface, how far its time falls within the batch, and the ends to compare with other batches."""
+    timed = frames.select(["interface", "time"]).drop_null()
     interfaces, times = timed["interface"].to_numpy(), timed["time"].to_numpy()
     for interface in np.unique(interfaces).tolist():
         own = times[interfaces == interface]
-        most = max(most, -int(np.diff(own, prepend=latest.get(interface, own[0])).min()))
-        latest[interface] = int(own[-1])
-    return most
+        yield "steps", _row("steps", capture, interface, batch, own[0], own[-1], -np.diff(own).min(initial=0))
 
 
 def _busy(times: np.ndarray, capture: int) -> pa.Table:
@@ -299,7 +295,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
         "signals": (["capture", "sender", "signal"], "sum"),
         "rates": (["capture", "target", "rate"], "sum"),
         "busy": (["capture", "slot"], "max"),
-        "steps": (["capture"], "max"),
+        "steps": (["capture", "interface", "batch"], "max"),
         "captures": (["capture"], "max"),
     }
     by, usual = how[name]

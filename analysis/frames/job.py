@@ -88,9 +88,9 @@ def _flat(pieces: Iterable[tuple[int, Piece]], asked: Asked) -> Iterator[Named]:
         elif piece.kind == "delivered":
             yield "delivered", _delivered(str(piece.source))
         else:
-            first, latest = number << 32, dict[int, int]()
+            first = number << 32
             for batch in _batches(piece):
-                yield from flat.flat(batch, piece.capture, first, asked, latest)
+                yield from flat.flat(batch, piece.capture, first, asked)
                 first += len(batch)
 
 

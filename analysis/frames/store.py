@@ -190,6 +190,11 @@ def _host(capture: str) -> int | None:
     return int(capture) if HOST.fullmatch(capture) and int(capture) < 1 << 63 else None
 
 
+def _in_order(file: Path) -> tuple[Path, int, str]:
+    """Sorts part-2 before part-10, as in their capture."""
+    return file.parent, len(file.name), file.name
+
+
 def pieces(run: Run, ask: Asked) -> list[job.Piece]:
     """What tasks read of the tables of a run."""
     numbers = {name: number for number, name in enumerate(ask.captures)}
@@ -198,7 +203,7 @@ def pieces(run: Run, ask: Asked) -> list[job.Piece]:
         job.Piece(
             "frames", str(file), numbers[unquote(file.parent.name.partition("=")[2])], pq.read_metadata(file).num_rows
         )
-        for file in sorted((place / stored.FRAMES).glob("capture=*/part-*.parquet"))
+        for file in sorted((place / stored.FRAMES).glob("capture=*/part-*.parquet"), key=_in_order)
     ]
     return found + [
         job.Piece(kind, str(file), 0, 0)

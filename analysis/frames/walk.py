@@ -284,10 +284,17 @@ def _gaps(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
 def _steps(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     """Notes on captures whose frames are out of order in time, unless their beacons have shown it."""
     shown = {row["capture"] for row in told["gaps"].to_pylist() if row["back"] > APART / 1e9}
-    for row in _grouped(told["steps"], ["capture"], {"back": "max"}).sort_by("capture").to_pylist():
-        if row["back"] > APART and row["capture"] not in shown:
+    backs: dict[int, int] = {}
+    latest: dict[tuple[int, int], int] = {}
+    for row in told["steps"].sort_by("batch").to_pylist():
+        capture, interface = row["capture"], row["interface"]
+        between = latest.get((capture, interface), row["first"]) - row["first"]
+        backs[capture] = max(backs.get(capture, 0), row["back"], between)
+        latest[capture, interface] = row["last"]
+    for capture, back in sorted(backs.items()):
+        if back > APART and capture not in shown:
             yield (
-                f"the times of {asked.captures[row['capture']]} step back by {row['back'] / 1e9:,.0f} s from a frame "
+                f"the times of {asked.captures[capture]} step back by {back / 1e9:,.0f} s from a frame "
                 "to the next: a stamp is damaged, the clock was set, or captures were appended to each other, so "
                 "`first` and `last` may be off by that much"
             )

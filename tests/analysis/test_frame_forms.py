@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import struct
 import zlib
+from functools import partial
 
 import pytest
 
@@ -288,6 +289,15 @@ def test_a_frame_that_is_out_of_order_in_time_gets_a_note(tmp_path, monkeypatch,
     monkeypatch.setattr(table, "BATCH", batch)
     data = pcap([ethernet(node, hello(node, 1)) for node in (1, 2, 3)])
     (tmp_path / "x.pcap").write_bytes(patched(data, 24, struct.pack("<I", SECOND + late)))
+    assert ("step back by 63 s" in "".join(show.texts(Local(), None, [tmp_path / "x.pcap"], None))) == bool(late)
+
+
+@pytest.mark.parametrize("late", [0, 64])
+def test_a_step_back_between_two_parts_of_a_capture_gets_a_note(tmp_path, monkeypatch, late):
+    data = pcap([ethernet(node, hello(node, 1)) for node in range(1, 13)])
+    monkeypatch.setattr(capture, "parts", partial(capture.parts, split=30))
+    (tmp_path / "x.pcap").write_bytes(patched(data, 24, struct.pack("<I", SECOND + late)))
+    assert len(next(table.batches(*capture.cut([tmp_path / "x.pcap"])[0]))) == 1
     assert ("step back by 63 s" in "".join(show.texts(Local(), None, [tmp_path / "x.pcap"], None))) == bool(late)
 
 
