@@ -25,7 +25,9 @@ def messages(event: Event, attached: Attached | None = None, sessions: Attached 
     those that held its subscriptions meanwhile; what a client publishes begins at its broker.
     """
     ways: list[Step] = [(near, link, "sent") for _, near, _, to in event.of("forwarded") for link in to]
-    ways += [(near, link, "lost") for _, near, link, _ in event.of("event_dropped")]
+    # A sender also gives up what has arrived, if the acknowledgement is missing or may be forged.
+    passed_on = {(_far(link, far), link) for _, far, link, to in event.of("forwarded") if link is not None and to}
+    ways += [(near, link, "lost") for _, near, link, _ in event.of("event_dropped") if (near, link) not in passed_on]
     if attached is None or sessions is None:
         ways += [(node, None, "wanted") for _, node, *_ in event.of("delivered")]
         return count(event.namesake, ways)

@@ -8,7 +8,8 @@ import pandas as pd
 import pytest
 
 from analysis import analyse, overhead
-from analysis.misrouted import count
+from analysis.event import Event
+from analysis.misrouted import count, messages
 from tests.analysis.rundirs import Log
 
 A, B, C, D = "0-1.00000001", "1-2.00000002", "1-3.00000003", "3-4.00000004"
@@ -27,6 +28,15 @@ A, B, C, D = "0-1.00000001", "1-2.00000002", "1-3.00000003", "3-4.00000004"
 )
 def test_misrouted_messages(ways, found):
     assert count(0, ways) == found
+
+
+def test_an_event_that_its_sender_gave_up_but_that_went_on_is_judged_by_where_it_went():
+    told = {
+        "forwarded": [(1.0, 0, None, [A]), (1.1, 1, A, [B, C])],
+        "event_dropped": [(2.0, 0, A, "link_lost")],
+        "delivered": [(1.2, 2, 1, 2, False, 1.0)],
+    }
+    assert messages(Event("0.1.1", told)) == (3, 1)
 
 
 def test_the_cost_of_a_run(spark, tmp_path):
