@@ -93,7 +93,7 @@ class Obstacles(Section):
                 f"hosts get {beyond:,.0f} m beyond the outermost footprints, where the ground counts as open; check "
                 "the origin, and that the map covers their area"
             )
-        elif (beyond := site.unexported(_points(movement))) > EDGE:
+        elif (beyond := site.unexported(*(way.points[:, :2] for way in movement.trajectories))) > EDGE:
             yield (
                 f"hosts get {beyond:,.0f} m beyond the <bounds> of the map, where it lacks obstacles; export all of "
                 "their area"

@@ -25,18 +25,25 @@ _AREAS = """
     highway=services highway=rest_area highway=platform railway=station railway=platform railway=turntable
     railway=roundhouse waterway=riverbank waterway=dock waterway=boatyard waterway=dam natural=water
 """.split()  # even with a linear key
+_USUAL_AREAS = """
+    building:part landcover natural=scrub natural=heath natural=grassland natural=wetland natural=sand natural=beach
+    natural=bare_rock natural=scree natural=glacier leisure=park leisure=garden leisure=pitch leisure=playground
+    leisure=nature_reserve amenity=parking amenity=school man_made=storage_tank man_made=silo
+""".split()  # need not be complete: other closed ways are filled too, but with a note
 
 
 class Feature(NamedTuple):
     """name: for messages, such as "way 17". shapes: polygons and lines of (longitude, latitude); none if `flaw` says
     why, in words that follow "features". hidden: tags that the file also gives it, but that `tags` overrides or
-    lacks."""
+    lacks. id: the member of a GeoJSON feature. closed_way: its polygon is only a way that ends where it starts."""
 
     name: str
     tags: Mapping[str, object]
     shapes: list[shapely.Geometry]
     flaw: str = ""
     hidden: Sequence[tuple[str, object]] = ()
+    id: object = None
+    closed_way: bool = False
 
 
 def on_earth(longitude: float, latitude: float) -> bool:
@@ -61,6 +68,11 @@ def is_filled(tags: Mapping[str, object]) -> bool:
     return any(has(tags, f"area={yes}") for yes in ("yes", "true", "1"))
 
 
+def is_hollow(tags: Mapping[str, object]) -> bool:
+    """Whether it has area=no."""
+    return any(has(tags, f"area={no}") for no in ("no", "n", "false", "f"))
+
+
 def is_area(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something with an inside, however it is drawn."""
     return any(has(tags, tag) for tag in ("building", "landuse", "natural=wood"))
@@ -68,10 +80,15 @@ def is_area(tags: Mapping[str, object]) -> bool:
 
 def is_line(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags describe something without an inside, even if its way is closed."""
-    if has(tags, "area=no"):
+    if is_hollow(tags):
         return True
     linear = any(has(tags, tag) for tag in _LINEAR) and not any(has(tags, tag) for tag in _AREAS)
     return linear and not is_filled(tags) and not is_area(tags)
+
+
+def is_known_area(tags: Mapping[str, object]) -> bool:
+    """Whether OSM tags leave no doubt that a closed way has an inside."""
+    return is_filled(tags) or is_area(tags) or any(has(tags, tag) for tag in (*_AREAS, *_USUAL_AREAS))
 
 
 def is_ground(tags: Mapping[str, object]) -> bool:

@@ -52,7 +52,7 @@ def read(path: Path, unread: Unread) -> Iterator[Feature]:
         every += shapes
         if 0 < len(shapes) < len(parts):
             skip("a point or empty part of a geometry")
-        yield Feature(name, tags, shapes, "" if shapes else NO_SHAPE, hidden)
+        yield Feature(name, tags, shapes, "" if shapes else NO_SHAPE, hidden, item.get("id"))
     if not within_bounds(document.get("bbox"), shapely.get_coordinates(every)):
         unread.add("a bbox that does not hold the features", "the collection")
 

@@ -153,8 +153,9 @@ def _way(name: str, tags: dict[str, str], line: list[Point] | None) -> Feature:
     if line is None:
         return Feature(name, tags, [], _MISSING)
     if len(line) > 3 and line[0] == line[-1] and not is_line(tags):
-        touches = is_area(tags) and len(set(line)) < len(line) - 1
-        return Feature(name, tags, *_polygons([line])) if touches else Feature(name, tags, [shapely.Polygon(line)])
+        if is_area(tags) and len(set(line)) < len(line) - 1:  # it touches itself
+            return Feature(name, tags, *_polygons([line]))
+        return Feature(name, tags, [shapely.Polygon(line)], closed_way=True)
     if is_area(tags):  # cut off by the export
         return Feature(name, tags, [], _OPEN)
     return Feature(name, tags, [shapely.LineString(line)])

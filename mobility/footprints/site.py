@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import math
+import re
 import reprlib
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
@@ -25,6 +27,8 @@ from mobility.footprints.feature import (
     is_area,
     is_filled,
     is_ground,
+    is_hollow,
+    is_known_area,
     is_line,
 )
 from mobility.footprints.shadows import Footprint, Shadows
@@ -42,10 +46,14 @@ _DEGREE = 111_200.0  # m of latitude
 _BY_HAND, _DECIMALS = 100, 4  # so many corners with no more decimals are not written by hand
 _OUTWARD = 0.6  # of the way from a footprint's middle to its bounds; an overlap farther out may be sloppy drawing
 _MOST_PIECES = 16  # of a feature that tiles have cut; joining many more takes long
-_IDS = ("osm_id", "osmid", "@id")
-OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", *_IDS))
+_CELLS, _MOST_STEPS = 500, 1_000_000  # across the hosts' area, and along their ways, to find gaps between exports
+_ID = re.compile(r"(?i)@?id|[fg]id|ogc_fid|objectid|osm_?id|osm_way_id|full_id|gml_id|[gu]uid")  # of one feature
+OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
 _OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys that say nothing of what it encloses
 _REPEATED = "features that repeat an earlier outline count only once"
+_ONLY_WALLS = "closed lines are only walls, and need to be polygons for a depth_loss"
+_NO_DEPTH = "lines have no inside, so these get no depth_loss"
+_NO_EFFECT = "lines have no inside, so these have no effect without a wall_loss"
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
 _MAYBE_NO_WALLS = ("parking=underground", "wall=no", "amenity=shelter", "building=canopy", "building=underground")
 _OFF_THE_GROUND = ("building:levels=0", "building:min_level", "min_height", "building=bridge")
@@ -85,17 +93,31 @@ class Site:
         low, high = shapely.total_bounds([one.shape for one in self.footprints]).reshape(2, 2)
         return float(np.hypot(*(points - points.clip(low, high)).T).max())
 
-    def unexported(self, points: np.ndarray) -> float:
-        """How far (m) the outermost of `points` (k, 2) get from the `bounds`; 0 without any."""
+    def unexported(self, *ways: np.ndarray) -> float:
+        """How far (m) hosts get from the `bounds`; 0 without any. ways: the waypoints (k, 2) of each host."""
         if not self.bounds:
             return 0.0
-        hull = shapely.convex_hull(shapely.linestrings(np.vstack((points, points[:1]))))
-        places, boxes = self.origin.to_degrees(shapely.get_coordinates(hull)), np.array(self.bounds)
+        lines = shapely.MultiLineString([np.vstack((way, way[-1:])) for way in ways])
+        points = shapely.get_coordinates(lines.convex_hull)
+        if len(self.bounds) > 1:  # there may be gaps between them
+            points = np.vstack((points, _along(lines)))
+        places, boxes = self.origin.to_degrees(points), np.array(self.bounds)
         nearest = np.full(len(places), np.inf)
         for low, high in zip(boxes[:, :2], boxes[:, 2:], strict=True):
             north, east = (places - places.clip(low, high)).T
             nearest = np.minimum(nearest, np.hypot(north, east * np.cos(np.radians(places[:, 0]))))
         return float(nearest.max() * _DEGREE)
+
+
+def _along(lines: shapely.MultiLineString) -> np.ndarray:
+    """Points (k, 2) on the lines, at most one in each cell of a grid."""
+    points = shapely.get_coordinates(lines)
+    cell = max(1.0, np.ptp(points, axis=0).max() / _CELLS)
+    parts = shapely.get_parts(lines)
+    legs = shapely.segmentize(parts[shapely.length(parts) > 0], max(cell, lines.length / _MOST_STEPS))
+    points = np.vstack((points, shapely.get_coordinates(legs)))
+    cells = (points - points.min(axis=0)) // cell @ (1, _CELLS + 1)
+    return points[np.unique(cells, return_index=True)[1]]
 
 
 def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, Loss]] = ()) -> Site:
@@ -112,6 +134,7 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     owners: dict[_Key, Feature] = {}
     noted: dict[str, list[str]] = defaultdict(list)
     taken: dict[str, set[str]] = {}  # by a kind's tag, or "" for the default: the losses that features take from it
+    kind_of: dict[str, str] = {}  # by a feature's name, if it takes its depth_loss from a kind
     for feature in features:
         _check_spelling(path, feature)
         built = not from_osm or _built(feature.tags)
@@ -132,20 +155,20 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
             if loss is not None:
                 felt = LOSSES if tag or any(one.solid for one in own.values()) else LOSSES[:1]
                 taken.setdefault(tag, set()).update(set(felt) - feature.tags.keys())
+            if tag and "depth_loss" not in feature.tags:
+                kind_of[feature.name] = tag
             if len(own) < len(shapes) or any(key in found for key in own):
                 remarks.append(_REPEATED)
             found |= own
             owners |= dict.fromkeys(own, feature)
         for remark in remarks:
             noted[remark].append(feature.name)
-    for key, remark in list(_lines(found, owners)):
+    for key, remark in list(_lines(found, owners, kind_of)):
         noted[remark].append(owners[key].name)
         if remark == _REPEATED:
             del found[key]
-    for name in dict.fromkeys(owners[key].name for key in _overlapping(found)):
-        noted["where features overlap, their losses add up"].append(name)
-    for name in _cut_up(found, owners):
-        noted["pieces of one feature that touch have walls between them, unless you join them"].append(name)
+    for name, remark in dict.fromkeys(_doubts_of_areas(found, owners)):
+        noted[remark].append(name)
     notes = [f"{remark}: {_some(names)}" for remark, names in noted.items()] + list(unread.notes())
     if not found:
         details = "".join(f" ({note})" for note in notes)
@@ -155,29 +178,64 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     notes += _rounded(found.values())
     notes += _unused([tag for tag, _ in kinds], features)
     notes += _overridden(kinds, taken)
+    told = {name for remark in (_ONLY_WALLS, _NO_DEPTH, _NO_EFFECT) for name in noted[remark]}
+    notes += _only_lines(kinds, kind_of, told | {owners[key].name for key, one in found.items() if one.solid})
     return Site(_projected(path, list(found.values()), origin), notes, from_osm, taken.get("", ()), origin, bounds)
 
 
-def _lines(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
-    """Remarks on lines that repeat a polygon, as in osmium's exports, or stand for one, as in CAD drawings."""
+def _lines(
+    found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature], of_a_kind: Collection[str]
+) -> Iterator[tuple[_Key, str]]:
+    """Remarks on lines that repeat a polygon, as in osmium's exports, or stand for one, as in CAD drawings.
+
+    of_a_kind: the names of the features whose depth_loss is that of a kind.
+    """
     filled = {(one.shape.exterior.normalize().wkb, *key[1:]): key for key, one in found.items() if one.solid}
     for key, one in found.items():
         tags = owners[key].tags
+        linear = has(tags, "barrier") or is_line(tags)
         if key in filled:
             yield filled[key] if is_line(tags) else key, _REPEATED
-        elif shapely.is_ring(one.shape) and all(key[1:]) and not has(tags, "barrier") and not is_line(tags):
-            yield key, "closed lines are only walls, and need to be polygons for a depth_loss"
-        elif not one.solid and all(key[1:]) and ("depth_loss" in tags or is_ground(tags)):
-            yield key, "lines have no inside, so these get no depth_loss"
+        elif shapely.is_ring(one.shape) and all(key[1:]) and not linear:
+            yield key, _ONLY_WALLS
+        elif not one.solid and all(key[1:]):
+            if "depth_loss" in tags or is_ground(tags) or (owners[key].name in of_a_kind and not linear):
+                yield key, _NO_DEPTH
 
 
-def _overlapping(found: Mapping[_Key, Footprint]) -> Iterator[_Key]:
-    """Buildings that reach well into another, as in merged maps and 3D models, and likewise terrain."""
+def _doubts_of_areas(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[str, str]]:
+    """Names of features, and remarks on their polygons."""
+    for key, one in found.items():
+        if one.solid and one.depth_loss and (remark := _doubt_of_filling(owners[key])):
+            yield owners[key].name, remark
+    for key in _overlapping(found, owners):
+        yield owners[key].name, "where features overlap, their losses add up"
+    for name in _cut_up(found, owners):
+        yield name, "pieces of one feature that touch have walls between them, unless you join them"
+
+
+def _doubt_of_filling(feature: Feature) -> str | None:
+    """A remark if the inside that gets a depth_loss may not belong to the feature. Barriers have their own."""
+    tags = feature.tags
+    meant = "depth_loss" in tags or has(tags, "type=multipolygon") or has(tags, "barrier")
+    if is_hollow(tags) or (is_line(tags) and not meant):
+        return "features with area=no or the tags of a line are filled and get a depth_loss, unless drawn as lines"
+    if feature.closed_way and not meant and not is_known_area(tags):
+        return "closed ways that may be only lines are filled and get a depth_loss, so tag them area=yes or area=no"
+    return None
+
+
+def _is_land(tags: Mapping[str, object]) -> bool:
+    """Whether it is ground on which buildings may well stand."""
+    return (is_ground(tags) or has(tags, "landcover")) and not has(tags, "building") and not has(tags, "building:part")
+
+
+def _overlapping(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[_Key]:
+    """Footprints that reach well into another, as in merged maps and 3D models; but buildings may stand on land."""
     left = MOST_NEAR
-    for terrain in (False, True):
-        keys = [
-            key for key, one in found.items() if one.terrain == terrain and one.shape.area > SLIVER and any(key[1:])
-        ]
+    areas = [key for key, one in found.items() if one.shape.area > SLIVER and any(key[1:])]
+    structures = [key for key in areas if not (found[key].terrain and _is_land(owners[key].tags))]
+    for keys in (structures, [key for key in areas if found[key].terrain]):
         points, whose = _probes([found[key].shape for key in keys])
         probes = shapely.STRtree(points)
         for number, key in enumerate(keys):
@@ -201,17 +259,31 @@ def _probes(shapes: Sequence[shapely.Geometry]) -> tuple[np.ndarray, np.ndarray]
 
 
 def _cut_up(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[str]:
-    """Features whose pieces touch, as where an export is cut into tiles. Pieces with one OSM id are one feature."""
-    pieces: dict[str, list[_Key]] = defaultdict(list)
+    """Features whose pieces touch, as where an export is cut into tiles. Pieces that share an id are one feature."""
+    pieces: dict[tuple[str, str], list[_Key]] = defaultdict(list)
     for key, one in found.items():
         if one.solid and one.wall_loss:
-            tags = owners[key].tags
-            pieces[next((f"id {tags[name]}" for name in _IDS if has(tags, name)), owners[key].name)].append(key)
-    for keys in pieces.values():
-        if 1 < len(keys) <= _MOST_PIECES:
-            shapes = [found[key].shape for key in keys]
-            if shapely.get_num_geometries(shapely.union_all(shapes)) < len(shapes):
-                yield owners[keys[0]].name
+            for identity in _identities(owners[key]):
+                pieces[identity].append(key)
+    for keys in dict.fromkeys(map(tuple, pieces.values())):
+        if len(keys) > 1 and _touch([found[key] for key in keys]):
+            yield owners[keys[0]].name
+
+
+def _identities(feature: Feature) -> set[tuple[str, str]]:
+    """Kinds of id and their values. An export may number its rows, so one id that is shared is enough."""
+    tags = feature.tags
+    ids = {(key, str(tags[key])) for key in tags if _ID.fullmatch(key) and has(tags, key)}
+    return ids | {("", feature.name)} | (set() if feature.id in (None, "") else {("id", str(feature.id))})
+
+
+def _touch(pieces: Sequence[Footprint]) -> bool:
+    """Whether polygons would merge. Of many, only whether two have a wall with the same ends."""
+    if len(pieces) <= _MOST_PIECES:
+        return bool(shapely.get_num_geometries(shapely.union_all([one.shape for one in pieces])) < len(pieces))
+    rings = (map(tuple, ring.tolist()) for one in pieces for ring in one.outlines())
+    walls = [frozenset(ends) for ring in rings for ends in pairwise(ring) if ends[0] != ends[1]]
+    return len(set(walls)) < len(walls)
 
 
 def _doubts_of_kind(tags: Mapping[str, object], kind: str, footprints: Collection[Footprint]) -> Iterator[str]:
@@ -243,7 +315,7 @@ def _doubts(tags: Mapping[str, object], footprints: Collection[Footprint]) -> It
     if open_ground and any(one.depth_loss and one.solid for one in footprints):
         yield "the depth_loss of their kind applies to all the ground within these barriers"
     if any(one.depth_loss and not one.wall_loss and not one.solid for one in footprints):
-        yield "lines have no inside, so these have no effect without a wall_loss"
+        yield _NO_EFFECT
 
 
 def _rounded(footprints: Collection[Footprint]) -> Iterator[str]:
@@ -271,6 +343,14 @@ def _overridden(kinds: Sequence[tuple[str, Loss]], taken: Mapping[str, Collectio
         for key, value in zip(LOSSES, losses, strict=True):
             if value and tag in taken and key not in taken[tag]:
                 yield f"the {key} of the kind {tag} has no effect, because all its features state their own"
+
+
+def _only_lines(kinds: Sequence[tuple[str, Loss]], kind_of: Mapping[str, str], settled: set[str]) -> Iterator[str]:
+    """Notes on kinds whose depth_loss only lines take. settled: features that have an inside, or a note of this."""
+    idle = set(kind_of.values()) - {tag for name, tag in kind_of.items() if name in settled}
+    for tag, (_, depth) in dict(reversed(kinds)).items():
+        if depth and tag in idle:
+            yield f"the depth_loss of the kind {tag} has no effect, because only lines take it; set it to 0"
 
 
 def _features(path: Path, unread: Unread, bounds: list[osm.Bounds]) -> tuple[list[Feature], bool]:

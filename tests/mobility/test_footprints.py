@@ -213,6 +213,7 @@ def test_a_building_that_is_tagged_on_both_relation_and_way_counts_once(tmp_path
 ONE, HUT = 18 + 0.8 * UNIT, feature(building="hut")
 ROW = {"natural": "tree_row"}
 SCRUB_LINE = feature("LineString", square(1)[::-1], natural="scrub")
+IDLE = "only lines take it"
 WOOD = '<tag k="natural" v="wood"/>'
 
 
@@ -233,21 +234,26 @@ WOOD = '<tag k="natural" v="wood"/>'
         ([feature(building="roof")], [("building", (1, 0))], 2, "no walls"),
         ([HUT], [("building", (5, 0)), ("building=hut", (1, 0))], 10, "all features with the tag building=hut"),
         ([feature("MultiLineString", natural="tree_row")], [("natural", (0, 1))], 0, "no inside"),
-        ([feature(barrier="hedge")], [("barrier=hedge", (2, 1))], 4, ""),
-        ([feature(barrier="hedge", area=495.6)], [("barrier=hedge", (2, 1))], 4, ""),
-        ([feature(barrier="hedge", area="ja")], [("barrier=hedge", (2, 1))], 4, 'ignored the tag "area"'),
+        ([feature(barrier="hedge")], [("barrier=hedge", (2, 1))], 4, IDLE),
+        ([feature(barrier="hedge", area=495.6)], [("barrier=hedge", (2, 1))], 4, IDLE),
+        ([feature(barrier="hedge", area="ja")], [("barrier=hedge", (2, 1))], 4, f'ignored the tag "area"|{IDLE}'),
         ([feature(barrier="hedge", area="yes")], [("barrier=hedge", (2, 1))], 4 + 2 * UNIT, ""),
         ([feature(code=1.0)], [("code=1", (1, 0))], 2, ""),
         ([feature(building="yes", material="steel; glass")], [("material=glass", (1, 0))], 2, ""),
         ([SCRUB_LINE, feature(natural="scrub")], [("natural", (2, 1))], 4 + 2 * UNIT, "only once: feature 1"),
         ([feature(natural="scrub"), SCRUB_LINE], [("natural", (2, 1))], 4 + 2 * UNIT, "only once: feature 2"),
-        ([feature("LineString", square(1), **ROW), feature(**ROW)], [("natural", (2, 1))], 4, "only once: feature 2"),
+        (
+            [feature("LineString", square(1), **ROW), feature(**ROW)],
+            [("natural", (2, 1))],
+            4,
+            f"only once: feature 2|{IDLE}",
+        ),
         ([SCRUB_LINE], [("natural", (2, 1))], 4, "closed lines are only walls"),
         ([feature("LineString", square(1)[1:], natural="scrub")], [("natural", (2, 1))], 4, "get no depth_loss"),
-        ([feature("LineString", square(1)[1:], **ROW)], [("natural", (2, 1))], 4, ""),
+        ([feature("LineString", square(1)[1:], **ROW)], [("natural", (2, 1))], 4, IDLE),
         ([feature("LineString", square(1), barrier="hedge", area="yes")], [("barrier", (2, 1))], 4, "no depth_loss"),
         ([feature("LineString", square(1))], [], 18, "closed lines are only walls"),
-        ([feature(barrier="wall", material="concrete")], [("material=concrete", (2, 1))], 4, ""),
+        ([feature(barrier="wall", material="concrete")], [("material=concrete", (2, 1))], 4, IDLE),
         ([feature(barrier="wall", name="north")], [("name=north", (2, 1))], 4 + 2 * UNIT, "within these barriers"),
         ([feature(barrier="fence", natural="wood")], [("natural", (2, 1))], 4 + 2 * UNIT, ""),
         ([feature(wall_loss=1, depth_loss=0, wall_loss_source="survey")], [], 2, ""),
@@ -256,7 +262,7 @@ WOOD = '<tag k="natural" v="wood"/>'
 def test_misleading_maps_are_read_as_meant_or_noted(tmp_path, items, kinds, expected, note):
     found = read(tmp_path, collection(*items), kinds)
     assert across(found) == pytest.approx(expected)
-    assert [note in told for told in found.notes] == ([True] if note else [])
+    assert all(one in told for one, told in zip(note.split("|") if note else [], found.notes, strict=True))
 
 
 def test_a_wood_on_both_relation_and_way_counts_once_and_other_relations_are_noted(tmp_path):
@@ -270,7 +276,8 @@ def test_a_wood_on_both_relation_and_way_counts_once_and_other_relations_are_not
 def test_a_closed_row_of_trees_has_no_inside(tmp_path, more, expected):
     trees = way(1, [10, 11, 12, 13, 10], '<tag k="natural" v="tree_row"/>' + more)
     found = read(tmp_path, osm(trees), [("natural", (2, 1))])
-    assert across(found) == pytest.approx(expected) and not found.notes
+    assert across(found) == pytest.approx(expected)
+    assert [IDLE in told for told in found.notes] == ([] if more else [True])
 
 
 def test_the_houses_of_a_real_village_have_their_geodesic_areas():

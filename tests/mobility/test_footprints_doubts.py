@@ -1,0 +1,96 @@
+"""Where a map leaves open what has an inside, or what belongs together, a note says how it was read."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+from tests.mobility.test_footprints import HOUSE, HUT, collection, feature, osm, read, relation, square, way, yard
+
+RING, BOTH = [10, 11, 12, 13, 10], (1.0, 1.0)
+
+
+def xml(*tags):
+    return "".join('<tag k="{}" v="{}"/>'.format(*tag.split("=")) for tag in tags)
+
+
+def told(found, words):
+    return any(words in note for note in found.notes)
+
+
+@pytest.mark.parametrize("tag", ["landcover=trees", "man_made=storage_tank", "unheard=of"])
+def test_an_open_way_of_any_kind_is_noted(tmp_path, tag):
+    text = osm(way(1, RING[:-1], xml(tag)), way(2, [30, 31, 32, 33, 30], xml(tag, "area=yes")))
+    assert read(tmp_path, text, [(tag, BOTH)]).notes == ["lines have no inside, so these get no depth_loss: way 1"]
+    assert not read(tmp_path, text, [(tag, (1, 0))]).notes
+
+
+@pytest.mark.parametrize("tag", ["barrier=hedge", "natural=tree_row"])
+def test_the_depth_loss_of_a_kind_of_lines_is_noted(tmp_path, tag):
+    line, area = way(1, RING, xml(tag)), way(2, [30, 31, 32, 33, 30], xml(tag, "area=yes"))
+    assert told(read(tmp_path, osm(line), [(tag, BOTH)]), f"the depth_loss of the kind {tag} has no effect")
+    assert not read(tmp_path, osm(line), [(tag, (1, 0))]).notes
+    assert not read(tmp_path, osm(line, area), [(tag, BOTH)]).notes
+
+
+@pytest.mark.parametrize(
+    "tag",
+    "historic=citywalls wall=noise_barrier embankment=yes power=cable natural=gully man_made=breakwater "
+    "leisure=track unheard=of".split(),
+)
+def test_a_closed_way_that_is_filled_on_a_guess_is_noted(tmp_path, tag):
+    assert told(read(tmp_path, osm(way(1, RING, xml(tag))), [(tag, BOTH)]), "tag them area=yes or area=no: way 1")
+    assert not read(tmp_path, osm(way(1, RING, xml(tag))), [(tag, (1, 0))]).notes
+    for declared in (way(1, RING, xml(tag, "area=yes")), way(1, RING) + relation(1, 1).replace(HOUSE, xml(tag))):
+        assert not read(tmp_path, osm(declared), [(tag, BOTH)]).notes
+
+
+@pytest.mark.parametrize("tag", ["natural=scrub", "natural=water", "leisure=park", "landuse=forest"])
+def test_usual_areas_get_no_note(tmp_path, tag):
+    assert not read(tmp_path, osm(way(1, RING, xml(tag))), [(tag, BOTH)]).notes
+
+
+@pytest.mark.parametrize(
+    ("tags", "noted"),
+    [
+        ({"natural": "scrub", "area": "no"}, True),
+        ({"natural": "scrub", "area": False}, True),
+        ({"building": "yes", "area": "no"}, True),
+        ({"natural": "tree_row"}, True),
+        ({"natural": "tree_row", "area": "yes"}, False),
+        ({"natural": "scrub", "area": 0}, False),
+    ],
+)
+def test_a_polygon_whose_tags_deny_its_inside_is_noted(tmp_path, tags, noted):
+    assert told(read(tmp_path, collection(feature(**tags)), [("natural", BOTH)]), "unless drawn as lines") == noted
+
+
+@pytest.mark.parametrize("count", [2, 20])
+@pytest.mark.parametrize("key", [None, "id", "osm_way_id", "OBJECTID"])
+def test_pieces_that_share_any_id_are_noted(tmp_path, key, count):
+    def noted(ids):
+        pieces = [yard(k, k + 1, building="yes", fid=k + 1, **({key: id} if key else {})) for k, id in enumerate(ids)]
+        text = collection(*(one if key else one | {"id": id} for one, id in zip(pieces, ids)))
+        return told(read(tmp_path, text), "pieces of one feature")
+
+    assert noted([7] * count) and not noted(range(1, count + 1))
+
+
+def test_hosts_between_two_exports_are_beyond_both(tmp_path):
+    bounds = (f'<bounds minlat="-1" maxlat="1" minlon="{at}" maxlon="{at + 0.002}"/>' for at in (-0.001, 0.009))
+    found = read(tmp_path, osm(*bounds, way(1, RING, HOUSE)))
+    west, middle, east = np.array([[[0.0, 0]], [[556.6, 0]], [[1113.2, 0]]])
+    assert found.unexported(west, east) == 0
+    assert found.unexported(west, middle, east) == pytest.approx(445, abs=1)
+    assert found.unexported(np.vstack((west, west, east))) == pytest.approx(445, abs=3)  # on its way
+
+
+@pytest.mark.parametrize("tag", ["building:part=yes", "building=roof", "man_made=storage_tank"])
+def test_a_structure_that_overlaps_a_building_is_noted(tmp_path, tag):
+    part = feature("Polygon", [square(0.8)], **dict([tag.split("=")]))
+    assert told(read(tmp_path, collection(HUT, part), [(tag, BOTH)]), "overlap")
+
+
+@pytest.mark.parametrize("key", ["landuse", "landcover", "leisure"])
+def test_a_building_may_stand_on_land(tmp_path, key):
+    assert not read(tmp_path, collection(HUT, feature("Polygon", [square(9)], **{key: "x"})), [(key, BOTH)]).notes
