@@ -21,6 +21,8 @@ from mobility.footprints.feature import (
     Feature,
     is_area,
     is_ground,
+    is_hollow,
+    is_known_area,
     is_line,
     on_earth,
 )
@@ -132,7 +134,8 @@ def _tags_of_outline(relation: _Item, outline: list[_Item]) -> dict[str, str]:
     """The tags of an area that stand only on the outer ways of its relation, as was usual until 2017."""
     tagged = [way.tags for way in outline if way.tags]
     same = tagged and all(tags == tagged[0] for tags in tagged)
-    return tagged[0] if same and relation.tags.keys() <= _BARE and is_ground(tagged[0]) else {}
+    area = same and (is_ground(tagged[0]) or is_known_area(tagged[0]))
+    return tagged[0] if area and relation.tags.keys() <= _BARE else {}
 
 
 def _alike(way: _Item, relation: _Item) -> bool:
@@ -156,7 +159,7 @@ def _way(name: str, tags: dict[str, str], line: list[Point] | None) -> Feature:
         if is_area(tags) and len(set(line)) < len(line) - 1:  # it touches itself
             return Feature(name, tags, *_polygons([line]))
         return Feature(name, tags, [shapely.Polygon(line)], closed_way=True)
-    if is_area(tags):  # cut off by the export
+    if is_area(tags) and not is_hollow(tags):  # cut off by the export
         return Feature(name, tags, [], _OPEN)
     return Feature(name, tags, [shapely.LineString(line)])
 

@@ -50,6 +50,7 @@ _CELLS, _MOST_STEPS = 500, 1_000_000  # across the hosts' area, and along their 
 _ID = re.compile(r"(?i)@?id|[fg]id|ogc_fid|objectid|osm_?id|osm_way_id|full_id|gml_id|[gu]uid")  # of one feature
 OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
 _OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys that say nothing of what it encloses
+_OF_LAND = ("landuse", "landcover", "natural", "leisure", "amenity")
 _REPEATED = "features that repeat an earlier outline count only once"
 _ONLY_WALLS = "closed lines are only walls, and need to be polygons for a depth_loss"
 _NO_DEPTH = "lines have no inside, so these get no depth_loss"
@@ -208,8 +209,8 @@ def _doubts_of_areas(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feat
     for key, one in found.items():
         if one.solid and one.depth_loss and (remark := _doubt_of_filling(owners[key])):
             yield owners[key].name, remark
-    for key in _overlapping(found, owners):
-        yield owners[key].name, "where features overlap, their losses add up"
+    for key, remark in _overlapping(found, owners):
+        yield owners[key].name, remark
     for name in _cut_up(found, owners):
         yield name, "pieces of one feature that touch have walls between them, unless you join them"
 
@@ -227,10 +228,10 @@ def _doubt_of_filling(feature: Feature) -> str | None:
 
 def _is_land(tags: Mapping[str, object]) -> bool:
     """Whether it is ground on which buildings may well stand."""
-    return (is_ground(tags) or has(tags, "landcover")) and not has(tags, "building") and not has(tags, "building:part")
+    return any(has(tags, key) for key in _OF_LAND) and not has(tags, "building") and not has(tags, "building:part")
 
 
-def _overlapping(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[_Key]:
+def _overlapping(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
     """Footprints that reach well into another, as in merged maps and 3D models; but buildings may stand on land."""
     left = MOST_NEAR
     areas = [key for key, one in found.items() if one.shape.area > SLIVER and any(key[1:])]
@@ -241,11 +242,12 @@ def _overlapping(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]
         for number, key in enumerate(keys):
             near = probes.query(shape := found[key].shape)
             if (left := left - len(near)) < 0:
+                yield key, "the map is too crowded to look for all overlaps, whose losses add up, so the search ends at"
                 return
             if len(near := near[whose[near] != number]):
                 shapely.prepare(shape)
                 if shapely.contains(shape, points[near]).any():
-                    yield key
+                    yield key, "where features overlap, their losses add up"
 
 
 def _probes(shapes: Sequence[shapely.Geometry]) -> tuple[np.ndarray, np.ndarray]:
@@ -384,7 +386,7 @@ def _shapes(feature: Feature, kind: str) -> list[shapely.Geometry]:
     as_barrier = not kind or (kind.partition("=")[0] in _OF_A_BARRIER and not is_filled(tags))
     if as_barrier and has(tags, "barrier") and not has(tags, "building") and "depth_loss" not in tags:
         return [line for shape in feature.shapes for line in list(shapely.get_rings(shape)) or [shape]]
-    if is_area(tags):
+    if is_area(tags) and not is_hollow(tags):
         return [
             shapely.Polygon(shape.coords) if shapely.is_ring(shape) and shape.length else shape
             for shape in feature.shapes

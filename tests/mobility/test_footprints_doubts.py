@@ -5,6 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
+from mobility.footprints import site
 from tests.mobility.test_footprints import HOUSE, HUT, collection, feature, osm, read, relation, square, way, yard
 
 RING, BOTH = [10, 11, 12, 13, 10], (1.0, 1.0)
@@ -87,10 +88,29 @@ def test_hosts_between_two_exports_are_beyond_both(tmp_path):
 
 @pytest.mark.parametrize("tag", ["building:part=yes", "building=roof", "man_made=storage_tank"])
 def test_a_structure_that_overlaps_a_building_is_noted(tmp_path, tag):
-    part = feature("Polygon", [square(0.8)], **dict([tag.split("=")]))
+    part = feature("Polygon", [square(0.8)], area="yes", **dict([tag.split("=")]))
     assert told(read(tmp_path, collection(HUT, part), [(tag, BOTH)]), "overlap")
 
 
 @pytest.mark.parametrize("key", ["landuse", "landcover", "leisure"])
 def test_a_building_may_stand_on_land(tmp_path, key):
     assert not read(tmp_path, collection(HUT, feature("Polygon", [square(9)], **{key: "x"})), [(key, BOTH)]).notes
+
+
+def test_a_search_for_overlaps_that_gives_up_says_so(tmp_path, monkeypatch):
+    monkeypatch.setattr(site, "MOST_NEAR", 1)
+    assert told(read(tmp_path, collection(HUT, feature("Polygon", [square(2)], building="yes"))), "too crowded")
+
+
+@pytest.mark.parametrize("tag", ["landcover=trees", "building:part=yes"])
+def test_an_area_that_is_tagged_on_its_outer_way_keeps_its_hole(tmp_path, tag):
+    text = osm(way(1, [30, 31, 32, 33, 30], xml(tag)), way(2, RING), relation(1, 1, 2).replace(HOUSE, ""))
+    found = read(tmp_path, text, [(tag, BOTH)])
+    assert [len(one.shape.interiors) for one in found.footprints] == [1] and not found.notes
+
+
+def test_a_closed_line_with_area_no_stays_a_line(tmp_path):
+    drawn = collection(feature("LineString", square(1), natural="wood", area="no"))
+    for text in (drawn, osm(way(1, RING, xml("natural=wood", "area=no")))):
+        found = read(tmp_path, text, [("natural", BOTH)])
+        assert not found.footprints[0].solid and told(found, "get no depth_loss")

@@ -161,6 +161,14 @@ def test_sumos_own_csv_has_persons_and_containers_among_the_vehicles(read):
     assert not read(head + "0;8;400;50;DEFAULT_VEHTYPE;;ab\n").notes  # as with --mesosim
 
 
+@pytest.mark.parametrize(("column", "cell"), [("", ""), (";vehicle_lane", ";"), (";vehicle_type", ";parcel")])
+def test_a_csv_with_few_attributes_may_hide_containers(read, tmp_path, column, cell):
+    movement = read(f"{CSV.strip()}{column}\n0;k;400;50{cell}\n1;k;401;50{cell}\n")
+    assert noted(movement, "may be of persons or containers")
+    mobility.write(movement, tmp_path / "own.fcd.csv")
+    assert not mobility.read(tmp_path / "own.fcd.csv").notes
+
+
 def test_degrees_are_never_guessed(read):
     with pytest.raises(TraceError, match="use coordinates"):
         read(fcd(car(7)))

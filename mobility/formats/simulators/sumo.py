@@ -34,7 +34,10 @@ _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
 _TRUTHS = dict.fromkeys("true 1 yes on x t".split(), True) | dict.fromkeys("false 0 no off - f".split(), False)
 _SHARED_IDS = 'some vehicles and persons share an id: the one that appears later is named like "person:ID"'
 _TYPES = {"DEFAULT_VEHTYPE": "vehicle", "DEFAULT_PEDTYPE": "person", "DEFAULT_CONTAINERTYPE": "container"}
-_LANELESS = "rows without a lane are read as vehicles, but may be of persons or containers; SUMO's XML tells them apart"
+_LANELESS = (
+    "rows without a lane or a default type are read as vehicles, but may be of persons or containers; SUMO's XML tells "
+    "them apart"
+)
 # what is read of a vehicle or person, and what SUMO adds about its motion and its place on the road
 _FIELDS = (
     "id x y z angle type speed pos lane edge slope signals acceleration accelerationLat distance odometer posLat "
@@ -142,7 +145,9 @@ def _kind(row: dict[str, str], kind: str, notes: list[str]) -> str:
     """SUMO's own CSV has persons and containers in the columns of vehicles. Only default types tell them apart."""
     if own := _TYPES.get(row.get(f"{kind}_type", "")):
         return own
-    if kind == "vehicle" and row.get("vehicle_edge") and not row.get("vehicle_lane") and _LANELESS not in notes:
+    # without a column of edges or of persons, nothing speaks for a vehicle that has no lane
+    doubtful = row.get("vehicle_edge", "person_id" not in row) and not row.get("vehicle_lane")
+    if kind == "vehicle" and row["vehicle_id"] and doubtful and _LANELESS not in notes:
         notes.append(_LANELESS)
     return kind
 
@@ -250,11 +255,11 @@ def _write_xml(movement: Movement, target: Target) -> Files:
 
 
 def _write_csv(movement: Movement, target: Target) -> Files:
-    rows = [_HEADER + (";vehicle_z" if movement.dimensions == 3 else "")]
+    rows = [_HEADER + (";vehicle_z" if movement.dimensions == 3 else "") + ";vehicle_type"]
     for time, places in sampled(movement, target):
-        rows += [";".join(map(str, (time, name, *point))) for name, point in places]
+        rows += [";".join(map(str, (time, name, *point, "DEFAULT_VEHTYPE"))) for name, point in places]
         if not places:
-            rows.append(f"{time};" + ";" * movement.dimensions)
+            rows.append(f"{time};;" + ";" * movement.dimensions)
     return {target.path: "\n".join(rows) + "\n"}
 
 
