@@ -4,7 +4,7 @@ A Unix stream socket with the lines of `node.lines`. Every connection is one cli
 Programs are not trusted: connections, line lengths and queues for slow readers are bounded, and a program that is
 refused gets the reason. A bad line is answered with an error. When a connection ends, its subscriptions end too, a few
 at a time so that the node keeps running meanwhile. Requests take turns with the node's other work, however many
-connections bring them.
+connections bring them. With a disk budget, the records that they cause have a rate (`node.shell.ration`).
 """
 
 from __future__ import annotations
@@ -29,13 +29,15 @@ from node.clients import ClientError
 from node.config import NodeConfig
 from node.event import id_of
 from node.filters import Filter, FilterError, parse
-from node.filters.language import Attributes, check_attributes
+from node.filters.language import Attributes, attributes_as_record, check_attributes
 from node.ids import LinkId, Peer
 from node.roaming.device import Device
 from node.routing import flooding
+from node.shell.kinds import PUBLISHING, RECORDS_OF
 from node.shell.locks import Held, Lock
 from node.shell.logs import Records
 from node.shell.radio import TURN
+from node.shell.ration import FRAME, Ration
 from node.signatures import SIGNATURE_BYTES
 
 MAX_CONNECTIONS = 128
@@ -56,6 +58,13 @@ T = TypeVar("T")
 
 class ControlError(Exception):
     """The control socket cannot be created; the text says why and what to do."""
+
+
+class _Unpaid(Exception):
+    """A publication must wait until the ration has so many bytes for its record."""
+
+    def __init__(self, ration: Ration, size: int) -> None:
+        self.ration, self.size = ration, size
 
 
 class _Turn:
@@ -185,6 +194,7 @@ class _Connection:
         self._broker = control.broker
         self._tick = control.tick
         self._records = control.records
+        self._ration = None if control.records is None else control.records.ration
         self._out: deque[bytes | int] = deque()  # lines, and between them how many events were lost there
         self._waiting = 0  # bytes in _out
         self._lost = 0  # events, since the connection began
@@ -270,7 +280,7 @@ class _Connection:
 
     async def _answer(self, raw: bytes) -> dict[str, Any]:
         try:
-            request, done = await self._control.turn.take(lambda: (read := _request(raw), self._do(read)))
+            request, done = await self._carry_out(raw)
             if request["do"] == "publish":
                 done |= await self._kept(done["event"], request.get("synced", False))
             elif request["do"] == "settle" and not self._left:
@@ -279,10 +289,24 @@ class _Connection:
             return {"ok": False, "error": str(error)}
         return {"ok": True, **done}
 
-    def _do(self, request: dict[str, Any]) -> dict[str, Any]:
+    async def _carry_out(self, raw: bytes) -> tuple[dict[str, Any], dict[str, Any]]:
+        """The request, and what `_do` says. A program that has left does not wait, or its backlog would hold the
+        connection for long."""
+        try:
+            return await self._control.turn.take(lambda: (read := _request(raw), self._do(read)))
+        except _Unpaid as unpaid:
+            ration, size = unpaid.ration, unpaid.size
+        refusal = self._over_ration(PUBLISHING, ration.publication_rate)
+        if self._left or not await ration.earn(size):
+            raise ClientError(refusal)
+        return await self._control.turn.take(lambda: (read := _request(raw), self._do(read, paid=True)))
+
+    def _do(self, request: dict[str, Any], paid: bool = False) -> dict[str, Any]:
         """One request as one input of the broker; what the answer says besides ok."""
         what = request["do"]
         if what == "subscribe":
+            if request["filter"] not in self._filters:
+                self._check_ration(request["filter"], constraints=True)
             self._tick()
             wanted = self._broker.subscribe(self._name, request["filter"])
             self._filters[wanted] = None
@@ -292,6 +316,8 @@ class _Connection:
             self._broker.unsubscribe(self._name, request["filter"])
             return {"held": self._filters.pop(request["filter"], "") is None}
         if what == "advertise":
+            if request["filter"] not in self._broker.clients.advertising.of(self._name):
+                self._check_ration(request["filter"], constraints=False)
             self._tick()
             self._broker.advertise(self._name, request["filter"])
             return {"routed": self._broker.config.advertisements == "on"}
@@ -305,8 +331,27 @@ class _Connection:
         _refuse_oversized(self._broker.config, self._broker.me, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.kept):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
+        if self._ration is not None and not paid:
+            size = FRAME + len(lines.encode({"": attributes_as_record(cast(Attributes, attributes))}))
+            if not self._ration.take(size):
+                raise _Unpaid(self._ration, size)
         self._tick()
         return {"event": str(self._broker.publish(self._name, attributes, payload))}
+
+    def _check_ration(self, new: Filter, constraints: bool) -> None:
+        """Raises ClientError if the disk budget has no room for the filter's record, with or without constraints."""
+        if self._ration is None:
+            return
+        size = FRAME + len(lines.encode({str(new): new.as_record() if constraints else []}))
+        self._tick()
+        if lack := self._ration.lacks(size, self._broker.env.now()):
+            raise ClientError(self._over_ration(RECORDS_OF + lack[0], lack[1]))
+
+    def _over_ration(self, what: str, limit: int) -> str:
+        """Record it, and return the sentence for the program."""
+        self._tick()
+        self._broker.env.record("refused", what=what, limit=limit)
+        return f"{what}: the node's disk budget allows all programs together {limit}; use fewer, or raise its `disk`"
 
     async def _kept(self, event: str, synced: bool) -> dict[str, Any]:
         """The publication's record is written when this returns, and with `synced` on the disk; what the answer says

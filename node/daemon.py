@@ -31,6 +31,7 @@ from node.schema.config import shared
 from node.settings import MEGABYTE, Settings
 from node.shell import DaemonError, garbage, keyfile, roster, say
 from node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
+from node.shell.kinds import PUBLISHING
 from node.shell.locks import Held, Lock
 from node.shell.logs import FieldRecords, Journal, Records
 from node.shell.radio import TURN, Radio
@@ -270,6 +271,8 @@ class Port:
             say("the node has reached its datagram limit for this life and is now silent; start the node again")
         elif kind == "refused" and fields["what"].endswith(TOO_LARGE):
             self._say_once(f"an event is too large for a flood ({fields['limit']} bytes), so no other node gets it")
+        elif kind == "refused" and fields["what"] == PUBLISHING:
+            self._say_once("programs publish too fast for the disk budget, so they wait; publish less, or raise disk")
         elif kind == "event_dropped" and fields["reason"] == "overflow":
             self._say_once("a link's queue is full, so events are lost; publish less, or raise node.channel_queue")
 

@@ -50,6 +50,7 @@ NODE_EDGES = {
     *(f"node/shell/{name}.py" for name in ("epoch", "interface", "keyfile", "logs", "thinning", "radio", "signals")),
     "node/shell/garbage.py",
     "node/shell/outcomes.py",
+    "node/shell/ration.py",
     "node/shell/room.py",
     "node/shell/roster.py",
 }

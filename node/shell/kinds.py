@@ -21,7 +21,9 @@ OF_THE_SHELL = {
 }
 # ... and so do `refused` of what begins with these
 CROWDED = "datagrams waiting for their turn"
-OF_THE_SOCKET = ("control connections", "events waiting for client", CROWDED)
+RECORDS_OF = "bytes of records of "
+PUBLISHING = RECORDS_OF + "publications, a second"
+OF_THE_SOCKET = ("control connections", "events waiting for client", CROWDED, RECORDS_OF)
 
 
 def of_the_shell(record: Mapping[str, object]) -> bool:

@@ -31,6 +31,7 @@ from node.ids import NodeId
 from node.journal import open_journal
 from node.shell import DaemonError, say, thinning
 from node.shell.rates import PROVOKED, Rates
+from node.shell.ration import Ration
 from node.shell.thinning import Kept, first_number, give_way, join, thin
 
 PIECES = 8  # in a budget, the one being written included
@@ -55,6 +56,7 @@ ENDS = {
     "link_lost": "link_gained",
     "neighbor_down": "neighbor_up",
 }
+RATIONED = ("subscribed", "advertised")
 
 
 def pieces(path: Path) -> list[Path]:
@@ -76,6 +78,10 @@ def distinct_pieces(path: Path) -> dict[Path, range]:
 
 def _escaped(name: str) -> str:
     return "".join(f"[{c}]" if c in "*?[" else c for c in name)
+
+
+def _bytes(line: str) -> int:
+    return len(line.encode("utf-8", "replace"))
 
 
 def rotate(path: Path) -> Path:
@@ -122,6 +128,7 @@ class Records:
         self.lost = 0
         self._written = 0  # bytes, ever
         self.kept = path is not None  # whether there is a file at all
+        self.ration: Ration | None = None  # of local programs, if there is a budget
         self._node = node
         self._waiting: list[str] = []
         self._file: FileIO | None = None
@@ -246,6 +253,7 @@ class FieldRecords(Records):
         self._sync = self._file is not None and self._path.is_file()  # until it fails
         self._slow = False
         self._rates = Rates()
+        self.ration = Ration(budget) if budget is not None and self.kept else None
         self._thinned: dict[Path, Kept] = {}
         self._room: Generator[None, None, None] | None = None  # being made
         self._paced = 0  # `_written` at the last step of that
@@ -270,11 +278,15 @@ class FieldRecords(Records):
             return
         if kind in ENDS:
             began = ENDS[kind]
-            self._standing.pop((began, *(fields[name] for name in STANDING[began])), None)
+            line = self._standing.pop((began, *(fields[name] for name in STANDING[began])), "")
+            if self.ration is not None and began in RATIONED:
+                self.ration.end(_bytes(line))
         elif kind in STANDING:
             key = kind, *(fields[name] for name in STANDING[kind])
             self._standing.pop(key, None)
             self._standing[key] = self._waiting[-1]
+            if self.ration is not None and kind in RATIONED:
+                self.ration.begin(_bytes(self._waiting[-1]), t)
 
     def flush(self) -> bool:
         lines, self._waiting = self._waiting, []
