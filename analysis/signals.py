@@ -224,7 +224,7 @@ def heard(receiver: int, path: Path, began: float) -> Read:
     seen: Counter[bytes] = Counter()  # headers of datagrams that it received, without the radio's retries
     damaged = timeless = furthest = 0  # `furthest`: how many of NEEDS the best frame met
     for packet in capture.packets(capture.parts(path, sys.maxsize)[0]):
-        damaged += packet.fault is not None
+        damaged += packet.fault not in (None, capture.FILTERED)
         if packet.link != layers.RADIOTAP:
             continue
         found = layers.read(packet.link, packet.length or 0, packet.data)

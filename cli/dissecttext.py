@@ -34,7 +34,7 @@ def lines(path: Path) -> Iterator[str]:
             raise ValueError(
                 f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing"
             )
-        if fault.startswith(("dropped:", capture.UNKNOWN)):
+        if fault.startswith(("dropped:", capture.FILTERED, capture.UNKNOWN)):
             yield f"({fault})"
         elif packet.link is None:
             raise ValueError(f"{path}: damaged here, and the rest is missing; `roamcast frames` reads past damage")

@@ -50,6 +50,7 @@ OTHER_BLOCKS = {4, 5, 7, 8, 9, 10, 11, 0xBAD, 0x40000BAD, *range(0x201, 0x20A)} 
 _BLOCKS = {SECTION, INTERFACE, OLD_PACKET, SIMPLE, PACKET, *OTHER_BLOCKS}
 GARBLED = "block: says that the frame was received with errors"
 UNKNOWN = "block: of the unknown type"
+FILTERED = "filtered: an interface kept only the frames that passed a capture filter"
 LATEST = 2**63 - 1  # ns since 1970
 
 
@@ -373,7 +374,7 @@ class _Reader:
         if kind in (PACKET, OLD_PACKET, SIMPLE):
             return _packet(self._part, data, at, kind, size, offset)
         if kind == STATISTICS:
-            counts, damaged = options.read(data, at + 20, at + size - 4, self._part.order, options.OF_STATISTICS)
+            counts, damaged, _ = options.read(data, at + 20, at + size - 4, self._part.order, options.OF_STATISTICS)
             if damaged:
                 return Packet(offset, size, None, None, None, b"", "block: statistics have damaged options")
             if dropped := sum(counts.values()):
@@ -392,8 +393,12 @@ def _flaw(part: Part, data: bytes, at: int, kind: int, size: int) -> str | None:
         return f"block: begins a section of the unknown version {version}, which is read as version 1"
     if kind == INTERFACE and size < 20:
         return "block: an interface description is too short"
-    if kind == INTERFACE and options.read(data, at + 16, at + size - 4, part.order, options.OF_INTERFACE).damaged:
-        return "block: an interface has damaged options, so the times of its packets may be wrong"
+    if kind == INTERFACE:
+        told = options.read(data, at + 16, at + size - 4, part.order, options.OF_INTERFACE)
+        if told.damaged:
+            return "block: an interface has damaged options, so the times of its packets may be wrong"
+        if told.others.get(options.FILTER, b"").strip(b"\0 "):
+            return FILTERED
     if kind in OTHER_BLOCKS and size >= 32:
         face, kept, length = struct.unpack_from(part.order + "I8xII", data, at + 8)
         if face < len(part.interfaces) and 0 < kept <= min(length, size - 32) and length <= LARGEST:
@@ -486,7 +491,7 @@ def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int)
         fault = f"block: says that {kept} bytes of {length} were kept"
     flags = dropped = 0
     if kind != SIMPLE and size - room - kept >= 4:
-        told, damaged = options.read(data, start + kept + -kept % 4, at + size - 4, part.order, options.OF_PACKET)
+        told, damaged, _ = options.read(data, start + kept + -kept % 4, at + size - 4, part.order, options.OF_PACKET)
         flags, dropped = told.get(options.FLAGS, 0), told.get(options.DROPPED, 0)
         if damaged:
             fault = fault or "block: a packet has damaged options, which may hide errors or missed packets"

@@ -27,7 +27,7 @@ from analysis.frames.senders import APART
 from analysis.run import some
 
 HOST = re.compile("0|[1-9][0-9]*")  # a capture so named is of that host of the run; 03 is a sniffer's
-UNSEEN = {"cut", "dropped", "unread"}  # words of `malformed` for frames that were sound on the air
+UNSEEN = {"cut", "dropped", "filtered", "unread"}  # words of `malformed` for frames that were sound on the air
 # Messages that may hold events, which are not read.
 HIDING = {"FRAGMENT": "large events", "PART": "large events", "HANDED": "the handoffs of roaming clients"}
 FEW = 10  # datagrams with a late stamp that say nothing of a clock: somebody may have replayed them

@@ -211,3 +211,12 @@ def test_a_path_that_means_one_file_here_and_another_beside_the_scenario_is_refu
     assert run._overrides(arguments(run, f"x.toml --set {value}"))
     with pytest.raises(UserError, match="both in the current folder and next to the scenario"):
         run._overrides(arguments(run, f"old/x.toml --set {value}"))
+
+
+@pytest.mark.parametrize("wanted", [b"ether broadcast", b""])
+def test_a_capture_filter_is_listed(wanted):
+    option = struct.pack("<HHx", 11, 1 + len(wanted)) + wanted + bytes(-(1 + len(wanted)) % 4)
+    blocks = block(1, struct.pack("<II", layers.IEEE802_11, 0) + option) + packet(first=1)
+    assert [row["malformed"] for row in rows(blocks)] == [*[capture.FILTERED] * bool(wanted), None]
+    assert len(list(dissecttext.lines(pcapng(blocks)))) == 1 + bool(wanted)
+    assert not signals.heard(0, pcapng(blocks), 0.0).damaged

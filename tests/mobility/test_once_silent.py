@@ -185,3 +185,34 @@ def test_the_zone_of_a_parquet_column_moves_no_instant(tmp_path, zone, first, un
     pq.write_table(pa.table({"time": times, "node": [0, 0], "x_m": [0, 1], "y_m": [0, 0]}), tmp_path / "x.parquet")
     found = mobility.read(tmp_path / "x.parquet")
     assert found.trajectories[0].times.tolist() == [first, first + 20] and not found.notes
+
+
+@pytest.mark.parametrize(
+    ("text", "words", "noted"),
+    [
+        ('"a" "b" "start" "end"\n1 3 4 10 20\n', "one more field", True),
+        ("a b start end count\n3 4 10 20 1\n", "one more field", False),
+        ("a,b,start,end\n3,4,10,20,\n", "one more field", False),
+        ("phone 1\t2\t10\t20\n", "split at their blanks", True),
+        ("1\t2\t10\t20\tin the hall\n", "split at their blanks", False),
+        ("1 2\t\t10 \t20\n", "split at their blanks", False),
+    ],
+)
+def test_shifted_columns_of_contacts_get_a_note(tmp_path, text, words, noted):
+    (tmp_path / "x.contacts").write_text(text)
+    assert bool(_noted(tmp_path / "x.contacts", words)) == noted
+
+
+@pytest.mark.parametrize("name", ["", ' id="a"'])
+def test_traces_of_one_name_in_wiseml_get_a_note(tmp_path, name):
+    node = '<node id="0"><position><x>1</x><y>1</y></position></node>'
+    traces = "".join(f"<trace{name}><timestamp>{time}</timestamp>{node}</trace>" for time in (0, 5))
+    (tmp_path / "x.wml").write_text(f"<wiseml>{traces}</wiseml>")
+    assert _noted(tmp_path / "x.wml", "its 2 <trace>")
+
+
+def test_an_empty_property_of_geojson_does_not_hide_the_next(tmp_path):
+    line = '"geometry": {"type": "LineString", "coordinates": [[8, 49], [8.0001, 49]]}'
+    properties = '"properties": {"node": "", "name": "ann", "coordTimes": "", "times": [0, 10]}'
+    (tmp_path / "x.geojson").write_text(f'{{"type": "Feature", {properties}, {line}}}')
+    assert list(mobility.read(tmp_path / "x.geojson").names) == ["ann"]

@@ -105,6 +105,7 @@ class Sightings:
         """The fields of each record. With `header`, the first line may name the columns."""
         columns = self._layout.replace("HOST HOST", "{} {}").replace("TIME", "t")
         usual = heading(*(columns.format(*hosts).split() for hosts in ("ab", "ij"))) if self._unit == 1 else None
+        width, headings = len(self._layout.split()[:4]), 0
         for self.line, text in enumerate(read_lines(self._path, self.notes), 1):
             self._limit(self.line)
             if "#" in text and (match := _DECLARES.match(text)):
@@ -113,9 +114,14 @@ class Sightings:
                 words = words_of(text)
                 if header and is_header(words):
                     self._check_header(words)
+                    headings = len(words)
                     self.notes.append(f"line {self.line} is skipped as a header; columns are read as `{self._layout}`")
                 else:
                     self.notes += marks.numbered(self.line, words) if header else ()
+                    if len(words) == headings + 1 > 1 and words[-1]:
+                        self.note("lines have one more field than the header; if it is a row name in front, remove it")
+                    if " " in text and text.count("\t") >= width - 1 and _divided(text, words[:width]):
+                        self.note("fields between tabs are split at their blanks too, which shifts the columns")
                     yield words
                 header = False
             else:
@@ -278,6 +284,12 @@ def _joined_by_host(table: np.ndarray) -> Iterator[str]:
             f"pairs are listed again for the same time ({len(again)}, the first: line {again.min():.0f}): if several "
             "recordings were joined, they are played at once"
         )
+
+
+def _divided(text: str, words: list[str]) -> bool:
+    """Whether tabs alone separate enough fields, and others than `words`."""
+    fields = [field.strip() for field in text.split("\t") if field.strip()][: len(words)]
+    return len(fields) == len(words) and any(" " in field for field in fields)
 
 
 def is_header(words: list[str]) -> bool:

@@ -56,7 +56,7 @@ def _load(path: Path) -> Any:
 def _take(holder: object, *keys: str) -> Any:
     """Removes and returns the value of the first key that has one, or else an empty text. What remains is unread."""
     known = holder if isinstance(holder, dict) else {}
-    return next((known.pop(key) for key in keys if known.get(key) is not None), "")
+    return next((known.pop(key) for key in keys if known.get(key) not in (None, "")), "")
 
 
 def _rest(reading: Reading, holder: object, harmless: Collection[str]) -> None:

@@ -97,12 +97,12 @@ def _read_wiseml(source: Source) -> Movement:
     previous = time = 0.0
     latest: dict[str, tuple[float, list[float]]] = {}
     steps, waits, linear = set[float](), 0, False
-    parts = set[tuple[str, str | None]]()
+    part, parts = None, 0
     events = elements(path, _WISEML, samples.unread, fragment=True, doubts=samples.notes)
     for record in records(events, ("timestamp", "node", "interpolation", *_WISEML_UNITS), ("position", *"xyz")):
         element, line = record.element, record.line
-        if element.parent and element.parent.tag in ("trace", "scenario"):
-            parts.add((element.parent.tag, element.parent.attributes.get("id")))
+        if element.parent and element.parent.tag in ("trace", "scenario") and element.parent is not part:
+            part, parts = element.parent, parts + 1
         if record.tag == "timestamp":
             if (now := element.number()) < time and latest:
                 raise TraceError(path, line, f"found time {now:.15g} after {time:.15g}; put the timestamps in order")
@@ -126,10 +126,8 @@ def _read_wiseml(source: Source) -> Movement:
                 )
         elif element.text.lower() != _WISEML_UNITS[record.tag]:
             raise TraceError(path, line, f"found {quoted(element.text)}; expected {_WISEML_UNITS[record.tag]}")
-    if len(parts) > 1:
-        samples.notes.append(
-            f"its {len(parts)} <trace> and <scenario> elements are read as one; keep one if they differ"
-        )
+    if parts > 1:
+        samples.notes.append(f"its {parts} <trace> and <scenario> elements are read as one; keep one if they differ")
     samples.notes += _between_timestamps(steps, waits, linear)
     return samples.movement(stay=True).replace(duration=time)
 
