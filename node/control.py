@@ -33,6 +33,7 @@ from node.filters.language import Attributes, attributes_as_record, check_attrib
 from node.ids import LinkId, Peer
 from node.roaming.device import Device
 from node.routing import flooding
+from node.shell import descriptors
 from node.shell.kinds import PUBLISHING, RECORDS_OF
 from node.shell.locks import Held, Lock
 from node.shell.logs import Records
@@ -137,12 +138,14 @@ class Control:
                     continue
                 program = _program(connection)
                 if self._is_full(program, connection):
+                    await descriptors.close(connection)
                     continue
                 self._programs[program] += 1
                 nursery.start_soon(self._serve_one, trio.SocketStream(connection), program)
 
     def close(self) -> None:
-        self._socket.close()
+        if (listening := self._socket.detach()) >= 0:
+            descriptors.close_soon(listening)
         try:
             if self._path.lstat().st_ino == self._inode:
                 self._path.unlink()
@@ -164,7 +167,7 @@ class Control:
             why = f"this node allows {limit} connections per process; close those that you no longer need"
         else:
             return False
-        with connection, contextlib.suppress(OSError):
+        with contextlib.suppress(OSError):
             os.write(connection.fileno(), lines.encode({"ok": False, "error": why}))  # fits any fresh socket
         self.tick()
         self.broker.env.record("refused", what=what, limit=limit)
@@ -177,11 +180,10 @@ class Control:
         except _GONE:
             pass
         finally:
+            await descriptors.close(stream.socket)  # it keeps its place meanwhile, which bounds the threads
             self._programs[program] -= 1
             if not self._programs[program]:
                 del self._programs[program]
-            with trio.CancelScope(shield=True):
-                await trio.aclose_forcefully(stream)
 
 
 class _Connection:
@@ -249,16 +251,12 @@ class _Connection:
                 self._put(lines.encode(await self._answer(raw)))
                 await self._drained()
             if len(buffer) > lines.LONGEST:
-                fault = {
-                    "ok": False,
-                    "error": f"found a line of more than {lines.LONGEST} bytes; send shorter lines "
-                    "(the connection ends)",
-                }
-                self._put(lines.encode(fault))
-                with trio.move_on_after(1):
-                    await self._written()
-                return
-            if more := await self._receive():
+                return await self._turn_out(f"found a line of more than {lines.LONGEST} bytes; send shorter lines")
+            try:
+                more = await descriptors.receive(self._stream.socket, 65536)
+            except descriptors.Passed:
+                return await self._turn_out("found a file descriptor; send only lines")
+            if more:
                 buffer += more
             elif buffer.strip():
                 buffer += b"\n"  # a request that is cut short is no JSON, and gets its error
@@ -267,10 +265,10 @@ class _Connection:
                 await self._written()
                 return
 
-    async def _receive(self) -> bytes | bytearray:
-        with contextlib.suppress(*_GONE):
-            return await self._stream.receive_some(65536)
-        return b""
+    async def _turn_out(self, why: str) -> None:
+        self._put(lines.encode({"ok": False, "error": f"{why} (the connection ends)"}))
+        with trio.move_on_after(1):
+            await self._written()
 
     async def _send(self, line: bytes) -> None:
         try:

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
+import socket
+import struct
+import time
 from itertools import pairwise
 
 import pytest
@@ -106,3 +110,51 @@ def test_a_refused_event_spells_out_only_the_advertisements_that_its_error_shows
     with pytest.raises(ClientError, match=r"advertised \(x0 = \.\.\.\)"):
         broker.publish("p", {"x": 1})
     assert len(spelled) == 1
+
+
+LINGER = 2  # s
+
+
+def pass_a_lingering_socket(program: socket.socket, far_end: socket.socket, flags: int) -> None:
+    """Its data is never taken, so whoever closes it last waits."""
+    with socket.create_connection(far_end.getsockname()) as lingering:
+        lingering.setblocking(False)
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                lingering.send(bytes(1 << 16))
+        lingering.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, LINGER))
+        program.sendmsg([b" "], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, struct.pack("i", lingering.fileno()))], flags)
+
+
+@pytest.mark.parametrize("way", ["read", "urgent", "unread", "refused", "never accepted"])
+def test_a_passed_socket_that_lingers_does_not_block_the_node(tmp_path, monkeypatch, way):
+    monkeypatch.setattr(control, "MAX_OF_ONE", 0 if way == "refused" else 1)
+    monkeypatch.setattr(lines, "LONGEST", 10)
+    listening = Control(tmp_path / "control", RadioWorld(1).brokers[0], lambda: None)
+
+    async def until_it_ends() -> bytes:
+        told = b""
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(listening.serve)
+            with trio.move_on_after(LINGER), contextlib.suppress(ConnectionError):
+                with trio.socket.from_stdlib_socket(program) as reading:
+                    while more := await reading.recv(4096):
+                        told += more
+            nursery.cancel_scope.cancel()
+        return told
+
+    with socket.create_server(("127.0.0.1", 0)) as far_end, socket.socket(socket.AF_UNIX) as program:
+        program.connect(str(tmp_path / "control"))
+        program.sendall(bytes(70000 if way == "unread" else 0))
+        try:
+            pass_a_lingering_socket(program, far_end, socket.MSG_OOB if way == "urgent" else 0)
+        except OSError:
+            if way != "urgent":  # not every kernel has that
+                raise
+            pass_a_lingering_socket(program, far_end, 0)
+        program.sendall(b" ")
+        began = time.monotonic()
+        told = b"" if way == "never accepted" else trio.run(until_it_ends)
+        listening.close()
+        assert time.monotonic() - began < LINGER / 2
+    assert b"found a file descriptor" in told or way not in ("read", "urgent")
