@@ -274,6 +274,10 @@ class Broker:
         session = self.sessions.of.get(node)
         return node in self.neighbors.two_way or session is not None and session.link is not None
 
+    def linked(self) -> list[NodeId]:
+        """The far ends of the tree links, from the oldest link on. Asking changes nothing."""
+        return [link.far_end(self.me.node) for link in self.routing.links]
+
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Bring a local client in; see `Clients` for these seven and what they raise."""
         self.clients.attach(client, deliver, recovered)

@@ -77,6 +77,9 @@ class Receiver(Protocol):
     def relies_on(self, node: NodeId, /) -> bool:
         """Whether that node is a partner, which keeps its address and has its own share of the turns."""
 
+    def linked(self) -> list[NodeId]:
+        """The far ends of the tree links, from the oldest link on."""
+
 
 class Radio:
     """Sends to and receives from one interface. What cannot be sent is counted in `unsent`."""
@@ -183,6 +186,7 @@ class Radio:
 
     def _fetch(self, port: Ticking, broker: Receiver) -> bool:
         """Take what the kernel holds, except echoes of our own broadcasts. Returns False after an error."""
+        linked = {node: rank for rank, node in enumerate(broker.linked(), 1)}
         for _ in range(FETCHED):
             try:
                 datagram, (address, source_port, *_) = self._socket.recvfrom(RECEIVE)
@@ -196,7 +200,9 @@ class Radio:
             self.heard += 1
             node = _named(datagram)[0]
             partner = self._known.get(node) == address and broker.relies_on(node)
-            if not self._waiting.put((address, source_port), datagram, self._rank(node, broker) if partner else 0):
+            rank = self._rank(node, broker) if partner else 0
+            # By the age of its link if that is better, so that a crowd without links is behind every tree neighbor.
+            if not self._waiting.put((address, source_port), datagram, min(rank, linked.get(node, rank))):
                 self._crowded(port.tick())
         return True
 

@@ -36,6 +36,9 @@ class Told:
     def tick(self) -> float:
         return 0.0
 
+    def linked(self) -> list[int]:
+        return []
+
     def unicast_ended(self, to: int, acknowledged: bool) -> None:
         self.reports.append((to, acknowledged))
 

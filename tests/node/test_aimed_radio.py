@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from collections import deque
 from collections.abc import Iterator
 from contextlib import closing
 
@@ -10,10 +11,11 @@ import pytest
 
 from node import wire
 from node.ids import Peer
+from node.relay import WAITS
 from node.settings import Settings
 from node.shell.kinds import of_the_shell
 from node.shell.radio import MAX_ADDRESSES, Radio
-from node.shell.turns import WAITING
+from node.shell.turns import WAITING, Turns
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, begun
 
@@ -26,6 +28,8 @@ class Host:
 
     def __init__(self, radio: Radio) -> None:
         self.radio, self.time, self.partners = radio, 0.0, {FRIEND}
+        self.links: list[int] = []
+        self.costs = {FRIEND: CHEAP}
         self.handled: list[int] = []  # the friend's counters
         self.sent: list[str] = []
         self.records: list[dict[str, object]] = []
@@ -38,9 +42,12 @@ class Host:
     def relies_on(self, node: int) -> bool:
         return node in self.partners
 
+    def linked(self) -> list[int]:
+        return self.links
+
     def datagram_received(self, datagram: bytes, *_: object) -> bool:
         sender, counter, _ = wire.decode(datagram)
-        self.time += CHEAP if sender.node == FRIEND else COSTLY
+        self.time += self.costs.get(sender.node, COSTLY)
         self.handled += [counter] * (sender.node == FRIEND)
         return True
 
@@ -104,6 +111,61 @@ def test_nor_do_those_of_a_crowd_of_later_partners_at_many_addresses(host, earli
         assert host.handled == list(range(first + 8))
 
 
+def test_the_newest_partner_goes_by_the_age_of_its_link_even_if_it_is_the_heaviest(host):
+    crowd = range(100, 340)
+    host.partners |= set(crowd)
+    host.costs = dict.fromkeys(crowd, 0.002) | {FRIEND: 0.003}
+    for node in crowd:
+        for _ in range(2):
+            host.hear(node, f"127.0.1.{node - 99}")
+            host.turn()
+    host.links = [FRIEND]
+    for number in range(WAITING):
+        host.hear(crowd[number % len(crowd)], f"127.0.1.{1 + number % len(crowd)}")
+        if not number % 100:
+            host.turn()
+    for counter in range(1, 9):
+        host.hear(FRIEND, f"127.0.0.{FRIEND}", counter)
+    for _ in range(150):
+        host.turn()
+    assert host.handled == list(range(9))
+
+
+def _waits_behind_a_crowd(length: int, burst: int, costly_from: float) -> tuple[list[float], int]:
+    """How long the newest partner's datagrams wait in the fourth and fifth second, and how many it sent. In that time,
+    240 older ones want half as much again as the processor has. Lengths and costs are about those on veth."""
+    friend, crowd = ("friend", 1), [(f"foe {number}", 1) for number in range(240)]
+    coming = [(i / 480, crowd[i % 240], 45, 0.00008, 1 + i % 240) for i in range(2400)]
+    coming += [(i / 900, crowd[i % 240], 1195, 0.0016, 1 + i % 240) for i in range(round(900 * costly_from), 4500)]
+    coming += [(i // burst * burst / 25, friend, length, 0.0002, 241) for i in range(125)]
+    due, turns, now, waits = deque(sorted(coming)), Turns(), 0.0, []
+    sent = {}  # by the datagram's number: when, and what it costs
+    while due or now < 5.0:
+        while due and due[0][0] <= now:
+            at, sender, size, cost, rank = due.popleft()
+            turns.put(sender, len(sent).to_bytes(4).ljust(size), rank)
+            sent[len(sent)] = at, cost
+        if not turns:
+            now = due[0][0]
+            continue
+        sender, datagram = turns.take()
+        at, cost = sent[int.from_bytes(datagram[:4])]
+        turns.charge(cost)
+        now += cost
+        waits += [now - at] * (sender == friend and at >= 3.0)
+    return waits, sum(sender == friend and at >= 3.0 for at, sender, *_ in coming)
+
+
+@pytest.mark.parametrize(
+    ("length", "burst", "costly_from"),
+    [(80, 1, 1.0), (80, 1, 3.0), (1200, 1, 1.0), (80, 25, 1.0)],
+    ids=["short", "the crowd has sent only beacons", "longer than the crowd's", "in bursts"],
+)
+def test_nor_do_those_of_a_crowd_of_earlier_partners(length, burst, costly_from):
+    waits, sent = _waits_behind_a_crowd(length, burst, costly_from)
+    assert len(waits) == sent and max(waits) < WAITS[0]
+
+
 def test_a_crowd_of_ids_does_not_make_the_radio_forget_the_address_of_a_partner(host):
     for node in range(100, 100 + 2 * MAX_ADDRESSES):
         host.hear(node, f"127.0.0.{FOE}")
@@ -122,3 +184,12 @@ def test_partners_are_two_way_neighbors_attached_devices_and_their_brokers():
     broker = hosts[DEVICE].broker
     assert [node for node in hosts if hosts[DEVICE].relies_on(node)] == [broker]
     assert [node for node in hosts if hosts[node].relies_on(DEVICE)] == [broker]
+    assert DEVICE not in hosts[broker].linked() and not hosts[DEVICE].linked()
+
+
+def test_a_broker_names_its_tree_neighbors_from_the_oldest_link_on():
+    world = RadioWorld(3)
+    for other in (2, 1):
+        world.link(0, other)
+        world.run(5)
+    assert world.brokers[0].linked() == [2, 1]

@@ -245,7 +245,7 @@ def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
         radio._socket.settimeout(10.0)
         radio._socket.recv(1, socket.MSG_PEEK)
         radio._socket.setblocking(False)
-        core = SimpleNamespace(datagram_received=received, relies_on=lambda node: False)
+        core = SimpleNamespace(datagram_received=received, relies_on=lambda node: False, linked=list)
         radio.read(SimpleNamespace(tick=lambda: 0.0), core)
         radio.unicast(7, b"")
         return sent
@@ -264,7 +264,7 @@ def test_the_radio_lets_senders_take_turns_and_timers_too():
         port = free.getsockname()[1]
     radio, handled = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=port)), []
     clock = SimpleNamespace(tick=lambda: len(handled) * 0.6 * TURN)  # two datagrams use up a turn
-    broker = SimpleNamespace(datagram_received=lambda datagram, *_: handled.append(datagram))
+    broker = SimpleNamespace(datagram_received=lambda datagram, *_: handled.append(datagram), linked=list)
     try:
         for datagrams in ([b"%d" % number for number in range(40)], [b"probe"]):
             with socket.socket(type=socket.SOCK_DGRAM) as far:
