@@ -161,7 +161,7 @@ def _columns(header: list[str]) -> list[tuple[str, str | None]]:
     """(name, type or None where it is not said) of each column; time and host are texts here."""
     found: list[tuple[str, str | None]] = []
     for word in (cell.strip() for cell in header):
-        name, colon, kind = word.rpartition(":")
+        name, colon, kind = (part.strip() for part in word.rpartition(":"))
         if not colon:
             name, kind = word, ""
         if colon and kind not in TYPES:

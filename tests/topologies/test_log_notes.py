@@ -7,6 +7,7 @@ import pytest
 
 import topologies
 from emulation import runner
+from topologies import publications
 
 EVERYTHING = "[[workload.subscribe]]\nhosts = ['ann']\nfilter = '*'\n"
 CRASH = "[[faults]]\nat = 10\nhost = 'bob'\naction = 'crash'\n"
@@ -190,3 +191,9 @@ def test_a_log_in_minutes_is_told(tmp_path, unit, told):
 def test_traces_of_damage_in_a_text_are_told(tmp_path, log, told):
     [note] = notes(tmp_path, log)
     assert told in note
+
+
+@pytest.mark.parametrize("header", ["time,host,w :text", "time :number, host : text ,w: text"])
+def test_blanks_around_the_colon_of_a_heading_are_no_part_of_its_name(tmp_path, header):
+    assert notes(tmp_path, f"{header}\n12,bob,7\n") == []
+    assert [row.event for row in publications.of(topologies.load(tmp_path / "x.toml"))] == [{"w": "7"}]
