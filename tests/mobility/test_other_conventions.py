@@ -13,6 +13,7 @@ import topologies
 from mobility import TraceError
 from mobility.footprints import site
 from mobility.geo import Origin, axes_doubt
+from mobility.wholefile import fingerprint
 from tests.mobility.test_footprints import (
     HOUSE,
     HUT,
@@ -47,13 +48,19 @@ def noted(found, words):
         ("t.csv", "x,y", "", True),
         ("t.csv", "x,y", "origin = [0, 0]", True),
         ("t.csv", "lon,lat", "origin = [0, 0]", False),
-        ("trace.movements.gz", "x,y", "", False),  # a run's copy
+        ("trace.movements.gz", "x,y", "", True),
+        ("run/trace.movements.gz", "x,y", "", False),  # a run's copy
+        ("edited/trace.movements.gz", "x,y", "", True),
     ],
 )
 def test_a_trace_in_meters_on_a_map_gets_a_note_on_its_axes(tmp_path, name, heading, more, doubted):
     movement = trace(tmp_path, "t.csv", f"time,node,{heading}\n0,a,0,0\n0,b,0.001,0\n")
     if name != "t.csv":
+        (tmp_path / name).parent.mkdir(exist_ok=True)
         mobility.write(movement, tmp_path / name)
+    if "/" in name:
+        files = {"trace.movements.gz": fingerprint(tmp_path / (name if name.startswith("run") else "t.csv"))}
+        (tmp_path / name).with_name("manifest.json").write_text(json.dumps({"roamcast": "0.1.0", "files": files}))
     (tmp_path / "map").write_text(collection(HUT))
     (tmp_path / "s.toml").write_text(
         f'[run]\nduration = 30\n[mobility]\ntrace = "{name}"\n{more}\n'

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,6 +13,7 @@ import numpy as np
 from mobility import Movement, TraceError, Trajectory, tail
 from mobility.geo import Origin, axes_doubt
 from mobility.statistics import twins
+from mobility.wholefile import fingerprint
 from topologies import publications
 from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
 from topologies.problems import one_line, show
@@ -61,8 +63,16 @@ def remarks(scenario: Scenario) -> Iterator[str]:
 
 
 def _is_copy(motion: Trace) -> bool:
-    """Whether this is a run directory's copy of a movement."""
-    return Path(motion.trace).name in (MOVEMENTS, CONTACTS)
+    """Whether this is a run directory's copy of a movement, by the manifest beside it: any file may have that name."""
+    path = Path(motion.trace)
+    if path.name not in (MOVEMENTS, CONTACTS) or not path.with_name("manifest.json").is_file():
+        return False
+    try:
+        manifest = json.loads(path.with_name("manifest.json").read_bytes())
+        written = manifest.get("files", {}).get(path.name)  # a run that was killed has no fingerprints
+    except (OSError, ValueError, AttributeError, RecursionError):
+        return False
+    return "roamcast" in manifest and written in (None, fingerprint(path))
 
 
 def _modelled(scenario: Scenario) -> Iterator[str]:
