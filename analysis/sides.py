@@ -214,7 +214,18 @@ def _under(key: str, some: tuple[str, ...]) -> bool:
 def fixed(run: Run, free: tuple[str, ...]) -> dict[str, object]:
     """The values of a run's scenario by dotted key, but those by which it may differ from others: keys, or sections
     (`node.`)."""
-    return {k: v for k, v in flat(run.scenario).items() if not _under(k, free)}
+    return {k: v for k, v in (flat(run.scenario) | _orders(run.scenario)).items() if not _under(k, free)}
+
+
+def _orders(table: object, key: str = "") -> dict[str, object]:
+    """The drawn attributes of each event. They take turns at one stream, so in another order they get other values."""
+    if isinstance(table, list):
+        return {k: v for place, inner in enumerate(table) for k, v in _orders(inner, f"{key}[{place}]").items()}
+    if not isinstance(table, dict):
+        return {}
+    if key.startswith(".workload.") and key.endswith(".event"):
+        return {f"{key[1:]}, order of draws": [name for name, value in table.items() if isinstance(value, dict)]}
+    return {k: v for name, inner in table.items() for k, v in _orders(inner, f"{key}.{name}").items()}
 
 
 def _same_scenario(runs: Sequence[Run]) -> None:

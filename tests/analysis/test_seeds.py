@@ -6,10 +6,12 @@ import csv
 import gzip
 import json
 import math
+import re
+from contextlib import nullcontext
 
 import pytest
 
-from analysis import AnalysisError, means, run
+from analysis import AnalysisError, means, run, sides
 from analysis.metrics import METRICS
 from analysis.seeds import samples
 from analysis.summary import Summary
@@ -130,3 +132,17 @@ def test_the_csv_file_says_the_same(tmp_path, summary):
 def test_a_file_that_cannot_be_is_told_before_the_work(tmp_path, name, cure):
     with pytest.raises(AnalysisError, match=cure):
         means.check_name(tmp_path / name)
+
+
+@pytest.mark.parametrize("where", ["workload.event", "workload.publish[0].event"])
+@pytest.mark.parametrize(("order", "alike"), [("cab", True), ("bac", False)])
+def test_the_order_of_drawn_attributes_is_part_of_the_scenario(tmp_path, where, order, alike):
+    runs = [made(tmp_path / str(seed), seed=seed) for seed in (1, 2)]
+    values = {"a": {"uniform": [0, 1]}, "b": {"uniform": [0, 9]}, "c": 3}
+    for one, names in zip(runs, ("abc", order), strict=True):
+        table = {"event": {name: values[name] for name in names}}
+        one.scenario["workload"] = {"publish": [table]} if "publish" in where else table
+    said = re.escape(f'{where}, order of draws: found ["b", "a"], and ["a", "b"] in')
+    for check in (samples, sides._same_scenario):
+        with nullcontext() if alike else pytest.raises(AnalysisError, match=said):
+            check(runs)
