@@ -120,9 +120,8 @@ def title(run: Run) -> str:
 
 
 def _save(path: Path, run: Run, summary: Summary) -> None:
-    from analysis.intact import sealed
     from analysis.sides import captures, inputs
-    from mobility.wholefile import write_whole
+    from mobility.wholefile import sealed, write_whole
 
     numbers = {k: None if math.isnan(v) else v for k, v in summary.numbers[0].items()}
     content = sealed(

@@ -6,7 +6,6 @@ fingerprint of each, taken when the run ended.
 
 from __future__ import annotations
 
-import json
 import os
 import zlib
 from collections.abc import Iterable, Mapping
@@ -16,7 +15,6 @@ from typing import Any
 from analysis.frames import capture
 from mobility.wholefile import CHUNK, FINGERPRINT, fingerprint, fingerprint_unpacked
 
-SEAL = "crc32"  # key of a JSON file's own checksum
 DRAWN = ("outcomes", "radio_links", "tree_links")  # tables that figures read again
 
 
@@ -44,17 +42,6 @@ def ingested(tables: Path, kinds: Iterable[str]) -> int | None:
 def sign(path: Path) -> list[object]:
     """What tables remember of a file that they were made of. Raises OSError."""
     return [fingerprint(path), path.stat().st_mtime_ns]
-
-
-def sealed(content: Mapping[str, Any]) -> dict[str, Any]:
-    """The content of a JSON file with a checksum of it, which shows an edit."""
-    rest = {key: value for key, value in content.items() if key != SEAL}
-    return rest | {SEAL: zlib.crc32(json.dumps(rest).encode())}
-
-
-def unbroken(content: Mapping[str, Any]) -> bool:
-    """Whether nothing in it contradicts its checksum."""
-    return content.get(SEAL) in (None, sealed(content)[SEAL])
 
 
 def fingerprints(manifest: Mapping[str, Any]) -> dict[str, str]:

@@ -21,11 +21,11 @@ from analysis import RULES, intact, metrics
 from analysis.errors import AnalysisError
 from analysis.facts import Families, Sent
 from analysis.metrics import FAMILIES
-from analysis.run import Run, read, some, version_notes
+from analysis.run import EDITED, Run, read, some, version_notes
 from analysis.summary import SAFETY, UNSAFE
 from mobility import outside
 from mobility.models import MODELS
-from mobility.wholefile import fingerprint
+from mobility.wholefile import SEAL, fingerprint, unbroken
 from topologies.mininet import TOPOLOGY
 from topologies.motion import CONTACTS
 from topologies.obstacles import FOOTPRINTS
@@ -460,14 +460,14 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
         and ended != min(run.duration, run.ended)
         or any(log.stat().st_mtime > written for log in run.logs if log.is_file())
     )
-    changed = outdated(run, found) or not as_ingested(run, intact.SEAL in found)
+    changed = outdated(run, found) or not as_ingested(run, SEAL in found)
     return found if whole and not gone_on and not changed and run.tables.is_dir() else None
 
 
 def outdated(run: Run, summary: Mapping[str, Any]) -> bool:
     """Whether a summary was edited, or is of other files than the run has now. Captures may go, to save room: their
     numbers hold."""
-    if not intact.unbroken(summary):
+    if not unbroken(summary):
         return True
     digests = {"scenario_sha256": run.digest, "inputs_sha256": inputs(run)}
     known, now = summary.get("captures"), captures(run)
@@ -488,6 +488,7 @@ def inputs(run: Run) -> str:
     code = sorted(map(outside.code, outside.parts(outside.METRICS)))
     during = run.manifest.get("fidelity", {}).get("notes")
     manifest = [*map(run.manifest.get, DECIDING), during, run.invalid_because, run.links_unknown, run.began]
+    manifest += [EDITED] * (EDITED in run.notes)
     return hashlib.sha256(json.dumps([logs, manifest, code]).encode()).hexdigest()
 
 

@@ -28,7 +28,7 @@ from analysis.errors import AnalysisError
 from analysis.frames import capture
 from analysis.local import Context
 from analysis.run import Run, some
-from mobility.wholefile import SCRATCH, write_whole
+from mobility.wholefile import SCRATCH, sealed, unbroken, write_whole
 
 FORM = 15  # of what is stored
 STATE, HANDED, FRAMES = "ingested.json", "ingested.parquet", "frames.parquet"
@@ -53,11 +53,11 @@ def state(run: Run) -> State:
         found = json.loads((run.tables / STATE).read_text(encoding="utf-8"))
     except (OSError, ValueError, RecursionError):
         return {}
-    return found if isinstance(found, dict) and found.get("form") == _form() and intact.unbroken(found) else {}
+    return found if isinstance(found, dict) and found.get("form") == _form() and unbroken(found) else {}
 
 
 def write_state(folder: Path, found: State) -> None:
-    write_whole(folder / STATE, json.dumps(intact.sealed(found | {"form": _form()}), indent=1) + "\n")
+    write_whole(folder / STATE, json.dumps(sealed(found | {"form": _form()}), indent=1) + "\n")
 
 
 def seal(folder: Path) -> None:

@@ -62,8 +62,11 @@ class Found:
     @property
     def notes(self) -> list[str]:
         """Why it is not valid, and the notes from before the run and from in it."""
+        from mobility.wholefile import unbroken
+
         said = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))
-        return [note for some in said for note in _texts(some)]
+        edited = [] if unbroken(self.manifest) else ["manifest.json was changed after the run ended"]
+        return edited + [note for some in said for note in _texts(some)]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

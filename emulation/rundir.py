@@ -25,7 +25,7 @@ from pathlib import Path
 
 from emulation.capture import Captures, datagrams
 from emulation.records import CUT, AppendOnly, DiskFull, RecordWriter, flush_all, is_full
-from mobility.wholefile import fingerprint
+from mobility.wholefile import fingerprint, sealed
 from node import __version__
 
 MANIFEST_BYTES = 1 << 14  # reserved when the run starts, so that a full disk cannot hinder the last word
@@ -205,8 +205,9 @@ class RunDirectory:
         file.flush()
 
     def _write_manifest(self, last: bool = False, **more: object) -> None:
-        """In place: the bytes were reserved (as blanks, which JSON allows) while there was room."""
-        text = json.dumps(self.manifest | more, indent=1).encode() + b"\n"
+        """In place: the bytes were reserved (as blanks, which JSON allows) while there was room. Only the last is
+        sealed, because killed.py changes an earlier one."""
+        text = json.dumps(sealed(self.manifest | more) if last else self.manifest | more, indent=1).encode() + b"\n"
         path = self.path / "manifest.json"
         try:
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666)

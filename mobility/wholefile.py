@@ -9,19 +9,23 @@ from __future__ import annotations
 
 import errno
 import gzip
+import json
 import os
 import re
 import secrets
 import stat
 import time
 import zlib
+from collections.abc import Mapping
 from functools import lru_cache
 from io import BufferedIOBase
 from pathlib import Path
+from typing import Any
 
 SCRATCH = ".part"  # how the names of files end that are not whole yet
 CHUNK = 1 << 20  # bytes that are read at once
 FINGERPRINT = re.compile(r"([0-9]{1,20}) crc32:[0-9a-f]{8}")  # size, and checksum of all bytes
+SEAL = "crc32"  # key of a JSON file's own checksum
 SETTLED = 3.0  # s after a change of a file from which the next one surely gets another time
 _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 
@@ -95,3 +99,14 @@ def _summed(file: BufferedIOBase, most: float = float("inf")) -> str | None:
     while size <= most and (chunk := file.read(CHUNK)):
         size, found = size + len(chunk), zlib.crc32(chunk, found)
     return f"{size} crc32:{found:08x}" if size <= most else None
+
+
+def sealed(content: Mapping[str, Any]) -> dict[str, Any]:
+    """The content of a JSON file with a checksum of it, which shows an edit."""
+    rest = {key: value for key, value in content.items() if key != SEAL}
+    return rest | {SEAL: zlib.crc32(json.dumps(rest).encode())}
+
+
+def unbroken(content: Mapping[str, Any]) -> bool:
+    """Whether nothing in it contradicts its checksum."""
+    return content.get(SEAL) in (None, sealed(content)[SEAL])

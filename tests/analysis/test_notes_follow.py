@@ -20,15 +20,15 @@ from analysis import run as runs
 from analysis.errors import AnalysisError
 from analysis.findings import _came, findings
 from analysis.frames import capture, show, store
-from analysis.intact import SEAL, sealed
 from analysis.local import Local
 from analysis.summary import SAFETY, UNSAFE, Summary
 from analysis.tally import Tally
 from cli import dissecttext, hosts
+from cli.runs import look
 from emulation import runner
 from emulation.studies.measure import Measure
 from emulation.studies.points import Tables
-from mobility.wholefile import CHUNK, fingerprint, fingerprint_unpacked
+from mobility.wholefile import CHUNK, SEAL, fingerprint, fingerprint_unpacked, sealed
 from tests.analysis import test_compare, test_signals
 from tests.analysis.test_read_again import analysed, chain
 from tests.cli.command import here
@@ -290,3 +290,12 @@ def test_a_comparison_says_that_all_its_runs_are_of_another_version(tmp_path):
     for one in paths:
         edit(one, roamcast="0.0.1")
     assert "was recorded by version 0.0.1" in compare.compare(paths, version="2")[0].notes[0]
+
+
+@pytest.mark.parametrize("keys", [{}, {"ended": 25.0}, {"commit": "0" * 40}, {"fidelity": {"valid": True}}])
+def test_any_edit_of_a_manifest_is_named(path, keys):
+    file = path / "manifest.json"
+    file.write_text(json.dumps(json.loads(file.read_text()) | keys))  # its layout does not matter
+    assert (runs.EDITED in runs.read(path).notes) == bool(keys)
+    assert (sides._summary(runs.read(path), ()) is None) == bool(keys)
+    assert any("was changed after" in note for note in look(path).notes) == bool(keys)

@@ -14,6 +14,7 @@ import tomli_w
 
 import topologies
 from emulation import runner
+from mobility.wholefile import sealed
 from node import schema
 
 FILE_HEAD, PACKET_HEAD, UP_TO_UDP = 24, 16, 42  # bytes of pcap's headers, and of Ethernet, IPv4 and UDP
@@ -50,7 +51,7 @@ def lengthen(run: Path, records: int, frames: int) -> tuple[int, int]:
     tables["run"]["window"][1] += (rounds - 1) * length
     manifest["workload"] = {key: rounds * count for key, count in manifest["workload"].items()}
     (run / "scenario.toml").write_text(tomli_w.dumps(tables))
-    (run / "manifest.json").write_text(json.dumps(manifest))
+    (run / "manifest.json").write_text(json.dumps(sealed(manifest)))
     return rounds * lines, _repeat_captures(run, frames, length)
 
 
