@@ -57,8 +57,22 @@ _FORMS = {name: re.compile(form) for name, form in FORMS.items()}
 _EVENT = _FORMS["event"]
 BEACONS = ("HELLO", "BEAT", "NEWS")
 PAIRED = PRECIOUS & set(ENDS.values())  # kinds that take turns with their ends, in thinned pieces too
-# Kind -> the kind that begins what it is about. These take turns, too, unless a piece was thinned or is missing.
-TURNS = {kind: both[0] for both in (("repair_started", "repair_ended"), ("moved_in", "moved_out")) for kind in both}
+# Kind -> the kind that begins what it is about, and the fields that tell which. These take turns, too, unless a piece
+# was thinned or is missing.
+TURNS: dict[str, tuple[str, ...]] = {
+    **dict.fromkeys(("repair_started", "repair_ended"), ("repair_started", "cause")),
+    **dict.fromkeys(("moved_in", "let_in", "moved_out"), ("moved_in",)),
+    **dict.fromkeys(("session_opened", "session_closed"), ("session_opened", "device")),
+    **dict.fromkeys(("exchange_started", "exchange_ended"), ("exchange_started",)),
+}
+TIMED = ("repair_ended", "let_in", "exchange_ended")  # their `seconds` are the time since that beginning ...
+ROUNDING = 0.001  # ... but for so many s
+# Kind -> field -> its words, where the analysis would count another one wrongly or not at all.
+WORDS: dict[str, dict[str, tuple[str, ...]]] = {
+    "repair_started": {"cause": ("repair", "merge")},
+    "repair_ended": {"cause": ("repair", "merge"), "outcome": ("joined", "elected", "refused", "timeout")},
+    "exchange_ended": {"outcome": ("done", "busy", "no_path", "refused", "link_lost", "timeout", "overflow")},
+}
 _IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last records of a piece
 
 LifeId = tuple[int, int]
@@ -219,10 +233,20 @@ def _contradicts_itself(record: Record) -> bool:
         datagrams = record["datagrams_sent"]
         fits = all(0 < row["messages"] <= row["bytes"] for row in record["sent"])
         return not (fits and datagrams <= messages and size <= datagrams * LARGEST_DATAGRAM)
+    if record["kind"] not in ("subscribed", "advertised"):
+        return False
     try:
-        return bool(record["kind"] == "subscribed" and parse(record["filter"]).as_record() != record["constraints"])
+        said = parse(record["filter"])
     except FilterError:
         return True
+    constraints = record["kind"] == "subscribed" and said.as_record() != record["constraints"]
+    return bool(constraints or record["hash"] not in (said.hash.hex(), said.hash[:8].hex()))  # or its short form
+
+
+def _unknown_words(record: Record) -> Iterator[str]:
+    for name, known in WORDS.get(record["kind"], {}).items():
+        if record[name] not in known:
+            yield f"{record['kind']}.{name} {record[name][:12]!a}"
 
 
 def event_of(text: str) -> EventId | None:
@@ -259,9 +283,11 @@ class Life:
     foreign: int = 0  # lines that name them
     stopped: bool = False  # in order
     late: bool = False  # its first records are gone, so that a pause behind its start means nothing
-    standing: set[tuple[object, ...]] = field(default_factory=set)  # what has begun and not ended, of PAIRED
+    standing: dict[tuple[object, ...], float] = field(default_factory=dict)  # what has begun and not ended -> when
     unpaired: Counter[str] = field(default_factory=Counter)  # kinds of PAIRED -> how many lack a beginning or an end
     inconsistent: Counter[str] = field(default_factory=Counter)  # kinds of records whose fields contradict each other
+    mistimed: Counter[str] = field(default_factory=Counter)  # kinds of TIMED -> how many have other `seconds`
+    words: Counter[str] = field(default_factory=Counter)  # that are not among the WORDS of their field
 
     counted: int = 0  # datagrams that its reports say it sent
     numbered: int = 0  # the highest counter of these that is on record
@@ -269,17 +295,25 @@ class Life:
     thinned: bool = False  # its records say that some of them are gone
 
     def pair(self, record: Record) -> None:
-        """Count an end of what has not begun, and a beginning of what has not ended."""
-        if (begins := ENDS.get(record["kind"], record["kind"])) in PAIRED:
-            key = begins, *(record[name] for name in STANDING[begins])
-        elif record["kind"] in TURNS:
-            key = (begins := TURNS[record["kind"]]), record.get("cause")
+        """Count an end of what has not begun, a beginning of what has not ended, and durations that do not fit."""
+        kind = record["kind"]
+        if (begins := ENDS.get(kind, kind)) in PAIRED:
+            names = STANDING[begins]
+        elif kind in TURNS and (kind != "exchange_ended" or record["initiator"]):  # only it records the beginning
+            begins, names = TURNS[kind][0], TURNS[kind][1:]
         else:
             return
-        if (key in self.standing) == (record["kind"] == begins):
-            self.unpaired[record["kind"]] += 1
-        else:
-            self.standing ^= {key}
+        key = begins, *(record[name] for name in names)
+        began = self.standing.get(key)
+        fresh = kind == begins and not (kind == "session_opened" and record["resumed"])
+        if (began is None) != fresh:
+            self.unpaired[kind] += 1
+        elif began is not None and kind in TIMED and abs(record["t"] - began - record["seconds"]) > ROUNDING:
+            self.mistimed[kind] += 1
+        if kind == begins:
+            self.standing[key] = record["t"]
+        elif kind != "let_in":
+            self.standing.pop(key, None)
 
     @property
     def mispaired(self) -> Counter[str]:
@@ -357,6 +391,7 @@ class Survey:
         life.times.append(record["t"])
         life.take(record)
         life.pair(record)
+        life.words.update(_unknown_words(record))
         if _contradicts_itself(record):
             life.inconsistent[kind] += 1
         named = (

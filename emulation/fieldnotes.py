@@ -30,18 +30,7 @@ def file_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iter
             f"node {node}: the first line of {several(found.misplaced)} does not fit its place among the pieces: "
             f"records before it are missing, or the pieces are of different times; {UNKNOWN}"
         )
-    lives = [life for life in found.lives if life.name in clocks]
-    if inconsistent := sum((life.inconsistent for life in lives), Counter[str]()):
-        yield (
-            f"node {node}: records contradict themselves ({_kinds(inconsistent)}), so the file is damaged: a filter "
-            "counts by its constraints, and traffic as written"
-        )
-    unpaired = sum((life.mispaired for life in lives), Counter[str]())
-    if unpaired and not (found.missing or found.misplaced or found.lost):
-        yield (
-            f"node {node}: records end what has not begun, or begin it twice ({_kinds(unpaired)}): lines are missing "
-            "or repeated, so the times of its subscriptions, links, repairs or moves may be wrong"
-        )
+    yield from _damage_notes(node, found, [life for life in found.lives if life.name in clocks])
     if found.doubtful:
         yield (
             f"node {node}: lines stand twice at one instant ({_kinds(found.doubtful)}): all count, because a node "
@@ -55,6 +44,32 @@ def file_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iter
         yield (
             f"node {node}: {counted(found.unknown.total(), 'record')} from another version of Roamcast "
             f"({several(sorted(found.unknown))}): anything unknown to this version is ignored"
+        )
+
+
+def _damage_notes(node: NodeId, found: Survey, lives: list[Life]) -> Iterator[str]:
+    """Notes on records that are kept, though no node writes them so."""
+    if inconsistent := sum((life.inconsistent for life in lives), Counter[str]()):
+        yield (
+            f"node {node}: records contradict themselves ({_kinds(inconsistent)}), so the file is damaged: a filter "
+            "counts by its constraints and its hash, and traffic as written"
+        )
+    if words := sum((life.words for life in lives), Counter[str]()):
+        yield (
+            f"node {node}: records have unknown words ({_kinds(words)}), so they are damaged or of another version: "
+            "its repairs or exchanges may be counted wrongly"
+        )
+    if found.missing or found.misplaced or found.lost:  # that is said, and explains the rest
+        return
+    if unpaired := sum((life.mispaired for life in lives), Counter[str]()):
+        yield (
+            f"node {node}: records end what has not begun, or begin it twice ({_kinds(unpaired)}): lines are missing "
+            "or repeated, so the times of its subscriptions, links, repairs, exchanges or moves may be wrong"
+        )
+    if mistimed := sum((life.mistimed for life in lives if not (life.thinned or life.late)), Counter[str]()):
+        yield (
+            f"node {node}: the seconds of records are not the time since their beginning ({_kinds(mistimed)}): lines "
+            "are damaged or missing, and the seconds count as written"
         )
 
 

@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from emulation.collect import collect
-from emulation.fieldlog import BETWEEN, UNREPEATED
+from emulation.fieldlog import BETWEEN, UNREPEATED, WORDS
 from node.config import NodeConfig
+from node.exchange.course import FALLBACKS, REFUSALS
 from tests.system.test_collect import HASH, a_life, record, write, written
 from tests.system.test_collect_forged import with_records
 
@@ -74,6 +75,16 @@ REPORT = record(2.5, 0, "traffic", sent=[ROW], received=[], dropped=[], datagram
 BEGUN = record(2.6, 0, "repair_started", rid=None, cause="merge")
 ENDED = BEGUN | {"t": 2.7, "kind": "repair_ended", "outcome": "joined", "attempts": 1, "seconds": 0.1}
 TAKEN_BACK = record(4.5, 0, "unsubscribed", client="a", hash=HASH)
+OFFERED = record(2.5, 0, "advertised", client="a", filter='kind = "walk"', hash=HASH)
+MOVED_IN = record(2.5, 0, "moved_in", broker=1, turn=1, holders=[], away=None)
+LET_IN = record(2.75, 0, "let_in", broker=1, turn=1, seconds=0.25, waited=False)
+OPENED = record(2.5, 0, "session_opened", device=7, epoch=1, turn=1, resumed=False, holders=[])
+RESUMED = OPENED | {"t": 3.5, "turn": 2, "resumed": True}
+CLOSED = record(4.5, 0, "session_closed", device=7, turn=2, reason="left", events=0)
+NEW = "0-2.0000000b"
+LOCKED = record(2.5, 0, "exchange_started", new=NEW, cycle=[0, 1, 2], old=0, attempt=1)
+UNLOCKED = record(3.5, 0, "exchange_ended", new=NEW, initiator=True, outcome="done", seconds=1.0, queued=0)
+UNLOCKED["queued_seconds"] = 0.0
 
 
 @pytest.mark.parametrize(
@@ -88,6 +99,24 @@ TAKEN_BACK = record(4.5, 0, "unsubscribed", client="a", hash=HASH)
         ([ENDED], "(repair_ended 1)"),
         ([BEGUN, BEGUN | {"t": 5.5}], "(repair_started 1)"),
         ([ENDED, record(5.5, 0, "records_thinned", records=1)], ""),
+        ([OFFERED, MOVED_IN, LET_IN, OPENED, OPENED | {"device": 8}, RESUMED, CLOSED, LOCKED, UNLOCKED], ""),
+        ([STATE[2] | {"t": 2.5, "client": "b", "hash": HASH[:-1] + "3"}], "contradict themselves (subscribed 1)"),
+        ([OFFERED | {"filter": 'kind = "talk"'}], "contradict themselves (advertised 1)"),
+        ([BEGUN, ENDED | {"seconds": 9.1}], "since their beginning (repair_ended 1)"),
+        ([BEGUN, ENDED | {"seconds": 0.01}, record(5.5, 0, "records_thinned", records=2)], ""),
+        ([MOVED_IN, LET_IN | {"seconds": 0.75}], "since their beginning (let_in 1)"),
+        ([LOCKED, UNLOCKED | {"seconds": 7.0}], "since their beginning (exchange_ended 1)"),
+        ([BEGUN, ENDED | {"outcome": "joinec"}], "unknown words (repair_ended.outcome 'joinec' 1)"),
+        ([BEGUN | {"cause": "merje"}], "unknown words (repair_started.cause 'merje' 1)"),
+        ([LOCKED, UNLOCKED | {"outcome": "dome"}], "unknown words (exchange_ended.outcome 'dome' 1)"),
+        ([MOVED_IN | {"cause": []}], "from another version"),
+        ([LET_IN], "(let_in 1)"),
+        ([CLOSED], "(session_closed 1)"),
+        ([RESUMED, CLOSED], "(session_opened 1)"),
+        ([OPENED, OPENED | {"t": 5.5}], "(session_opened 1)"),
+        ([UNLOCKED], "(exchange_ended 1)"),
+        ([UNLOCKED | {"initiator": False}], ""),
+        ([LOCKED, LOCKED | {"t": 5.5, "new": "0-2.0000000c"}], "(exchange_started 1)"),
         ([LOST], "(link_lost 1)"),
         ([GAINED, GAINED | {"t": 5.5}], "(link_gained 1)"),
         ([TAKEN_BACK | {"client": "b"}], "(unsubscribed 1)"),
@@ -97,3 +126,7 @@ TAKEN_BACK = record(4.5, 0, "unsubscribed", client="a", hash=HASH)
 def test_records_that_no_node_writes_are_named(tmp_path, more, told):
     said, _ = collected(tmp_path, {"": with_records(LIFE, *more)})
     assert told in said and bool(said) == bool(told)
+
+
+def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
+    assert set(WORDS["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
