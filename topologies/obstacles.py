@@ -13,6 +13,7 @@ from pydantic import Field
 from mobility import Movement, TraceError
 from mobility.geo import Origin
 from mobility.options import Degrees
+from topologies.problems import show
 from topologies.section import AsTuple, Section
 
 if TYPE_CHECKING:
@@ -64,6 +65,8 @@ class Obstacles(Section):
         """Why these obstacles do not fit the movement, as "found ...; what to do". Raises mobility.TraceError."""
         if movement.links is not None:
             return "found obstacles with a contact trace, which has no positions; leave them out"
+        if tag := next((kind.tag for kind in self.kinds if not kind.tag.partition("=")[2] and "=" in kind.tag), ""):
+            return f"found the kind {show(tag)} without a value; add one, or leave out the = to match any"
         if self.origin and movement.origin and self.origin != movement.origin:
             return f"found origin = {list(self.origin)}, but the movement has {list(movement.origin)}; leave it out"
         if (gap := self._gap(movement)) > NEAR:

@@ -105,6 +105,8 @@ def read(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Feature]:
         own = {way: ways[way] for way in item.members if _alike(ways[way], item) and outer.issuperset(lines[way])}
         _refuse_own_losses(path, number, item, own)
         parts.update(own)
+        if any(way not in parts and ways[way].tags.items() <= item.tags.items() for way in item.members):
+            unread.add("a hole whose way repeats the tags of its relation, and so fills it", name)
         hidden = [tag for way in own.values() for tag in way.tags.items() if tag not in item.tags.items()]
         yield Feature(name, item.tags, shapes, "", hidden)
     for number, item in relations.items():

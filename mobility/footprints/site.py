@@ -56,8 +56,11 @@ _ONLY_WALLS = "closed lines are only walls, and need to be polygons for a depth_
 _NO_DEPTH = "lines have no inside, so these get no depth_loss"
 _NO_EFFECT = "lines have no inside, so these have no effect without a wall_loss"
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
-_MAYBE_NO_WALLS = ("parking=underground", "wall=no", "amenity=shelter", "building=canopy", "building=underground")
-_OFF_THE_GROUND = ("building:levels=0", "building:min_level", "min_height", "building=bridge")
+_MAYBE_NO_WALLS = """
+    parking=underground parking=carports wall=no amenity=shelter man_made=canopy man_made=reservoir_covered
+    building=canopy building=shelter building=carports building=underground
+""".split()
+_OFF_THE_GROUND = ("building:levels=0", "building:min_level", "min_height", "building=bridge", "man_made=bridge")
 _NOT_STANDING = ("proposed", "planned", "construction", "demolished", "destroyed", "collapsed", "razed", "ruins")
 
 Loss = tuple[float, float]  # dB per wall, dB per meter inside
@@ -170,7 +173,7 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
             del found[key]
     for name, remark in dict.fromkeys(_doubts_of_areas(found, owners)):
         noted[remark].append(name)
-    notes = [f"{remark}: {_some(names)}" for remark, names in noted.items()] + list(unread.notes())
+    notes = [f"{remark}: {_some([*dict.fromkeys(names)])}" for remark, names in noted.items()] + list(unread.notes())
     if not found:
         details = "".join(f" ({note})" for note in notes)
         raise TraceError(path, None, f"found no obstacles{details}; give a map with buildings or walls")
@@ -231,12 +234,17 @@ def _is_land(tags: Mapping[str, object]) -> bool:
     return any(has(tags, key) for key in _OF_LAND) and not has(tags, "building") and not has(tags, "building:part")
 
 
+def _is_walled_land(tags: Mapping[str, object]) -> bool:
+    return has(tags, "barrier") and _is_land(tags)
+
+
 def _overlapping(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
     """Footprints that reach well into another, as in merged maps and 3D models; but buildings may stand on land."""
     left = MOST_NEAR
     areas = [key for key, one in found.items() if one.shape.area > SLIVER and any(key[1:])]
-    structures = [key for key in areas if not (found[key].terrain and _is_land(owners[key].tags))]
-    for keys in (structures, [key for key in areas if found[key].terrain]):
+    ground = [key for key in areas if found[key].terrain or _is_walled_land(owners[key].tags)]
+    land = {key for key in ground if _is_land(owners[key].tags)}
+    for keys in ([key for key in areas if key not in land], ground):
         points, whose = _probes([found[key].shape for key in keys])
         probes = shapely.STRtree(points)
         for number, key in enumerate(keys):

@@ -114,3 +114,25 @@ def test_a_closed_line_with_area_no_stays_a_line(tmp_path):
     for text in (drawn, osm(way(1, RING, xml("natural=wood", "area=no")))):
         found = read(tmp_path, text, [("natural", BOTH)])
         assert not found.footprints[0].solid and told(found, "get no depth_loss")
+
+
+LARGE = [30, 31, 32, 33, 30]
+
+
+@pytest.mark.parametrize(("tags", "noted"), [(HOUSE, True), (xml("building=garage"), False), ("", False)])
+def test_a_hole_that_its_own_way_fills_is_noted(tmp_path, tags, noted):
+    hole = way(2, RING, tags)
+    old = way(1, LARGE, HOUSE + xml("name=Inn")) + relation(1, 1, 2).replace(HOUSE, "")
+    for block in (way(1, LARGE) + relation(1, 1, 2), old):
+        assert told(read(tmp_path, osm(block, hole)), "and so fills it") == noted
+
+
+def test_walled_land_overlaps_as_land_does(tmp_path):
+    park, kinds = way(1, LARGE, xml("leisure=park", "barrier=wall")), [("leisure", BOTH), ("natural", BOTH)]
+    assert told(read(tmp_path, osm(park, way(2, RING, xml("natural=wood"))), kinds), "overlap")
+    assert not read(tmp_path, osm(park, way(2, RING, HOUSE)), kinds).notes
+
+
+@pytest.mark.parametrize("tag", ["man_made=canopy", "man_made=bridge", "parking=carports"])
+def test_a_building_that_may_have_no_walls_is_noted(tmp_path, tag):
+    assert told(read(tmp_path, osm(way(1, RING, HOUSE + xml(tag)))), "have no walls")

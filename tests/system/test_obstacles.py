@@ -130,6 +130,7 @@ def test_the_map_of_a_base_is_relative_to_the_base(example, tmp_path):
         ("origin = [0, 0]", "", "add origin = "),
         ("origin = [0, 0]", "origin = [0.1, 0]", "nearest footprint 11.0 km from the hosts"),
         ("origin = [0, 0]", "origin = [91, 0]", "expected 90 or less"),
+        ("origin =", 'kinds = [{tag = "a=", wall_loss = 1, depth_loss = 0}]\norigin =', "without a value"),
         ("origin =", "orign =", 'did you mean "origin"'),
         ("house.geojson", "mouse.geojson", "no such file"),
     ],
