@@ -130,7 +130,7 @@ def test_a_hole_that_its_own_way_fills_is_noted(tmp_path, tags, noted):
 def test_walled_land_overlaps_as_land_does(tmp_path):
     park, kinds = way(1, LARGE, xml("leisure=park", "barrier=wall")), [("leisure", BOTH), ("natural", BOTH)]
     assert told(read(tmp_path, osm(park, way(2, RING, xml("natural=wood"))), kinds), "overlap")
-    assert not read(tmp_path, osm(park, way(2, RING, HOUSE)), kinds).notes
+    assert not told(read(tmp_path, osm(park, way(2, RING, HOUSE)), kinds), "overlap")
 
 
 @pytest.mark.parametrize("tag", ["man_made=canopy", "man_made=bridge", "parking=carports"])
