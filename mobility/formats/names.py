@@ -12,7 +12,7 @@ from mobility.formats.values import quoted
 from mobility.movement import Movement
 from mobility.textfile import TraceError
 
-_NOBODY = re.compile(r"-\d+|n/?a|nan|null|none|unknown|nobody|f{12}")
+_NOBODY = re.compile(r"-\d+|n/?a|nan|null|none|unknown|nobody|f{12}|[?*/]*")  # the last: only punctuation
 _ROUNDED = re.compile(r"\d(?:[.,](\d+)[Ee]|E)\+(\d\d\d?)")  # decimals and exponent; R writes 100000 as 1e+05
 _SEPARATORS = re.compile(r"""[\s:._'"-]+""")
 _ADDRESS = re.compile(r"[0-9a-f]{12,}")  # MAC, IPv6, UUID
@@ -20,7 +20,7 @@ _ADDRESS = re.compile(r"[0-9a-f]{12,}")  # MAC, IPv6, UUID
 
 def notes(path: Path, movement: Movement) -> list[str]:
     """Notes if two hosts may be one, or one may be several or none. Raises TraceError for an unprintable name."""
-    spellings, found = dict[str, str](), dict[str, str]()
+    spellings, found, nobodies = dict[str, str](), dict[str, str](), list[str]()
     for name in (*movement.names, *movement.unplaced):
         if not name.isprintable():
             raise TraceError(path, None, f"found host {quoted(name)}; expected printable characters")
@@ -28,11 +28,15 @@ def notes(path: Path, movement: Movement) -> list[str]:
             both = f"{quoted(other)} and {quoted(name)}"
             found.setdefault("two", f"{both} are two hosts; if they are one, spell them alike")
         if _NOBODY.fullmatch(plain):
-            cure = "if it stands for nobody or for unknown devices, remove its records"
-            found.setdefault("none", f"{quoted(name)} is one host, and relays like any other; {cure}")
+            nobodies.append(quoted(name))
         if (match := _ROUNDED.fullmatch(name)) and len(match[1] or "") < int(match[2]):
             cure = "if a spreadsheet or a script rounded several ids to it, export them as text"
             found.setdefault("several", f"{quoted(name)} is one host; {cure}")
+    if nobodies:
+        first, *others = nobodies
+        more = f" (likewise {', '.join(others[:3])}{', ...' * (len(others) > 3)})" if others else ""
+        cure = "if it stands for nobody or for unknown devices, remove its records"
+        found["none"] = f"{first} is one host, and relays like any other; {cure}{more}"
     return list(found.values())
 
 

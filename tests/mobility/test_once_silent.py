@@ -216,3 +216,23 @@ def test_an_empty_property_of_geojson_does_not_hide_the_next(tmp_path):
     properties = '"properties": {"node": "", "name": "ann", "coordTimes": "", "times": [0, 10]}'
     (tmp_path / "x.geojson").write_text(f'{{"type": "Feature", {properties}, {line}}}')
     assert list(mobility.read(tmp_path / "x.geojson").names) == ["ann"]
+
+
+PLACED = "$node_(0) set X_ 1\n$node_(0) set Y_ 1\n"
+
+
+@pytest.mark.parametrize(
+    ("name", "odd", "sound", "words"),
+    [
+        ("x.contacts", "1 - 0 5\n", "1 a-b 0 5\n", '"-" is one host'),
+        ("x.csv", "t,node,x,y\n0,?,0,0\n", "t,node,x,y\n0,a?,0,0\n", '"?" is one host'),
+        ("x.contacts", "NA -1 0 5\n", "2 -1 0 5\n", '"NA"'),
+        ("x.linkdump", "0 120.0-60.0 120.0-160.0\n", "0 1 20.0-60.0\n", "numbers its hosts"),
+        ("x.ns2", PLACED + '$ns_ at 2 "#node_(0) setdest 4 5 1"\n', PLACED, "comment"),
+        ("x.ns2", PLACED + "$ns_ at 2 {#$node_(0) setdest 4 5 1}\n", PLACED, "comment"),
+    ],
+)
+def test_marks_in_place_of_a_host_get_a_note(tmp_path, name, odd, sound, words):
+    for text in (odd, sound):
+        (tmp_path / name).write_text(text)
+        assert bool(_noted(tmp_path / name, words)) == (text == odd)

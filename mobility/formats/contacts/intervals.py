@@ -82,6 +82,8 @@ def _read_linkdump(source: Source) -> Movement:
         if (pair := frozenset(words[:2])) in pairs:
             found.note("a pair has a second line, as when the dumps of several runs are joined; all are used")
         pairs.add(pair)
+        if not all(re.fullmatch("[0-9]+", name) for name in pair):
+            found.note("BonnMotion numbers its hosts, so lines with other names may be damaged; they are read as hosts")
         for word in words[2:] or [""]:
             if not (span := _SPAN.fullmatch(word)):
                 raise found.misfit()
