@@ -46,6 +46,7 @@ MAX_OF_ONE = 64  # connections of one process, so that one that leaks them shuts
 MAX_WAITING = 1 << 20  # bytes that wait for one slow reader; events past that are dropped and counted
 MAX_WAITING_IN_ALL = 1 << 24  # for all of them
 OWN_WAITING = MAX_WAITING_IN_ALL // MAX_CONNECTIONS  # for each even then, or a few that never read would starve all
+LONGEST_ERROR = 1000  # characters; an error quotes the request, which escapes can make five times as long
 BACKLOG = 1024  # programs that may knock at once; the kernel takes fewer where it is set so
 SLICE = 16  # subscriptions that leave at a time
 SETTLE_POLL = 0.02  # s between two looks at what tree neighbors have acknowledged
@@ -284,7 +285,7 @@ class _Connection:
             elif request["do"] == "settle" and not self._left:
                 done = await self._settled(float(request["within"]))
         except (lines.BadLine, ClientError, FilterError) as error:
-            return {"ok": False, "error": str(error)}
+            return {"ok": False, "error": _abridged(str(error))}
         return {"ok": True, **done}
 
     async def _carry_out(self, raw: bytes) -> tuple[dict[str, Any], dict[str, Any]]:
@@ -397,16 +398,19 @@ class _Connection:
                 "recovered": recovered,
             }
         )
-        crowded = self._control.waiting + len(raw) > MAX_WAITING_IN_ALL
-        if self._waiting + len(raw) > (OWN_WAITING if crowded else MAX_WAITING):
+        if self._waiting + len(raw) > self._room(len(raw)):
             self._lose()
             return False
         self._put(raw)
         return True
 
+    def _room(self, more: int = 0) -> int:
+        """The bytes that may wait for this program, if so many more are to wait."""
+        return OWN_WAITING if self._control.waiting + more > MAX_WAITING_IN_ALL else MAX_WAITING
+
     def denied(self, wanted: Filter) -> None:
         """The device's broker has no room for this subscription. A program that has stopped reading is not told."""
-        if self._waiting <= MAX_WAITING:
+        if self._waiting <= self._room():
             self._put(lines.encode({"denied": str(wanted)}))
 
     def _lose(self) -> None:
@@ -430,7 +434,7 @@ class _Connection:
     async def _drained(self) -> None:
         """A program that asks without reading the answers is not read any further."""
         await trio.lowlevel.checkpoint()
-        await self._written(MAX_WAITING)
+        await self._written(self._room())
 
     async def _written(self, but: int = 0) -> None:
         """Wait until at most `but` bytes are left to write."""
@@ -469,6 +473,12 @@ def _request(raw: bytes) -> dict[str, Any]:
     except Exception as error:
         fault = type(error).__name__
         raise lines.BadLine(f"the node failed to read this request ({fault}); please report that") from None
+
+
+def _abridged(error: str) -> str:
+    """Without its middle if it is too long, because its end says what to do."""
+    half = LONGEST_ERROR // 2
+    return error if len(error) <= LONGEST_ERROR else f"{error[:half]} ... {error[-half:]}"
 
 
 def _refuse_oversized(config: NodeConfig, me: Peer, attributes: dict[str, object], payload: bytes) -> None:

@@ -158,3 +158,31 @@ def test_a_passed_socket_that_lingers_does_not_block_the_node(tmp_path, monkeypa
         listening.close()
         assert time.monotonic() - began < LINGER / 2
     assert b"found a file descriptor" in told or way not in ("read", "urgent")
+
+
+def test_an_error_quotes_only_a_part_of_a_long_request(tmp_path):
+    listening = Control(tmp_path / "control", RadioWorld(1).brokers[0], lambda: None)
+    request = lines.encode({"do": "settle", "\x7f" * 10000: 1})
+    error = trio.run(control._Connection("local-1", None, listening)._answer, request)["error"]
+    listening.close()
+    assert len(error) < 1100 and error.endswith("it takes within")
+
+
+def test_unread_answers_keep_the_limit_for_all_programs(tmp_path):
+    listening = Control(tmp_path / "control", RadioWorld(1).brokers[0], lambda: None)
+
+    async def ask_without_reading(program: control._Connection) -> None:
+        while True:
+            program._put(bytes(1 << 16))
+            await program._drained()
+
+    async def all_of_them() -> None:
+        async with trio.open_nursery() as nursery:
+            for number in range(64):
+                nursery.start_soon(ask_without_reading, control._Connection(f"local-{number}", None, listening))
+            await trio.testing.wait_all_tasks_blocked()
+            nursery.cancel_scope.cancel()
+
+    trio.run(all_of_them)
+    listening.close()
+    assert listening.waiting <= 2 * control.MAX_WAITING_IN_ALL
