@@ -288,6 +288,7 @@ class Life:
     inconsistent: Counter[str] = field(default_factory=Counter)  # kinds of records whose fields contradict each other
     mistimed: Counter[str] = field(default_factory=Counter)  # kinds of TIMED -> how many have other `seconds`
     words: Counter[str] = field(default_factory=Counter)  # that are not among the WORDS of their field
+    hopless: int = 0  # deliveries of other nodes' events after no hop: only between a device and its broker
 
     counted: int = 0  # datagrams that its reports say it sent
     numbered: int = 0  # the highest counter of these that is on record
@@ -392,6 +393,8 @@ class Survey:
         life.take(record)
         life.pair(record)
         life.words.update(_unknown_words(record))
+        if kind == "delivered" and not record["hops"] and not record["recovered"]:
+            life.hopless += publisher(record["event"])[0] != self.node
         if _contradicts_itself(record):
             life.inconsistent[kind] += 1
         named = (

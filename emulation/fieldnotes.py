@@ -66,6 +66,12 @@ def _damage_notes(node: NodeId, found: Survey, lives: list[Life]) -> Iterator[st
             f"node {node}: records end what has not begun, or begin it twice ({_kinds(unpaired)}): lines are missing "
             "or repeated, so the times of its subscriptions, links, repairs, exchanges or moves may be wrong"
         )
+    plain = (life for life in lives if not (life.thinned or life.late or life.made & {"session_opened", "moved_in"}))
+    if hopless := sum(life.hopless for life in plain):
+        yield (
+            f"node {node}: {counted(hopless, 'delivery', 'deliveries')} of other nodes' events after 0 hops: the lines "
+            "are damaged or the events forged, and the hops count as written"
+        )
     if mistimed := sum((life.mistimed for life in lives if not (life.thinned or life.late)), Counter[str]()):
         yield (
             f"node {node}: the seconds of records are not the time since their beginning ({_kinds(mistimed)}): lines "

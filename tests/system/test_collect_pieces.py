@@ -85,6 +85,7 @@ NEW = "0-2.0000000b"
 LOCKED = record(2.5, 0, "exchange_started", new=NEW, cycle=[0, 1, 2], old=0, attempt=1)
 UNLOCKED = record(3.5, 0, "exchange_ended", new=NEW, initiator=True, outcome="done", seconds=1.0, queued=0)
 UNLOCKED["queued_seconds"] = 0.0
+NO_HOP = record(3.5, 0, "delivered", client="a", event="7.1.1", hops=0, published=3.0, recovered=False)
 
 
 @pytest.mark.parametrize(
@@ -130,3 +131,17 @@ def test_records_that_no_node_writes_are_named(tmp_path, more, told):
 
 def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
     assert set(WORDS["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
+
+
+@pytest.mark.parametrize(
+    ("more", "told"),
+    [
+        ([NO_HOP], True),
+        ([NO_HOP | {"hops": 1}], False),
+        ([NO_HOP | {"event": "0.100.3"}], False),
+        ([OPENED, NO_HOP], False),
+        ([MOVED_IN, NO_HOP], False),
+    ],
+)
+def test_an_event_of_another_node_takes_a_hop(tmp_path, more, told):
+    assert ("after 0 hops" in collected(tmp_path, {"": with_records(LIFE, *more)})[0]) == told
