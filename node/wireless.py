@@ -257,6 +257,7 @@ def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
         # The kernel would first ask whether the address is taken, and give it up for good if a stranger says so.
         Step(("ip", "address", "replace", eui64(interface.address), "dev", dev, "nodad"), "with no veto", True),
         _heed_routers(dev, False),
+        *_heed_redirects(dev, False),
         *_rates(dev),
         Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
         Step(("iw", "dev", dev, "set", "power_save", "off"), "no sleep, which costs 100 ms a frame", True),
@@ -287,6 +288,14 @@ def _heed_routers(dev: str, heed: bool) -> Step:
     timers of its address lookups for good."""
     why = "routers count again" if heed else "no stranger poses as a router"
     return Step(("sysctl", "-w", f"net/ipv6/conf/{dev}/accept_ra={heed:d}"), why, True)
+
+
+def _heed_redirects(dev: str, heed: bool) -> list[Step]:
+    """A forged redirect diverts unicasts for five minutes, also past a permanent ARP entry. IPv4 heeds it if the
+    interface or `all` says so. Other interfaces therefore keep their own setting, and `all` need not be put back."""
+    why = "redirects count again" if heed else "no stranger redirects unicasts"
+    places = [f"ipv4/conf/{dev}", f"ipv6/conf/{dev}", *([] if heed else ["ipv4/conf/all"])]
+    return [Step(("sysctl", "-w", f"net/{place}/accept_redirects={heed:d}"), why, True) for place in places]
 
 
 def _rates(dev: str) -> list[Step]:
@@ -351,6 +360,7 @@ def down(interface: Interface) -> list[Step]:
         Step(("tc", "qdisc", "delete", "dev", dev, "root"), "lift the rates", True),
         Step(("ip", "link", "set", "dev", dev, "down"), "switch it off"),
         _heed_routers(dev, True),
+        *_heed_redirects(dev, True),
         Step(("ip", "address", "flush", "dev", dev), "take its addresses"),
         Step(("iw", "dev", dev, "set", "type", "managed"), "managed mode, for access points"),
     ]

@@ -195,6 +195,9 @@ def test_the_plan_for_ad_hoc_mode():
         "ip link set dev wlan0 addrgenmode eui64",
         "ip address replace fe80::ff:fe00:0/64 dev wlan0 nodad",
         "sysctl -w net/ipv6/conf/wlan0/accept_ra=0",
+        "sysctl -w net/ipv4/conf/wlan0/accept_redirects=0",
+        "sysctl -w net/ipv6/conf/wlan0/accept_redirects=0",
+        "sysctl -w net/ipv4/conf/all/accept_redirects=0",
         "ip link set dev wlan0 up",
         "iw dev wlan0 set power_save off",
         "iw dev wlan0 ibss join manet 2412 fixed-freq",
@@ -223,14 +226,16 @@ def test_the_plan_for_a_mesh_forwards_nothing_itself():
 @pytest.mark.parametrize(("type_", "leaves"), [("IBSS", "ibss"), ("mesh point", "mesh"), ("managed", None)])
 def test_the_plan_for_down(type_, leaves):
     commands = [" ".join(step.command) for step in wireless.down(WLAN0._replace(type=type_))]
-    assert commands[-5:] == [
+    assert commands[-7:] == [
         "tc qdisc delete dev wlan0 root",
         "ip link set dev wlan0 down",
         "sysctl -w net/ipv6/conf/wlan0/accept_ra=1",
+        "sysctl -w net/ipv4/conf/wlan0/accept_redirects=1",
+        "sysctl -w net/ipv6/conf/wlan0/accept_redirects=1",
         "ip address flush dev wlan0",
         "iw dev wlan0 set type managed",
     ]
-    assert commands[:-5] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
+    assert commands[:-7] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
 
 
 def test_a_link_local_address_is_the_same_each_time_and_in_its_range():
