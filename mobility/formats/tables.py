@@ -269,12 +269,21 @@ def _parquet_rows(path: Path, samples: Samples, _: Options) -> Rows:
             for key in keys or ():
                 if not key.startswith(_WRITERS):
                     samples.unread.add(path, 0, "metadata", key.decode(errors="replace"))
+        for field in schema:  # only its stored numbers are read, and those of a period count in its own unit
+            if extension := _extension(field):
+                samples.unread.add(path, 0, "column type", extension)
         yield 0, schema.names
         file = pq.ParquetFile(pa.BufferReader(data), read_dictionary=schema.names, page_checksum_verification=True)
         batches = file.iter_batches(2048, use_threads=False)
         yield from enumerate(chain.from_iterable(_batch_rows(batch, samples.notes) for batch in batches), 1)
     except (pa.ArrowException, OSError, ValueError, LookupError, TypeError):
         raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
+
+
+def _extension(field: Any) -> str:
+    """The name of a type that Arrow leaves to another library, whether that has been imported or not."""
+    stored = (field.metadata or {}).get(b"ARROW:extension:name", b"")
+    return str(getattr(field.type, "extension_name", stored.decode(errors="replace")))
 
 
 def _batch_rows(batch: Any, notes: list[str]) -> Iterator[tuple[str, ...]]:

@@ -195,6 +195,8 @@ def test_the_zone_of_a_parquet_column_moves_no_instant(tmp_path, zone, first, un
         ("a,b,start,end\n3,4,10,20,\n", "one more field", False),
         ("phone 1\t2\t10\t20\n", "split at their blanks", True),
         ("1\t2\t10\t20\tin the hall\n", "split at their blanks", False),
+        ("1\t2\t10\t20\t\n1\t\t30\t40\t50\n", "an empty field", True),
+        ("1\t\t2\t10\t20\n123456789\t2\t10\t20\n", "an empty field", False),
         ("1 2\t\t10 \t20\n", "split at their blanks", False),
     ],
 )
@@ -236,3 +238,13 @@ def test_marks_in_place_of_a_host_get_a_note(tmp_path, name, odd, sound, words):
     for text in (odd, sound):
         (tmp_path / name).write_text(text)
         assert bool(_noted(tmp_path / name, words)) == (text == odd)
+
+
+def test_a_parquet_column_of_an_extension_type_gets_a_note(tmp_path):
+    import pyarrow as pa
+    import pyarrow.parquet as pq
+
+    table = pa.table({"time": [0, 1], "x_m": [0, 1], "y_m": [0, 0]})
+    field = table.field(0).with_metadata({"ARROW:extension:name": "some.period"})
+    pq.write_table(table.cast(table.schema.set(0, field)), tmp_path / "x.parquet")
+    assert _noted(tmp_path / "x.parquet", 'column type "some.period"')

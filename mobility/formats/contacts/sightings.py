@@ -106,11 +106,12 @@ class Sightings:
         columns = self._layout.replace("HOST HOST", "{} {}").replace("TIME", "t")
         usual = heading(*(columns.format(*hosts).split() for hosts in ("ab", "ij"))) if self._unit == 1 else None
         width, headings = len(self._layout.split()[:4]), 0
-        for self.line, text in enumerate(read_lines(self._path, self.notes), 1):
+        tabs: dict[int, bool] = {}  # in a line -> whether the first such line has an empty cell among those read
+        for self.line, raw in enumerate(read_lines(self._path, self.notes), 1):
             self._limit(self.line)
-            if "#" in text and (match := _DECLARES.match(text)):
-                self._declare(text[match.end() :].split())
-            elif (text := text.strip()) and text[0] != "#":
+            if "#" in raw and (match := _DECLARES.match(raw)):
+                self._declare(raw[match.end() :].split())
+            elif (text := raw.strip()) and text[0] != "#":
                 words = words_of(text)
                 if header and is_header(words):
                     self._check_header(words)
@@ -122,6 +123,10 @@ class Sightings:
                         self.note("lines have one more field than the header; if it is a row name in front, remove it")
                     if " " in text and text.count("\t") >= width - 1 and _divided(text, words[:width]):
                         self.note("fields between tabs are split at their blanks too, which shifts the columns")
+                    if (count := raw.count("\t")) >= width:
+                        empty = "" in raw.split("\t", width)[:width]
+                        if tabs.setdefault(count, empty) != empty:
+                            self.note("an empty field between tabs is passed over, which shifts the columns")
                     yield words
                 header = False
             else:
