@@ -215,7 +215,7 @@ def test_traces_of_one_name_in_wiseml_get_a_note(tmp_path, name):
 
 def test_an_empty_property_of_geojson_does_not_hide_the_next(tmp_path):
     line = '"geometry": {"type": "LineString", "coordinates": [[8, 49], [8.0001, 49]]}'
-    properties = '"properties": {"node": "", "name": "ann", "coordTimes": "", "times": [0, 10]}'
+    properties = '"properties": {"node": "", "host": " ", "name": "ann", "coordTimes": "", "times": [0, 10]}'
     (tmp_path / "x.geojson").write_text(f'{{"type": "Feature", {properties}, {line}}}')
     assert list(mobility.read(tmp_path / "x.geojson").names) == ["ann"]
 
@@ -248,3 +248,18 @@ def test_a_parquet_column_of_an_extension_type_gets_a_note(tmp_path):
     field = table.field(0).with_metadata({"ARROW:extension:name": "some.period"})
     pq.write_table(table.cast(table.schema.set(0, field)), tmp_path / "x.parquet")
     assert _noted(tmp_path / "x.parquet", 'column type "some.period"')
+
+
+@pytest.mark.parametrize("setups", [1, 2])
+def test_several_setups_in_wiseml_get_a_note(tmp_path, setups):
+    setup = '<setup><origin><x>{0}</x></origin><node id="{0}"><position><x>1</x><y>1</y></position></node></setup>'
+    (tmp_path / "x.wml").write_text(f"<wiseml>{''.join(map(setup.format, range(setups)))}</wiseml>")
+    assert bool(_noted(tmp_path / "x.wml", "read as one")) == (setups > 1)
+
+
+@pytest.mark.parametrize(("box", "noted"), [([8, 49, 8, 49], False), ([49, 8, 49, 8], True)])
+def test_a_point_outside_its_own_bbox_gets_a_note(tmp_path, box, noted):
+    point = '"geometry": {"type": "Point", "coordinates": [8, 49, 100]}'
+    feature = f'{{"type": "Feature", "bbox": {box}, "properties": {{"time": 0}}, {point}}}'
+    (tmp_path / "x.geojson").write_text(f'{{"type": "FeatureCollection", "features": [{feature}]}}')
+    assert bool(_noted(tmp_path / "x.geojson", "bbox")) == noted

@@ -10,11 +10,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from mobility.formats.format import Format, Head, Match
 from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
 from mobility.formats.samples import RECORDED
 from mobility.formats.values import is_number, members, quoted
-from mobility.geo import crs_problem
+from mobility.geo import crs_problem, within_bounds
 from mobility.textfile import NotUnderstood, TraceError, open_bytes
 
 MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
@@ -56,12 +58,16 @@ def _load(path: Path) -> Any:
 def _take(holder: object, *keys: str) -> Any:
     """Removes and returns the value of the first key that has one, or else an empty text. What remains is unread."""
     known = holder if isinstance(holder, dict) else {}
-    return next((known.pop(key) for key in keys if known.get(key) not in (None, "")), "")
+    return next((known.pop(key) for key in keys if not _is_blank(known.get(key))), "")
+
+
+def _is_blank(value: object) -> bool:
+    return value is None or isinstance(value, str) and not value.strip()
 
 
 def _rest(reading: Reading, holder: object, harmless: Collection[str]) -> None:
     for key, value in holder.items() if isinstance(holder, dict) else [(str(holder), holder)]:
-        if key not in harmless and value not in (None, ""):
+        if key not in harmless and not _is_blank(value):
             reading.unread.add(reading.path, 0, "member", key)
 
 
@@ -105,6 +111,9 @@ def _feature(reading: Reading, feature: object, points: _Points) -> None:
             if name not in points:
                 points[name] = reading.track(0, "series of points", 1, name), {}
             _line(reading, points[name][0], [place], [time])
+            boxes = filter(None, [_take(holder, "bbox") for holder in (feature, geometry)])
+            if not all(within_bounds(box, np.array([place[:2]], float)) for box in boxes):
+                reading.count(0, "points lie outside their own bbox, so one of the two is wrong")
             _compare(reading, properties, points[name][1])
             labels = {key for key in _NAMES if tidy(str(properties.get(key))) == name}
         case {"type": "LineString" | "MultiLineString" as kind, "coordinates": parts}:

@@ -12,7 +12,7 @@ from mobility.formats.samples import OPTIONS, RECORDED, Samples
 from mobility.formats.simulators.common import all_lines, lines, numbers, records, sure, unexpected, until, within
 from mobility.formats.unread import heading
 from mobility.formats.values import number, quoted
-from mobility.formats.xmlfile import Shape, elements
+from mobility.formats.xmlfile import Element, Shape, elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError, base_name, find_beside
 
@@ -97,12 +97,12 @@ def _read_wiseml(source: Source) -> Movement:
     previous = time = 0.0
     latest: dict[str, tuple[float, list[float]]] = {}
     steps, waits, linear = set[float](), 0, False
-    part, parts = None, 0
+    parts: dict[int, Element] = {}  # the parents of records, by identity
     events = elements(path, _WISEML, samples.unread, fragment=True, doubts=samples.notes)
     for record in records(events, ("timestamp", "node", "interpolation", *_WISEML_UNITS), ("position", *"xyz")):
         element, line = record.element, record.line
-        if element.parent and element.parent.tag in ("trace", "scenario") and element.parent is not part:
-            part, parts = element.parent, parts + 1
+        if element.parent and element.parent.tag in ("trace", "scenario", "setup"):
+            parts[id(element.parent)] = element.parent
         if record.tag == "timestamp":
             if (now := element.number()) < time and latest:
                 raise TraceError(path, line, f"found time {now:.15g} after {time:.15g}; put the timestamps in order")
@@ -126,8 +126,10 @@ def _read_wiseml(source: Source) -> Movement:
                 )
         elif element.text.lower() != _WISEML_UNITS[record.tag]:
             raise TraceError(path, line, f"found {quoted(element.text)}; expected {_WISEML_UNITS[record.tag]}")
-    if parts > 1:
-        samples.notes.append(f"its {parts} <trace> and <scenario> elements are read as one; keep one if they differ")
+    setups = sum(part.tag == "setup" for part in parts.values())
+    for count, tags in ((len(parts) - setups, "<trace> and <scenario>"), (setups, "<setup>")):
+        if count > 1:
+            samples.notes.append(f"its {count} {tags} elements are read as one; keep one if they differ")
     samples.notes += _between_timestamps(steps, waits, linear)
     return samples.movement(stay=True).replace(duration=time)
 
