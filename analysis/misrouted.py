@@ -25,9 +25,8 @@ def messages(event: Event, attached: Attached | None = None, sessions: Attached 
     those that held its subscriptions meanwhile; what a client publishes begins at its broker.
     """
     ways: list[Step] = [(near, link, "sent") for _, near, _, to in event.of("forwarded") for link in to]
-    # A sender also gives up what has arrived, if the acknowledgement is missing or may be forged.
-    passed_on = {(_far(link, far), link) for _, far, link, to in event.of("forwarded") if link is not None and to}
-    ways += [(near, link, "lost") for _, near, link, _ in event.of("event_dropped") if (near, link) not in passed_on]
+    ways += [(near, link, "came") for _, near, link, to in event.of("forwarded") if to]
+    ways += [(near, link, "lost") for _, near, link, _ in event.of("event_dropped")]
     if attached is None or sessions is None:
         ways += [(node, None, "wanted") for _, node, *_ in event.of("delivered")]
         return count(event.namesake, ways)
@@ -44,11 +43,13 @@ def messages(event: Event, attached: Attached | None = None, sessions: Attached 
 def count(source: int, ways: list[Step]) -> tuple[int, int]:
     """(messages, misrouted ones) of one event that `source` published, from (host, link, end).
 
-    end is `sent` or `lost` over the link, or `wanted` at the host, or `begun` there (at the source where there is none
-    such). Messages that came again are misrouted too.
+    end is `sent` or `lost` over the link, or `came` over it and went on, or `wanted` at the host, or `begun` there (at
+    the source where there is none such). Messages that came again are misrouted too.
     """
     sent = {(near, link) for near, link, end in ways if end == "sent" and link is not None}
     lost = sent & {(near, link) for near, link, end in ways if end == "lost" and link is not None}
+    # A sender also gives up what has arrived, if the acknowledgement is missing or may be forged.
+    lost -= {(_far(link, far), link) for far, link, end in ways if end == "came" and link is not None}
     beside: dict[int, list[str]] = {}
     for near, link in sorted(sent - lost):
         beside.setdefault(near, []).append(link)

@@ -307,6 +307,8 @@ class Tally:
         ways: dict[str, list[tuple[int, str | None, str]]] = defaultdict(list)
         for t, node, fields in self._of["forwarded"]:
             ways[fields["event"]] += [(node, link, "sent") for link in fields["to"]]
+            if fields["to"]:
+                ways[fields["event"]].append((node, fields["from"], "came"))
         for event, node in (
             self._wanted(spans)
             if self.roams
