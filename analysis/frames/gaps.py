@@ -13,6 +13,7 @@ import pyarrow.compute as pc
 TURN = 16  # beacons after which a short one's number begins again
 LONGEST_STATED = 0xFFFF  # ms: a longer interval is stated as this
 SLACK = 1.2  # times its interval that a beacon takes at most, with its jitter
+UNFIT = 2.0  # factor by which the time of a beacon differs from its interval only if one was held up
 _ORDER = ("capture", "sender", "epoch", "counter")
 
 
@@ -21,6 +22,7 @@ def gaps(beacons: pa.Table) -> pa.Table:
 
     `missed`: beacons, right in sum. `unsure`: the numbers may have gone round unnoticed. `back`, `ahead`: the time (s)
     that it seems to have taken, if it runs backward or the beacons cannot fill it; else 0.
+    `unfit`: 1 if its time is far from that of its intervals, -1 if not, and 0 if that is unknown.
     """
     stated = _stated(beacons)
     rows = beacons.filter(pc.and_(beacons["heard"], pc.is_valid(beacons["number"])))
@@ -43,6 +45,8 @@ def gaps(beacons: pa.Table) -> pa.Table:
     ahead = np.where(took > SLACK * interval * (missed + 1 + TURN / 2), took, 0.0)
     _by_whole_numbers(rows, np.cumsum(~follows), missed, unsure)
     columns = {"missed": missed, "unsure": unsure, "back": np.where(took < 0, -took, 0.0), "ahead": ahead}
+    unfit = (UNFIT * took < interval) | (took > UNFIT * interval * (missed + 1))
+    columns["unfit"] = np.where(np.isnan(took + interval), 0, np.where(unfit, 1, -1))
     return pa.table({"capture": rows["capture"], "sender": rows["sender"], **columns})
 
 

@@ -29,7 +29,9 @@ EVENTS = {
 SUMS = {
     "missed": pa.schema([("capture", _WHOLE), ("sender", _WHOLE), ("beacons", _WHOLE), ("beacons_missed", _WHOLE)]),
     # gaps between beacons of unknown length, and the largest steps of the capture's clock (s)
-    "gaps": pa.schema([("capture", _WHOLE), ("sender", _WHOLE), ("unsure", _WHOLE), ("back", _REAL), ("ahead", _REAL)]),
+    "gaps": pa.schema(
+        [*((name, _WHOLE) for name in ("capture", "sender", "unsure", "unfit")), ("back", _REAL), ("ahead", _REAL)]
+    ),
     "lost": pa.schema([("capture", _WHOLE), ("sender", _WHOLE), ("datagrams", _WHOLE), ("datagrams_missed", _WHOLE)]),
     "said": pa.schema([("receiver", _WHOLE), ("sender", _WHOLE), ("said", _WHOLE)]),
     # who sent beacons, and the most nodes that it heard by one that has a list
@@ -57,7 +59,10 @@ def told(tables: Mapping[str, pa.Table], asked: Asked) -> Iterator[tuple[str, pa
     )
     between, pair = gaps.gaps(beacons), ["capture", "sender"]
     yield "missed", _grouped("missed", between, pair, ([], "count_all"), ("missed", "sum"))
-    yield "gaps", _grouped("gaps", between, pair, ("unsure", "sum"), ("back", "max"), ("ahead", "max"))
+    yield (
+        "gaps",
+        _grouped("gaps", between, pair, ("unsure", "sum"), ("unfit", "sum"), ("back", "max"), ("ahead", "max")),
+    )
     yield "lost", _lost(datagrams.filter(pc.and_(datagrams["heard"], datagrams["whole"])))
     yield "said", _grouped("said", _distinct(named, [*LIFE, "named"]), ["sender", "named"], ([], "count_all"))
     yield "telling", _grouped("telling", beacons, ["sender"], ("hearing", "max"))

@@ -267,6 +267,12 @@ def _gaps(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"{name} has gaps between short beacons of some nodes ({some(unsure)}), and no times or interval to "
                 f"measure them by: `beacons_missed` may be too low by multiples of {gaps.TURN}"
             )
+        if unfit := [row["sender"] for row in own if row["unfit"] > FEW]:
+            yield (
+                f"by the times of {name}, most beacons of some nodes ({some(unfit)}) came far faster or slower "
+                "than their interval: its clock or unit of time is wrong, the nodes stalled, or beacons were forged, "
+                "so `first`, `last` and `beacons_missed` may be wrong"
+            )
         if (back := max(row["back"] for row in own)) > APART / 1e9:
             yield (
                 f"the times of {name} step back by {back:,.0f} s from a beacon to the next: its clock was set, or old "

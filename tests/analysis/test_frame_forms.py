@@ -313,3 +313,9 @@ def test_signals_count_a_frame_as_damaged_that_the_radio_took_for_sound(tmp_path
     (tmp_path / "0.pcap").write_bytes(pcap([frame, patched(frame, 15 + 32 + 26, b"\1\2")], 127))  # UDP's checksum
     found = signals.heard(0, tmp_path / "0.pcap", SECOND)
     assert len(found.rows) == found.damaged == 1
+
+
+@pytest.mark.parametrize(("step", "noted"), [(0.0, True), (0.01, True), (0.9, False), (1.1, False), (5, True)])
+def test_times_that_do_not_fit_the_beacons_get_a_note(tmp_path, step, noted):
+    (tmp_path / "x.pcap").write_bytes(pcap([ethernet(1, hello(1, k)) for k in range(20)], step=step))
+    assert ("far faster" in "".join(show.texts(Local(), None, [tmp_path / "x.pcap"], None))) == noted
