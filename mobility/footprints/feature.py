@@ -30,6 +30,19 @@ _USUAL_AREAS = """
     natural=bare_rock natural=scree natural=glacier leisure=park leisure=garden leisure=pitch leisure=playground
     leisure=nature_reserve amenity=parking amenity=school man_made=storage_tank man_made=silo
 """.split()  # need not be complete: other closed ways are filled too, but with a note
+_WALLED = {  # values that fit a building with walls on the ground; others get a note
+    "building": """
+        yes y t true 1 1.0 building house detached semidetached_house semi terrace bungalow villa cabin farm residential
+        apartments dormitory hotel annexe barracks commercial retail supermarket kiosk shop store office restaurant
+        industrial factory manufacture warehouse hangar workshop service transformer_tower civic public government
+        townhall school college university kindergarten hospital clinic museum library theatre fire_station
+        train_station transportation toilets sports_hall sports_centre church chapel cathedral mosque synagogue temple
+        monastery presbytery religious castle tower garage garages shed hut outbuilding allotment_house barn stable
+        cowshed sty farm_auxiliary
+    """.split(),
+    "man_made": "works tower water_tower lighthouse windmill watermill pumping_station observatory".split(),
+    "parking": [],
+}
 
 
 class Feature(NamedTuple):
@@ -89,6 +102,15 @@ def is_line(tags: Mapping[str, object]) -> bool:
 def is_known_area(tags: Mapping[str, object]) -> bool:
     """Whether OSM tags leave no doubt that a closed way has an inside."""
     return is_filled(tags) or is_area(tags) or any(has(tags, tag) for tag in (*_AREAS, *_USUAL_AREAS))
+
+
+def is_usual_building(tags: Mapping[str, object], kind: str) -> bool:
+    """Whether it surely has walls. kind: the tag that gave it its loss, if any, and so confirms one value."""
+    return all(
+        set(map(str.strip, str(tags[key]).lower().split(";"))).issubset(values)
+        for key, values in _WALLED.items()
+        if has(tags, key) and not kind.startswith(f"{key}=")
+    )
 
 
 def is_ground(tags: Mapping[str, object]) -> bool:

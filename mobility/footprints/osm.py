@@ -270,8 +270,11 @@ def _known(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Element
             if where not in _KNOWN:
                 skipped = element
                 unread.add(f"the element {quoted(element.tag)}", f"line {element.line}")
-            elif where in (("osm", "bounds"), ("osm", "bound")) and len(bounds) < MOST_BOUNDS:
-                bounds += _bounds(element)
+            elif where in (("osm", "bounds"), ("osm", "bound")):
+                if len(bounds) < MOST_BOUNDS and (box := _bounds(element)):
+                    bounds.append(box)
+                else:
+                    unread.add("bounds that are malformed or too many", f"line {element.line}")
             continue
         for key, value in element.attributes.items():
             unknown = key not in known and key.partition(":")[0] != "xmlns"
@@ -280,11 +283,13 @@ def _known(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Element
         yield element
 
 
-def _bounds(element: Element) -> Iterator[Bounds]:
-    """The exported area, if all its sides are there. Osmosis lists them in one attribute."""
+def _bounds(element: Element) -> Bounds | None:
+    """The exported area, if all its sides are there and in degrees. Osmosis lists them in one attribute."""
     sides = dict(zip(_SIDES, element.attributes.get("box", "").split(",", 3), strict=False)) | element.attributes
-    if sides.keys() >= set(_SIDES):
-        yield tuple(values.number(element.path, element.line, sides[side]) for side in _SIDES)
+    if not sides.keys() >= set(_SIDES):
+        return None
+    south, west, north, east = (values.number(element.path, element.line, sides[side]) for side in _SIDES)
+    return (south, west, north, east) if on_earth(west, south) and on_earth(east, north) else None
 
 
 def _check(element: Element, count: int) -> None:

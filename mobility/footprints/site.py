@@ -5,17 +5,16 @@ from __future__ import annotations
 import math
 import re
 import reprlib
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
 import shapely
 
-from mobility.footprints import geojson, osm
+from mobility.footprints import geojson, osm, overlaps
 from mobility.footprints.feature import (
     CROSSES,
     LIKE_A_LOSS,
@@ -30,6 +29,7 @@ from mobility.footprints.feature import (
     is_hollow,
     is_known_area,
     is_line,
+    is_usual_building,
 )
 from mobility.footprints.shadows import Footprint, Shadows
 from mobility.footprints.unread import Unread
@@ -41,17 +41,16 @@ FARTHEST = 1e6  # m from the origin; the plane distorts shapes beyond
 MOST_LOSS = 1000.0  # dB, or dB/m
 WIDEST = 0.03  # degrees of latitude, over 3 km: no building is that large
 SLIVER = 1e-10  # square degrees, about 1 m²
-MOST_NEAR = 10_000_000  # pairs of a footprint and a point in one that are checked for overlap; a town has far fewer
 _DEGREE = 111_200.0  # m of latitude
 _BY_HAND, _DECIMALS = 100, 4  # so many corners with no more decimals are not written by hand
-_OUTWARD = 0.6  # of the way from a footprint's middle to its bounds; an overlap farther out may be sloppy drawing
-_MOST_PIECES = 16  # of a feature that tiles have cut; joining many more takes long
 _CELLS, _MOST_STEPS = 500, 1_000_000  # across the hosts' area, and along their ways, to find gaps between exports
 _ID = re.compile(r"(?i)@?id|[fg]id|ogc_fid|objectid|osm_?id|osm_way_id|full_id|gml_id|[gu]uid")  # of one feature
 OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
 _OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys that say nothing of what it encloses
 _OF_LAND = ("landuse", "landcover", "natural", "leisure", "amenity")
 _REPEATED = "features that repeat an earlier outline count only once"
+_PIECES = "pieces of one feature that touch, or nearly, have walls between them, unless you join them"
+_CROWDED = "the map is too crowded to look for all overlaps, whose losses add up, so the search ends at"
 _ONLY_WALLS = "closed lines are only walls, and need to be polygons for a depth_loss"
 _NO_DEPTH = "lines have no inside, so these get no depth_loss"
 _NO_EFFECT = "lines have no inside, so these have no effect without a wall_loss"
@@ -154,7 +153,7 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
                 (shape.normalize().wkb, wall, depth): Footprint(shape, wall, depth, not built, yard or not shape.area)
                 for shape in shapes
             }
-            remarks = [*_doubts(feature.tags, own.values()), *_doubts_of_kind(feature.tags, tag, own.values())]
+            remarks = [*_doubts(feature.tags, tag, own.values()), *_doubts_of_kind(feature.tags, tag, own.values())]
             unread.tags(feature, asked)
             if loss is not None:
                 felt = LOSSES if tag or any(one.solid for one in own.values()) else LOSSES[:1]
@@ -212,10 +211,9 @@ def _doubts_of_areas(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feat
     for key, one in found.items():
         if one.solid and one.depth_loss and (remark := _doubt_of_filling(owners[key])):
             yield owners[key].name, remark
-    for key, remark in _overlapping(found, owners):
-        yield owners[key].name, remark
-    for name in _cut_up(found, owners):
-        yield name, "pieces of one feature that touch have walls between them, unless you join them"
+    for search in (_overlapping, _cut_up):
+        for key, remark in search(found, owners):
+            yield owners[key].name, remark
 
 
 def _doubt_of_filling(feature: Feature) -> str | None:
@@ -240,44 +238,30 @@ def _is_walled_land(tags: Mapping[str, object]) -> bool:
 
 def _overlapping(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
     """Footprints that reach well into another, as in merged maps and 3D models; but buildings may stand on land."""
-    left = MOST_NEAR
     areas = [key for key, one in found.items() if one.shape.area > SLIVER and any(key[1:])]
     ground = [key for key in areas if found[key].terrain or _is_walled_land(owners[key].tags)]
     land = {key for key in ground if _is_land(owners[key].tags)}
     for keys in ([key for key in areas if key not in land], ground):
-        points, whose = _probes([found[key].shape for key in keys])
-        probes = shapely.STRtree(points)
-        for number, key in enumerate(keys):
-            near = probes.query(shape := found[key].shape)
-            if (left := left - len(near)) < 0:
-                yield key, "the map is too crowded to look for all overlaps, whose losses add up, so the search ends at"
-                return
-            if len(near := near[whose[near] != number]):
-                shapely.prepare(shape)
-                if shapely.contains(shape, points[near]).any():
-                    yield key, "where features overlap, their losses add up"
+        try:
+            for number in overlaps.overlapping([found[key].shape for key in keys]):
+                yield keys[number], "where features overlap, their losses add up"
+        except overlaps.Crowded as end:
+            yield keys[end.args[0]], _CROWDED
 
 
-def _probes(shapes: Sequence[shapely.Geometry]) -> tuple[np.ndarray, np.ndarray]:
-    """Points well inside the shapes, and the index of each one's shape: the middle, and up to four around it."""
-    polygons = np.array(shapes, dtype=object)
-    middles = shapely.get_coordinates(shapely.point_on_surface(polygons))[:, None]
-    corners = shapely.bounds(polygons)[:, [[0, 1], [0, 3], [2, 1], [2, 3]]]
-    at = np.hstack((middles, middles + _OUTWARD * (corners - middles)))
-    inside = shapely.contains_xy(polygons[:, None], at[..., 0], at[..., 1])
-    return shapely.points(at[inside]), np.nonzero(inside)[0]
-
-
-def _cut_up(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[str]:
-    """Features whose pieces touch, as where an export is cut into tiles. Pieces that share an id are one feature."""
-    pieces: dict[tuple[str, str], list[_Key]] = defaultdict(list)
-    for key, one in found.items():
-        if one.solid and one.wall_loss:
-            for identity in _identities(owners[key]):
-                pieces[identity].append(key)
-    for keys in dict.fromkeys(map(tuple, pieces.values())):
-        if len(keys) > 1 and _touch([found[key] for key in keys]):
-            yield owners[keys[0]].name
+def _cut_up(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
+    """Pieces that adjoin, as where an export is cut into tiles. Pieces that share an id are one feature."""
+    features = {feature.name: feature for feature in owners.values()}
+    by_name = {name: _identities(feature) for name, feature in features.items()}
+    ids = {key: by_name[owners[key].name] for key, one in found.items() if one.solid and one.wall_loss}
+    counts = Counter(identity for own in ids.values() for identity in own)
+    keys = [key for key, own in ids.items() if any(counts[identity] > 1 for identity in own)]
+    try:
+        for number, others in overlaps.adjoining([found[key].shape for key in keys]):
+            if any(ids[keys[number]] & ids[keys[other]] for other in others):
+                yield keys[number], _PIECES
+    except overlaps.Crowded as end:
+        yield keys[end.args[0]], _CROWDED
 
 
 def _identities(feature: Feature) -> set[tuple[str, str]]:
@@ -285,15 +269,6 @@ def _identities(feature: Feature) -> set[tuple[str, str]]:
     tags = feature.tags
     ids = {(key, str(tags[key])) for key in tags if _ID.fullmatch(key) and has(tags, key)}
     return ids | {("", feature.name)} | (set() if feature.id in (None, "") else {("id", str(feature.id))})
-
-
-def _touch(pieces: Sequence[Footprint]) -> bool:
-    """Whether polygons would merge. Of many, only whether two have a wall with the same ends."""
-    if len(pieces) <= _MOST_PIECES:
-        return bool(shapely.get_num_geometries(shapely.union_all([one.shape for one in pieces])) < len(pieces))
-    rings = (map(tuple, ring.tolist()) for one in pieces for ring in one.outlines())
-    walls = [frozenset(ends) for ring in rings for ends in pairwise(ring) if ends[0] != ends[1]]
-    return len(set(walls)) < len(walls)
 
 
 def _doubts_of_kind(tags: Mapping[str, object], kind: str, footprints: Collection[Footprint]) -> Iterator[str]:
@@ -315,12 +290,19 @@ def _is_wide(shape: shapely.Geometry) -> bool:
     return bool(max(north - south, (east - west) * math.cos(math.radians(south))) > WIDEST)
 
 
-def _doubts(tags: Mapping[str, object], footprints: Collection[Footprint]) -> Iterator[str]:
+def _doubts(tags: Mapping[str, object], kind: str, footprints: Collection[Footprint]) -> Iterator[str]:
+    """kind: the tag that gave the feature its loss, if any."""
     signs = (*_NO_WALLS, *_MAYBE_NO_WALLS, *_OFF_THE_GROUND)
-    if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in signs):
+    gone = any(has(tags, f"building={state}") for state in _NOT_STANDING)
+    if str(tags.get("layer")).strip().startswith(("-", "\N{MINUS SIGN}")) or any(has(tags, tag) for tag in signs):
         yield "features that may be underground or have no walls count as obstacles"
-    if any(has(tags, f"building={state}") for state in _NOT_STANDING):
+    elif not gone and has(tags, "building") and tags.keys().isdisjoint(LOSSES) and not is_usual_building(tags, kind):
+        yield "buildings of unusual types count like any other, unless a kind states their loss"
+    if gone:
         yield "buildings that are planned, unfinished or gone count as obstacles"
+    thick = not kind and has(tags, "barrier") and is_filled(tags) and not _is_land(tags)
+    if thick and any(one.wall_loss and shapely.is_ring(one.shape) for one in footprints):
+        yield "barriers with area=yes lose their wall_loss on both sides and nothing inside, unless they have a kind"
     open_ground = has(tags, "barrier") and not is_filled(tags) and not is_area(tags) and "depth_loss" not in tags
     if open_ground and any(one.depth_loss and one.solid for one in footprints):
         yield "the depth_loss of their kind applies to all the ground within these barriers"

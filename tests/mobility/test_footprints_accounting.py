@@ -114,7 +114,8 @@ def test_what_exports_usually_hold_gets_no_note(tmp_path):
     house = feature(building="yes", empty=None, other_tags=r'"name"=>"The \"Inn\"","source"=>"survey"', **tags)
     text = collection(house | {"id": 1, "bbox": [0, 0, 1, 1]}, name="x", generator="y", crs={"name": "CRS84"})
     assert not read(tmp_path, text).notes
-    assert not read(tmp_path, osm('<note>ODbL</note><meta osm_base="x"/><bounds minlat="0"/>', RINGS[0])).notes
+    bounds = '<bounds minlat="0" minlon="0" maxlat="1" maxlon="1"/>'
+    assert not read(tmp_path, osm('<note>ODbL</note><meta osm_base="x"/>', bounds, RINGS[0])).notes
     assert not [note for note in site.read(VILLAGE, Origin(48.136, 10.0695), (9, 0.4)).notes if "ignored" in note]
 
 

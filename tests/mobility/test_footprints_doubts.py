@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from mobility.footprints import site
+from mobility.footprints import overlaps
 from tests.mobility.test_footprints import HOUSE, HUT, collection, feature, osm, read, relation, square, way, yard
 
 RING, BOTH = [10, 11, 12, 13, 10], (1.0, 1.0)
@@ -98,7 +98,7 @@ def test_a_building_may_stand_on_land(tmp_path, key):
 
 
 def test_a_search_for_overlaps_that_gives_up_says_so(tmp_path, monkeypatch):
-    monkeypatch.setattr(site, "MOST_NEAR", 1)
+    monkeypatch.setattr(overlaps, "MOST_NEAR", 1)
     assert told(read(tmp_path, collection(HUT, feature("Polygon", [square(2)], building="yes"))), "too crowded")
 
 
@@ -136,3 +136,40 @@ def test_walled_land_overlaps_as_land_does(tmp_path):
 @pytest.mark.parametrize("tag", ["man_made=canopy", "man_made=bridge", "parking=carports"])
 def test_a_building_that_may_have_no_walls_is_noted(tmp_path, tag):
     assert told(read(tmp_path, osm(way(1, RING, HOUSE + xml(tag)))), "have no walls")
+
+
+@pytest.mark.parametrize("count", [2, 20])
+@pytest.mark.parametrize(("gap", "north", "noted"), [(0.001, 0, True), (0.1, 0, True), (0, 1.5, True), (0.3, 0, False)])
+def test_pieces_with_a_rounding_gap_are_noted(tmp_path, count, gap, north, noted):
+    pieces = [yard(k, k + 1 - gap, k * north, k * north + 2, building="yes", id=7) for k in range(count)]
+    whole = feature("MultiPolygon", [one["geometry"]["coordinates"] for one in pieces], building="yes")
+    for features in (pieces, [whole]):
+        assert told(read(tmp_path, collection(*features)), "pieces of one feature") == noted
+
+
+def test_pieces_that_meet_at_a_corner_are_not_noted(tmp_path):
+    assert not read(tmp_path, collection(*(yard(k, k + 1, k, k + 1, building="yes", id=7) for k in (0, 1)))).notes
+
+
+@pytest.mark.parametrize(("south", "noted"), [(-6, True), (0.9, False)])
+def test_wings_that_cross_are_noted(tmp_path, south, noted):
+    wings = yard(0, 20, 0, 1, building="yes"), yard(6, 7, south, south + 20, building="yes")
+    assert told(read(tmp_path, collection(*wings)), "overlap") == noted
+
+
+@pytest.mark.parametrize("tag", ["building=gazebo", "building=cellar", "man_made=pier", "parking=multi-storey"])
+def test_a_building_that_is_not_known_to_have_walls_is_noted(tmp_path, tag):
+    text = collection(feature(**{"building": "House"} | dict([tag.split("=")])))
+    assert told(read(tmp_path, text), "unusual types") and told(read(tmp_path, text, [("building", BOTH)]), "unusual")
+    assert not read(tmp_path, text, [(tag, BOTH)]).notes
+
+
+def test_a_wall_that_is_drawn_with_its_thickness_is_noted(tmp_path):
+    text = osm(way(1, RING, xml("barrier=wall", "area=yes")))
+    assert told(read(tmp_path, text), "on both sides") and not read(tmp_path, text, [("barrier", BOTH)]).notes
+
+
+@pytest.mark.parametrize(("east", "noted"), [("", True), ('maxlon="1000"', True), ('maxlon="1"', False)])
+def test_bounds_that_cannot_be_used_are_noted(tmp_path, east, noted):
+    text = osm(f'<bounds minlat="-1" maxlat="1" minlon="-1" {east}/>', way(1, RING, HOUSE))
+    assert told(read(tmp_path, text), "bounds that are malformed") == noted
