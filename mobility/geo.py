@@ -20,7 +20,7 @@ _WGS84 = re.compile(  # as a code, a URN or an address
     r"(?i)(urn:(x-)?ogc:def:crs:|https?://(www\.)?(opengis\.net/(def/crs|gml/srs)|spatialreference\.org/ref)/)?"
     r"((EPSG([:/][\d.]*)?[:/]|epsg\.xml#)?(4326|4979)|(OGC([:/][\d.]*)?[:/])?CRS:?84h?)(/(proj4|ogcwkt|esriwkt))?/?"
 )
-_ROUNDED = 0.01  # degrees by which stated bounds may be too small
+_ROUNDED, _HIGHER = 0.01, 1.0  # degrees and m by which stated bounds may be too small
 _CRS_TYPES = ("name", "epsg", "ogc", "link", "proj4", "ogcwkt", "esriwkt")
 
 
@@ -70,14 +70,21 @@ def _said(crs: object) -> list[object]:
 
 
 def within_bounds(box: object, places: np.ndarray) -> bool:
-    """Whether longitudes and latitudes (k, 2) fit a box like GeoJSON's "bbox", if any. None fit a malformed one."""
+    """Whether longitudes, latitudes and optional heights (k, 2 or 3) fit a box like GeoJSON's "bbox", if any.
+
+    None fit a malformed one.
+    """
     if not box:
         return True
     if not isinstance(box, list) or len(box) not in (4, 6):
         return False
     try:
-        (west, south, *_), (east, north, *_) = np.reshape([float(str(side)) for side in box], (2, -1)).tolist()
+        low, high = np.reshape([float(str(side)) for side in box], (2, -1)).tolist()
     except ValueError:
+        return False
+    (west, south, bottom, *_), (east, north, top, *_) = (*low, -math.inf), (*high, math.inf)
+    places, heights = places[:, :2], places[:, 2:]
+    if bottom != top and ((heights < bottom - _HIGHER) | (heights > top + _HIGHER)).any():  # 0 to 0 says nothing
         return False
     half = np.array((east - west + 360 * (east < west), north - south)) / 2  # it may span the 180th meridian
     with np.errstate(all="ignore"):

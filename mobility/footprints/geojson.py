@@ -13,8 +13,8 @@ from typing import Any
 import shapely
 
 from mobility.footprints.feature import LIKE_A_LOSS, NO_SHAPE, SMALLER, Feature, on_earth
-from mobility.footprints.unread import Unread, is_nested
-from mobility.formats.values import members, quoted
+from mobility.footprints.unread import Unread
+from mobility.formats.values import is_nested, members, quoted
 from mobility.geo import crs_problem, within_bounds
 from mobility.textfile import TraceError, open_bytes
 

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 
 from mobility.footprints.feature import LOSSES, Feature, has, is_filled
-from mobility.formats.values import is_number, quoted
+from mobility.formats.values import is_nested, is_number, quoted
 
 NAMED = 6  # different things in the note
 _READ_KEYS = (*LOSSES, "building", "barrier", "landuse", "natural", "man_made", "parking", "layer")
@@ -63,8 +63,3 @@ def _harmless(key: str, value: object) -> bool:
     if key == "area":  # yes, no, or a size
         return is_filled({key: value}) or not has({key: value}, key) or is_number(str(value))
     return not is_nested(value) and _HARMLESS.fullmatch(key) is not None
-
-
-def is_nested(value: object) -> bool:
-    """An object can hold anything, so it is never harmless, and neither is a list that may hold one."""
-    return any(isinstance(one, dict | list) for one in (value if isinstance(value, list) else [value]))

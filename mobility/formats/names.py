@@ -14,6 +14,7 @@ from mobility.textfile import TraceError
 
 _NOBODY = re.compile(r"-\d+|n/?a|nan|null|none|unknown|nobody|f{12}|[?*/]*")  # the last: only punctuation
 _ROUNDED = re.compile(r"\d(?:[.,](\d+)[Ee]|E)\+(\d\d\d?)")  # decimals and exponent; R writes 100000 as 1e+05
+_COMMENTS = ("#", "//", "%", ";", "--", "!")  # how other formats begin one
 _SEPARATORS = re.compile(r"""[\s:._'"-]+""")
 _ADDRESS = re.compile(r"[0-9a-f]{12,}")  # MAC, IPv6, UUID
 
@@ -29,6 +30,8 @@ def notes(path: Path, movement: Movement) -> list[str]:
             found.setdefault("two", f"{both} are two hosts; if they are one, spell them alike")
         if _NOBODY.fullmatch(plain):
             nobodies.append(quoted(name))
+        if name.startswith(_COMMENTS):
+            found.setdefault("comment", f"{quoted(name)} is a host; if its lines are meant as comments, remove them")
         if (match := _ROUNDED.fullmatch(name)) and len(match[1] or "") < int(match[2]):
             cure = "if a spreadsheet or a script rounded several ids to it, export them as text"
             found.setdefault("several", f"{quoted(name)} is one host; {cure}")

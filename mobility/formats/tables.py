@@ -14,7 +14,7 @@ from typing import Any
 
 import numpy as np
 
-from mobility.formats import marks, parquetpages
+from mobility.formats import marks, parquetfooter, parquetpages
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, RECORDED, Samples
 from mobility.formats.sampling import extent, present_at, segments
@@ -42,7 +42,6 @@ _KNOWN = "|".join(_FACTORS)
 _UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({_KNOWN})|(.+)[(\[]({_KNOWN})[)\]]")
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 _MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
-_WRITERS = (b"ARROW:", b"PARQUET:", b"pandas", b"org.apache.spark.")  # their metadata repeat the types of columns
 _COARSE = {"float": 1 << 23, "halffloat": 1}  # from here on, such a float is too coarse: a whole number, or 3 digits
 Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the cells
 
@@ -265,25 +264,27 @@ def _parquet_rows(path: Path, samples: Samples, _: Options) -> Rows:
             pa.types.is_nested(t) or pa.types.is_duration(t) or pa.types.is_fixed_size_binary(t) for t in schema.types
         ):
             raise TraceError(path, None, "found a column that is not numbers, text or timestamps; convert or remove it")
-        for keys in (meta.metadata, *(field.metadata for field in schema)):
-            for key in keys or ():
-                if not key.startswith(_WRITERS):
-                    samples.unread.add(path, 0, "metadata", key.decode(errors="replace"))
-        for field in schema:  # only its stored numbers are read, and those of a period count in its own unit
-            if extension := _extension(field):
-                samples.unread.add(path, 0, "column type", extension)
+        for kind, name in parquetfooter.remarks(meta, schema):
+            samples.unread.add(path, 0, kind, name)
         yield 0, schema.names
         file = pq.ParquetFile(pa.BufferReader(data), read_dictionary=schema.names, page_checksum_verification=True)
-        batches = file.iter_batches(2048, use_threads=False)
+        batches = _batches(path, file)
         yield from enumerate(chain.from_iterable(_batch_rows(batch, samples.notes) for batch in batches), 1)
     except (pa.ArrowException, OSError, ValueError, LookupError, TypeError):
         raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
 
 
-def _extension(field: Any) -> str:
-    """The name of a type that Arrow leaves to another library, whether that has been imported or not."""
-    stored = (field.metadata or {}).get(b"ARROW:extension:name", b"")
-    return str(getattr(field.type, "extension_name", stored.decode(errors="replace")))
+def _batches(path: Path, file: Any) -> Iterator[Any]:
+    """The rows in batches. Raises TraceError if they contradict the footer."""
+    left = file.metadata.num_rows
+    for k in range(file.num_row_groups):
+        for batch in file.iter_batches(2048, [k], use_threads=False):
+            if found := parquetfooter.contradiction(file.metadata.row_group(k), batch):
+                raise TraceError(path, None, f"found {found}, so it is damaged; create it again")
+            left -= len(batch)
+            yield batch
+    if left:
+        raise TraceError(path, None, "found more or fewer rows than the file states, so it is damaged; create it again")
 
 
 def _batch_rows(batch: Any, notes: list[str]) -> Iterator[tuple[str, ...]]:

@@ -59,12 +59,18 @@ def members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return found
 
 
+def is_nested(value: object) -> bool:
+    """An object can hold anything, so it is never harmless, and neither is a list that may hold one."""
+    return any(isinstance(one, dict | list) for one in (value if isinstance(value, list) else [value]))
+
+
 class Timestamps:
     """Reads the ISO 8601 dates and times of one trace, and watches their zones."""
 
     def __init__(self) -> None:
         self.count = 0
         self._zones: set[timedelta | None] = set()
+        self._days = False  # some have no time of day
         self._spans = 0  # timestamps whose zone could be a later time of their day
 
     def read(self, path: Path, line: int, word: str) -> float:
@@ -76,12 +82,15 @@ class Timestamps:
             found = f"found {quoted(word)}"
             raise TraceError(path, line, f"{found}; expected a time such as 2020-12-18T06:15:50Z") from None
         self.count += 1
+        self._days |= len(text) <= len("2020-12-18")
         self._zones.add(zone := moment.utcoffset())
         self._spans += zone is not None and -zone > timedelta(hours=moment.hour, minutes=moment.minute)
         return ((moment.replace(tzinfo=UTC) if zone is None else moment) - _EPOCH).total_seconds()
 
     def notes(self) -> Iterator[str]:
-        """On zones that are missing, or may be something else."""
+        """On times of day and zones that are missing, or may be something else."""
+        if self._days:
+            yield "dates without a time of day are read as their first midnight"
         if None in self._zones:
             yield NO_ZONE
         if self._zones - _ZONES - {None}:

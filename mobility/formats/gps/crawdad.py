@@ -69,9 +69,15 @@ def _recognize_cabs(head: Head) -> Match:
 
 
 def _parse_cabs(reading: Reading) -> Iterator[Fix]:
+    last, trend = math.nan, 0.0
     for line, (lat, lon, occupied, time) in _numbers(reading, "latitude longitude occupied time", "lat lon occupied t"):
         if occupied not in (0, 1):
             raise NotUnderstood(reading.path, line, f"found {occupied:g} in the third column; expected 0 or 1")
+        if (time - last) * trend < 0:
+            reading.count(line, "times that break the order of their file are sorted, although they may be damaged")
+        elif not trend and abs(time - last) > 0:
+            trend = time - last
+        last = time
         yield line, time, lon, lat, math.nan
 
 

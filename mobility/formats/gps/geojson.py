@@ -15,7 +15,7 @@ import numpy as np
 from mobility.formats.format import Format, Head, Match
 from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
 from mobility.formats.samples import RECORDED
-from mobility.formats.values import is_number, members, quoted
+from mobility.formats.values import is_nested, members, quoted
 from mobility.geo import crs_problem, within_bounds
 from mobility.textfile import NotUnderstood, TraceError, open_bytes
 
@@ -28,7 +28,6 @@ _LOOKS = {
     *"_gpxType speed course sat hdop vdop pdop stroke stroke-width stroke-opacity fill fill-opacity".split(),
     *_LABELS,
 }
-_Points = dict[str, tuple[Track, dict[str, object]]]  # by name: its points, and the first value of each label
 _SIGN = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
 
 
@@ -67,7 +66,7 @@ def _is_blank(value: object) -> bool:
 
 def _rest(reading: Reading, holder: object, harmless: Collection[str]) -> None:
     for key, value in holder.items() if isinstance(holder, dict) else [(str(holder), holder)]:
-        if key not in harmless and not _is_blank(value):
+        if (key not in harmless or is_nested(value)) and not _is_blank(value):
             reading.unread.add(reading.path, 0, "member", key)
 
 
@@ -85,12 +84,12 @@ def _check_crs(reading: Reading, *holders: object) -> None:
 def _parse(reading: Reading) -> None:
     root = _load(reading.path)
     _check_crs(reading, root)
-    reading.box, features = (0, _take(root, "bbox")), [root]
+    reading.boxes, features = [(0, _take(root, "bbox"))], [root]
     if isinstance(root, dict) and isinstance(root.get("features"), list):
         features = root.pop("features")
         _type(reading, root, "FeatureCollection")
         _rest(reading, root, {*_FRAME, "name"})
-    points: _Points = {}
+    points: dict[str, Track] = {}  # by name
     for k, feature in enumerate(features, 1):
         try:
             _feature(reading, feature, points)
@@ -98,7 +97,7 @@ def _parse(reading: Reading) -> None:
             raise TraceError(reading.path, None, f"feature {k}: {error.problem}") from None
 
 
-def _feature(reading: Reading, feature: object, points: _Points) -> None:
+def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> None:
     properties, geometry = _take(feature, "properties"), _take(feature, "geometry") or feature
     _check_crs(reading, feature, geometry)
     name = tidy(str(_take(properties, *_NAMES)))
@@ -109,12 +108,13 @@ def _feature(reading: Reading, feature: object, points: _Points) -> None:
             if not reading.accepts_fix(0, str(_take(properties, "fix"))):
                 return
             if name not in points:
-                points[name] = reading.track(0, "series of points", 1, name), {}
-            _line(reading, points[name][0], [place], [time])
+                points[name] = reading.track(0, "series of points", 1, name)
+            _line(reading, points[name], [place], [time])
             boxes = filter(None, [_take(holder, "bbox") for holder in (feature, geometry)])
-            if not all(within_bounds(box, np.array([place[:2]], float)) for box in boxes):
+            if not all(within_bounds(box, np.array([place], float)) for box in boxes):
                 reading.count(0, "points lie outside their own bbox, so one of the two is wrong")
-            _compare(reading, properties, points[name][1])
+            for key in sorted(_LABELS & properties.keys()):
+                reading.label(0, points[name], f"property {key}", properties[key])
             labels = {key for key in _NAMES if tidy(str(properties.get(key))) == name}
         case {"type": "LineString" | "MultiLineString" as kind, "coordinates": parts}:
             nested = _take(properties, "coordinateProperties")
@@ -133,25 +133,19 @@ def _feature(reading: Reading, feature: object, points: _Points) -> None:
             reading.count(0, "features that are neither lines nor points with a time are skipped")
             return
     _rest(reading, properties, _LOOKS | labels)
-    _rest(reading, geometry, {*_FRAME, "coordinates"})
+    geometry.pop("coordinates")
+    _rest(reading, geometry, _FRAME)
     if feature is not geometry:
         _type(reading, feature, "Feature")
         _rest(reading, feature, _FRAME)
 
 
-def _compare(reading: Reading, properties: dict[str, object], first: dict[str, object]) -> None:
-    """A label is harmless only while it does not tell the points of one host apart."""
-    for key, value in properties.items():
-        if key in _LABELS and value not in (None, "") and first.setdefault(key, value) != value:
-            reading.count(0, f"points with one name are one host, although their property {key} differs")
-
-
 def _repeats(properties: object, times: object) -> bool:
-    """Whether the property `time` adds nothing to the times of a line. Plain numbers may count from it."""
+    """Whether the property `time` is the first time of a line. Another one may be meant as its start."""
     while isinstance(times, list) and times:
         times = times[0]
     start = properties.get("time") if isinstance(properties, dict) else None
-    return times == start or isinstance(times, str) and bool(times) and not is_number(times)
+    return times == start
 
 
 def _paired(reading: Reading, places: object, times: object) -> list[tuple[list[object], object]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import re
 from collections.abc import Iterator
 from functools import partial
@@ -14,7 +15,7 @@ from mobility.formats.gps import nmea
 from mobility.formats.gps.reading import TORN, UNMEASURED, Fix, Reading, read_logs
 from mobility.formats.gps.writing import LOGS, Rows, write_logs
 from mobility.formats.samples import RECORDED
-from mobility.formats.values import iso, members
+from mobility.formats.values import is_number, iso, members
 from mobility.textfile import TraceError, read_lines
 
 _OTHER = re.compile(r'"class": ?"(VERSION|DEVICES?|WATCH|SKY|PPS|TOFF|GST|ATT)"')
@@ -26,6 +27,10 @@ _KNOWN = {
     *"ecefx ecefy ecefz ecefvx ecefvy ecefvz ecefpAcc ecefvAcc tag leapseconds dgpsAge dgpsSta ant jam temp".split(),
     *"clockbias clockdrift antPwr errEllMaj errEllMin errEllOr dgpsRatio baseS baseE baseN baseU baseL baseC".split(),
 }
+_HEIGHTS = ("altMSL", "alt", "altHAE")
+_GEOID = 120.0  # m: sea level is never farther from the ellipsoid
+_FLAT_POLES = 1 - 6.69437999e-3  # 1 - e² of WGS 84
+_APART = 1e-3  # degrees, about 100 m: the ECEF position may be that of the fix before
 
 
 def _recognize(head: Head) -> Match:
@@ -72,10 +77,15 @@ def _parse(reading: Reading) -> Iterator[Fix]:
         device = device or report.get("device")
         if report.get("device", device) != device:
             raise TraceError(reading.path, line, "found a second device; give a folder with a file for each receiver")
-        heights = [key for key in ("altMSL", "alt", "altHAE") if key in report and report.get("mode") != 2]
+        heights = [key for key in _HEIGHTS if key in report]
+        if heights and report.get("mode") == 2:
+            reading.count(line, "heights of 2D fixes are read as unknown")
+            heights = []
         if "altHAE" in heights and "altMSL" not in heights and report[heights[0]] == report["altHAE"]:
             reading.count(line, "heights above the ellipsoid stand in for missing heights above sea level")
         place = reading.place(line, [str(report[key]) for key in ("lon", "lat", *heights[:1])])
+        if not _agrees(report, *place):
+            reading.count(line, "reports whose ECEF position or other heights contradict lat, lon or altMSL are used")
         time = reading.time(line, str(report.get("time", "")))
         if last and last[1] == time:  # gpsd reports an instant again as it learns more
             reading.count(line, "reports that repeat a time replace the report before")
@@ -84,6 +94,18 @@ def _parse(reading: Reading) -> Iterator[Fix]:
         last = (line, time, *place)
     if last:
         yield last
+
+
+def _agrees(report: dict[str, Any], lon: float, lat: float, height: float) -> bool:
+    """Whether a report that also states its position in other terms means the same place."""
+    x, y, z, *heights = (
+        float(word) if is_number(word := str(report.get(key))) else math.nan
+        for key in ("ecefx", "ecefy", "ecefz", *_HEIGHTS)
+    )
+    north = math.degrees(math.atan2(z, _FLAT_POLES * math.hypot(x, y))) - lat
+    east = ((math.degrees(math.atan2(y, x)) - lon + 180) % 360 - 180) * math.cos(lat * math.pi / 180)
+    elsewhere = any((x, y, z)) and math.hypot(north, east) > _APART  # NaN is not greater
+    return not elsewhere and not any(abs(other - height) > _GEOID for other in heights)
 
 
 def _lines(path: Path, rows: Rows) -> Iterator[str]:

@@ -54,20 +54,24 @@ def _parse(reading: Reading) -> None:
                 track = reading.track(element.line, "routes", 1)
             case False, "gpx", "trk" | "rte":
                 track = None
-            case True, _, "bounds" if element.attributes.keys() >= set(_SIDES):
-                reading.box = element.line, [element.attributes[side] for side in _SIDES]
+            case True, _, "bounds":
+                reading.boxes.append((element.line, [element.attributes.get(side) for side in _SIDES]))
             case True, "gpx", "wpt":
                 reading.count(element.line, "landmarks (<wpt>) are skipped")
             case True, "trk", "trkseg" if track and track.fixes:
                 reading.count(element.line, JOINED)
             case False, "trk" | "rte", "name" if track:
                 track.name = tidy(element.text)
+            case False, "trkpt" | "rtept", "src" | "type" if track:
+                reading.label(element.line, track, f"<{element.tag}>", element.text)
             case False, "trkpt" | "rtept", "time" | "ele" | "fix" if element.text:
                 if details.setdefault(element.tag, element).text != element.text:
                     raise TraceError(reading.path, element.line, f"found a second <{element.tag}> in a point; keep one")
             case False, _, "trkpt" | "rtept":
                 _point(reading, track, element, details)
                 details = {}
+    if {track.rank for track in reading.tracks if track.fixes} == {1}:
+        reading.notes.append("routes (<rte>) are read as tracks, although they may be only plans")
 
 
 def _point(reading: Reading, track: Track | None, point: Element, details: dict[str, Element]) -> None:

@@ -13,18 +13,19 @@ from mobility.formats.format import Files, Format, Match, Target
 from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
 from mobility.formats.gps.writing import TRACKS, waypoints
 from mobility.formats.samples import MOST_SAMPLES, RECORDED
-from mobility.formats.values import iso
+from mobility.formats.values import Timestamps, iso
 from mobility.formats.xmlfile import Element, Shape, elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError
 
 Events = Iterator[tuple[bool, Element]]
 _GROUND = "heights are taken as written, although their altitudeMode is not absolute"
+_SECOND, _DAY = 1.0, 86400.0  # s: how long a timestamp and a date last
 _LOOKS = (
     "@id ~description ~snippet ~Snippet ~open ~visibility ~balloonVisibility ~author ~link ~address ~phoneNumber "
     "~Style ~StyleMap ~CascadingStyle ~styleUrl ~LookAt ~Camera"
 )
-_FOLDER = f"Document Folder Placemark ~NetworkLink !name ~TimeSpan ~Schema {_LOOKS}"  # the span is that of its content
+_FOLDER = f"Document Folder Placemark ~NetworkLink !name TimeSpan ~Schema {_LOOKS}"
 _GEOMETRIES = "Track MultiTrack LineString Point MultiGeometry"
 _DRAWN = "@id altitudeMode ~extrude ~tessellate"
 _SHAPE = Shape(
@@ -34,6 +35,7 @@ _SHAPE = Shape(
         "Folder": _FOLDER,
         "Placemark": f"!name TimeStamp {_GEOMETRIES} {_LOOKS}",
         "TimeStamp": "@id when",
+        "TimeSpan": "@id begin end",
         "MultiGeometry": f"@id {_GEOMETRIES}",
         "MultiTrack": "@id Track altitudeMode ~interpolate",
         "Track": f"when coord ~angles {_DRAWN}",
@@ -65,7 +67,7 @@ def _parse(reading: Reading) -> None:
 
 def _folder(reading: Reading, events: Events, folder: Element, name: str) -> None:
     """The placemarks of a folder. Its points with timestamps form one track."""
-    points = None
+    points, first, span = None, len(reading.tracks), dict[str, Element]()
     for opens, parent, element in _inside(events, folder):
         match opens, parent, element.tag:
             case False, "Folder", "name":
@@ -74,12 +76,28 @@ def _folder(reading: Reading, events: Events, folder: Element, name: str) -> Non
                     points.name = name
             case True, _, "Folder" | "Document":
                 _folder(reading, events, element, name)
+            case False, "TimeSpan", "begin" | "end" if element.text:
+                span[element.tag] = element
             case True, _, "NetworkLink":
                 reading.count(element.line, "links to other files are not followed")
             case True, _, "Placemark" if fix := _placemark(reading, events, element):
                 points = points or reading.track(element.line, "folders of points", 1, name)
                 reading.count(element.line, "points with timestamps form one track per <Folder>")
                 reading.hold(points.fixes, fix)
+    for limit in span.values():
+        _compare(reading, limit, reading.tracks[first:])
+
+
+def _compare(reading: Reading, limit: Element, tracks: list[Track]) -> None:
+    """The <begin> or <end> of a folder is harmless only while it holds all of its content."""
+    try:
+        time = Timestamps().read(reading.path, limit.line, limit.text)
+    except TraceError:
+        reading.unread.add(reading.path, limit.line, "element", limit.tag)
+        return
+    sign, slack = (1, _SECOND if "T" in limit.text else _DAY) if limit.tag == "end" else (-1, _SECOND)
+    if any((sign * (track.table()[:, 1] - time) > slack).any() for track in tracks):
+        reading.count(limit.line, "times outside the <TimeSpan> of their folder are used")
 
 
 def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[float, ...] | None:

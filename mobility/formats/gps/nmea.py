@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial, reduce
-from itertools import filterfalse
+from itertools import chain, repeat
 from operator import xor
 from pathlib import Path
 
@@ -29,8 +29,16 @@ _DATE = re.compile(r"(\d\d)(\d\d)((?:19|20)?\d\d)")
 _ANGLE = re.compile(r"(\d{1,3})([0-5]\d(?:\.\d*)?|60\.0*)")
 _FIELDS = {"RMC": (1, 3, 2), "GGA": (1, 2, 6), "GLL": (5, 1, 6)}  # of the time, the latitude and the status
 _MODES = {"RMC": 12, "GGA": 6, "GLL": 7}  # the field that says how the position was found
-_WIDTHS = {"RMC": 14, "GGA": 15, "GLL": 8}  # fields, as of NMEA 4.1
-_FIELD = re.compile(r"[-+\d.]*|[A-Za-z]")  # speed, course, precision and the like, or their units
+_N, _PLACE = r"[-+]?\d*\.?\d*", ".* .* .* .*"
+_LAYOUTS = {  # what is usual in each field, as of NMEA 4.1; `.*` is checked where it is read
+    kind: [re.compile(field, re.ASCII | re.IGNORECASE) for field in fields.split()]
+    for kind, fields in {
+        "RMC": f".* .* {_PLACE} {_N} {_N} .* {_N} [EW]? .* [SV]?",  # the last is C for caution, or U for unsafe
+        "GGA": rf".* {_PLACE} .* \d* {_N} {_N} .* {_N} M? {_N} \d*",
+        "GLL": f"{_PLACE} .* .* .*",
+    }.items()
+}
+_EMPTY = re.compile("")
 _QUALITIES = {"", *"123456789"}  # of GGA, without leading zeros
 _STATUSES, _WAYS = {"", *"AVD"}, {"", *"ANEMSDFRP"}  # of RMC and GLL: the status and the mode
 _DAY, _YEAR_2070 = 86400.0, 3155760000.0  # s
@@ -104,9 +112,11 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
         reading.count(line, "heights in a unit other than meters are read as unknown")
         height = math.nan
     x, y = _degrees(lon, {"E": 1, "W": -1}[east]), _degrees(lat, {"N": 1, "S": -1}[north])
-    width = _WIDTHS[kind]
-    for field in (*filterfalse(_FIELD.fullmatch, fields[1:width]), *filter(None, fields[width:])):
-        reading.unread.add(reading.path, line, "field", field)
+    if (len(lat.partition(".")[0]), len(lon.partition(".")[0])) != (4, 5):  # 525.3 may be 52° 5.3'
+        reading.count(line, "positions with other digits than ddmm and dddmm are read with two digits of minutes")
+    for field, usual in zip(fields[1:], chain(_LAYOUTS[kind], repeat(_EMPTY))):
+        if not usual.fullmatch(field):
+            reading.unread.add(reading.path, line, "field", field)
     return 3600 * hours + 60 * minutes + seconds, midnight, x, y, height
 
 

@@ -23,6 +23,7 @@ Fix = tuple[int, float, float, float, float]  # line, time, x or longitude, y or
 JOINED = "breaks between segments are treated like any other time between two points"
 UNMEASURED = "positions marked as estimated, manual or simulated are used"
 TORN = "torn lines and other text are skipped"
+_BOXES = 2  # GPX has two places for the bounds of a file
 _STUCK = 1e-3  # s: a clock that advances less than this over a whole track is not running
 
 
@@ -35,6 +36,7 @@ class Track:
     rank: int
     name: str = ""
     fixes: array[float] = field(default_factory=lambda: array("d"))
+    labels: dict[str, object] = field(default_factory=dict)  # the first value of each that its points have
 
     def table(self) -> np.ndarray:
         """(k, 5): a view of the fixes."""
@@ -55,13 +57,13 @@ class Reading:
         self.notes, self.unread = self.samples.notes, source.unread
         self.folder = source.files != (source.path,)
         self.tracks: list[Track] = []
-        self.box: tuple[int, object] = 0, None  # the bounds of the whole file, with their line
+        self.boxes: list[tuple[int, object]] = []  # the bounds of the whole file, with their line
         self._counts: dict[str, tuple[int, str]] = {}
         self._held = 0
 
     def begin(self, path: Path) -> str:
         """Move on to a file. Returns its name without endings."""
-        self.path, self.tracks, self.box = path, [], (0, None)
+        self.path, self.tracks, self.boxes = path, [], []
         return self.samples.begin(path)
 
     def count(self, line: int, what: str) -> None:
@@ -92,8 +94,13 @@ class Reading:
     def compare(self, line: int, box: object, tracks: Iterable[Track]) -> None:
         """Count the tracks that leave their stated bounds: a list of degrees, as in GeoJSON's "bbox"."""
         for track in tracks:
-            if not within_bounds(box, track.table()[:, 2:4]):
+            if not within_bounds(box, track.table()[:, 2:]):
                 self.count(line, "tracks leave the bounds that the file states, so one of the two is wrong")
+
+    def label(self, line: int, track: Track, key: str, value: object) -> None:
+        """A label of a point. It is harmless only while it does not tell the points of one host apart."""
+        if value not in (None, "") and track.labels.setdefault(key, value) != value:
+            self.count(line, f"points of one track or name are one host, although their {key} differs")
 
     def accepts_void(self, line: int) -> bool:
         """Whether to use a position that the receiver marked as having no fix."""
@@ -164,7 +171,8 @@ def read_tracks(parse: Callable[[Reading], None], source: Source) -> Movement:
         stem = reading.begin(path)
         parse(reading)
         tracks = _best(reading)
-        reading.compare(*reading.box, tracks)
+        for line, box in reading.boxes[:_BOXES]:
+            reading.compare(line, box, tracks)
         _settle_times(reading, tracks)
         if reading.folder:
             reading.samples.declare(0, stem, once=True)

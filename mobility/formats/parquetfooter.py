@@ -1,0 +1,49 @@
+"""What the footer of a Parquet file says besides where the values are: remarks of its writer, counts and extremes."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from typing import Any
+
+from mobility.formats.values import quoted
+
+_WRITERS = (b"ARROW:", b"PARQUET:", b"pandas", b"org.apache.spark.")  # their metadata repeat the types of columns
+_FREE = {  # but these parts of them hold whatever the user has attached, such as a unit
+    b"pandas": lambda said: said.get("attributes"),
+    b"org.apache.spark.sql.parquet.row.metadata": lambda said: any(one.get("metadata") for one in said["fields"]),
+}
+
+
+def remarks(meta: Any, schema: Any) -> Iterator[tuple[str, str]]:
+    """The kind and name of all that may change what the columns mean, given pyarrow's FileMetaData and Schema."""
+    for entries in (meta.metadata, *(field.metadata for field in schema)):
+        for key, value in (entries or {}).items():
+            if not key.startswith(_WRITERS) or _has_free_part(key, value):
+                yield "metadata", key.decode(errors="replace")
+    for field in schema:  # only its stored numbers are read, and those of a period count in its own unit
+        stored = (field.metadata or {}).get(b"ARROW:extension:name", b"")  # if its library has not been imported
+        if extension := str(getattr(field.type, "extension_name", stored.decode(errors="replace"))):
+            yield "column type", extension
+
+
+def _has_free_part(key: bytes, value: bytes) -> bool:
+    try:
+        return key in _FREE and bool(_FREE[key](json.loads(value)))
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return True
+
+
+def contradiction(group: Any, batch: Any) -> str | None:
+    """The first column of a batch with numbers that its row group rules out. Few writers give pages a checksum."""
+    import pyarrow as pa  # slow to import
+    import pyarrow.compute as pc
+
+    for k, column in enumerate(batch.columns):
+        stated, kind = group.column(k).statistics, column.type
+        numbers = pa.types.is_signed_integer(kind) or kind in (pa.float32(), pa.float64())
+        if numbers and stated is not None and stated.has_min_max:
+            found = pc.min_max(column).as_py()
+            if found["min"] is not None and (found["min"] < stated.min_raw or found["max"] > stated.max_raw):
+                return f"numbers in the column {quoted(batch.schema.names[k])} beyond those that the file states"
+    return None
