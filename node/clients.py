@@ -23,6 +23,9 @@ MAX_FILTERS_PER_CLIENT = 1024
 MAX_FILTERS = 4096  # of all clients: a tree neighbor takes no more for one link (routing/table.py)
 MAX_FILTER_BYTES_PER_CLIENT = 1 << 18  # of filters as they go over the wire
 MAX_FILTER_BYTES = 1 << 20
+# Of all subscriptions and advertisements, once for each client that holds one. Bytes on the wire say little of either.
+MAX_FOOTPRINT = 48 << 20  # bytes of memory, as for one link (routing/room.py)
+MAX_SCAN = 1 << 17  # steps of searching the longest values of an event; programs are matched without a meter
 MAX_NAME = 64  # characters
 LONGEST_SHOWN = 120  # characters of advertisements in an error
 MAX_PAYLOAD = 32768  # bytes, schema/messages.toml
@@ -49,6 +52,7 @@ class Clients:
         self._filters: dict[str, dict[bytes, Filter]] = {}
         self._bytes: dict[str, int] = {}  # of each client's filters
         self._since: dict[tuple[str, bytes], float] = {}  # (client, filter's hash) -> when it subscribed
+        self._footprint = self._scan = 0
         self._sequence = 0
 
     def __contains__(self, client: str) -> bool:
@@ -92,6 +96,7 @@ class Clients:
         if len(own) >= MAX_FILTERS_PER_CLIENT:
             self._refuse(f"filters of client {client}", MAX_FILTERS_PER_CLIENT)
         self._check_room(client, len(wanted.key))
+        self._hold(wanted)
         own[wanted.hash] = wanted
         self._bytes[client] += len(wanted.key)
         self._since[client, wanted.hash] = self._env.now()
@@ -110,7 +115,9 @@ class Clients:
             self._routing.unsubscribe(client, wanted.hash)
 
     def _forget(self, client: str, key: bytes) -> None:
-        self._bytes[client] -= len(self._filters[client].pop(key).key)
+        wanted = self._filters[client].pop(key)
+        self._bytes[client] -= len(wanted.key)
+        self._release(wanted)
         del self._since[client, key]
         self._env.record("unsubscribed", client=client, hash=key.hex())
 
@@ -130,6 +137,7 @@ class Clients:
             raise ClientError(f"advertisement: found {why}; advertise a filter that your events match")
         if not self.advertising.has_room(offered):
             self._refuse("current and recently withdrawn advertisements", MAX_ADVERTISEMENTS)
+        self._hold(offered)
         self._env.record("advertised", client=client, filter=str(offered), hash=offered.hash.hex())
         self.advertising.add(client, offered)
         return offered
@@ -143,6 +151,7 @@ class Clients:
             return False
         self._env.record("unadvertised", client=client, hash=offered.hash.hex())
         self.advertising.remove(client, offered)
+        self._release(offered)
         return True
 
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
@@ -215,6 +224,19 @@ class Clients:
             self._refuse("filters of all clients", MAX_FILTERS)
         if sum(self._bytes.values()) + size > MAX_FILTER_BYTES:
             self._refuse("bytes of filters of all clients", MAX_FILTER_BYTES)
+
+    def _hold(self, one: Filter) -> None:
+        """Count one more subscription or advertisement. Raises ClientError if it costs too much."""
+        if self._footprint + one.footprint > MAX_FOOTPRINT:
+            self._refuse("bytes of memory for the filters of all clients", MAX_FOOTPRINT)
+        if self._scan + one.scan > MAX_SCAN:
+            self._refuse("steps of searching an event for the `contains` patterns of all clients", MAX_SCAN)
+        self._footprint += one.footprint
+        self._scan += one.scan
+
+    def _release(self, one: Filter) -> None:
+        self._footprint -= one.footprint
+        self._scan -= one.scan
 
     def _own(self, client: str) -> dict[bytes, Filter]:
         try:

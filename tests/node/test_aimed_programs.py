@@ -12,11 +12,12 @@ import pytest
 import trio
 import trio.testing
 
-from node import control, lines
+from node import clients, control, lines
 from node.clients import ClientError
 from node.control import Control
-from node.filters import Filter, FilterError, parse
+from node.filters import Constraint, Filter, FilterError, parse
 from node.shell.radio import TURN
+from tests.node.heavy import SHAPES
 from tests.node.radio_world import RadioWorld
 
 
@@ -186,3 +187,31 @@ def test_unread_answers_keep_the_limit_for_all_programs(tmp_path):
     trio.run(all_of_them)
     listening.close()
     assert listening.waiting <= 2 * control.MAX_WAITING_IN_ALL
+
+
+@pytest.mark.parametrize("how", ["subscribe", "advertise"])
+@pytest.mark.parametrize(
+    "costly, what",
+    [
+        (SHAPES["16 sets"](0), "memory"),
+        (Filter([Constraint(name, "contains", ["a" * 1000]) for name in "xyz"]), "steps"),
+    ],
+)
+def test_the_filters_of_all_programs_take_limited_memory_and_searching(how, costly, what, monkeypatch):
+    monkeypatch.setattr("node.clients.never", lambda offered: "")  # only to save time
+    world = RadioWorld(1)
+    broker, take = world.brokers[0], getattr(world.brokers[0], how)
+    fitting = min(clients.MAX_FOOTPRINT // costly.footprint, clients.MAX_SCAN // max(costly.scan, 1))
+    assert fitting < control.MAX_CONNECTIONS
+    for name in map(str, range(fitting + 1)):
+        broker.attach(name, print)
+    for name in map(str, range(fitting)):  # each connection parses its own copy
+        take(name, costly)
+        take(name, costly)
+    with pytest.raises(ClientError, match=f"{what} .* of all clients: the node allows at most"):
+        take(str(fitting), costly)
+    assert len(world.of_kind("refused")) == 1
+    getattr(broker, f"un{how}")("0", costly)
+    take(str(fitting), costly)
+    broker.detach("1")
+    take("0", costly)
