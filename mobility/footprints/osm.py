@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 
+import numpy as np
 import shapely
 
 from mobility.footprints.feature import (
@@ -71,6 +72,9 @@ class _Item:
     roles: list[str] = field(default_factory=list)
     others: int = 0  # members that are not ways
 
+    def roled(self) -> Iterator[tuple[int, str]]:
+        return zip(self.members, self.roles, strict=True)
+
 
 def read(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Feature]:
     """The relations, the ways that are not just a part of a multipolygon, and the tagged nodes. Raises TraceError.
@@ -88,10 +92,13 @@ def read(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Feature]:
     if sum(len(lines.get(way, ())) for item in areas.values() for way in item.members) > MOST_CORNERS:
         raise TraceError(path, None, TOO_MANY)
     parts = {way for item in areas.values() for way in item.members if way in ways and not ways[way].tags}
+    holed: dict[str, _Item] = {}
     for number, item in areas.items():
         name = f"relation {number}"
         complete = item.members and all(way in lines for way in item.members)
         shapes, flaw = _polygons([lines[way] for way in dict.fromkeys(item.members)]) if complete else ([], _MISSING)
+        if "inner" in item.roles or any(shape.interiors for shape in shapes):
+            holed[name] = item
         if flaw:
             yield Feature(name, item.tags, [], flaw)
             continue
@@ -109,14 +116,21 @@ def read(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Feature]:
             unread.add("a hole whose way repeats the tags of its relation, and so fills it", name)
         hidden = [tag for way in own.values() for tag in way.tags.items() if tag not in item.tags.items()]
         yield Feature(name, item.tags, shapes, "", hidden)
+    alone = {number: way for number, way in ways.items() if number not in parts}
+    for name, item in holed.items():
+        if any(role != "inner" and way in alone and _has_inside(alone[way].tags) for way, role in item.roled()):
+            unread.add("holes in an outer way that has tags of its own, and so is filled", name)
     for number, item in relations.items():
         if number not in areas:
             yield Feature(f"relation {number}", item.tags, [], "that are relations but not multipolygons")
-    for number, item in ways.items():
-        if number not in parts:
-            yield _way(f"way {number}", item.tags, lines.get(number))
+    for number, item in alone.items():
+        yield _way(f"way {number}", item.tags, lines.get(number))
     for number, item in items["node"].items():
         yield Feature(f"node {number}", item.tags, [], NO_SHAPE)
+
+
+def _has_inside(tags: dict[str, str]) -> bool:
+    return is_ground(tags) or is_known_area(tags)
 
 
 def _unused_members(
@@ -125,7 +139,10 @@ def _unused_members(
     """What the shapes of a multipolygon do not show of its members. outer: the corners of their outer rings."""
     edges = {edge for ring in shapely.get_rings(shapes) for edge in _edges(list(ring.coords))}
     yield from ["a member that is not a way"] * relation.others
-    for way, role in zip(relation.members, relation.roles, strict=True):
+    lost = [edge for way in set(relation.members) for edge in _edges(lines[way]) if edge not in edges]
+    if lost and shapely.contains_xy(shapely.MultiPolygon(shapes), np.mean(lost, axis=1)).any():
+        yield "a wall that two outer rings share"
+    for way, role in relation.roled():
         if edges.isdisjoint(_edges(lines[way])):
             yield "a way that adds nothing to an outline"
         elif role not in ("", "outer" if outer.issuperset(lines[way]) else "inner"):
@@ -136,7 +153,7 @@ def _tags_of_outline(relation: _Item, outline: list[_Item]) -> dict[str, str]:
     """The tags of an area that stand only on the outer ways of its relation, as was usual until 2017."""
     tagged = [way.tags for way in outline if way.tags]
     same = tagged and all(tags == tagged[0] for tags in tagged)
-    area = same and (is_ground(tagged[0]) or is_known_area(tagged[0]))
+    area = same and _has_inside(tagged[0])
     return tagged[0] if area and relation.tags.keys() <= _BARE else {}
 
 

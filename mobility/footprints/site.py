@@ -43,6 +43,7 @@ WIDEST = 0.03  # degrees of latitude, over 3 km: no building is that large
 SLIVER = 1e-10  # square degrees, about 1 m²
 _DEGREE = 111_200.0  # m of latitude
 _BY_HAND, _DECIMALS = 100, 4  # so many corners with no more decimals are not written by hand
+_TILES = 4  # that can cut one house; if more pieces have the id 0, it is what a GIS writes for none
 _CELLS, _MOST_STEPS = 500, 1_000_000  # across the hosts' area, and along their ways, to find gaps between exports
 _ID = re.compile(r"(?i)@?id|[fg]id|ogc_fid|objectid|osm_?id|osm_way_id|full_id|gml_id|[gu]uid")  # of one feature
 OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
@@ -255,10 +256,11 @@ def _cut_up(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> 
     by_name = {name: _identities(feature) for name, feature in features.items()}
     ids = {key: by_name[owners[key].name] for key, one in found.items() if one.solid and one.wall_loss}
     counts = Counter(identity for own in ids.values() for identity in own)
-    keys = [key for key, own in ids.items() if any(counts[identity] > 1 for identity in own)]
+    shared = {(key, value) for (key, value), count in counts.items() if count > 1 and (value != "0" or count <= _TILES)}
+    keys = [key for key, own in ids.items() if own & shared]
     try:
         for number, others in overlaps.adjoining([found[key].shape for key in keys]):
-            if any(ids[keys[number]] & ids[keys[other]] for other in others):
+            if any(ids[keys[number]] & ids[keys[other]] & shared for other in others):
                 yield keys[number], _PIECES
     except overlaps.Crowded as end:
         yield keys[end.args[0]], _CROWDED
@@ -267,7 +269,7 @@ def _cut_up(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> 
 def _identities(feature: Feature) -> set[tuple[str, str]]:
     """Kinds of id and their values. An export may number its rows, so one id that is shared is enough."""
     tags = feature.tags
-    ids = {(key, str(tags[key])) for key in tags if _ID.fullmatch(key) and has(tags, key)}
+    ids = {(key, str(tags[key])) for key in tags if _ID.fullmatch(key) and (has(tags, key) or tags[key] in (0, "0"))}
     return ids | {("", feature.name)} | (set() if feature.id in (None, "") else {("id", str(feature.id))})
 
 
@@ -294,7 +296,7 @@ def _doubts(tags: Mapping[str, object], kind: str, footprints: Collection[Footpr
     """kind: the tag that gave the feature its loss, if any."""
     signs = (*_NO_WALLS, *_MAYBE_NO_WALLS, *_OFF_THE_GROUND)
     gone = any(has(tags, f"building={state}") for state in _NOT_STANDING)
-    if str(tags.get("layer")).strip().startswith(("-", "\N{MINUS SIGN}")) or any(has(tags, tag) for tag in signs):
+    if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in signs):
         yield "features that may be underground or have no walls count as obstacles"
     elif not gone and has(tags, "building") and tags.keys().isdisjoint(LOSSES) and not is_usual_building(tags, kind):
         yield "buildings of unusual types count like any other, unless a kind states their loss"

@@ -6,15 +6,16 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterator
 
-from mobility.footprints.feature import LOSSES, Feature, has, is_filled
+from mobility.footprints.feature import LOSSES, Feature, has, is_filled, is_usual_building
 from mobility.formats.values import is_nested, is_number, quoted
 
 NAMED = 6  # different things in the note
-_READ_KEYS = (*LOSSES, "building", "barrier", "landuse", "natural", "man_made", "parking", "layer")
+_READ_KEYS = (*LOSSES, "building", "barrier", "landuse", "natural", "man_made", "parking")
 _READ_TAGS = {"location": "location=underground", "wall": "wall=no"}
+_TYPES = ("way", "relation", "multipolygon", "polygon", "feature", "wall")
 # Keys that say nothing of where walls stand or what they are made of. Each may go on after a colon, as in addr:city.
 _HARMLESS_KEYS = """
-    @?id [fg]id ogc_fid objectid osm_?id osm_way_id osm_type full_id element(_type)? nodes ways type ref
+    @?id [fg]id ogc_fid objectid osm_?id osm_way_id osm_type full_id element(_type)? nodes ways ref
     @?(version|timestamp|changeset|user|uid) created_by check_date start_date source .*[_:]source attribution
     (.*_)?name title label description note comment fixme addr contact phone fax email website url image
     wikidata wikipedia wikimedia_commons operator owner brand architect heritage opening_hours wheelchair access fee
@@ -62,4 +63,8 @@ class Unread:
 def _harmless(key: str, value: object) -> bool:
     if key == "area":  # yes, no, or a size
         return is_filled({key: value}) or not has({key: value}, key) or is_number(str(value))
+    if key == "layer":  # `site` has a note on those below the ground
+        return not has({key: value}, key) or str(value).startswith("-")
+    if key.lower() == "type":  # of an OSM object, or else of a building
+        return str(value).lower() in _TYPES or not is_nested(value) and is_usual_building({"building": value}, "")
     return not is_nested(value) and _HARMLESS.fullmatch(key) is not None

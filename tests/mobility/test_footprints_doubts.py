@@ -173,3 +173,29 @@ def test_a_wall_that_is_drawn_with_its_thickness_is_noted(tmp_path):
 def test_bounds_that_cannot_be_used_are_noted(tmp_path, east, noted):
     text = osm(f'<bounds minlat="-1" maxlat="1" minlon="-1" {east}/>', way(1, RING, HOUSE))
     assert told(read(tmp_path, text), "bounds that are malformed") == noted
+
+
+@pytest.mark.parametrize(("count", "noted"), [(2, True), (5, False)])
+def test_the_id_0_counts_unless_many_have_it(tmp_path, count, noted):
+    pieces = [yard(k, k + 1, building="yes", fid=0) for k in range(count)]
+    assert told(read(tmp_path, collection(*pieces)), "pieces of one feature") == noted
+
+
+@pytest.mark.parametrize(("key", "odd", "usual"), [("type", "roof", "house"), ("type", "road", "way"), ("layer", 1, 0)])
+def test_a_type_or_layer_that_may_matter_is_noted(tmp_path, key, odd, usual):
+    assert told(read(tmp_path, collection(feature(**{key: odd}))), f'the tag "{key}"')
+    assert not read(tmp_path, collection(feature(**{key: usual}))).notes
+
+
+@pytest.mark.parametrize(
+    ("tags", "hole", "noted"), [("wikidata=Q1", 2, True), ("name=a", 9, True), ("name=a", 2, False)]
+)
+def test_an_outer_way_that_loses_its_holes_is_noted(tmp_path, tags, hole, noted):
+    block = relation(1, 1, hole).replace(HOUSE, xml(tags)).replace(f'{hole}" role="', f'{hole}" role="inner')
+    assert told(read(tmp_path, osm(way(1, LARGE, HOUSE), way(2, RING), block)), "and so is filled") == noted
+
+
+def test_a_wall_between_two_outer_rings_is_noted(tmp_path):
+    halves = way(1, [10, 11, 12, 10]), way(2, [10, 12, 13, 10])
+    assert told(read(tmp_path, osm(*halves, relation(1, 1, 2))), "two outer rings share")
+    assert not read(tmp_path, osm(*halves, way(3, LARGE), relation(1, 1, 2, 3))).notes  # between two holes

@@ -48,6 +48,7 @@ def _cab(*times: int) -> str:
 
 
 BOUNDS = '<bounds minlat="50" minlon="7" maxlat="50" maxlon="7"/>'
+ABOUT = "<metadata><extensions>{}</extensions></metadata>"
 ROW = "{}\t2026-11-27 00:00:00\t1000\t500\t70\t3.6\n"
 CASES = {  # format, words of the note, the doubtful file, a sound one
     "short minutes": ("nmea", "other digits", _nmea(RMC, "5205", "525"), _nmea(RMC)),
@@ -65,6 +66,10 @@ CASES = {  # format, words of the note, the doubtful file, a sound one
     "after the span": ("kml", "<TimeSpan>", _kml(f"<end>{EARLY}</end>"), _kml("<end>2020-12-18</end>")),
     "before the span": ("kml", "<TimeSpan>", _kml("<begin>2020-12-19</begin>"), _kml(f"<begin>{LATE}</begin>")),
     "span of a year": ("kml", "not read", _kml("<end>2019</end>"), _kml("<end/>")),
+    "on the ground": ("kml", "altitudeMode", _kml().replace("7 50", "7 50 9"), _kml().replace("7 50", "7 50 0")),
+    "an extension": ("gpx", "zone", *(_gpx("", head=ABOUT.format(one)) for one in ("<zone>+2</zone>", ""))),
+    "pandas' nobody": ("csv", "for nobody", "id,t,x,y\n<NA>,0,1,1\n", "id,t,x,y\n<A>,0,1,1\n"),
+    "Hive's nobody": ("csv", "for nobody", "id,t,x,y\n\\N,0,1,1\n", "id,t,x,y\nN,0,1,1\n"),
     "only a date": ("kml", "first midnight", _kml(when="2020-12-18"), _kml()),
     "other start": ("geojson", 'member "time"', _line(time=LATE), _line(time=EARLY)),
     "nested label": ("geojson", 'member "desc"', _line(desc={"heights": "ft"}), _line(desc="a walk")),

@@ -27,7 +27,7 @@ _SENSORS = "~hr ~cad ~atemp ~wtemp ~power ~speed ~course ~bearing"
 _SHAPE = Shape(
     {
         "gpx": f"@version @creator trk rte trkpt ~wpt {_ABOUT} metadata {_FILE}",
-        "metadata": f"{_FILE} ~desc ~link ~copyright ~extensions",
+        "metadata": f"{_FILE} ~desc ~link ~copyright extensions",
         "trk": f"!name trkseg trkpt ~number {_ABOUT}",
         "rte": f"!name rtept ~number {_ABOUT}",
         "trkseg": "trkpt extensions",

@@ -103,13 +103,14 @@ def _compare(reading: Reading, limit: Element, tracks: list[Track]) -> None:
 def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[float, ...] | None:
     """Reads its tracks and lines. Returns its fix if it is a point with a timestamp."""
     name, track, drawn, when, point = "", None, None, None, None
+    modes: set[str] = set()
     for opens, parent, element in _inside(events, placemark):
         match opens, parent, element.tag:
             case False, "Placemark", "name":
                 name = tidy(element.text)
             case True, _, "Track":
                 track = track or reading.track(placemark.line, "empty tracks", 0)
-                _track(reading, events, element, track)
+                _track(reading, events, element, track, modes)
             case False, "LineString", "coordinates":
                 drawn = drawn or reading.track(placemark.line, "lines without times", 2)
                 if drawn.fixes:
@@ -121,16 +122,22 @@ def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[fl
                 if when:
                     reading.count(element.line, "of several timestamps in one placemark, only the last is used")
                 when = element
-            case False, "Point" | "LineString" | "MultiTrack", "altitudeMode" if element.text != "absolute":
-                reading.count(element.line, _GROUND)
+            case False, "Point" | "LineString" | "MultiTrack", "altitudeMode":
+                modes.add(element.text)
             case False, "Point", "coordinates":
                 if point:
                     reading.count(element.line, "of several points in one placemark, only the last is used")
                 point = element
-    for one in filter(None, (track, drawn)):
-        one.name = name
+    fix = None
     if when and point:
-        return point.line, reading.time(when.line, when.text), *reading.place(point.line, point.text.split(",", 3))
+        fix = point.line, reading.time(when.line, when.text), *reading.place(point.line, point.text.split(",", 3))
+    high = bool(fix and abs(fix[4]) > 0)
+    for one in filter(None, (track, drawn)):
+        one.name, high = name, high or bool((abs(one.table()[:, 4]) > 0).any())
+    if modes - {"absolute"} or high and not modes:  # the default is clampToGround
+        reading.count(placemark.line, _GROUND)
+    if fix:
+        return fix
     if not track and not drawn:
         reading.count(placemark.line, "placemarks without a track, a line or a point with a timestamp are skipped")
     elif alone := when or point:
@@ -138,8 +145,8 @@ def _placemark(reading: Reading, events: Events, placemark: Element) -> tuple[fl
     return None
 
 
-def _track(reading: Reading, events: Events, outer: Element, track: Track) -> None:
-    """The k-th <when> belongs to the k-th <gx:coord>, however the two are interleaved."""
+def _track(reading: Reading, events: Events, outer: Element, track: Track, modes: set[str]) -> None:
+    """The k-th <when> belongs to the k-th <gx:coord>, however the two are interleaved. modes: gets its altitudeMode."""
     times, places = array("d"), array("d")
     if track.fixes:
         reading.count(outer.line, JOINED)
@@ -151,8 +158,8 @@ def _track(reading: Reading, events: Events, outer: Element, track: Track) -> No
                         reading.path, element.line, f"found more than {MOST_SAMPLES} times; split the file"
                     )
                 times.append(reading.time(element.line, element.text))
-            case False, "Track", "altitudeMode" if element.text != "absolute":
-                reading.count(element.line, _GROUND)
+            case False, "Track", "altitudeMode":
+                modes.add(element.text)
             case False, "Track", "coord":
                 place = reading.place(element.line, element.text.split(None, 3)) if element.text else (math.nan,) * 3
                 reading.hold(places, (element.line, *place))
