@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from mobility.formats.values import quoted
 
 _WRITERS = (b"ARROW:", b"PARQUET:", b"pandas", b"org.apache.spark.")  # their metadata repeat the types of columns
-_FREE = {  # but these parts of them hold whatever the user has attached, such as a unit
+_FREE: dict[bytes, Callable[[Any], object]] = {  # but these parts hold what a user has attached, such as a unit
     b"pandas": lambda said: said.get("attributes"),
     b"org.apache.spark.sql.parquet.row.metadata": lambda said: any(one.get("metadata") for one in said["fields"]),
 }

@@ -133,7 +133,7 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
             reading.count(0, "features that are neither lines nor points with a time are skipped")
             return
     _rest(reading, properties, _LOOKS | labels)
-    geometry.pop("coordinates")
+    _take(geometry, "coordinates")
     _rest(reading, geometry, _FRAME)
     if feature is not geometry:
         _type(reading, feature, "Feature")
