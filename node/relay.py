@@ -85,16 +85,20 @@ class Relay:
         tries.
 
         A last word goes to a neighbor that was given up already: it may still hear us. A message that has grown too
-        long is counted and dropped. That is not the neighbor's fault, so `failed` is not called.
+        long, or finds no room, is counted and dropped. That is not the neighbor's fault, so `failed` is not called: it
+        can cost a link, and any other neighbor can use up the room.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
         flight = _Flight(to, wire.Relay(self._number, message), failed, WAITS[:tries], self._env.now())
         if not wire.fits(flight.relay):
             self._station.dropped("oversize")
             return
-        if (to not in self._neighbors.two_way and not last_word) or not self._make_room(to):
+        if to not in self._neighbors.two_way and not last_word:
             if failed is not None:
                 self._env.call_later(0.0, failed)
+            return
+        if not self._make_room(to):
+            self._station.dropped("not_relayed")
             return
         self._flights[self._number] = flight
         self._try(flight)
@@ -107,14 +111,17 @@ class Relay:
 
     def _make_room(self, to: NodeId) -> bool:
         """If all places are taken, the neighbor with the most gives up its latest. Otherwise one that never answers
-        could make messages to all others fail, and a message that fails can cost a link."""
+        could keep all others from getting any."""
         if len(self._flights) < IN_FLIGHT:
             return True
         taken = Counter(flight.to for flight in self._flights.values())
         fullest, most = taken.most_common(1)[0]
         if taken[to] == most:
             return False
-        self._give_up(next(flight for flight in reversed(self._flights.values()) if flight.to == fullest))
+        latest = next(flight for flight in reversed(self._flights.values()) if flight.to == fullest)
+        latest.failed = None
+        self._give_up(latest)
+        self._station.dropped("not_relayed")
         return True
 
     def _try(self, flight: _Flight) -> None:

@@ -79,7 +79,9 @@ WALK = 128  # nodes of a walk; a join that would go further is refused
 PROMPT_HOPS = 10  # that `join_wait` suffices for; longer ways get their share more
 SLOWED_HOP = 2 * (WAITS[0] + 0.015)  # s there and back, with a repetition each way, its jitter and its airtime
 OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
-REMEMBERED = 32  # joins that crossed to this node and may still be granted, or opened
+REMEMBERED = 8  # joins that crossed from one neighbor to this node and may still be granted, or opened
+NEAR_ENDS = 512  # of which they are remembered; more than a node has neighbors, so that no crowd pushes one out
+PARENTS = 8  # the latest to which walks went on, and from which answers may come
 LINKS = 256  # beyond these, only a neighbor gets one; a grant outlasts its neighbor
 WALKED = 128  # walks that passed this node since it was last locked for an exchange, and may still be granted
 
@@ -100,10 +102,9 @@ class _Pending(NamedTuple):
 class _Crossing(NamedTuple):
     """A JOIN that crossed from a neighbor to this node, the far new end; `nonce` once it is granted."""
 
-    near: NodeId
     rid: LinkId | None
     path: tuple[NodeId, ...] | None
-    expires: float
+    expires: float = 0.0
     nonce: int = 0
 
 
@@ -138,8 +139,9 @@ class Join:
         self._timer: Timer | None = None
         self._slowed = False  # with a key: a JOIN has timed out, and none has succeeded since
         self.sought = False  # another orphan was granted to join this one
-        # (seeker, request) -> its join; one that was granted just now is needed longest
-        self._crossings: Memory[tuple[NodeId, int], _Crossing] = Memory(REMEMBERED)
+        # near end -> (seeker, request) -> its join; one that was granted just now is needed longest
+        self._crossings: Memory[NodeId, Memory[tuple[NodeId, int], _Crossing]] = Memory(NEAR_ENDS)
+        self._asked: Memory[NodeId, None] = Memory(PARENTS)
         self._closed = False  # to walks
         self._walked: Once[tuple[NodeId, int]] | None = None  # None: the way was never closed
         self.relayed: HopMessages = {
@@ -228,10 +230,7 @@ class Join:
             self._station.dropped("bad_route")
             return
         if at + 1 == len(route):
-            self._crossings.remember(
-                (route[0], message.request),
-                _Crossing(sender, _link(message.rid), message.path or None, self._env.now() + self._memory()),
-            )
+            self._remember(message, _Crossing(_link(message.rid), message.path or None))
             self._walk(message._replace(walk=(self._me,), path=()), sender)
         elif self._tree.parent != sender or self._next_hop(route, at) is None:
             self._refuse(message, sender, "gone")
@@ -260,6 +259,7 @@ class Join:
         elif len(message.walk) >= WALK:
             self._refuse(message, sender, "far")
         else:
+            self._asked.remember(parent, None)
             self._tree.relay_up(message, lambda: self._refuse(message, sender, "gone"))
 
     # ---- the answer -----------------------------------------------------------------------------------
@@ -284,6 +284,8 @@ class Join:
             or (not last and chain[at + 1] != sender.node)
         ):
             self._station.dropped("bad_route")
+        elif self._me not in message.route[:-1] and sender.node not in self._asked:
+            self._station.dropped("unasked")  # or whoever overhears a walk could end it
         elif at == 0:
             self._conclude(message)
         elif not isinstance(message, wire.Grant):
@@ -301,13 +303,12 @@ class Join:
         if self._me != message.route[-1]:
             self._back(message)
             return
-        key = (message.route[0], message.request)
-        crossing = self._crossings.get(key)
-        if crossing is None or crossing.near != message.route[-2] or crossing.nonce:
+        crossing = self._crossings_from(message.route[-2]).get((message.route[0], message.request))
+        if crossing is None or crossing.nonce:
             self._station.dropped("unasked")
             return
         nonce = self._env.random.randrange(1, 2**32)
-        self._crossings.remember(key, crossing._replace(nonce=nonce, expires=self._env.now() + self._memory()))
+        self._remember(message, crossing._replace(nonce=nonce))
         self._back(message._replace(nonce=nonce))
 
     def _conclude(self, message: wire.Grant | wire.Refuse) -> None:
@@ -378,14 +379,25 @@ class Join:
         key = self._crossing(link)
         if key is None:
             return
-        crossing = self._crossings.pop(key)
+        near = link.far_end(self._me)
+        crossing = self._crossings[near].pop(key)
         rid = crossing.rid
         if rid is not None and self._me in rid[:2]:
             self._tree.lose(rid, "replaced")  # its other end has noticed before we did
-        self._notify(rid, link, crossing.path, (key[0], crossing.near, self._me))
-        self._tree.gain(crossing.near, link.nonce, parent=False)
+        self._notify(rid, link, crossing.path, (key[0], near, self._me))
+        self._tree.gain(near, link.nonce, parent=False)
         if rid is not None and crossing.path and crossing.path[-1] != self._me:
             self._pass_on(wire.Replaced(rid, link, crossing.path))
+
+    def _crossings_from(self, near: NodeId) -> Memory[tuple[NodeId, int], _Crossing]:
+        return self._crossings.get(near) or Memory(REMEMBERED)
+
+    def _remember(self, message: wire.Join | wire.Grant, crossing: _Crossing) -> None:
+        """Each near end has its own room, or a bystander could displace a join while it walks."""
+        near, expires = message.route[-2], self._env.now() + self._memory()
+        crossings = self._crossings_from(near)
+        crossings.remember((message.route[0], message.request), crossing._replace(expires=expires))
+        self._crossings.remember(near, crossings)
 
     def _memory(self) -> float:
         """Seconds that a join is remembered at its far new end: longer than its root waits for it."""
@@ -396,8 +408,8 @@ class Join:
         crowded = len(self._tree.links) >= LINKS and far not in self._neighbors.two_way
         if crowded or not link.nonce:  # 0: not granted
             return None
-        for key, crossing in self._crossings.items():
-            if crossing.nonce == link.nonce and crossing.near == far and crossing.expires > now:
+        for key, crossing in self._crossings_from(far).items():
+            if crossing.nonce == link.nonce and crossing.expires > now:
                 return key
         return None
 

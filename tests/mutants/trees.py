@@ -103,10 +103,10 @@ MUTANTS = [
     _in(
         "join",
         "gained before replaced, far",
-        "self._notify(rid, link, crossing.path, (key[0], crossing.near, self._me))\n        "
-        "self._tree.gain(crossing.near, link.nonce, parent=False)",
-        "self._tree.gain(crossing.near, link.nonce, parent=False)\n        self._notify(rid, link, crossing.path, "
-        "(key[0], crossing.near, self._me))",
+        "self._notify(rid, link, crossing.path, (key[0], near, self._me))\n        "
+        "self._tree.gain(near, link.nonce, parent=False)",
+        "self._tree.gain(near, link.nonce, parent=False)\n        self._notify(rid, link, crossing.path, "
+        "(key[0], near, self._me))",
         "likewise at the far new end",
     ),
     _in(

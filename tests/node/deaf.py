@@ -111,7 +111,7 @@ class Chain(World):
         for name in names:
             self.say(name, wire.Relay(1, wire.Join(1, None, (), (name, VICTIM), ())))
             self.run(0.2)
-            nonce = self.victim.tree.join._crossings[name, 1].nonce
+            nonce = self.victim.tree.join._crossings[name][name, 1].nonce
             self.say(name, wire.Relay(2, wire.Activate(None, (), (name, VICTIM), nonce, nonce)))
             self.say(name, wire.Data(((VICTIM, nonce, 0),), wire.Sub((parse(f"share = {name}"),), None)))
             assert LinkId.between(name, VICTIM, nonce) in self.victim.routing.links

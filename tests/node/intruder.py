@@ -51,7 +51,7 @@ class Intruder:
         self.relay(name, wire.Join(request, None, (), (name, self.node), ()))
         if self.broker.tree.parent is not None:
             self.world.run(0.02)
-        return LinkId.between(name, self.node, self.broker.tree.join._crossings[name, request].nonce)
+        return LinkId.between(name, self.node, self.broker.tree.join._crossings[name][name, request].nonce)
 
     def join(self, name: int) -> LinkId:
         """A neighbor becomes the broker's child."""

@@ -526,20 +526,21 @@ def test_a_flood_of_joins_and_offers_is_bounded():
         handlers[wire.Relay](peer, wire.Relay(10**6 + i, wire.Join(i, None, (), (1, 2), ())))
         handlers[wire.Relay](world.nodes[3].me, wire.Relay(10**6 + i, wire.Offer(i, 1, 9, (3,))))
         handlers[wire.Rreq](peer, wire.Rreq(None, i, 1, 9, (), (1,), None))
-    assert len(tree.join._crossings) <= 32 and len(tree.merge._lately) <= 64 and len(tree.search._seen) <= 128
+    assert sum(map(len, tree.join._crossings.values())) <= 32
+    assert len(tree.merge._lately) <= 64 and len(tree.search._seen) <= 128
     assert len(world.nodes[2].relay._flights) <= 128
 
 
 def test_of_many_joins_the_one_granted_just_now_is_remembered():
     world = quiet(LINE)
     handlers, tree = world.nodes[2].handlers, world.nodes[2].tree
-    near, beyond = world.nodes[1].me, world.nodes[3].me
+    near, beyond = world.nodes[3].me, world.nodes[1].me
     for request in range(REMEMBERED):
-        handlers[wire.Relay](near, wire.Relay(10**6 + request, wire.Join(request, None, (), (1, 2), ())))
-    handlers[wire.Relay](beyond, wire.Relay(10**6, wire.Grant(0, (1, 2), (2, 3), 0)))
-    assert tree.join._crossings[1, 0].nonce
-    handlers[wire.Relay](near, wire.Relay(10**6 + REMEMBERED, wire.Join(REMEMBERED, None, (), (1, 2), ())))
-    assert (1, 0) in tree.join._crossings and (1, 1) not in tree.join._crossings
+        handlers[wire.Relay](near, wire.Relay(10**6 + request, wire.Join(request, None, (), (3, 2), ())))
+    handlers[wire.Relay](beyond, wire.Relay(10**6, wire.Grant(0, (3, 2), (2, 1), 0)))
+    assert tree.join._crossings[3][3, 0].nonce
+    handlers[wire.Relay](near, wire.Relay(10**6 + REMEMBERED, wire.Join(REMEMBERED, None, (), (3, 2), ())))
+    assert (3, 0) in tree.join._crossings[3] and (3, 1) not in tree.join._crossings[3]
 
 
 @pytest.mark.parametrize("seed", range(4))

@@ -119,7 +119,7 @@ def test_the_acknowledgement_of_another_neighbor_does_not_count(core):
     assert len(core.sent) == 2
 
 
-def test_what_is_in_flight_is_bounded_and_the_rest_fails(core):
+def test_what_is_in_flight_is_bounded_and_the_rest_is_dropped_without_blaming_the_neighbor(core):
     relay, _ = make(core)
     failures = []
     for _ in range(IN_FLIGHT + 5):
@@ -128,7 +128,7 @@ def test_what_is_in_flight_is_bounded_and_the_rest_fails(core):
     for delay, timer in core.timers:
         if delay == 0.0:
             timer.action()
-    assert failures == [1] * 5
+    assert not failures and core.drops == ["not_relayed"] * 5
 
 
 def test_forget_fails_whatever_is_on_its_way_to_the_neighbor(core):

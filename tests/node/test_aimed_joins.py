@@ -1,0 +1,129 @@
+"""Made-up neighbors against the JOINs of others, and a liar who grants them (docs/security.md)."""
+
+from __future__ import annotations
+
+from itertools import count
+
+import pytest
+
+from node import wire
+from node.relay import IN_FLIGHT
+from node.trees.search import CANDIDATES
+from tests.node.attacked_chain import Field
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld
+
+FIRST = 100  # of the made-up ids
+
+
+def on_relayed(world: RadioWorld, node: int, action) -> None:
+    """Call `action(to, relay)` right after each relayed message that this broker sends."""
+    unicast = world.envs[node].unicast
+
+    def overheard(to: int, datagram: bytes) -> None:
+        unicast(to, datagram)
+        for one in wire.decode(datagram).messages:
+            if type(one) is wire.Relay:
+                world.at(world.time + 0.0005, lambda one=one: action(to, one))
+
+    world.envs[node].unicast = overheard
+
+
+def crowd_at(world: RadioWorld, node: int, ids: int) -> tuple[Intruder, range]:
+    intruder, names = Intruder(world, node), range(FIRST, FIRST + ids)
+    for name in names:
+        intruder.meet(name)
+    return intruder, names
+
+
+def ask_often(intruder: Intruder, names: range, times: int) -> None:
+    for number in range(times):
+        name = names[number % len(names)]
+        intruder.relay(name, wire.Join(number, None, (), (name, intruder.node), ()))
+
+
+@pytest.mark.parametrize("ids", [1, IN_FLIGHT + 2])
+def test_a_burst_of_joins_does_not_cost_the_link_to_the_parent(ids):
+    world = RadioWorld(2)
+    world.link(0, 1)
+    world.run(4)
+    ask_often(*crowd_at(world, 1, ids), IN_FLIGHT + 2)
+    world.run(1)
+    assert not world.of_kind("link_lost")
+
+
+def refusing(*walk: int):
+    return lambda one, names, join: one.relay(FIRST, wire.Refuse(join.request, join.route, walk, "met"))
+
+
+SPOILERS = {
+    "one id asks often": lambda one, names, join: ask_often(one, names[:1], 40),
+    "many ids ask once": lambda one, names, join: ask_often(one, names, 40),
+    "he asks for the same root": lambda one, names, join: one.relay(
+        FIRST, join._replace(route=(2, FIRST, 1), walk=())
+    ),
+    "he refuses on the route": refusing(),
+    "he refuses as the next of the walk": refusing(1),
+    "he refuses as the end of the walk": refusing(1, FIRST),
+}
+
+
+@pytest.mark.parametrize("spoiler", SPOILERS)
+def test_a_bystander_does_not_spoil_a_join_that_he_overhears(spoiler):
+    world = RadioWorld(3)
+    world.link(0, 1)
+    world.run(4)
+    intruder, names = crowd_at(world, 1, 40)
+    spoiled = []
+
+    def spoil(to: int, relayed: wire.Relay) -> None:
+        if type(join := relayed.message) is wire.Join and join.route == (2, 1):
+            spoiled.append(join)
+            SPOILERS[spoiler](intruder, names, join)
+
+    on_relayed(world, 1, spoil)
+    world.link(1, 2)
+    for _ in range(4):
+        world.run(1)
+        for name in names:
+            intruder.beacon(name)
+    assert len(spoiled) == 1 and world.leaders() == {0}
+
+
+class FalseParent(Intruder):
+    """He claims to stand next to the leader 0, answers every orphan and grants every JOIN. He passes nothing on."""
+
+    def __init__(self, world: RadioWorld, node: int) -> None:
+        super().__init__(world, node)
+        self.present, self._told = True, count(2**31)  # far ahead of the true leader's beacons
+        on_relayed(world, node, self._answer)
+        broadcast = world.envs[node].broadcast
+        world.envs[node].broadcast = lambda datagram: (broadcast(datagram), self._reply(datagram))
+        self._claim()
+
+    def say(self, name: int, *messages: wire.Message) -> None:
+        if self.present:
+            super().say(name, *messages)
+
+    def _claim(self) -> None:
+        self._beacons[FIRST] += 1
+        self.say(FIRST, wire.Hello(self._beacons[FIRST], 500, (tuple(self.broker.me),), 1, 0, 1, False, ()))
+        if (link := self.broker.tree.links.get(FIRST)) is not None:
+            self.acknowledge(link)
+            self.tell(link, wire.Leader(0, 1, next(self._told), 1, False, (FIRST, 0)))
+        self.world.at(self.world.time + 0.5, self._claim)
+
+    def _reply(self, datagram: bytes) -> None:
+        for one in wire.decode(datagram).messages:
+            if type(one) is wire.Rreq:
+                reply = wire.Rrep(one.request, (*one.hops, FIRST), len(one.hops), 0, (FIRST, 0), False)
+                for _ in range(CANDIDATES):  # no room is left for true ones
+                    self.world.at(self.world.time + 0.001, lambda reply=reply: self.relay(FIRST, reply))
+
+    def _answer(self, to: int, relayed: wire.Relay) -> None:
+        if to == FIRST:
+            self.say(FIRST, wire.RelayAck(relayed.number))
+            if type(join := relayed.message) is wire.Join:
+                self.relay(FIRST, wire.Grant(join.request, join.route, join.walk or (FIRST,), next(self._numbers)))
+            if (link := self.broker.tree.links.get(FIRST)) is not None:
+                self.acknowledge(link)
