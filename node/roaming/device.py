@@ -9,7 +9,7 @@ that come, once, and sends what they publish, once, when it is attached.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from enum import auto
 from typing import Any
 
@@ -155,7 +155,7 @@ class Device:
         self._link: dict[type[wire.Message], Callable[[Attachment, Any], None]] = {
             wire.Ready: self._ready,
             wire.Settled: self._settled,
-            wire.Denied: self._denied,
+            wire.Denied: lambda at, message: self.denied(message.filters),
             wire.HandOut: self._handed_out,
         }
 
@@ -282,6 +282,12 @@ class Device:
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         self.clients.deliver(client, event, recovered)
 
+    def denied(self, keys: Iterable[bytes]) -> None:
+        if self.broker is not None and (news := self.uplink.denied(keys)):
+            self.env.record("refused", what=f"filters for which broker {self.broker} has no room", limit=OWN)
+            for client, wanted in news:
+                self.on_denied(client, wanted)
+
     # ---- attaching ---------------------------------------------------------------------------------
     def _look(self) -> None:
         """Twice a beacon interval: is our broker still there, is another one better, is there any?"""
@@ -398,13 +404,6 @@ class Device:
     def _settled(self, at: Attachment, message: wire.Settled) -> None:
         gone = message.holder, message.session
         self._holders = [one for one in self._holders if (one.broker, one.session) != gone or one is at.holding]
-
-    def _denied(self, at: Attachment, message: wire.Denied) -> None:
-        news = self.uplink.denied(message.filters)
-        if news:
-            self.env.record("refused", what=f"filters for which broker {at.broker.node} has no room", limit=OWN)
-        for client, wanted in news:
-            self.on_denied(client, wanted)
 
     def _handed_out(self, at: Attachment, message: wire.HandOut) -> None:
         one = held(message.event, self.env.now())

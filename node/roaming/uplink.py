@@ -2,6 +2,9 @@
 
 cugola-murphy-picco-mobile-environment, section 4. Each broker that the device attaches to is told all that is wanted;
 what is published waits until a broker serves the device, and until that broker is known to have it.
+
+The device itself denies what no broker would admit. Asking for it could overflow the channel or exceed the broker's
+rate. Either ends the attachment, and the next one would ask for the same.
 """
 
 from __future__ import annotations
@@ -10,18 +13,23 @@ from collections.abc import Iterable, Sequence
 from typing import Protocol
 
 from node import wire
+from node.clients import MAX_FILTERS_PER_CLIENT
 from node.event import Held, id_of
 from node.filters import Attributes, Filter
 from node.ids import LinkId
+from node.links import CONTROL_RESERVE
 from node.roaming.buffer import Buffer, Entry
 from node.routing.duplicates import SeenEvents
 from node.routing.table import SubscriptionTable, parts
 from node.seams import DeviceChannels, Host
 
+FRAMING = 8  # bytes at most that a WANT adds to each of its filters
+
 
 class Delivery(Protocol):
     def wanted_at(self, client: str, attributes: Attributes, born: float) -> bool: ...
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None: ...
+    def denied(self, keys: Iterable[bytes]) -> None: ...
 
 
 class Uplink:
@@ -37,6 +45,9 @@ class Uplink:
         self._link: LinkId | None = None  # the channel, while the device is attached
         self._serving = False
         self._denied: set[bytes] = set()  # by the current broker
+        self._asked: dict[bytes, int] = {}  # of it, and neither denied nor withdrawn -> bytes in the channel
+        self._room = config.channel_queue + CONTROL_RESERVE - FRAMING  # for these; MOVE_IN follows them
+        self._unasked: list[bytes] = []  # to be denied at the end of this instant
 
     @property
     def unsent(self) -> int:
@@ -48,7 +59,9 @@ class Uplink:
         """The device is attached: tell all that is wanted."""
         self._link = link
         self._denied.clear()
-        filters = [wanted for _, wanted in self._table]
+        self._asked.clear()
+        self._unasked.clear()
+        filters = self._fitting(wanted for _, wanted in self._table)
         for part in parts(filters):
             self._channels.send([link], wire.Want(part))
         self._channels.send([link], wire.MoveIn(min(len(filters), 0xFFFF)))
@@ -77,6 +90,8 @@ class Uplink:
         """The broker has no room for these filters; returns each (client, filter) that does not know yet."""
         news = [key for key in dict.fromkeys(keys) if key not in self._denied and self._table.hops_of(key)]
         self._denied.update(news)
+        for key in news:
+            self._asked.pop(key, None)
         return [(str(client), self._table.filter(key)) for key in news for client in self._table.hops_of(key)]
 
     def expire(self) -> None:
@@ -92,7 +107,7 @@ class Uplink:
         fresh = not self._table.hops_of(wanted.hash) or wanted.hash in self._denied
         self._denied.discard(wanted.hash)
         self._table.add(client, wanted)
-        if fresh and self._link is not None:
+        if fresh and self._link is not None and self._fitting([wanted]):
             self._channels.send([self._link], wire.Want((wanted,)))
 
     def unsubscribe(self, client: str, key: bytes) -> None:
@@ -100,6 +115,7 @@ class Uplink:
         if self._table.hops_of(key):
             return
         self._denied.discard(key)
+        self._asked.pop(key, None)
         if self._link is not None:
             self._channels.send([self._link], wire.Unwant((key,)))
 
@@ -123,6 +139,25 @@ class Uplink:
             if born is None or self._delivery.wanted_at(client, event.attributes, born):
                 self._delivery.deliver(client, event, late)
         return True
+
+    def _fitting(self, filters: Iterable[Filter]) -> list[Filter]:
+        """Those that the broker may be asked for, and count as asked from now on."""
+        fitting, room = [], self._room - sum(self._asked.values())
+        for wanted in filters:
+            size = len(wanted.key) + FRAMING
+            if len(self._asked) < MAX_FILTERS_PER_CLIENT and size <= room:
+                self._asked[wanted.hash] = size
+                room -= size
+                fitting.append(wanted)
+            elif wanted.hash not in self._asked:
+                if not self._unasked:
+                    self._env.call_later(0.0, self._deny)  # a program hears of it after its request has returned
+                self._unasked.append(wanted.hash)
+        return fitting
+
+    def _deny(self) -> None:
+        keys, self._unasked = self._unasked, []
+        self._delivery.denied([key for key in keys if key not in self._asked])
 
     def _send(self) -> None:
         """Hand to the channel what it has room for."""
