@@ -1,4 +1,4 @@
-"""Made-up neighbors against the JOINs of others, and a liar who grants them (docs/security.md)."""
+"""Made-up neighbors against the JOINs of others, a liar who grants them, and lost LEAVEs (docs/security.md)."""
 
 from __future__ import annotations
 
@@ -59,9 +59,7 @@ def refusing(*walk: int):
 SPOILERS = {
     "one id asks often": lambda one, names, join: ask_often(one, names[:1], 40),
     "many ids ask once": lambda one, names, join: ask_often(one, names, 40),
-    "he asks for the same root": lambda one, names, join: one.relay(
-        FIRST, join._replace(route=(2, FIRST, 1), walk=())
-    ),
+    "he asks for the same root": lambda one, names, join: one.relay(FIRST, join._replace(route=(2, FIRST, 1), walk=())),
     "he refuses on the route": refusing(),
     "he refuses as the next of the walk": refusing(1),
     "he refuses as the end of the walk": refusing(1, FIRST),
@@ -127,3 +125,28 @@ class FalseParent(Intruder):
                 self.relay(FIRST, wire.Grant(join.request, join.route, join.walk or (FIRST,), next(self._numbers)))
             if (link := self.broker.tree.links.get(FIRST)) is not None:
                 self.acknowledge(link)
+
+
+def test_a_false_parent_splits_a_tree_only_while_he_stays():
+    world = Field()
+    liar = FalseParent(world, 1)
+    world.run(2)
+    liar.relay(FIRST, wire.Replaced(world.brokers[1].tree.links[0], (1, FIRST, 5), (0, FIRST, 1)))
+    world.run(1)
+    assert world.stream(5) == 0 and world.leaders() == {0}, "if this is mended, say so in docs/security.md"
+    liar.present = False
+    world.stream(3)
+    assert world.longest_gap() < 1
+
+
+@pytest.mark.parametrize(("loser", "far"), [(0, 1), (1, 0), (1, 2), (2, 1)])
+def test_a_lost_leave_in_the_colored_tree_heals_without_any_answer(loser, far):
+    world = Field(tree="colored", strategy="colored", diameter=3, refresh=1, lease=3)
+    for broker in world.brokers.values():
+        broker.relay._handlers[wire.Leave] = broker._hop[wire.Reset] = lambda *_: None
+    tree = world.brokers[loser].tree
+    tree.link_failed(lost := tree._links_to(far)[0], "unanswered")
+    world.run(tree.patience + 0.5)
+    links = world.tree_links()
+    assert len(links[1]) == 2 and links[1] == links[0] | links[2] and lost not in links[1]
+    assert world.stream(1) == 1
