@@ -123,13 +123,22 @@ def test_programs_that_come_and_go_leave_no_cycles(tmp_path):
     requests = [{"do": "subscribe", "filter": "x > 1"}, {"do": "subscribe", "filter": "x >"}, {"do": "nothing"}]
     requests += [{"do": "publish", "attributes": {"x": 2}}] * 3
 
+    async def gone() -> None:
+        """Blocked tasks are not enough: the node pauses after a slow turn, and closes sockets in a thread."""
+        await trio.testing.wait_all_tasks_blocked()
+        with trio.fail_after(30):
+            while control.connections or control._programs:
+                await trio.sleep(0.01)
+
     async def program(reads: bool) -> None:
         async with await trio.open_unix_socket(tmp_path / "control") as stream:
             await stream.send_all(b"".join(map(lines.encode, requests)))
             await trio.testing.wait_all_tasks_blocked()
-            if reads:
-                assert b'"filter"' in await stream.receive_some()
-        await trio.testing.wait_all_tasks_blocked()
+            answers = b""
+            while reads and b'"filter"' not in answers:
+                assert (more := await stream.receive_some())
+                answers += more
+        await gone()
 
     async def main() -> None:
         async with trio.open_nursery() as nursery:
@@ -140,8 +149,7 @@ def test_programs_that_come_and_go_leave_no_cycles(tmp_path):
                     await program(reads)
                 async with await trio.open_unix_socket(tmp_path / "control") as stream:  # gone before any answer
                     await stream.send_all(lines.encode(requests[0]))
-                await trio.testing.wait_all_tasks_blocked()
-                assert not control.connections
+                await gone()
             nursery.cancel_scope.cancel()
 
     try:
