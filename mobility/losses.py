@@ -112,7 +112,11 @@ def _as_contacts(movement: Movement, radius: float, losses: list[Loss]) -> Movem
 
 def _dialects(movement: Movement, holds: Holds) -> list[Loss]:
     high, absences = movement.dimensions == 3, not all(way.always_present for way in movement.trajectories)
-    found = ((holds.odd_heights, high), (holds.odd_absences, absences and not (high and holds.commented_3d)))
+    found = (
+        (holds.odd_heights, high),
+        (holds.odd_absences, absences and not (high and holds.commented_3d)),
+        (holds.odd_places, any((way.points[:, :2] < 0).any() for way in movement.trajectories)),
+    )
     return [Loss("dialect", sentence) for sentence, applies in found if sentence and applies]
 
 

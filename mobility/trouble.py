@@ -46,6 +46,8 @@ def resolve(movement: Movement, format: Format, source: Source) -> Movement:
             movement = _absent(movement, options.absent, format.asks_absent)
         if format.takes("gaps"):
             movement = _gaps(movement, options)
+        if format.holds.motion == "steps" and not options.max_speed:
+            movement = movement.replace(notes=(*movement.notes, *_leaps(movement)))
         movement = _without_idle_years(_teleports(movement, options))
     return _time_zero(movement, options.time_zero)
 
@@ -113,6 +115,9 @@ def _absent(movement: Movement, choice: str | None, ask: bool) -> Movement:
     if standing:
         found = f"hosts with only one record ({len(standing)}, the first: host {standing[0]})"
         movement = movement.replace(notes=(*movement.notes, f'{found} stay up after it, in spite of absent = "down"'))
+    if choice == "stay" and (gone := [name for name, way in zip(movement.names, ways) if _comes_or_goes(way)]):
+        found = f"hosts that the file itself has come or go ({len(gone)}, the first: host {gone[0]})"
+        movement = movement.replace(notes=(*movement.notes, f'{found} are down then, in spite of absent = "stay"'))
     if not events:
         return movement
     at, host, verb = min(events)
@@ -121,6 +126,10 @@ def _absent(movement: Movement, choice: str | None, ask: bool) -> Movement:
         f"{movement.names[host]} {verb} at {at:.15g} s)"
     )
     return _report(movement.replace(trajectories=ways), "absent", choice or (None if ask else "down"), found, at)
+
+
+def _comes_or_goes(way: Trajectory) -> bool:
+    return not len(way.lives) or bool(np.isfinite(way.lives.ravel()[[0, -1]]).any())
 
 
 def _legs(way: Trajectory) -> tuple[np.ndarray, np.ndarray]:
@@ -169,6 +178,21 @@ def _sparse(movement: Movement, legs: list[tuple[np.ndarray, np.ndarray]]) -> It
         yield (
             f"records are up to {max(longest):.6g} s apart (host {movement.names[int(np.argmax(longest))]}), and hosts "
             'move in straight lines between them; set max_gap and gaps, or confirm it with gaps = "line"'
+        )
+
+
+def _leaps(movement: Movement) -> Iterator[str]:
+    """Where each position holds until the next, every move is a jump. Its speed shows in the time between records."""
+    found = []
+    for name, way in zip(movement.names, movement.trajectories):
+        took, length = _legs(way)
+        fast = (took[:-1] > 0) & (length[1:] > np.maximum(_NEAR, MAX_SPEED * took[:-1]))
+        found += [(way.times[leg + 1], name, length[leg + 1], took[leg]) for leg in np.flatnonzero(fast)[:1]]
+    if found:
+        at, name, far, short = min(found)
+        yield (
+            f"hosts get from one record to the next faster than {MAX_SPEED:g} m/s ({len(found)}, the first: host "
+            f"{name} at {at:.15g} s, {far:.6g} m in {short:.6g} s), and jump there; check that no position is damaged"
         )
 
 

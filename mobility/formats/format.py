@@ -92,6 +92,7 @@ class Holds:
     commented_3d: bool = False  # absences in 3D are written as comments
     odd_heights: str = ""  # a sentence, if other programs that read the format do not understand ours
     odd_absences: str = ""  # likewise
+    odd_places: str = ""  # likewise, for x or y below 0
     after_end: bool = False  # waypoints after the duration
     before_zero: bool = True  # negative times
     jumps: bool = False  # two positions at one time

@@ -26,7 +26,7 @@ def _read_conn(source: Source) -> Movement:
                 if len(words) == 6:
                     found.note("interface names are ignored, because a host has one radio")
                 yield words[0], words[2], words[3], words[4]
-            elif len(words) > 3 and words[1] in _MESSAGES and is_number(words[0]):
+            elif len(words) > 3 and words[1] in _MESSAGES and is_number(words[0]) and "CONN" not in words[3:]:
                 found.note("message events are skipped")
             else:
                 raise found.misfit()

@@ -8,7 +8,17 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from mobility.formats.contacts.sightings import DECLARES, ID, NAME, Sightings, declarations, is_header, named, words_of
+from mobility.formats.contacts.sightings import (
+    DECLARES,
+    ID,
+    NAME,
+    Sightings,
+    declarations,
+    is_header,
+    misnamed,
+    named,
+    words_of,
+)
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.values import is_number
 from mobility.movement import Movement
@@ -28,7 +38,7 @@ def _read(source: Source, haggle: bool) -> Movement:
             raise found.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
         if len(words) != width or width < 4 or not is_number(words[2]):
             raise found.misfit()
-        if width > (6 if haggle else 4) or haggle and not all(map(is_number, words[4:])):
+        if width not in ((4, 6) if haggle else (4,)) or haggle and not all(map(is_number, words[4:])):
             found.note("further columns are ignored")
         up, down = found.time(words[2]), found.time(words[3])
         if step and up == down:
@@ -45,6 +55,7 @@ def _read(source: Source, haggle: bool) -> Movement:
         return movement
     notes = [
         *movement.notes,
+        *misnamed(movement),
         *_miscounted(np.frombuffer(counted).reshape(-1, 7)),
         "a sighting in one direction counts as a link in both",
     ]
@@ -65,7 +76,7 @@ def _miscounted(table: np.ndarray) -> Iterator[str]:
     with np.errstate(all="ignore"):  # count and gap may be any number
         fits = (np.diff(count) == 1) & (np.abs(start[1:] - end[:-1] - gap[1:]) <= _ROUNDED)
     first = (np.diff(a, prepend=-1) != 0) | (np.diff(b, prepend=-1) != 0)
-    if len(odd := line[np.where(first, count > 1, np.append(False, ~fits)[: len(line)])]):
+    if len(odd := line[np.where(first, (count != 1) | (gap != 0), np.append(False, ~fits)[: len(line)])]):
         yield (
             f"sightings whose count or gap does not follow from the one before ({len(odd)}, the first: line "
             f"{odd.min():.0f}): lines may be missing, damaged or from another experiment"
@@ -84,10 +95,13 @@ def _read_linkdump(source: Source) -> Movement:
         pairs.add(pair)
         if not all(re.fullmatch("[0-9]+", name) for name in pair):
             found.note("BonnMotion numbers its hosts, so lines with other names may be damaged; they are read as hosts")
+        down = -np.inf
         for word in words[2:] or [""]:
             if not (span := _SPAN.fullmatch(word)):
                 raise found.misfit()
-            found.add(found.host(words[0]), found.host(words[1]), found.time(span[1]), found.time(span[2]))
+            if (up := found.time(span[1])) < down:
+                found.note("BonnMotion lists a pair's contacts in order, so those that go back in time may be damaged")
+            found.add(found.host(words[0]), found.host(words[1]), up, down := found.time(span[2]))
     return found.movement()
 
 

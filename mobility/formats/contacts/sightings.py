@@ -51,6 +51,7 @@ _TIME_UNITS = {
 }
 _AGAIN = 3  # lines or pairs that cover a time again; fewer have merely come early or late
 _BLOCK = 4  # lines of one host in a row, on average, that are no accident
+_ROUNDING = 1e-5  # s
 _MANY = 20  # contacts, from which on their times should be more varied than their hosts
 
 
@@ -81,6 +82,12 @@ def named(movement: Movement) -> list[tuple[str, str, float, float]]:
     """(host, host, up, down) of each contact of a contact trace, sorted by up."""
     assert movement.links is not None
     return [(movement.names[i], movement.names[j], up, down) for i, j, up, down in movement.links.tolist()]
+
+
+def misnamed(movement: Movement) -> Iterator[str]:
+    """For formats that number their hosts: a note if only some names are numbers."""
+    if 0 < len(odd := [name for name in movement.names if not name.isdecimal()]) < len(movement):
+        yield f"only some hosts are not numbers ({len(odd)}, the first: {quoted(odd[0])}); their lines may be damaged"
 
 
 class Sightings:
@@ -188,6 +195,8 @@ class Sightings:
         notes = self.notes + [f"{what} ({n}, the first: line {self._firsts[what]})" for what, n in self._counts.items()]
         if len(found.links) < len(links) and not merges:
             notes.append(f"contacts of a pair that overlap or touch are merged: {len(links)} become {len(found.links)}")
+        if merges and (slots := _overlapping(links)):
+            notes.append(f"slots of a pair overlap ({slots}): the times may be damaged, or the slots shorter; see step")
         if instants := int((found.links.up == found.links.down).sum()):
             notes.append(f"contacts of zero length carry no frame ({instants} of {len(found.links)})")
         if last > found.duration:
@@ -252,6 +261,15 @@ class Sightings:
                 self._declared[name] = Trajectory(np.zeros(1), np.zeros((1, 2)), np.array(times if rest else ALWAYS))
             case _:
                 raise self.error("found a repeated or unknown declaration; give `duration SECONDS` or `host NAME` once")
+
+
+def _overlapping(links: np.recarray) -> int:
+    """How many contacts of equal length begin within the one before of their pair, but not with it."""
+    low, high = np.minimum(links.i, links.j), np.maximum(links.i, links.j)
+    order = np.lexsort((links.up, high, low))
+    up, down = links.up[order], links.down[order]
+    same = (np.diff(low[order]) == 0) & (np.diff(high[order]) == 0)
+    return int((same & (up[:-1] < up[1:]) & (up[1:] < down[:-1] - _ROUNDING)).sum())
 
 
 def _joined(table: np.ndarray) -> Iterator[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from mobility.formats.contacts.sightings import ID, MOST_RECORDS, Sightings, is_header, named, words_of
+from mobility.formats.contacts.sightings import ID, MOST_RECORDS, Sightings, is_header, misnamed, named, words_of
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.values import is_number
 from mobility.movement import Movement
@@ -40,7 +40,8 @@ def _read(source: Source) -> Movement:
         end = found.time(words[0])
         # rounded, so that consecutive slots of 0.1 s touch
         found.add(found.host(words[1]), found.host(words[2]), round(end - slot, 6), round(end, 6))
-    return found.movement(merges=True)
+    movement = found.movement(merges=True)
+    return movement.replace(notes=(*movement.notes, *misnamed(movement)))
 
 
 def _write(movement: Movement, target: Target) -> Files:

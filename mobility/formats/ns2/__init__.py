@@ -34,6 +34,7 @@ FORMAT = Format(
         jumps=True,
         after_end=True,
         odd_heights="heights are a fourth number of setdest, and ns-3 skips such lines; for it, use dimensions = 2",
+        odd_places="some x or y are below 0, and ns-2 refuses such a destination; ns-3 does not",
         odd_absences="absences are in an activity file next to the script; without that file, hosts exist throughout",
     ),
     options=("zero_speed", "unplaced"),
@@ -46,5 +47,10 @@ SCEN = replace(
     endings=(".scen",),
     recognize=partial(_recognize, core=True),
     write=writer.write_scen,
-    holds=Holds(names=r"[1-9][0-9]{0,63}", first_id=1, before_zero=False),
+    holds=Holds(
+        names=r"[1-9][0-9]{0,63}",
+        first_id=1,
+        before_zero=False,
+        odd_places="some x or y are below 0, but CORE stops a host at 0",
+    ),
 )

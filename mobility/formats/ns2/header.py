@@ -73,11 +73,12 @@ class Header:
 
 
 def _lost_legs(ways: Sequence[Trajectory], pause: float) -> Iterator[str]:
-    """A note on the first host that rests for longer than setdest's `pause` (s) allows, and then moves on."""
-    for way in ways:
-        moves = np.flatnonzero((way.points[1:] != way.points[:-1]).any(axis=1))
-        since = np.append(0.0, way.times[moves + 1])[:-1]
-        rests = way.times[moves] - since
+    """A note on the first host that rests for longer than setdest's `pause` (s) allows, while legs still begin."""
+    legs = [np.flatnonzero((way.points[1:] != way.points[:-1]).any(axis=1)) for way in ways]
+    last = max(way.times[moves].max(initial=0.0) for way, moves in zip(ways, legs))
+    for way, moves in zip(ways, legs):
+        since = np.append(0.0, way.times[moves + 1])
+        rests = np.append(way.times[moves], last) - since
         if len(long := np.flatnonzero(rests > 2 * pause + _SLACK)):
             yield (
                 f"a host rests for {rests[long[0]]:.6g} s from {since[long[0]]:.6g} s on, but the header says pause: "

@@ -402,7 +402,9 @@ def _missing(script: _Script) -> Iterator[str]:
     for said, count in [item for item in script.counts.items() if item[1] != there][:_MOST_COUNTS]:
         yield f"{said} says {count} nodes, but the file has {there}: those take part"
     known = {*script.nodes, *_only_made(script)}
-    if script.header.nodes is None and (lost := {name: at for name, at in script.named.items() if name not in known}):
+    if script.header.nodes in (None, there) and (
+        lost := {name: at for name, at in script.named.items() if name not in known}
+    ):
         yield f"{_some(list(lost))} named in line {min(lost.values())} but neither placed nor moved: ignored"
 
 

@@ -17,6 +17,7 @@ from mobility.formats.sampling import instants, points_at, present_at
 from mobility.formats.values import number, quoted
 from mobility.formats.xmlfile import Element
 from mobility.movement import Movement
+from mobility.options import Options
 from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
 
 FROM_0, FROM_1 = r"0|[1-9][0-9]{0,8}", r"[1-9][0-9]{0,8}"  # host names that are node numbers
@@ -83,11 +84,51 @@ def within(movement: Movement, header: Mapping[str, float]) -> Movement:
     """Add a note for each axis on which hosts go far beyond a header's `xmin`, `xmax`, `ymin` and so on (m)."""
     notes = list(movement.notes)
     for axis, name in enumerate("xyz"[: movement.dimensions]):
-        low, high = header.get(f"{name}min", 0.0), header.get(f"{name}max", -math.inf)
+        low, high = header.get(f"{name}min", 0.0), header.get(f"{name}max", 0.0)
         values = np.concatenate([way.points[:, axis] for way in movement.trajectories]) - low
-        if low < high and (farthest := outside(values.min(), values.max(), high - low)) is not None:
+        if f"{name}max" in header and (farthest := outside(values.min(), values.max(), high - low)) is not None:
             notes.append(f"hosts reach {name} = {low + farthest:.15g} m, but the header says {low:g} to {high:g}")
     return movement.replace(notes=notes)
+
+
+def left_out(movement: Movement, options: Options) -> Movement:
+    """For formats that list every host at one fixed step: add a note if records are missing between a host's others.
+
+    As with gaps, a host that is found at the same position has only paused, and the options may confirm the lines.
+    """
+    ways = movement.trajectories
+    steps = [np.diff(way.times) * present_at(way, (way.times[:-1] + way.times[1:]) / 2) for way in ways]
+    whole = [own[own > 0][:-1] for own in steps]  # a last step may be shorter
+    if options.max_gap or options.gaps == "line" or not any(map(len, whole)):
+        return movement
+    step = float(np.quantile(np.concatenate(whole), 0.25, method="lower"))  # half of all may skip one
+    skips = [
+        (way.times[leg], name, own[leg])
+        for name, way, own in zip(movement.names, ways, steps)
+        for leg in np.flatnonzero((own > _SKIPPED * step) & np.diff(way.points, axis=0).any(axis=1))
+    ]
+    if not skips:
+        return movement
+    time, name, took = min(skips)
+    note = (
+        f"records are missing at the step of {step:.6g} s ({len(skips)}, the first: host {name} for {took:.6g} s from "
+        f"{time:.15g} s): unless that counts as a gap, hosts stay up and move in a straight line meanwhile"
+    )
+    return movement.replace(notes=(*movement.notes, note))
+
+
+def one_width(rows: Iterable[tuple[int, list[str]]], notes: list[str]) -> Iterator[tuple[int, list[str]]]:
+    """Pass on numbered rows whose fields count by position, with a note if not all have as many as the first."""
+    first, told = None, False
+    for line, words in rows:
+        first = first or (line, len(words))
+        if len(words) != first[1] and not told:
+            notes.append(
+                f"line {line} has {len(words)} fields, but line {first[0]} has {first[1]}: the last of the longer one "
+                "is read as z; if another is missing or extra, correct it"
+            )
+            told = True
+        yield line, words
 
 
 class Record(dict[str, Element]):

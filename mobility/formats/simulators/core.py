@@ -23,10 +23,11 @@ from mobility.formats.simulators.common import (
 from mobility.formats.values import is_number, number, quoted
 from mobility.formats.xmlfile import Element, Shape, elements
 from mobility.movement import Movement
-from mobility.textfile import TraceError
+from mobility.textfile import MOST_NODES, TraceError
 
 _NETWORKS = ("wlan", "lanswitch", "hub", "rj45", "tunnel", "ktunnel", "pseudo")  # .imn types that are not hosts
 _HOSTS = ("router", "host", "pc", "docker", "lxc")
+_ENDS = ("node1", "node2", "node_one", "node_two")  # of a link in XML, now and before CORE 7
 _SAME_HEIGHT = 0.1  # m
 _SCALE = 1.0  # m per 100 pixels, which CORE leaves out of its XML
 _DEGREE = 111_319.5  # m at the equator
@@ -44,7 +45,7 @@ _OTHER_BLOCKS = ("link", "annotation", "option", "hook", "comments")
 _SHAPE = Shape(
     {
         "scenario": (
-            "@name devices networks mobility_configurations session_origin ~links ~emane_global_configuration "
+            "@name !devices networks mobility_configurations !session_origin links ~emane_global_configuration "
             "~emane_configurations ~service_configurations ~configservice_configurations ~session_options "
             "~session_metadata ~session_hooks ~default_services ~servers"
         ),
@@ -52,6 +53,7 @@ _SHAPE = Shape(
         "device": "@id @name @icon @canvas @type @class @image @server position ~services ~configservices",
         "position": "@x @y @z @lat @lon @alt",
         "networks": "~network",
+        "links": "~link",
         "mobility_configurations": "mobility_configuration",
         "mobility_configuration": "@node @model ~configuration",
         "session_origin": "@lat @lon @alt @scale",
@@ -77,11 +79,16 @@ def _movement(samples: Samples, networks: set[str], script: str, scale: float | 
 
 def _read_xml(source: Source) -> Movement:
     samples, networks, script, scale = Samples(source), set[str](), "", None
-    canvases, positions = set[str](), list[Element]()
+    canvases, positions, wanted, there = set[str](), list[Element](), dict[str, int](), set[str]()
     for opens, element in elements(source.path, _SHAPE, samples.unread):
         if not opens or (parent := element.parent) is None:
             continue
+        if parent.tag in ("devices", "networks") and len(there) < 2 * MOST_NODES:
+            there.add(element.attributes.get("id", ""))
         match parent.tag, element.tag:
+            case "links", "link" if len(wanted) < 2 * MOST_NODES:
+                for key in filter(element.attributes.__contains__, _ENDS):
+                    wanted.setdefault(element.attributes[key], element.line)
             case "devices", "device":
                 samples.declare(element.line, element.need("id"), once=True)
                 canvases.add(element.attributes.get("canvas", ""))
@@ -96,6 +103,7 @@ def _read_xml(source: Source) -> Movement:
             case "scenario", "session_origin":
                 scale = element.number("scale") if "scale" in element.attributes else _SCALE
     samples.notes += _canvases(canvases - {""})
+    samples.notes += _lost(wanted, there)
     samples.notes += _misplaced(positions, scale or _SCALE)
     _altitudes(samples, positions, scale or _SCALE)
     return _movement(samples, networks, script, scale)
@@ -156,6 +164,8 @@ def _blocks(path: Path, samples: Samples) -> Iterator[tuple[int, list[str], dict
             settings[key] = line, text.removeprefix(key).strip("{} \t")
         elif ours and text != "}" and (key not in _HARMLESS[title[0]] if depth == 1 else (depth, key) == (2, "}")):
             samples.unread.add(path, line, "line", text)
+        elif depth == 1 and text[0] == "}" and text != "}":  # the next block would count as part of this one
+            samples.unread.add(path, line, "line", text)
         elif text.startswith("file="):
             settings["file"] = line, text.removeprefix("file=")
         unescaped = re.sub(r"\\.", "", text)
@@ -192,14 +202,16 @@ def _read_imn(source: Source) -> Movement:
             case ["node", name]:
                 samples.declare(start, host := name.removeprefix("n"), once=True)
                 canvases.add(settings.get("canvas", (0, ""))[1])
-                types.add(settings.get("type", (0, "host"))[1])
+                types.add(settings.get("type", (0, ""))[1])
                 if "iconcoords" in settings:
                     line, text = settings["iconcoords"]
                     if len(text.split()) != 2:
                         raise unexpected(path, line, "iconcoords {x y}")
                     samples.add(line, host, 0.0, *numbers(path, line, text.split()))
     samples.notes += _canvases(canvases - {""})
-    if unknown := sorted(types - set(_HOSTS)):
+    if "" in types:
+        samples.notes.append("nodes without a type are read as hosts, although they may be switches or networks")
+    if unknown := sorted(types - {"", *_HOSTS}):
         samples.notes.append(f"nodes of unknown types are read as hosts: {', '.join(map(quoted, unknown[:SHOWN]))}")
     return _movement(samples, networks, script, scale)
 

@@ -33,6 +33,8 @@ def _read(source: Source) -> Movement:
                 raise unexpected(path, line, "time nem:ID location gps latitude,longitude,altitude")
             samples.add(line, host, time, *numbers(path, line, place.group(2, 1, 3)))
             levels.add(place[4] or "msl")
+        elif re.search(r"\blocation\s+gps\b", event[4]):
+            raise TraceError(path, line, "found a location within another event; give each event its own line")
         elif len(others) <= SHOWN:
             others.add(event[3])
     if others and not len(samples):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,7 +10,18 @@ from pathlib import Path
 from mobility import tail
 from mobility.formats.format import Format, Head, Match, Source
 from mobility.formats.samples import OPTIONS, RECORDED, Samples
-from mobility.formats.simulators.common import all_lines, lines, numbers, records, sure, unexpected, until, within
+from mobility.formats.simulators.common import (
+    all_lines,
+    left_out,
+    lines,
+    numbers,
+    one_width,
+    records,
+    sure,
+    unexpected,
+    until,
+    within,
+)
 from mobility.formats.unread import heading
 from mobility.formats.values import number, quoted
 from mobility.formats.xmlfile import Element, Shape, elements
@@ -22,6 +34,7 @@ _ORIENTATION = "numbers after a position are ignored; in QualNet they turn the a
 _WISEML_UNITS = {"unit": "seconds", "coordinateType": "cartesian"}
 _STEPS = "timestamp node"
 _UNEVEN = 1.01  # longest step over shortest; less is rounding
+_LEAP = 1.5  # times the longest way in a step; a node whose record is lost goes twice as far
 _SETUP = "timeinfo unit coordinateType interpolation ~origin ~description"  # the origin is the same for all hosts
 _WISEML = Shape(
     {
@@ -41,7 +54,7 @@ _ANSIM_HEADER = ("xmin", "xmax", "ymin", "ymax", "numberOfNodes")
 _AXES = " ".join(_ANSIM_AXES)
 _ANSIM = Shape(
     {
-        "simulation": "parameter node_settings mobility statistics",
+        "simulation": "!parameter node_settings mobility statistics",
         "parameter": " !".join(("~field_shape ~mobility_model", *_ANSIM_HEADER)),
         "statistics": "",
         "node_settings": "node",
@@ -96,7 +109,9 @@ def _read_wiseml(source: Source) -> Movement:
     path, samples = source.path, Samples(source)
     previous = time = 0.0
     latest: dict[str, tuple[float, list[float]]] = {}
-    steps, waits, linear = set[float](), 0, False
+    steps, linear = set[float](), False
+    ways = dict.fromkeys((False, True), 0.0)  # m: the longest way in a step, by whether its node was left out before
+    waits = 0
     parts: dict[int, Element] = {}  # the parents of records, by identity
     events = elements(path, _WISEML, samples.unread, fragment=True, doubts=samples.notes)
     for record in records(events, ("timestamp", "node", "interpolation", *_WISEML_UNITS), ("position", *"xyz")):
@@ -114,11 +129,14 @@ def _read_wiseml(source: Source) -> Movement:
             if record:
                 if time and element.parent and element.parent.tag == "setup":
                     raise TraceError(path, line, "found <setup> after a <timestamp>; move it to the beginning")
-                if host in latest and latest[host][0] < previous:  # it was left out while it stood still
-                    samples.add(line, host, previous, *latest[host][1])
-                    waits += latest[host][1] != record.point("x", "y", "z")
-                latest[host] = time, record.point("x", "y", "z")
-                samples.add(line, host, time, *latest[host][1])
+                point = record.point("x", "y", "z")
+                since, before = latest.get(host, (time, point))
+                if waited := since < previous:  # it was left out while it stood still
+                    samples.add(line, host, previous, *before)
+                    waits += before != point
+                ways[waited] = max(ways[waited], math.dist(before[:2], point[:2]))
+                latest[host] = time, point
+                samples.add(line, host, time, *point)
         elif record.tag == "interpolation":
             if not (linear := element.text.lower() == "linear"):
                 samples.notes.append(
@@ -130,21 +148,22 @@ def _read_wiseml(source: Source) -> Movement:
     for count, tags in ((len(parts) - setups, "<trace> and <scenario>"), (setups, "<setup>")):
         if count > 1:
             samples.notes.append(f"its {count} {tags} elements are read as one; keep one if they differ")
-    samples.notes += _between_timestamps(steps, waits, linear)
+    samples.notes += _between_timestamps(steps, waits, linear or 0 < _LEAP * ways[False] < ways[True])
     return samples.movement(stay=True).replace(duration=time)
 
 
-def _between_timestamps(steps: set[float], waits: int, linear: bool) -> Iterator[str]:
+def _between_timestamps(steps: set[float], waits: int, moved: bool) -> Iterator[str]:
     """Only at a fixed step does BonnMotion leave out a node because it stands still.
 
-    steps: s between timestamps. waits: how often a node is elsewhere after it was left out. linear: the file says so.
+    steps: s between timestamps. waits: how often a node is elsewhere after it was left out.
+    moved: the file asks for linear interpolation, or such a node then goes farther in a step than all others do.
     """
     if uneven := len(steps) > 1 and max(steps) > _UNEVEN * min(steps):
         yield (
             f"timestamps are up to {max(steps):g} s apart, and uneven, as with BonnMotion's -r: hosts move in straight "
             "lines between them, so their paths and contacts may differ from the original's"
         )
-    if waits and (uneven or linear):
+    if waits and (uneven or moved):
         yield (
             f"nodes that timestamps leave out ({waits} times) stand still meanwhile, and cover the whole way in the "
             "step before they are listed again; if they moved, list all nodes at every timestamp"
@@ -194,18 +213,28 @@ def _recognize_interval(head: Head) -> Match:
 
 def _read_interval(source: Source) -> Movement:
     path, samples, header = source.path, Samples(source), dict[str, float]()
-    for line, text in all_lines(path, samples.notes):
-        if (match := _DECLARED.fullmatch(text)) and match[1] not in header:
-            header[match[1]] = number(path, line, match[2])
-        elif text[0] == "#":
-            if not _PATH.fullmatch(text):
-                samples.unread.comment(path, line, text, _COLUMNS)
-        elif len(words := text.split()) in (4, 5):
-            samples.add(line, words[0], *numbers(path, line, words[1:]))
-        else:
+    comments, width = list[tuple[int, str]](), 0
+
+    def rows() -> Iterator[tuple[int, list[str]]]:
+        for line, text in all_lines(path, samples.notes):
+            if (match := _DECLARED.fullmatch(text)) and match[1] not in header:
+                header[match[1]] = number(path, line, match[2])
+            elif text[0] != "#":
+                yield line, text.split()
+            elif not comments and _COLUMNS.fullmatch(text[:200].strip("# ")):  # the records tell whether it is true
+                comments.append((line, text))
+            elif not _PATH.fullmatch(text):
+                samples.unread.comment(path, line, text)
+
+    for line, words in one_width(rows(), samples.notes):
+        if (width := len(words)) not in (4, 5):
             raise unexpected(path, line, "node time x y [z]")
+        samples.add(line, words[0], *numbers(path, line, words[1:]))
+    for line, text in comments:
+        samples.unread.comment(path, line, text, heading(("id", *"txyz")[:width]))
     samples.notes.append("hosts move in straight lines between samples; the .movements file has their exact paths")
-    movement = within(samples.movement(unnamed=True), {f"{key.lower()}max": side for key, side in header.items()})
+    movement = left_out(samples.movement(unnamed=True), source.options)
+    movement = within(movement, {f"{key.lower()}max": side for key, side in header.items()})
     if header.get("Nodes", len(movement)) != len(movement):
         found = f"found {len(movement)} nodes, but the header says {header['Nodes']:g}"
         raise TraceError(path, None, f"{found}; give the complete file")

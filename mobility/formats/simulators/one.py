@@ -11,7 +11,18 @@ import numpy as np
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.samples import MOST_NAME, RECORDED, Samples
 from mobility.formats.sampling import extent
-from mobility.formats.simulators.common import Snapshot, collect, lines, numbers, sampled, sure, unexpected, until
+from mobility.formats.simulators.common import (
+    Snapshot,
+    collect,
+    left_out,
+    lines,
+    numbers,
+    one_width,
+    sampled,
+    sure,
+    unexpected,
+    until,
+)
 from mobility.formats.unread import heading
 from mobility.formats.values import is_number, number
 from mobility.movement import Movement
@@ -35,12 +46,11 @@ def _read(source: Source) -> Movement:
     if len(header.split()) not in (6, 8):
         raise unexpected(path, line, "minTime maxTime minX maxX minY maxY [minZ maxZ]")
     bounds = np.reshape(numbers(path, line, header.split()), (-1, 2))
-    for line, text in rows:
-        words = text.split()
+    for line, words in one_width(((line, text.split()) for line, text in rows), samples.notes):
         if len(words) not in (4, 5):
             raise unexpected(path, line, "time id x y [z]")
         samples.add(line, words[1], *numbers(path, line, (words[0], *words[2:])))
-    movement = until(samples.movement(unnamed=True), bounds[0, 1])
+    movement = until(left_out(samples.movement(unnamed=True), source.options), bounds[0, 1])
     notes, (low, high) = list(movement.notes), bounds[1 : 1 + movement.dimensions].T
     first = extent(movement)[0]
     if first < bounds[0, 0] - 1e-6 or bounds[0, 0] < min(0, first - 1e-6):  # The ONE would count from there
@@ -92,7 +102,12 @@ FORMAT = Format(
     recognize=_recognize,
     read=_read,
     write=_write,
-    holds=Holds(motion="samples", names=rf"[\w!-~]{{1,{MOST_NAME}}}", heights=True),
+    holds=Holds(
+        motion="samples",
+        names=rf"[\w!-~]{{1,{MOST_NAME}}}",
+        heights=True,
+        odd_heights="heights are a fifth number, which The ONE ignores",
+    ),
     options=RECORDED,
     asks_absent=True,
 )

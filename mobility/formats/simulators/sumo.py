@@ -12,11 +12,14 @@ from functools import partial
 from html import escape
 from pathlib import Path
 
+import numpy as np
+
 from mobility.formats.format import Files, Format, Head, Holds, Source, Target
 from mobility.formats.samples import MOST_NAME, Samples
 from mobility.formats.simulators.common import (
     Snapshot,
     collect,
+    left_out,
     lines,
     numbers,
     records,
@@ -24,7 +27,7 @@ from mobility.formats.simulators.common import (
     sure,
     unexpected,
 )
-from mobility.formats.values import number
+from mobility.formats.values import is_number, number, quoted
 from mobility.formats.xmlfile import Element, Shape, elements
 from mobility.movement import Movement
 from mobility.textfile import TraceError, Truncated
@@ -44,7 +47,20 @@ _FIELDS = (
     "speedLat vehicle leaderID leaderSpeed leaderGap"
 ).split()
 _ATTRIBUTES = " ".join(f"@{field}" for field in _FIELDS)
-_GENERATED = r"generated on [^\n]* by (Eclipse SUMO|SUMO|traceExporter\.py)\b.*"
+# the version, the license and the configuration
+_GENERATED = (
+    r"generated on [^\n]{1,60} by (Eclipse SUMO|SUMO|traceExporter\.py)\b[\w .+-]{0,60}"
+    r"(\s+This data file and the accompanying materials[^<]{0,800}+)?(\s*<[^<>]*>)*+"
+)
+_OPTION = re.compile(r'<([\w.-]{1,80}) value="([^"]*)"')
+# options of SUMO's FCD that leave out no vehicle or person; any other with `fcd` in its name may
+_COMPLETE = re.compile(
+    r"fcd-output(\.(geo|utm|signals|distance|acceleration|speed-relative|max-leader-distance|params|attributes|"
+    r"skip-empty))?=.*|(person-)?device\.fcd\.((period|begin)=.*|deterministic=.*|probability=1(\.0*)?)"
+    r"|device\.fcd-replay\..*"
+)
+_INSTANT = 1e-4  # s; SUMO counts in ms
+_COARSE = 10.0  # s between timesteps, in which a car passes a block of houses
 _FCD = Shape(
     {
         "fcd-export": "timestep",
@@ -209,7 +225,31 @@ def _degrees(source: Source, samples: Samples) -> bool:
 def _read(reader: Reader, source: Source) -> Movement:
     samples = Samples(source)
     span = collect(_complete(reader, source, samples), samples)
-    return samples.movement(degrees=_degrees(source, samples), span=span)
+    movement = samples.movement(degrees=_degrees(source, samples), span=span)
+    return movement.replace(notes=(*movement.notes, *_omissions(source, movement)))
+
+
+def _omissions(source: Source, movement: Movement) -> Iterator[str]:
+    """What the file lacks of the simulation, by its timesteps and by the configuration in its opening comment."""
+    steps = np.concatenate([np.diff(way.times) for way in movement.trajectories])
+    step = float(np.median(steps)) if len(steps := steps[steps > _INSTANT]) else 0.0
+    if step > _COARSE:
+        yield f"timesteps are {step:g} s apart: hosts move in straight lines between them, and so cut corners"
+    options = dict(_OPTION.findall(Head(source.path).text))
+    for name, value in options.items():
+        if "fcd" in name and not _COMPLETE.fullmatch(f"{name}={value}"):
+            yield (
+                f"by its opening comment, SUMO ran with {name} = {quoted(value)}, so the file may leave out vehicles "
+                "and persons, or parts of their ways; they are no hosts, or are down then"
+            )
+            break
+    end = float(options["end"]) if is_number(options.get("end", "")) else 0.0
+    cut = source.options.truncated or "fcd-output.skip-empty" in options  # which explain it
+    if step and not cut and end > movement.duration + max(1.0, 2 * step):
+        yield (
+            f"by its opening comment, SUMO was to run until {end:.15g} s, but the timesteps end at "
+            f"{movement.duration:.15g} s; it may have been stopped, or the file shortened"
+        )
 
 
 def _read_omnet(source: Source) -> Movement:
@@ -230,16 +270,22 @@ def _read_omnet(source: Source) -> Movement:
         if host not in latest or time >= latest[host][0]:
             latest[host] = time, record.line, point
     end = max((time for time, _, _ in latest.values()), default=0.0)
-    for host, (time, line, point) in latest.items():
-        if point and time < end:
-            samples.add(line, host, end, *point)
+    staying = {host: record for host, record in latest.items() if record[2] and record[0] < end}
+    for host, (_, line, point) in staying.items():
+        samples.add(line, host, end, *point)
+    if staying:
+        samples.notes.append(
+            f"hosts whose records end early without a <destroy> ({len(staying)}, the first: host "
+            f"{next(iter(staying))}) stay up at their last position"
+        )
     if strays:
         samples.notes.append(
             f"hosts get a second <create>, or a record without one ({len(strays)}, the first: line {strays[0]}): "
             "records may be missing, or from several runs"
         )
     samples.notes.append("a host reaches each waypoint at the waypoint's time, as in SUMO; speeds are ignored")
-    return samples.movement(degrees=_degrees(source, samples))
+    movement = samples.movement(degrees=_degrees(source, samples))
+    return left_out(movement.replace(notes=(*movement.notes, *_omissions(source, movement))), source.options)
 
 
 def _write_xml(movement: Movement, target: Target) -> Files:
