@@ -13,9 +13,18 @@ from pathlib import Path
 from typing import Any
 
 from analysis.frames import capture
-from mobility.wholefile import CHUNK, FINGERPRINT, fingerprint, fingerprint_unpacked
+from mobility.wholefile import CHUNK, FINGERPRINT, SEAL, fingerprint, fingerprint_unpacked, unbroken
 
 DRAWN = ("outcomes", "radio_links", "tree_links")  # tables that figures read again
+EDITED = "manifest.json was changed after the run ended: what it says of the run may be wrong"
+UNSEALED = "manifest.json has no checksum: it was changed after the run ended, or an older version wrote it"
+
+
+def edits(manifest: Mapping[str, Any]) -> list[str]:
+    """A note unless a manifest is as its run left it. A run writes the checksum at its end, with `files`."""
+    if SEAL in manifest:
+        return [] if unbroken(manifest) else [EDITED]
+    return [UNSEALED] if "files" in manifest else []
 
 
 def checksum(tables: Path, *names: str) -> int | None:

@@ -22,13 +22,11 @@ from typing import Any, NamedTuple
 
 from analysis import clocks, intact
 from analysis.errors import AnalysisError
-from mobility.wholefile import unbroken
 from node.schema.once import Twice, once
 
 SECTIONS = ("run", "hosts", "mobility", "radio", "node", "workload")
 UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}  # by outcome
 UNCHECKED = "manifest.json has no usable fingerprints, so changed files and copied lines may go unnoticed"
-EDITED = "manifest.json was changed after the run ended: what it says of the run may be wrong"
 LONGEST = 1e9  # s, or m: what a run can have at most, and more
 MOST_HOSTS = 100_000
 MOST_NAMED = 10  # in one note
@@ -537,8 +535,7 @@ def _manifest(path: Path, notes: list[str]) -> dict[str, Any]:
         except Twice:
             notes.append("manifest.json has a key twice: the last value counts")
             found = json.loads(text)
-        if isinstance(found, dict) and not unbroken(found):
-            notes.append(EDITED)
+        notes += intact.edits(found) if isinstance(found, dict) else []
         # half of a surrogate pair is JSON, and no text that could be written again
         found = json.loads(json.dumps(found, ensure_ascii=False).encode(errors="replace"))
     except FileNotFoundError:

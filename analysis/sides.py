@@ -21,7 +21,7 @@ from analysis import RULES, intact, metrics
 from analysis.errors import AnalysisError
 from analysis.facts import Families, Sent
 from analysis.metrics import FAMILIES
-from analysis.run import EDITED, Run, read, some, version_notes
+from analysis.run import Run, read, some, version_notes
 from analysis.summary import SAFETY, UNSAFE
 from mobility import outside
 from mobility.models import MODELS
@@ -467,7 +467,7 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
 def outdated(run: Run, summary: Mapping[str, Any]) -> bool:
     """Whether a summary was edited, or is of other files than the run has now. Captures may go, to save room: their
     numbers hold."""
-    if not unbroken(summary):
+    if summary.keys() & {SEAL, "inputs_sha256"} and not unbroken(summary):  # an analysis writes both
         return True
     digests = {"scenario_sha256": run.digest, "inputs_sha256": inputs(run)}
     known, now = summary.get("captures"), captures(run)
@@ -488,7 +488,7 @@ def inputs(run: Run) -> str:
     code = sorted(map(outside.code, outside.parts(outside.METRICS)))
     during = run.manifest.get("fidelity", {}).get("notes")
     manifest = [*map(run.manifest.get, DECIDING), during, run.invalid_because, run.links_unknown, run.began]
-    manifest += [EDITED] * (EDITED in run.notes)
+    manifest += [note for note in run.notes if note in (intact.EDITED, intact.UNSEALED)]
     return hashlib.sha256(json.dumps([logs, manifest, code]).encode()).hexdigest()
 
 

@@ -62,11 +62,10 @@ class Found:
     @property
     def notes(self) -> list[str]:
         """Why it is not valid, and the notes from before the run and from in it."""
-        from mobility.wholefile import unbroken
+        from analysis.intact import edits
 
         said = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))
-        edited = [] if unbroken(self.manifest) else ["manifest.json was changed after the run ended"]
-        return edited + [note for some in said for note in _texts(some)]
+        return edits(self.manifest) + [note for some in said for note in _texts(some)]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -108,5 +108,5 @@ def sealed(content: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def unbroken(content: Mapping[str, Any]) -> bool:
-    """Whether nothing in it contradicts its checksum."""
-    return content.get(SEAL) in (None, sealed(content)[SEAL])
+    """Whether it has a checksum, and that fits."""
+    return bool(content.get(SEAL) == sealed(content)[SEAL])

@@ -15,7 +15,7 @@ from scapy.layers.dot11 import Dot11, RadioTap
 from scapy.packet import Raw
 
 import topologies
-from analysis import compare, means, over, plot, seeds, serve, sides, signals, stored, table
+from analysis import compare, intact, means, over, plot, seeds, serve, sides, signals, stored, table
 from analysis import run as runs
 from analysis.errors import AnalysisError
 from analysis.findings import _came, findings
@@ -296,6 +296,19 @@ def test_a_comparison_says_that_all_its_runs_are_of_another_version(tmp_path):
 def test_any_edit_of_a_manifest_is_named(path, keys):
     file = path / "manifest.json"
     file.write_text(json.dumps(json.loads(file.read_text()) | keys))  # its layout does not matter
-    assert (runs.EDITED in runs.read(path).notes) == bool(keys)
+    assert (intact.EDITED in runs.read(path).notes) == bool(keys)
     assert (sides._summary(runs.read(path), ()) is None) == bool(keys)
     assert any("was changed after" in note for note in look(path).notes) == bool(keys)
+
+
+@pytest.mark.parametrize("name", ["manifest.json", "summary.json", "tables/ingested.json"])
+@pytest.mark.parametrize("seal", [{}, {SEAL: None}])
+def test_a_file_without_its_checksum_is_not_believed(path, name, seal):
+    content = json.loads((path / name).read_text())
+    del content[SEAL]
+    (path / name).write_text(json.dumps(content | seal))
+    run = runs.read(path)
+    if name == "manifest.json":
+        note = intact.EDITED if seal else intact.UNSEALED
+        assert note in run.notes and note in look(path).notes
+    assert not (stored.state(run) if name.startswith("tables") else sides._summary(run, ()))
