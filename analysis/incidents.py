@@ -10,9 +10,10 @@ from collections.abc import Iterable, Sequence
 
 import pandas as pd
 
+from node.schema.words import REJECTIONS
+
 SHOWN = 5  # names in a line
-REJECTIONS = ("unsigned", "signed_elsewhere", "unknown_signer", "unchecked", "bad_signature")  # of codes.DROPPED
-UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # likewise
+UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # of codes.DROPPED
 
 
 def incidents(counted: dict[str, pd.DataFrame], hosts: dict[int, str]) -> list[str]:

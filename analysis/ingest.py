@@ -42,6 +42,7 @@ class Ingest(NamedTuple):
     # node -> how often its reports on traffic pause too long, and how long (s) at most
     holes: dict[int, tuple[int, float]]
     odd: dict[str, int]  # how fields are not those of their kind, as "KIND has FIELD" -> in how many records
+    words: dict[str, int]  # that their field cannot hold -> how often
     copied: dict[str, int]  # file -> its lines that repeat earlier ones, and were left out
     doubled: dict[str, int]  # file -> its deliveries that stand twice in one instant, and were kept
 
@@ -147,7 +148,7 @@ def _put_together(handed: list[dict[str, pa.Table]], torn: int) -> Ingest:
         rows["file"] = [records.WORLD if owner < 0 else f"{owner}.jsonl" for owner in rows["owner"]]
     good, astray = found[found["kind"].notna()], found[found["astray"]]
     bad = found[found["kind"].isna() & ~found["astray"]]
-    odd = whole("odd", pa.schema([("what", pa.string()), ("n", pa.int64())]))
+    odd, words = (whole(name, pa.schema([("what", pa.string()), ("n", pa.int64())])) for name in ("odd", "words"))
     totals = good.groupby("kind")["n"].sum()
     nodes = {int(node) for node in good["node"] if node >= 0}
     by_kind = good.groupby("kind")["node"].agg(lambda told: set(map(int, told)))
@@ -171,6 +172,7 @@ def _put_together(handed: list[dict[str, pa.Table]], torn: int) -> Ingest:
             for node, of in good[good["holes"] > 0].groupby("node")
         },
         {what: int(n) for what, n in odd.groupby("what")["n"].sum().items()},
+        {what: int(n) for what, n in words.groupby("what")["n"].sum().items()},
         _sums(again[again["copies"] > 0], "copies"),
         _sums(again[again["doubtful"] > 0], "doubtful"),
     )

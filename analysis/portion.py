@@ -274,6 +274,8 @@ def _handed(lines: Lines, parsed: Parsed, back: np.ndarray, hole: np.ndarray) ->
         yield "odd", pa.table({"what": list(parsed.odd), "n": list(parsed.odd.values())})
     yield "segments", _segments(lines, parsed)
     for kind, table in parsed.tables.items():
+        if words := list(records.unknown_words(kind, table)):
+            yield "words", pa.table(list(zip(*words, strict=True)), names=["what", "n"])
         if kind in KEPT:
             yield kind, table.select(["t", "node", "line", *KEPT[kind]])
         elif kind in COUNTED:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import json
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache, reduce
 from typing import Any, NamedTuple
 
@@ -21,7 +21,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.json
 
-from node.schema import RecordType, faults, parse_record_type
+from node.schema import RecordType, faults, parse_record_type, words
 from node.schema import records as record_kinds
 from node.schema.bounds import FORMS, HOSTS, LIFE, OF_THE_WORLD, bounds
 
@@ -139,6 +139,17 @@ def _records(
     where = pa.StructArray.from_arrays([pa.array(lines.block[at]), pa.array(lines.row[at])], fields=list(LINE))
     body = pa.concat_tables(found).columns[len(_HEAD) :] if found else [pa.array([], of.type) for of in schemas()[kind]]
     return pa.table([pa.array(t[at]), pa.array(node[at]), where, *body], schema=table_schema(kind)), at
+
+
+def unknown_words(kind: str, table: pa.Table) -> Iterator[tuple[str, int]]:
+    """The words in records of a kind that their fields cannot hold, each `words.named` and with its count."""
+    for field, known in words.words().get(kind, {}).items():
+        outer, _, inner = field.partition(".")
+        values = table[outer].combine_chunks()
+        values = pc.struct_field(pc.list_flatten(values), inner) if inner else values
+        found = pc.value_counts(values.filter(pc.invert(pc.is_in(values, pa.array(sorted(known))))))
+        for one in found[:MOST_ODD].to_pylist():
+            yield words.named(kind, field, one["values"]), one["counts"]
 
 
 def _lacking(kind: str, table: pa.Table, text: Sequence[bytes]) -> bool:

@@ -47,6 +47,12 @@ def about_logs(run: Run, found: Ingest) -> list[str]:
             "records with unknown or missing fields, as from another version, are read using their known fields: "
             f"{some(told)}"
         )
+    if found.words:
+        told = [f"{what} ({n})" for what, n in sorted(found.words.items())]
+        notes.append(
+            "records have unknown words, as from another version or a damaged file, so what depends on them may be "
+            f"counted wrongly: {some(told)}"
+        )
     if found.astray:
         told = [
             f"{file} of {'the world' if nodes == [-1] else f'nodes {some(nodes)}'}"

@@ -9,13 +9,14 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from analysis import codes, figures, page, recovery, roaming, setting
+from analysis import figures, page, recovery, roaming, setting
 from analysis.facts import Sent, share
 from analysis.findings import Findings, delivered
 from analysis.metrics import METRICS, numbers
 from analysis.outages import WAITED, survival
 from analysis.playback import playback
 from analysis.summary import Summary, one
+from node.schema import codes
 
 _SCRIPTS = ("player.js", "map.js", "losses.js", "charts.js")
 _OUTCOMES = {

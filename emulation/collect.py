@@ -21,7 +21,7 @@ import tomli_w
 from emulation import clockdoubts, fieldlog, fieldsettings
 from emulation.alignment import ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
-from emulation.fieldnotes import NAMED, counted, file_notes, hole_notes, of_nodes, several
+from emulation.fieldnotes import NAMED, counted, file_notes, hole_notes, hop_notes, of_nodes, several
 from emulation.namesakes import Namesakes, is_timed
 from emulation.records import AppendOnly
 from emulation.rundir import COMPLETE, RunDirectory
@@ -102,7 +102,7 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
             *clockdoubts.notes(gathered.lives, aligned),
             *_dated(walls),
             *_short(duration),
-            *_notes(surveys, aligned, writer, gathered.sleeps),
+            *_notes(surveys, aligned, writer, gathered),
             *unread,
             *_settings(surveys, clocks, config if told else None),
         ]
@@ -489,7 +489,7 @@ def _short(duration: float) -> list[str]:
     ]
 
 
-def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sleeps: Sleeps) -> Iterator[str]:
+def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, gathered: _Gathered) -> Iterator[str]:
     for why, count in Counter(why for found in surveys.values() for why in found.wrong.values() if why).items():
         nodes = [node for node, found in surveys.items() if why in found.wrong.values()]
         yield f"{counted(count, 'line')} of {of_nodes(nodes)} left out: {why}"
@@ -506,9 +506,11 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, sle
             "publication times come from a clock that cannot be aligned with the others"
         )
     usual = fieldlog.rhythm(life for found in surveys.values() for life in found.lives if life.name in aligned.clocks)
+    lives = {life.name for found in surveys.values() for life in found.lives}.union(*gathered.heard.values())
     for node, found in surveys.items():
         yield from file_notes(node, found, aligned.clocks)
-        yield from hole_notes(node, found, aligned.clocks, sleeps, usual)
+        yield from hop_notes(node, found, aligned.clocks, len(lives))
+        yield from hole_notes(node, found, aligned.clocks, gathered.sleeps, usual)
 
 
 def _told(clocks: dict[LifeId, Clock]) -> list[dict[str, object]]:

@@ -24,6 +24,7 @@ from typing import Any, NamedTuple
 from node import schema
 from node.filters import FilterError, parse
 from node.ids import NodeId
+from node.schema import words
 from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
 from node.schema.copies import FAULTY, Copies
 from node.schema.copies import OF_THE_SHELL as OF_THE_SHELL
@@ -67,12 +68,6 @@ TURNS: dict[str, tuple[str, ...]] = {
 }
 TIMED = ("repair_ended", "let_in", "exchange_ended")  # their `seconds` are the time since that beginning ...
 ROUNDING = 0.001  # ... but for so many s
-# Kind -> field -> its words, where the analysis would count another one wrongly or not at all.
-WORDS: dict[str, dict[str, tuple[str, ...]]] = {
-    "repair_started": {"cause": ("repair", "merge")},
-    "repair_ended": {"cause": ("repair", "merge"), "outcome": ("joined", "elected", "refused", "timeout")},
-    "exchange_ended": {"outcome": ("done", "busy", "no_path", "refused", "link_lost", "timeout", "overflow")},
-}
 _IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last records of a piece
 
 LifeId = tuple[int, int]
@@ -240,13 +235,8 @@ def _contradicts_itself(record: Record) -> bool:
     except FilterError:
         return True
     constraints = record["kind"] == "subscribed" and said.as_record() != record["constraints"]
-    return bool(constraints or record["hash"] not in (said.hash.hex(), said.hash[:8].hex()))  # or its short form
-
-
-def _unknown_words(record: Record) -> Iterator[str]:
-    for name, known in WORDS.get(record["kind"], {}).items():
-        if record[name] not in known:
-            yield f"{record['kind']}.{name} {record[name][:12]!a}"
+    hashes = said.hash.hex(), said.hash[:8].hex()  # nodes before version 5 of the wire wrote only the first half
+    return bool(constraints or record["hash"] not in hashes)
 
 
 def event_of(text: str) -> EventId | None:
@@ -287,8 +277,9 @@ class Life:
     unpaired: Counter[str] = field(default_factory=Counter)  # kinds of PAIRED -> how many lack a beginning or an end
     inconsistent: Counter[str] = field(default_factory=Counter)  # kinds of records whose fields contradict each other
     mistimed: Counter[str] = field(default_factory=Counter)  # kinds of TIMED -> how many have other `seconds`
-    words: Counter[str] = field(default_factory=Counter)  # that are not among the WORDS of their field
+    words: Counter[str] = field(default_factory=Counter)  # that their field cannot hold
     hopless: int = 0  # deliveries of other nodes' events after no hop: only between a device and its broker
+    hops: Counter[tuple[int, bool]] = field(default_factory=Counter)  # of deliveries, and whether they were recovered
 
     counted: int = 0  # datagrams that its reports say it sent
     numbered: int = 0  # the highest counter of these that is on record
@@ -392,9 +383,10 @@ class Survey:
         life.times.append(record["t"])
         life.take(record)
         life.pair(record)
-        life.words.update(_unknown_words(record))
-        if kind == "delivered" and not record["hops"] and not record["recovered"]:
-            life.hopless += publisher(record["event"])[0] != self.node
+        life.words.update(words.unknown(record))
+        if kind == "delivered":
+            life.hops[record["hops"], record["recovered"]] += 1
+            life.hopless += not (record["hops"] or record["recovered"]) and publisher(record["event"])[0] != self.node
         if _contradicts_itself(record):
             life.inconsistent[kind] += 1
         named = (

@@ -57,7 +57,7 @@ def _damage_notes(node: NodeId, found: Survey, lives: list[Life]) -> Iterator[st
     if words := sum((life.words for life in lives), Counter[str]()):
         yield (
             f"node {node}: records have unknown words ({_kinds(words)}), so they are damaged or of another version: "
-            "its repairs or exchanges may be counted wrongly"
+            "what depends on these words may be counted wrongly"
         )
     if found.missing or found.misplaced or found.lost:  # that is said, and explains the rest
         return
@@ -76,6 +76,18 @@ def _damage_notes(node: NodeId, found: Survey, lives: list[Life]) -> Iterator[st
         yield (
             f"node {node}: the seconds of records are not the time since their beginning ({_kinds(mistimed)}): lines "
             "are damaged or missing, and the seconds count as written"
+        )
+
+
+def hop_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], lives: int) -> Iterator[str]:
+    """A note on events that came a longer way than there is among so many `lives`. Each life passes an event on once,
+    and recovery adds a route that is no longer."""
+    counts = sum((life.hops for life in found.lives if life.name in clocks), Counter[tuple[int, bool]]())
+    if far := {key: count for key, count in counts.items() if key[0] > lives * (1 + key[1])}:
+        yield (
+            f"node {node}: {counted(sum(far.values()), 'delivery', 'deliveries')} after up to {max(far)[0]} hops, but "
+            f"the records know only {counted(lives, 'life', 'lives')} of nodes: files are missing, the lines are "
+            "damaged or the events forged, and the hops count as written"
         )
 
 
@@ -108,7 +120,7 @@ def hole_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps:
 
 
 def _kinds(counts: Counter[str]) -> str:
-    return several([f"{kind[:40]} {count:,}" for kind, count in sorted(counts.items())])
+    return several([f"{kind[:60]} {count:,}" for kind, count in sorted(counts.items())])
 
 
 def counted(number: int, one: str, more: str = "") -> str:

@@ -15,7 +15,7 @@ from analysis.local import Local
 from node import schema
 from tests.analysis.rundirs import Log, network
 
-WANTED = ([("kind", "=", ["walk"])], "aee9c7558fd0b442")
+WANTED = ([("kind", "=", ["walk"])], "aee9c7558fd0b442bfcbe5a90e5731f2")
 
 
 def field(hosts: int, duration: float, ids: list[int] | None = None) -> Log:

@@ -85,7 +85,7 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_said(tmp_path):
 
 
 WALK = 1_700_000_000.0  # unix time at which the walks here begin
-HASH = "aee9c7558fd0b442"
+HASH = "aee9c7558fd0b442bfcbe5a90e5731f2"
 WANTED = [{"name": "kind", "op": "=", "values": [{"s": "walk"}]}]
 
 

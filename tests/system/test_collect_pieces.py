@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 
 from emulation.collect import collect
-from emulation.fieldlog import BETWEEN, UNREPEATED, WORDS
+from emulation.fieldlog import BETWEEN, UNREPEATED
 from node.config import NodeConfig
 from node.exchange.course import FALLBACKS, REFUSALS
+from node.schema.words import words
 from tests.system.test_collect import HASH, a_life, record, write, written
 from tests.system.test_collect_forged import with_records
 
@@ -102,6 +103,8 @@ NO_HOP = record(3.5, 0, "delivered", client="a", event="7.1.1", hops=0, publishe
         ([ENDED, record(5.5, 0, "records_thinned", records=1)], ""),
         ([OFFERED, MOVED_IN, LET_IN, OPENED, OPENED | {"device": 8}, RESUMED, CLOSED, LOCKED, UNLOCKED], ""),
         ([STATE[2] | {"t": 2.5, "client": "b", "hash": HASH[:-1] + "3"}], "contradict themselves (subscribed 1)"),
+        ([OFFERED | {"hash": HASH[:16]}], ""),  # before version 5 of the wire
+        ([OFFERED | {"hash": HASH[:18]}], "contradict themselves (advertised 1)"),
         ([OFFERED | {"filter": 'kind = "talk"'}], "contradict themselves (advertised 1)"),
         ([BEGUN, ENDED | {"seconds": 9.1}], "since their beginning (repair_ended 1)"),
         ([BEGUN, ENDED | {"seconds": 0.01}, record(5.5, 0, "records_thinned", records=2)], ""),
@@ -110,6 +113,8 @@ NO_HOP = record(3.5, 0, "delivered", client="a", event="7.1.1", hops=0, publishe
         ([BEGUN, ENDED | {"outcome": "joinec"}], "unknown words (repair_ended.outcome 'joinec' 1)"),
         ([BEGUN | {"cause": "merje"}], "unknown words (repair_started.cause 'merje' 1)"),
         ([LOCKED, UNLOCKED | {"outcome": "dome"}], "unknown words (exchange_ended.outcome 'dome' 1)"),
+        ([GAINED, LOST | {"reason": "silemt"}], "unknown words (link_lost.reason 'silemt' 1)"),
+        ([REPORT | {"dropped": [{"reason": "kex", "datagrams": 3}]}], "(traffic.dropped.reason 'kex' 1)"),
         ([MOVED_IN | {"cause": []}], "from another version"),
         ([LET_IN], "(let_in 1)"),
         ([CLOSED], "(session_closed 1)"),
@@ -130,7 +135,7 @@ def test_records_that_no_node_writes_are_named(tmp_path, more, told):
 
 
 def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
-    assert set(WORDS["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
+    assert set(words()["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
 
 
 @pytest.mark.parametrize(
@@ -145,3 +150,13 @@ def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
 )
 def test_an_event_of_another_node_takes_a_hop(tmp_path, more, told):
     assert ("after 0 hops" in collected(tmp_path, {"": with_records(LIFE, *more)})[0]) == told
+
+
+@pytest.mark.parametrize(
+    ("hops", "recovered", "heard", "told"),
+    [(1, False, 0, False), (2, False, 0, True), (2, True, 0, False), (3, True, 0, True), (4, False, 3, False)],
+)
+def test_an_event_takes_no_more_hops_than_there_are_lives(tmp_path, hops, recovered, heard, told):
+    more = [record(2.5, 0, "neighbor_up", neighbor=7 + k, epoch=1) for k in range(heard)]
+    more.append(NO_HOP | {"hops": hops, "recovered": recovered})
+    assert (f"1 delivery after up to {hops} hops" in collected(tmp_path, {"": with_records(LIFE, *more)})[0]) == told

@@ -12,6 +12,7 @@ from emulation import capture, records
 from emulation.rundir import RunDirError
 from node import schema
 from node.journal import replay
+from node.schema import words
 from tests.system.runs import CHAIN, LIBRARY, ROOT, contents, manifest, of_kind, run, scenario_file
 
 HEADERS = 14 + 20 + 8  # bytes of Ethernet, IPv4 and UDP before a datagram
@@ -58,7 +59,7 @@ def test_every_record_is_as_the_schema_says(chain, park):
         for file in [*(directory / "nodes").iterdir(), directory / "world.jsonl"]:
             last = 0.0
             for record in records.read(file):
-                assert schema.faults(record) == []
+                assert schema.faults(record) == list(words.unknown(record)) == []
                 assert record["t"] >= last
                 last = record["t"]
                 seen.add(record["kind"])

@@ -24,6 +24,8 @@ LINK_LOST = {
     "superseded": "a newer link to the same neighbor took its place",
     "crossed": "the link was unusable: each end treated the other as its parent, or neither did",
     "recolored": "the link is in none of the colored tree's three colors any more",
+    "exchange": "a planned exchange did not finish, and made the link useless",
+    "exchanged": "a planned exchange put a new link in its place",
     "scripted": "the tree's script closed the link",
 }
 
@@ -96,6 +98,7 @@ DROPPED = {
     "attach_unproven": "an attach request that was altered or replayed, or answers no challenge",
     "attach_busy": "a knock or an attach request beyond the broker's rate for all devices together",
     "attach_full": "an attach request to a broker that has reached its device limit",
+    "attach_advertisements": "an attach request to a broker that routes by advertisements, which no handoff carries",
     "attach_moved": "an outdated attach request",
     "attach_too_often": "an attach request too soon after the previous one",
     "refused": "a broker refused this device",

@@ -1,0 +1,91 @@
+"""Each field that holds one of a few words has a list of them, the list is complete, and any other word is named."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pyarrow as pa
+import pytest
+
+from analysis import records
+from analysis import run as runs
+from analysis.findings import findings
+from analysis.local import Local
+from node import schema
+from node.schema.bounds import FORMS
+from node.schema.words import unknown, words
+from tests.system.test_collect import a_life, record
+from tests.system.test_collect_notes import notes
+
+NODE = Path(__file__).parents[2] / "node"
+# Texts that are no words: names, hashes and sentences. The analysis names an unknown `op`, `setting` or `what` itself.
+FREE = set(
+    "version client filter hash name s op events removed setting ours theirs what machine key value address".split()
+)
+FIELDS = [(kind, field) for kind, fields in words().items() for field in fields]
+
+
+def texts(name: str, of: schema.RecordType) -> Iterator[str]:
+    if of.kind == "text":
+        yield name
+    for item in of.items:
+        yield from texts(name, item)
+    for inner, kind in of.fields:
+        yield from texts(f"{name}.{inner}", kind)
+
+
+def test_every_text_of_a_record_has_words_or_a_form_or_is_free():
+    found = {
+        (kind, field)
+        for kind, one in schema.records().items()
+        for name, of in one.fields.items()
+        for field in texts(name, of)
+    }
+    assert set(FIELDS) <= found
+    assert {field.rpartition(".")[2] for _, field in found - set(FIELDS)} <= FREE | FORMS.keys()
+
+
+def test_the_words_that_the_schema_lists_in_its_docs_are_known():
+    for kind, field in FIELDS:
+        if listed := re.search(rf"\b{field}: ((?:\w+, )+\w+)(?:;|$)", schema.records()[kind].doc):
+            assert set(listed[1].split(", ")) <= words()[kind][field], kind
+
+
+def test_the_words_that_a_node_writes_in_so_many_letters_are_known():
+    sources = (text for path in NODE.rglob("*.py") if re.search(r'(reason|cause|outcome)="', text := path.read_text()))
+    calls = [call for text in sources for call in ast.walk(ast.parse(text)) if isinstance(call, ast.Call)]
+    found = [
+        (kind.value, key.arg, key.value.value)
+        for call in calls
+        for kind in call.args[:1]
+        for key in call.keywords
+        if isinstance(kind, ast.Constant) and isinstance(key.value, ast.Constant) and (kind.value, key.arg) in FIELDS
+    ]
+    assert len(found) > 5 and [one for one in found if one[2] not in words()[one[0]][one[1]]] == []
+
+
+@pytest.mark.parametrize(("kind", "field"), FIELDS)
+def test_both_readers_name_an_unknown_word(kind, field):
+    def holding(word: str | None) -> dict:
+        found = {"kind": kind}
+        for name, known in words()[kind].items():
+            outer, _, inner = name.partition(".")
+            value = word if word is not None and name == field else min(known)
+            found[outer] = [{inner: value}] if inner else value
+        return found
+
+    said = f"{kind}.{field} 'n\\x1bo'"
+    assert list(unknown(holding("n\x1bo"))) == [said] and not list(unknown(holding(None)))
+    table = pa.Table.from_pylist([holding("n\x1bo"), holding(None), holding("n\x1bo")])
+    assert list(records.unknown_words(kind, table)) == [(said, 2)]
+
+
+def test_the_analysis_has_a_note_on_unknown_words(tmp_path):
+    life = a_life(0, None, until=3)
+    life.insert(-1, record(3, 0, "event_dropped", event="0.100.3", link="0-1.0000000a", reason="overflov"))
+    notes(tmp_path, n0=life)
+    said = findings(Local(), runs.read(tmp_path / "run")).notes
+    assert any(note.endswith("counted wrongly: event_dropped.reason 'overflov' (1)") for note in said)
