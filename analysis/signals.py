@@ -20,7 +20,7 @@ import pyarrow.parquet as pq
 
 from analysis import fades, stored
 from analysis.facts import Fades, Signals
-from analysis.frames import capture, datagrams, layers
+from analysis.frames import capture, datagrams, layers, pcapng
 from analysis.local import Context
 from analysis.run import Run, some
 
@@ -224,7 +224,7 @@ def heard(receiver: int, path: Path, began: float) -> Read:
     seen: Counter[bytes] = Counter()  # headers of datagrams that it received, without the radio's retries
     damaged = timeless = furthest = 0  # `furthest`: how many of NEEDS the best frame met
     for packet in capture.packets(capture.parts(path, sys.maxsize)[0]):
-        damaged += packet.fault not in (None, capture.FILTERED)
+        damaged += packet.fault not in (None, pcapng.FILTERED)
         if packet.link != layers.RADIOTAP:
             continue
         found = layers.read(packet.link, packet.length or 0, packet.data)
@@ -233,7 +233,7 @@ def heard(receiver: int, path: Path, began: float) -> Read:
         damaged += packet.fault is None and (unexplained or str(found.fault).startswith("radiotap"))
         timeless += packet.fault is None and packet.time is None and found.signal is not None
         furthest = max(furthest, 1 if found.signal is None else 2 if packet.time is None else 3)
-        if packet.fault == capture.GARBLED:
+        if packet.fault == pcapng.GARBLED:
             continue
         is_sent = found.failed is not None and found.signal is None and found.kind != layers.RELAYED
         if is_sent and (sender := _sender(found, receiver)) is not None:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from analysis.frames.capture import Packet
+    from analysis.frames.packet import Packet
 
 
 def lines(path: Path) -> Iterator[str]:
@@ -19,7 +19,7 @@ def lines(path: Path) -> Iterator[str]:
     Raises OSError. Raises ValueError for a file that is not a capture, has no frames, or is cut or damaged, after
     yielding the frames before that point.
     """
-    from analysis.frames import capture
+    from analysis.frames import capture, pcapng
 
     whole = capture.parts(path, sys.maxsize)[0]
     if whole.form not in ("pcap", "pcapng"):
@@ -34,7 +34,7 @@ def lines(path: Path) -> Iterator[str]:
             raise ValueError(
                 f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing"
             )
-        if fault.startswith(("dropped:", capture.FILTERED, capture.UNKNOWN)):
+        if fault.startswith(("dropped:", pcapng.FILTERED, pcapng.UNKNOWN, f"block: {pcapng.MISCOUNTED}")):
             yield f"({fault})"
         elif packet.link is None:
             raise ValueError(f"{path}: damaged here, and the rest is missing; `roamcast frames` reads past damage")

@@ -1,6 +1,6 @@
 """Captures as tables: one row per frame of any pcap or pcapng file, with our datagrams decoded using node/schema/.
 
-`capture` finds the packets in a file, `layers` and `modulation` decode their radio and network headers, `datagrams`
+`capture` and `pcapng` find the packets in a file, `layers` and `modulation` decode their headers, `datagrams`
 decodes our messages, and `table` puts them into columns. `source` is the Spark data source `pcap`; `store` holds the
 output of `roamcast ingest`. One Spark job, `job`, analyses the frames in three steps: `flat` (per frame; `air` computes
 airtime), `senders` and `reached` (per event). `walk` collects the findings from frames alone, `agree` finds conflicts

@@ -21,6 +21,7 @@ import re
 import stat
 import struct
 import zlib
+from collections import Counter
 from collections.abc import Iterator
 from io import BufferedIOBase
 from pathlib import Path
@@ -28,63 +29,22 @@ from typing import NamedTuple
 
 import numpy as np
 
-from analysis.frames import options
+from analysis.frames import pcapng
+from analysis.frames.packet import LARGEST, Interface, Packet, Part, nanoseconds
 
 SPLIT = 32 << 20  # bytes of a file for a part
-LARGEST = 1 << 18  # bytes of a packet, as libpcap allows them
-LARGEST_BLOCK = 1 << 20  # bytes of a block of pcapng; larger ones are no blocks
 READ = 1 << 22  # bytes read at once
 STEP = 1 << 14  # bytes searched at once for where packets begin again
 CHAIN = {"pcap": 4, "pcapng": 2}  # headers in a row that show where packets begin again
-VERSIONS = {"pcap": 2, "pcapng": 1}  # major ones; another may mean anything
+VERSION = 2, 4  # of pcap; a later one may mean anything
 CLOSE = 86_400  # s between a packet and the next; headers further apart show nothing
 NAME = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.gz)?", re.IGNORECASE)  # of captures in a folder
 _LIKE_ONE = re.compile(r"[^.].*\.(pcap|pcapng|cap)(\.?\d+(\.gz)?|\d*\.(xz|zst|lz4|bz2|zip))", re.IGNORECASE)
 _ENDINGS = re.compile(r"(\.air)?(\.(pcap|pcapng|cap))?(\.gz)?$", re.IGNORECASE)
 GZIP = b"\x1f\x8b"
 HEAD, RECORD = 24, 16  # bytes in front of a pcap file and of each of its packets
+RESERVED = 0x0BFF0000  # bits beside the link type of pcap
 MAGICS = {0xA1B2C3D4: 1_000_000, 0xA1B23C4D: 1_000_000_000}  # of a pcap file -> parts of a second in its stamps
-SECTION, INTERFACE, OLD_PACKET, SIMPLE, STATISTICS, PACKET = 0x0A0D0D0A, 1, 2, 3, 5, 6  # types of blocks of pcapng
-BYTE_ORDER = 0x1A2B3C4D
-OTHER_BLOCKS = {4, 5, 7, 8, 9, 10, 11, 0xBAD, 0x40000BAD, *range(0x201, 0x20A)}  # known, and without packets
-_BLOCKS = {SECTION, INTERFACE, OLD_PACKET, SIMPLE, PACKET, *OTHER_BLOCKS}
-GARBLED = "block: says that the frame was received with errors"
-UNKNOWN = "block: of the unknown type"
-FILTERED = "filtered: an interface kept only the frames that passed a capture filter"
-LATEST = 2**63 - 1  # ns since 1970
-
-
-class Interface(NamedTuple):
-    link: int  # type of its link layer
-    snap: int  # bytes kept of a packet at most, 0: all
-    units: int  # of its stamps, in a second
-    offset: int  # s to add to them
-    checked: bool = False  # its frames end in their check sequence
-
-
-class Part(NamedTuple):
-    """A part of a capture: the packets that begin in [start, end) of its bytes, unpacked ones if gzip packed it."""
-
-    path: str
-    start: int
-    end: int | None  # None: where the file ends
-    form: str  # pcap, pcapng; else why it is neither
-    order: str = "<"
-    interfaces: tuple[Interface, ...] = ()
-    packed: bool = False
-
-
-class Packet(NamedTuple):
-    offset: int  # bytes from the beginning of the file, unpacked, to its header
-    size: int  # bytes of the file that it takes, header included
-    time: int | None  # ns since 1970
-    link: int | None  # type of the link layer
-    length: int | None  # bytes on the wire
-    data: bytes
-    fault: str | None = None  # what is wrong with it
-    checked: bool = False  # it ends in its check sequence
-    dropped: int = 0  # packets that the capturing host missed just before it
-    interface: int = 0  # its number in its section of pcapng
 
 
 class Captured(NamedTuple):
@@ -154,12 +114,14 @@ def _first(path: str, head: bytes, packed: bool) -> Part:
     """The part that is the whole file, by how it begins."""
     for order in "<>":
         if len(head) == HEAD and (units := MAGICS.get(struct.unpack_from(order + "I", head)[0])):
-            if (version := struct.unpack_from(order + "H", head, 4)[0]) != VERSIONS["pcap"]:
-                return Part(path, HEAD, None, f"file: of the unknown version {version} of pcap", packed=packed)
-            snap, link = struct.unpack_from(order + "II", head, 16)
+            major, minor, snap, link = struct.unpack_from(order + "HH8xII", head, 4)
+            if major != VERSION[0] or minor > VERSION[1]:
+                return Part(path, HEAD, None, f"file: of the unknown version {major}.{minor} of pcap", packed=packed)
+            if link & RESERVED:
+                return Part(path, HEAD, None, f"file: its link type {link:#x} has reserved bits", packed=packed)
             checked = bool(link & 1 << 26 and link >> 28)
             return Part(path, HEAD, None, "pcap", order, (Interface(link & 0xFFFF, snap, units, 0, checked),), packed)
-    if len(head) >= 12 and head[:4] == struct.pack("<I", SECTION) and (found := _order_of(head, 0)):
+    if len(head) >= 12 and head[:4] == struct.pack("<I", pcapng.SECTION) and (found := pcapng.order_of(head, 0)):
         return Part(path, 0, None, "pcapng", found, (), packed)
     why = "file: empty" if not head else "file: neither pcap nor pcapng"
     return Part(path, 0, None, why, packed=packed)
@@ -197,12 +159,13 @@ def _reaching_over(part: Part, data: bytes, near: int, ended: bool) -> int | Non
 
 
 def _cut_pcapng(whole: Part, data: mmap.mmap, split: int) -> list[Part]:
-    found, state, at = [whole], whole, 0
-    while (block := _block(state, data, at)) is not None:
+    found, state, at, held = [whole], whole, 0, Counter[int]()
+    while (block := pcapng.block(state, data, at)) is not None:
         if at >= found[-1].start + split:
             found[-1] = found[-1]._replace(end=at)
-            found.append(state._replace(start=at))
-        state = _described(state, data, at, *block)
+            found.append(state._replace(start=at, held=tuple(held.items())))
+        pcapng.count(held, state, data, at, block[0])
+        state = pcapng.described(state, data, at, *block)
         at += block[1]
     return found
 
@@ -226,12 +189,13 @@ class _Reader:
         self._data, self._at, self._base = b"", 0, part.start  # window, place in it, where in the file it begins
         self._ended, self._damaged = False, False
         self._before: int | None = None  # s of the packet before
-        self._promised = 0  # bytes that the file has at least, by the lengths that its sections state
+        self._promised = 0  # bytes that the file has at least, by the length that its latest section states
+        self._held = Counter(dict(part.held))
         if part.packed:
             self._skip(part.start)
         else:
             file.seek(part.start)
-        self._reach = 2 * LARGEST if part.form == "pcap" else 2 * LARGEST_BLOCK
+        self._reach = 2 * LARGEST if part.form == "pcap" else 2 * pcapng.LARGEST_BLOCK
 
     def _skip(self, size: int) -> None:
         try:
@@ -284,7 +248,7 @@ class _Reader:
                 return
             if found is not None:
                 if found.dropped:
-                    yield _dropped(found.offset, 0, found.dropped, "here")
+                    yield pcapng.missed(found.offset, 0, found.dropped, "here")
                 yield found
         if self._damaged:
             yield Packet(self._offset, 0, None, None, None, b"", "gzip: damaged or cut here; the rest is missing")
@@ -327,7 +291,7 @@ class _Reader:
         packet = Packet(
             self._offset,
             size,
-            _nanoseconds(seconds * face.units + fraction, face),
+            nanoseconds(seconds * face.units + fraction, face),
             face.link,
             length,
             data[at + RECORD : at + size],
@@ -345,7 +309,7 @@ class _Reader:
         packet = Packet(
             self._offset,
             left,
-            _nanoseconds(seconds * face.units + fraction, face),
+            nanoseconds(seconds * face.units + fraction, face),
             face.link,
             length,
             data[at + RECORD :],
@@ -359,10 +323,14 @@ class _Reader:
     def _next_block(self) -> Packet | None:
         """The next block; None for one that has no packet."""
         data, at, left = self._data, self._at, len(self._data) - self._at
-        block = _block(self._part, data, at)
+        block = pcapng.block(self._part, data, at)
         if block is None:
-            whole = left >= 8 and _length(self._part, data, at) or 0
-            cut = left < 12 or left < whole <= LARGEST_BLOCK and _resumes(self._part, data, at + 1, True, None) is None
+            whole = left >= 8 and pcapng.stated_size(self._part, data, at) or 0
+            cut = (
+                left < 12
+                or left < whole <= pcapng.LARGEST_BLOCK
+                and _resumes(self._part, data, at + 1, True, None) is None
+            )
             return (
                 self._bad("cut: the file ends within this block", left)
                 if cut and self._ended
@@ -371,149 +339,20 @@ class _Reader:
         kind, size = block
         offset = self._offset
         self._at += size
-        if kind in (PACKET, OLD_PACKET, SIMPLE):
-            return _packet(self._part, data, at, kind, size, offset)
-        if kind == STATISTICS:
-            counts, damaged, _ = options.read(data, at + 20, at + size - 4, self._part.order, options.OF_STATISTICS)
-            if damaged:
-                return Packet(offset, size, None, None, None, b"", "block: statistics have damaged options")
-            if dropped := sum(counts.values()):
-                return _dropped(offset, size, dropped, "so far")
-        self._part = _described(self._part, data, at, kind, size)
-        if kind == SECTION:  # a length of -1 states none
+        pcapng.count(self._held, self._part, data, at, kind)
+        if kind in pcapng.PACKETS:
+            return pcapng.packet(self._part, data, at, kind, size, offset)
+        why = None
+        if kind == pcapng.SECTION and offset < self._promised:
+            why = "dropped: the section before this one is shorter than it says"
+        self._part = pcapng.described(self._part, data, at, kind, size)
+        if kind == pcapng.SECTION:  # a length of -1 states none
             (stated,) = struct.unpack_from(self._part.order + "q", data, at + 16)
-            self._promised = max(self._promised, offset + size + stated)
-        why = _flaw(self._part, data, at, kind, size)
+            self._promised = offset + size + stated
+        why = why or pcapng.flaw(self._part, data, at, kind, size)
+        if why is None and kind == pcapng.STATISTICS:
+            return pcapng.statistics(self._part, data, at, size, offset, self._held)
         return None if why is None else Packet(offset, size, None, None, None, b"", why)
-
-
-def _flaw(part: Part, data: bytes, at: int, kind: int, size: int) -> str | None:
-    """What is wrong with a block without a packet."""
-    if kind == SECTION and (version := struct.unpack_from(part.order + "H", data, at + 12)[0]) != VERSIONS["pcapng"]:
-        return f"block: begins a section of the unknown version {version}, which is read as version 1"
-    if kind == INTERFACE and size < 20:
-        return "block: an interface description is too short"
-    if kind == INTERFACE:
-        told = options.read(data, at + 16, at + size - 4, part.order, options.OF_INTERFACE)
-        if told.damaged:
-            return "block: an interface has damaged options, so the times of its packets may be wrong"
-        if told.others.get(options.FILTER, b"").strip(b"\0 "):
-            return FILTERED
-    if kind in OTHER_BLOCKS and size >= 32:
-        face, kept, length = struct.unpack_from(part.order + "I8xII", data, at + 8)
-        if face < len(part.interfaces) and 0 < kept <= min(length, size - 32) and length <= LARGEST:
-            return f"block: holds a packet, but has the type {kind:#x}"
-    return None if kind in _BLOCKS else f"{UNKNOWN} {kind:#x}"
-
-
-def _nanoseconds(stamp: int, face: Interface) -> int | None:
-    found = stamp * 1_000_000_000 // face.units + face.offset * 1_000_000_000
-    return found if 0 <= found <= LATEST else None
-
-
-def _order_of(data: bytes | mmap.mmap, at: int) -> str | None:
-    """The byte order of a section that begins here."""
-    return next(
-        (
-            order
-            for order in "<>"
-            if len(data) >= at + 12 and struct.unpack_from(order + "I", data, at + 8)[0] == BYTE_ORDER
-        ),
-        None,
-    )
-
-
-def _length(part: Part, data: bytes | mmap.mmap, at: int) -> int:
-    kind, size = struct.unpack_from(part.order + "II", data, at)
-    if kind == SECTION and (order := _order_of(data, at)):
-        (size,) = struct.unpack_from(order + "I", data, at + 4)
-    return int(size)
-
-
-def _block(part: Part, data: bytes | mmap.mmap, at: int) -> tuple[int, int] | None:
-    """(type, size) of the block that begins here; None for what is no whole block."""
-    if len(data) < at + 12:
-        return None
-    (kind,) = struct.unpack_from(part.order + "I", data, at)
-    order = part.order
-    if kind == SECTION:
-        order = _order_of(data, at) or ""
-        if not order:
-            return None
-    (size,) = struct.unpack_from(order + "I", data, at + 4)
-    least = 28 if kind == SECTION else 12
-    if size % 4 or not least <= size <= LARGEST_BLOCK or at + size > len(data):
-        return None
-    return (kind, size) if struct.unpack_from(order + "I", data, at + size - 4)[0] == size else None
-
-
-def _described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: int) -> Part:
-    """What is known of the section and its interfaces behind a block."""
-    if kind == SECTION:
-        return part._replace(order=_order_of(data, at) or part.order, interfaces=())
-    if kind != INTERFACE or size < 20:
-        return part
-    link, snap = struct.unpack_from(part.order + "HxxI", data, at + 8)
-    told = options.read(data, at + 16, at + size - 4, part.order, options.OF_INTERFACE).numbers
-    power, offset, checked = told.get(options.RESOLUTION, 6), told.get(options.OFFSET, 0), told.get(options.CHECK_BYTES)
-    units = 2 ** (power & 127) if power & 128 else 10**power
-    return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset, bool(checked))))
-
-
-def _dropped(offset: int, size: int, count: int, when: str) -> Packet:
-    """A row for packets that the capture says it missed; otherwise they would pass for losses on the air."""
-    return Packet(offset, size, None, None, None, b"", f"dropped: the capturing host missed {count:,} packets {when}")
-
-
-def _packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int) -> Packet:
-    """The packet in a block."""
-    head, room = {PACKET: (20, 32), OLD_PACKET: (20, 32), SIMPLE: (4, 16)}[kind]
-    if size < room:
-        return Packet(offset, size, None, None, None, b"", "block: too short for a packet")
-    number, stamp = 0, None
-    if kind == SIMPLE:
-        (length,) = struct.unpack_from(part.order + "I", data, at + 8)
-        kept = min(length, size - room, (part.interfaces[0].snap if part.interfaces else 0) or length)
-    else:
-        number, high, low, kept, length = struct.unpack_from(
-            part.order + ("IIIII" if kind == PACKET else "HxxIIII"), data, at + 8
-        )
-        stamp = high << 32 | low
-    if number >= len(part.interfaces):
-        return Packet(
-            offset, size, None, None, length, b"", f"block: of interface {number}, which the file does not describe"
-        )
-    face = part.interfaces[number]
-    start, fault = at + 8 + head, None
-    if kept > size - room:
-        kept, fault = size - room, f"block: says that {kept} bytes were kept and has room for {size - room}"
-    elif not kept <= length <= LARGEST:
-        fault = f"block: says that {kept} bytes of {length} were kept"
-    flags = dropped = 0
-    if kind != SIMPLE and size - room - kept >= 4:
-        told, damaged, _ = options.read(data, start + kept + -kept % 4, at + size - 4, part.order, options.OF_PACKET)
-        flags, dropped = told.get(options.FLAGS, 0), told.get(options.DROPPED, 0)
-        if damaged:
-            fault = fault or "block: a packet has damaged options, which may hide errors or missed packets"
-    if kind == OLD_PACKET:
-        dropped = struct.unpack_from(part.order + "H", data, at + 10)[0] % 0xFFFF  # all ones: unknown
-    if flags >> 24:
-        fault = fault or GARBLED
-    time = None if stamp is None else _nanoseconds(stamp, face)
-    if time is None and stamp is not None:
-        fault = fault or "block: its time is before 1970 or after 2262"
-    return Packet(
-        offset,
-        size,
-        time,
-        face.link,
-        length,
-        data[start : start + kept],
-        fault,
-        face.checked or bool(flags >> 5 & 15),
-        dropped,
-        number,
-    )
 
 
 # ---- where packets begin again
@@ -546,8 +385,8 @@ def _chained(part: Part, data: bytes, place: int, span: int, ended: bool, known:
             following, before = step if step is not None else (None, None)
             first = first if count else before
         else:
-            block = _block(part, data, at)
-            following = at + block[1] if block is not None and block[0] in _BLOCKS else None
+            block = pcapng.block(part, data, at)
+            following = at + block[1] if block is not None and block[0] in pcapng.BLOCKS else None
         if following is None or following > len(data):
             cut = following is not None or len(data) - at < RECORD  # the last of them
             return ended and count >= 2 and part.form == "pcap" and cut
@@ -576,7 +415,7 @@ def _records(part: Part, data: bytes, start: int) -> Iterator[int]:
 
 def _blocks(part: Part, data: bytes, start: int) -> Iterator[int]:
     """Where blocks of pcapng of a known type may begin; they begin at multiples of 4 behind what is whole."""
-    kinds = [struct.pack(part.order + "I", kind) for kind in (PACKET, SECTION, INTERFACE, SIMPLE, OLD_PACKET, 4, 5)]
+    kinds = [struct.pack(part.order + "I", kind) for kind in pcapng.USUAL]
     for near in range(start, len(data), STEP):
         found = []
         for kind in kinds:

@@ -56,11 +56,12 @@ FIELDS = (
     (4, 2),
 )
 TSFT, FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, TX_FLAGS, RETRIES = 0, 1, 2, 3, 5, 14, 15, 17
-XCHANNEL, MCS, AMPDU, NO_PSDU = 18, 19, 20, 26
+XCHANNEL, MCS, AMPDU, VHT, HE, NO_PSDU = 18, 19, 20, 21, 23, 26
 RESTART, VENDOR, MORE = 1 << 29, 1 << 30, 1 << 31  # the next bitmap starts again at field 0, is a vendor's, exists
 FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 LAST = 0x0C  # flags of an A-MPDU: it is known which frame is its last, and this one is
 FCS_BYTES = 4
+RESIDUE = 0x2144DF1C  # the CRC-32 of any bytes with their own behind them
 TRAILER = 64  # bytes that a frame may have behind its packet: padding, a check sequence, a switch's tags
 DAMAGED, BAD_PLCP = "802.11: its check sequence is wrong", "802.11: the check sequence of its PLCP header is wrong"
 UNEVEN = (10, 26, 30)  # bytes of the headers of 802.11 that drivers pad, with 2 more
@@ -135,7 +136,7 @@ def read(link: int | None, length: int, data: bytes, checked: bool = False) -> L
         elif link == IEEE802_11:
             if checked and len(data) == length and _is_damaged(data):
                 found.fault = DAMAGED
-            _ieee802_11(found, length - FCS_BYTES * checked, data)
+            _ieee802_11(found, length - FCS_BYTES * (checked or _ends_in_check(data)), data)
         elif link == ETHERNET:
             if checked and len(data) == length and _is_damaged(data):
                 raise _Short("ethernet: its check sequence is wrong")
@@ -192,6 +193,8 @@ def _radiotap(found: Layers, length: int, data: bytes) -> tuple[bytes, int, bool
             found.fault = BAD_PLCP
         elif bit == MCS:
             mcs = data[at : at + 3]
+        elif bit in (VHT, HE):  # not read; a rate beside these is only that of the preamble, or a placeholder
+            rate, mcs = 0, b""
         elif bit == NO_PSDU:
             found.kind = PREAMBLE
         elif bit == AMPDU:
@@ -200,12 +203,19 @@ def _radiotap(found: Layers, length: int, data: bytes) -> tuple[bytes, int, bool
     found.sent = modulation.of(flags, rate, channel, mcs)
     if found.signal is None:  # some drivers report each antenna, but no combined signal
         found.signal = max(antennas, default=None)
+    if not flags & FCS_INCLUDED and _ends_in_check(data[size:]):
+        flags |= FCS_INCLUDED
     frame = data[size:-FCS_BYTES] if flags & FCS_INCLUDED and len(data) >= size + FCS_BYTES else data[size:]
     found.air = len(frame) + FCS_BYTES
     padded, checked = bool(flags & PADDED), flags & FCS_INCLUDED and len(data) == length and not found.own
     if flags & FCS_WRONG or checked and _is_damaged(data[size:], padded):
         found.fault = DAMAGED
     return frame, len(data) - len(frame), padded
+
+
+def _ends_in_check(frame: bytes) -> bool:
+    """Whether its last bytes are the check sequence of the others. Not every capture that keeps it says so."""
+    return len(frame) > FCS_BYTES and zlib.crc32(frame) == RESIDUE
 
 
 def _is_damaged(frame: bytes, padded: bool = False) -> bool:
@@ -357,12 +367,15 @@ def _datagram(found: Layers, length: int, data: bytes) -> None:
 
 
 def _check_sum(found: Layers, addresses: bytes, udp: bytes) -> None:
-    """Some drivers hand over damaged frames without saying so, and files decay. A checksum of 0 means none (RFC 768).
+    """Some drivers hand over damaged frames without saying so, and files decay. A checksum of 0 means none (RFC 768),
+    which IPv6 forbids (RFC 8200, section 8.1).
 
     In Ethernet frames, Linux may have summed only the pseudo-header, and left the rest to the hardware.
     """
     size = 8 + len(found.payload or b"")
     pseudo, stated = int.from_bytes(addresses, "big") + UDP + size, int.from_bytes(udp[6:8], "big")
+    if not stated and len(addresses) > 8:
+        raise _Short("udp: has no checksum, so a receiver drops it with IPv6")
     if not stated or found.air is None and (pseudo - stated) % 0xFFFF == 0:
         return
     if (pseudo + int.from_bytes(udp[:size] + bytes(size % 2), "big")) % 0xFFFF:  # the ones' complement sum of its words

@@ -14,6 +14,7 @@ from node.schema import air
 DELIMITER = 4  # bytes before each frame of an aggregate, which is also padded to a multiple of 4
 _SHORT_PREAMBLE, _BSD_SHORT_GUARD = 0x02, 0x80  # of the field Flags
 _HALF, _QUARTER, _BSD_WIDE = 0x4000, 0x8000, 0x60000  # of a channel's flags
+_OTHER_TIMING = 0x0010 | 0x0800 | 0x2000  # likewise: turbo, GFSK, static turbo
 _BSD_MCS = range(0x80, 0x90)  # values of the field Rate that stand for MCS 0 to 15
 _WIDTH, _WIDE, _SHORT_GUARD, _GREENFIELD, _STBC = 0x03, 0x01, 0x04, 0x08, 0x60  # of the flags of the field MCS
 _KNOWN = {0x01: _WIDTH, 0x04: _SHORT_GUARD, 0x08: _GREENFIELD, 0x20: _STBC}  # a bit -> the flags that it makes valid
@@ -37,18 +38,21 @@ class Modulation(NamedTuple):
 
 @lru_cache(maxsize=1024)
 def of(flags: int, rate: int, channel: int, mcs: bytes) -> Modulation | None:
-    """By the fields Flags, Rate, the channel's flags and MCS, which are 0 or empty if missing. None without a rate."""
+    """By the fields Flags, Rate, the channel's flags and MCS, which are 0 or empty if missing. None without a rate
+    of DSSS, OFDM or HT."""
     slower = 4 if channel & _QUARTER else 2 if channel & _HALF else 1
     if mcs and mcs[0] & _INDEX_KNOWN:
         return _ht(mcs[2], mcs[1] & sum(valid for bit, valid in _KNOWN.items() if mcs[0] & bit), slower)
     if rate in _BSD_MCS:
         how = _WIDE * bool(channel & _BSD_WIDE) | _SHORT_GUARD * bool(flags & _BSD_SHORT_GUARD)
         return _ht(rate - _BSD_MCS.start, how, slower)
-    if not rate:
+    if not rate or channel & _OTHER_TIMING:
         return None
     speed = 2.25e6 if slower == 4 and rate in (4, 5) else rate * 500_000.0  # the field has to round 2.25 Mbit/s
-    if slower > 1 or speed not in air.DSSS:
+    if slower * speed in air.OFDM:
         return Modulation(speed, slower * air.PREAMBLE, slower * air.SYMBOL)
+    if slower > 1 or speed not in air.DSSS:
+        return None
     short = flags & _SHORT_PREAMBLE and speed > min(air.DSSS)
     return Modulation(speed, air.SHORT_PREAMBLE if short else air.DSSS_PREAMBLE)
 

@@ -10,10 +10,12 @@ from typing import NamedTuple
 RESOLUTION, CHECK_BYTES, OFFSET = 9, 13, 14  # if_tsresol, if_fcslen, if_tsoffset
 FILTER = 11  # if_filter: a byte for its kind, then the filter
 FLAGS, DROPPED = 2, 4  # epb_flags, epb_dropcount
+COUNTS = 8, 6, 4  # isb_usrdeliv, isb_filteraccept, isb_ifrecv: the first is the nearest to the file
+DROPS = 5, 7  # isb_ifdrop, isb_osdrop
 # those that are read: code -> bytes
 OF_INTERFACE = {RESOLUTION: 1, CHECK_BYTES: 1, OFFSET: 8}
 OF_PACKET = {FLAGS: 4, DROPPED: 8}
-OF_STATISTICS = {5: 8, 7: 8}  # isb_ifdrop, isb_osdrop
+OF_STATISTICS = dict.fromkeys((*COUNTS, *DROPS), 8)
 
 
 class Options(NamedTuple):

@@ -22,6 +22,7 @@ from analysis.errors import AnalysisError
 from analysis.frames import capture, job, store
 from analysis.frames.air import BASE_RATE, DATA_RATE
 from analysis.frames.flat import Asked
+from analysis.frames.packet import Part
 from analysis.frames.walk import doubled, doubts, notes, walk
 from analysis.run import Run
 from analysis.signals import ASTRAY, LEAST_AGAIN
@@ -293,7 +294,7 @@ def _capture_notes(told: Mapping[str, pa.Table], ask: Asked, more: Iterable[str]
     ]
 
 
-def _size(part: capture.Part) -> int:
+def _size(part: Part) -> int:
     """Bytes."""
     return (os.stat(part.path).st_size if part.end is None else part.end) - part.start
 

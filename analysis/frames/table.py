@@ -13,7 +13,8 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 
 from analysis.frames import datagrams, layers, modulation
-from analysis.frames.capture import Packet, Part, packets
+from analysis.frames.capture import packets
+from analysis.frames.packet import Packet, Part
 
 BATCH = 5000  # rows
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "captures.md"

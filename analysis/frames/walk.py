@@ -195,6 +195,7 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     yield from _left_out(told, asked)
     yield from _misfits(told, asked)
     yield from _pauses(told, asked)
+    yield from _strays(told, asked)
     yield from _gaps(told, asked)
     yield from _steps(told, asked)
     spans = sorted(
@@ -246,6 +247,22 @@ def _pauses(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
             f"{(since - asked.began) / 1e9:.0f} s on{f' (the longest of {len(own):,} pauses)' * (len(own) > 1)}: what "
             "it missed meanwhile counts as lost, even if the sniffer slept or a piece of the capture is missing"
         )
+
+
+def _strays(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
+    """Notes on a sniffer's first or last frame, if a pause parts it from all others. No step back shows a wrong stamp
+    there, and no beacon need be missing. `_pauses` has the captures where some are."""
+    missed = _grouped(told["missed"], ["capture"], {"beacons": "sum", "beacons_missed": "sum"}).to_pylist()
+    whole = {row["capture"] for row in missed if row["beacons"] > FEW and not row["beacons_missed"]}
+    heard = _grouped(told["signals"], ["capture", "sender"], {"first": "min", "last": "max"}).drop_null().to_pylist()
+    for capture, own in _silences(told).items():
+        spans = [(row["first"], row["last"]) for row in heard if row["capture"] == capture and capture in whole]
+        for lasts, since in own if len(own) <= 2 else ():  # with more, the beacons are that rare
+            if any(a == since < b or a < since + lasts == b for a, b in spans):
+                yield (
+                    f"{asked.captures[capture]} has no frame at all for {lasts / 1e9:,.0f} s after a node's first "
+                    "datagram or before its last: if that stamp is wrong, so is `first` or `last`"
+                )
 
 
 def _silences(told: Mapping[str, pa.Table]) -> dict[int, list[tuple[int, int]]]:

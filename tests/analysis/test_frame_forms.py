@@ -12,6 +12,7 @@ import pytest
 from analysis import signals
 from analysis.frames import air, capture, show, table
 from analysis.local import Local
+from cli import dissecttext
 from emulation.capture import ethernet_frame
 from tests.analysis.captures import (
     SECOND,
@@ -29,6 +30,7 @@ from tests.analysis.captures import (
 
 PLAIN, WIRED = ieee802_11(1, hello(1, 1)), ethernet(1, hello(1, 1))
 QOS, BODY = b"\x88" + PLAIN[1:24], PLAIN[24:]
+SEQUENCED = PLAIN + zlib.crc32(PLAIN).to_bytes(4, "little")
 
 
 def frames(folder, data):
@@ -50,6 +52,12 @@ FORMS = {
         "air",
         len(PLAIN) + 4,
     ),
+    "check sequence, unannounced": (pcap([SEQUENCED], 105), "air", len(PLAIN) + 4),
+    "check sequence, unannounced by radiotap": (behind(2, b"\0", SEQUENCED), "air", len(PLAIN) + 4),
+    "rate that no radio has": (behind(4, b"\x0f"), "rate", None),
+    "rate on a turbo channel": (behind(12, struct.pack("<BxHH", 12, 5210, 0x150)), "rate", None),
+    "rate beside VHT": (behind(4 | 1 << 21, b"\x0c" + bytes(13)), "rate", None),
+    "rate beside HE": (behind(4 | 1 << 23, b"\x0c" + bytes(13)), "rate", None),
     "hopping": (behind(2 | 16 | 32, b"\0\0\1\2\xc4"), "signal", -60),
     "flags that are not known": (behind(1 << 19, b"\2\5\7"), "rate", 65e6),
 }
@@ -229,6 +237,7 @@ def patched(data, at, new):
 
 
 OLD, NEW, RESOLUTION = pcap([PLAIN] * 2, 105), pcapng([PLAIN], 105), b"\x09\0\1\0\x09"
+IPV6 = struct.pack("!IHBB32x", 6 << 28, len(WIRED) - 34, 17, 1)
 SUMMED = ethernet_frame(1, None, 4710, hello(1, 1))
 
 
@@ -247,6 +256,13 @@ DAMAGE = {
     "packed, and shorter than its section": gzip.compress(patched(NEW, 16, struct.pack("<q", len(NEW)))),
     "checksum of IPv4": pcap([patched(SUMMED, 23, b"\6")]),
     "version of pcap": patched(OLD, 4, b"\3"),
+    "minor version of pcap": patched(OLD, 6, b"\5"),
+    "reserved bit of pcap": patched(OLD, 22, b"\1"),
+    "minor version of pcapng": patched(NEW, 14, b"\1"),
+    "first of two sections is short": patched(NEW, 16, struct.pack("<q", len(NEW))) + NEW,
+    "statistics of no interface": NEW + block(5, struct.pack("<I8x", 2)),
+    "statistics without a time": NEW + block(5, bytes(4)),
+    "IPv6 without a checksum": pcap([WIRED[:12] + b"\x86\xdd" + IPV6 + WIRED[34:]]),
     "version of pcapng": patched(NEW, 12, b"\2"),
     "version of 802.11": patched(OLD, 40, b"\x09"),
     "longer than its packet": patched(OLD, 36, struct.pack("<I", len(PLAIN) + 256)),
@@ -319,3 +335,39 @@ def test_signals_count_a_frame_as_damaged_that_the_radio_took_for_sound(tmp_path
 def test_times_that_do_not_fit_the_beacons_get_a_note(tmp_path, step, noted):
     (tmp_path / "x.pcap").write_bytes(pcap([ethernet(1, hello(1, k)) for k in range(20)], step=step))
     assert ("far faster" in "".join(show.texts(Local(), None, [tmp_path / "x.pcap"], None))) == noted
+
+
+def counting(counts, interface=1):
+    return block(5, struct.pack("<I8x", interface) + b"".join(struct.pack("<HHQ", code, 8, n) for code, n in counts))
+
+
+@pytest.mark.parametrize("split", [1, capture.SPLIT])
+@pytest.mark.parametrize(
+    ("statistics", "said"),
+    [
+        (counting([(4, 3), (5, 0)]), None),
+        (counting([(4, 0)], interface=0), None),
+        (counting([(4, 9), (6, 5), (8, 3)]), None),
+        (counting([(4, 2**64 - 1), (5, 2**64 - 1)]), None),
+        (counting([(4, 5)]), "dropped: the statistics of an interface count 5 packets so far, and the file holds 3"),
+        (counting([(4, 9), (6, 5)]), "dropped: the statistics of an interface count 5"),
+        (counting([(4, 3)], interface=0), "dropped: the statistics of an interface count 3"),
+        (counting([(4, 2)]), "block: the statistics of an interface count 2"),
+    ],
+    ids=lambda _: "",
+)
+def test_statistics_are_held_against_the_packets_of_their_interface_and_section(tmp_path, statistics, said, split):
+    (tmp_path / "x.pcap").write_bytes(NEW + pcapng([PLAIN] * 3, 105) + statistics)
+    faults = [one.fault for part in capture.parts(tmp_path / "x.pcap", split) for one in capture.packets(part)]
+    assert [fault[: len(said or "")] for fault in faults if fault] == [said] * bool(said)
+    assert len(list(dissecttext.lines(tmp_path / "x.pcap"))) == 4 + bool(said)
+
+
+@pytest.mark.parametrize(("first", "last"), [(0, 0), (-256, 0), (0, 256)])
+def test_a_wrong_stamp_on_the_first_or_last_frame_gets_a_note(tmp_path, first, last):
+    ends = [ethernet(1, datagram(1, counter, message("REPLY", nonce=bytes(8)))) for counter in (1, 22)]
+    beacons = [ethernet(1, hello(1, counter)) for counter in range(2, 22)]
+    rest = pcap(beacons, start=1)[capture.HEAD :] + pcap(ends[1:], start=21 + last)[capture.HEAD :]
+    (tmp_path / "x.pcap").write_bytes(pcap(ends[:1], start=first) + rest)
+    _, counts, notes = told(tmp_path / "x.pcap")
+    assert not counts["malformed"] and ["for 257 s after" in note for note in notes] == [True] * bool(first or last)

@@ -14,6 +14,7 @@ import mobility
 import topologies
 from analysis import ingest, local, signals
 from analysis.frames import capture, layers, table
+from analysis.frames.pcapng import BYTE_ORDER, FILTERED, SECTION
 from analysis.run import Run
 from cli import collect, dissecttext, pub, radio, run
 from cli.errors import UserError
@@ -139,7 +140,7 @@ def packet(options=b"", kind=6, first=0):
 
 
 def pcapng(blocks):
-    head = block(capture.SECTION, struct.pack("<IHHq", capture.BYTE_ORDER, 1, 0, -1))
+    head = block(SECTION, struct.pack("<IHHq", BYTE_ORDER, 1, 0, -1))
     Path("x.pcapng").write_bytes(head + block(1, struct.pack("<II", layers.IEEE802_11, 0)) + blocks)
     return Path("x.pcapng")
 
@@ -217,6 +218,6 @@ def test_a_path_that_means_one_file_here_and_another_beside_the_scenario_is_refu
 def test_a_capture_filter_is_listed(wanted):
     option = struct.pack("<HHx", 11, 1 + len(wanted)) + wanted + bytes(-(1 + len(wanted)) % 4)
     blocks = block(1, struct.pack("<II", layers.IEEE802_11, 0) + option) + packet(first=1)
-    assert [row["malformed"] for row in rows(blocks)] == [*[capture.FILTERED] * bool(wanted), None]
+    assert [row["malformed"] for row in rows(blocks)] == [*[FILTERED] * bool(wanted), None]
     assert len(list(dissecttext.lines(pcapng(blocks)))) == 1 + bool(wanted)
     assert not signals.heard(0, pcapng(blocks), 0.0).damaged
