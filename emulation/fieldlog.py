@@ -19,10 +19,11 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 from statistics import median, median_low
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from emulation.fieldrecord import Record as Record
+from emulation.fieldrecord import contradicts_itself
 from node import schema
-from node.filters import FilterError, parse
 from node.ids import NodeId
 from node.schema import words
 from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
@@ -33,7 +34,6 @@ from node.shell.logs import ENDS, STANDING, distinct_pieces
 from node.shell.thinning import PRECIOUS
 
 LONGEST_LINE = 1 << 20  # bytes
-LARGEST_DATAGRAM = schema.header().max_datagram  # bytes
 PAUSE = 3600.0  # s between two records of a life at most: it looks at its clock each minute
 HOLE = 3.0  # intervals of its reports on traffic without any record: some are missing
 ON_TIME = 0.05  # of such an interval: a report that is late by less keeps the rhythm
@@ -72,7 +72,6 @@ _IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last record
 
 LifeId = tuple[int, int]
 EventId = tuple[int, int, int]  # source, epoch, number
-Record = dict[str, Any]  # of JSON, checked against the schema
 
 
 class Line(NamedTuple):
@@ -221,24 +220,6 @@ def _possible_text(name: str, text: str) -> bool:
     return max(low, high) <= ID[1] and (low < high or name in TOLD)
 
 
-def _contradicts_itself(record: Record) -> bool:
-    """Whether a record says one thing twice, and differently: a filter, or how much was sent."""
-    if record["kind"] == "traffic":
-        messages, size = (sum(row[name] for row in record["sent"]) for name in ("messages", "bytes"))
-        datagrams = record["datagrams_sent"]
-        fits = all(0 < row["messages"] <= row["bytes"] for row in record["sent"])
-        return not (fits and datagrams <= messages and size <= datagrams * LARGEST_DATAGRAM)
-    if record["kind"] not in ("subscribed", "advertised"):
-        return False
-    try:
-        said = parse(record["filter"])
-    except FilterError:
-        return True
-    constraints = record["kind"] == "subscribed" and said.as_record() != record["constraints"]
-    hashes = said.hash.hex(), said.hash[:8].hex()  # nodes before version 5 of the wire wrote only the first half
-    return bool(constraints or record["hash"] not in hashes)
-
-
 def event_of(text: str) -> EventId | None:
     """The source, epoch and number that an event's name says."""
     found = _EVENT.fullmatch(text)
@@ -274,6 +255,7 @@ class Life:
     stopped: bool = False  # in order
     late: bool = False  # its first records are gone, so that a pause behind its start means nothing
     standing: dict[tuple[object, ...], float] = field(default_factory=dict)  # what has begun and not ended -> when
+    moved: Record | None = None  # its latest on attaching to a broker, or leaving one
     unpaired: Counter[str] = field(default_factory=Counter)  # kinds of PAIRED -> how many lack a beginning or an end
     inconsistent: Counter[str] = field(default_factory=Counter)  # kinds of records whose fields contradict each other
     mistimed: Counter[str] = field(default_factory=Counter)  # kinds of TIMED -> how many have other `seconds`
@@ -297,6 +279,8 @@ class Life:
             return
         key = begins, *(record[name] for name in names)
         began = self.standing.get(key)
+        if begins == "moved_in":
+            self._move(record, began is not None)
         fresh = kind == begins and not (kind == "session_opened" and record["resumed"])
         if (began is None) != fresh:
             self.unpaired[kind] += 1
@@ -306,6 +290,16 @@ class Life:
             self.standing[key] = record["t"]
         elif kind != "let_in":
             self.standing.pop(key, None)
+
+    def _move(self, record: Record, attached: bool) -> None:
+        """Hold a device's record against the one before: they name one broker and turn, or tell the time between."""
+        kind, before, self.moved = record["kind"], self.moved, record
+        if before is None:
+            return
+        if kind != "moved_in":
+            self.unpaired.update([kind] * (attached and any(record[one] != before[one] for one in ("broker", "turn"))))
+        elif not attached and (record["away"] is None or abs(record["t"] - before["t"] - record["away"]) > ROUNDING):
+            self.mistimed[kind] += 1
 
     @property
     def mispaired(self) -> Counter[str]:
@@ -387,7 +381,7 @@ class Survey:
         if kind == "delivered":
             life.hops[record["hops"], record["recovered"]] += 1
             life.hopless += not (record["hops"] or record["recovered"]) and publisher(record["event"])[0] != self.node
-        if _contradicts_itself(record):
+        if contradicts_itself(record):
             life.inconsistent[kind] += 1
         named = (
             publisher(record["event"])

@@ -52,7 +52,7 @@ def _damage_notes(node: NodeId, found: Survey, lives: list[Life]) -> Iterator[st
     if inconsistent := sum((life.inconsistent for life in lives), Counter[str]()):
         yield (
             f"node {node}: records contradict themselves ({_kinds(inconsistent)}), so the file is damaged: a filter "
-            "counts by its constraints and its hash, and traffic as written"
+            "counts by its constraints and its hash, and traffic and links as written"
         )
     if words := sum((life.words for life in lives), Counter[str]()):
         yield (

@@ -79,6 +79,8 @@ TAKEN_BACK = record(4.5, 0, "unsubscribed", client="a", hash=HASH)
 OFFERED = record(2.5, 0, "advertised", client="a", filter='kind = "walk"', hash=HASH)
 MOVED_IN = record(2.5, 0, "moved_in", broker=1, turn=1, holders=[], away=None)
 LET_IN = record(2.75, 0, "let_in", broker=1, turn=1, seconds=0.25, waited=False)
+MOVED_OUT = record(3.5, 0, "moved_out", broker=1, turn=1, reason="silent", announced=False)
+FORWARDED = record(2.5, 0, "forwarded", event="0.100.2", to=["0-1.0000000a"], **{"from": None})
 OPENED = record(2.5, 0, "session_opened", device=7, epoch=1, turn=1, resumed=False, holders=[])
 RESUMED = OPENED | {"t": 3.5, "turn": 2, "resumed": True}
 CLOSED = record(4.5, 0, "session_closed", device=7, turn=2, reason="left", events=0)
@@ -116,6 +118,16 @@ NO_HOP = record(3.5, 0, "delivered", client="a", event="7.1.1", hops=0, publishe
         ([GAINED, LOST | {"reason": "silemt"}], "unknown words (link_lost.reason 'silemt' 1)"),
         ([REPORT | {"dropped": [{"reason": "kex", "datagrams": 3}]}], "(traffic.dropped.reason 'kex' 1)"),
         ([MOVED_IN | {"cause": []}], "from another version"),
+        ([REPORT | {"datagrams_received": 2}], "(traffic 1)"),
+        ([REPORT | {"received": [ROW], "datagrams_received": 1}, FORWARDED], ""),
+        ([FORWARDED | {"to": ["1-2.0000000a"]}], "contradict themselves (forwarded 1)"),
+        ([FORWARDED | {"from": "10-20.0000000a"}], "contradict themselves (forwarded 1)"),
+        ([GAINED | {"neighbor": 2}], "contradict themselves (link_gained 1)"),
+        ([record(2.5, 0, "tree_state", leader=1, depth=1, parent=0, seeking=False)], "(tree_state 1)"),
+        ([MOVED_IN, LET_IN, MOVED_OUT, MOVED_IN | {"t": 5.5, "turn": 2, "away": 2.0}], ""),
+        ([MOVED_IN, MOVED_OUT, MOVED_IN | {"t": 5.5, "turn": 2, "away": 7.0}], "their beginning (moved_in 1)"),
+        ([MOVED_IN, MOVED_OUT | {"broker": 3}], "(moved_out 1)"),
+        ([MOVED_IN, LET_IN | {"turn": 3}], "(let_in 1)"),
         ([LET_IN], "(let_in 1)"),
         ([CLOSED], "(session_closed 1)"),
         ([RESUMED, CLOSED], "(session_opened 1)"),
