@@ -22,8 +22,8 @@ def notes(tmp_path, **lives) -> str:
 
 
 def reporting(node: int, times, kind: str = "HELLO") -> list[dict]:
-    fields = dict.fromkeys(schema.records()["traffic"].fields, 1) | {"dropped": [], "received": []}
-    fields["sent"] = [{"type": kind, "messages": 1, "bytes": 9, "filters": None}]
+    fields = dict.fromkeys(schema.records()["traffic"].fields, 1) | {"dropped": []}
+    fields["sent"] = fields["received"] = [{"type": kind, "messages": 1, "bytes": 9, "filters": None}]
     return [*a_life(node, None)[:2], *(record(t, node, "traffic", **fields) for t in times)]
 
 
