@@ -519,6 +519,8 @@ def as_ingested(run: Run, required: bool = False) -> bool:
     try:
         state = json.loads((run.tables / "ingested.json").read_text())
         files = state["records"]["files"]
+        if required and not unbroken(state):  # an edit may have removed the checksums below
+            return False
         if "checksum" in state and state["checksum"] != intact.ingested(run.tables, state["kinds"]):
             return False
         if "drawn" in state and state["drawn"] != intact.checksum(run.tables, *intact.DRAWN):

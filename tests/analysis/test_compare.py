@@ -412,6 +412,7 @@ def test_an_analysis_of_other_times_or_other_records_is_made_again(tmp_path):
     from analysis import _save, intact, run
     from analysis.sides import _summary
     from analysis.summary import Summary
+    from mobility.wholefile import sealed
 
     path = made(tmp_path / "a")
     (path / "nodes").mkdir()
@@ -419,7 +420,7 @@ def test_an_analysis_of_other_times_or_other_records_is_made_again(tmp_path):
     os.utime(path / "nodes" / "0.jsonl", (4, 4))
     _save(path / "summary.json", run.with_end(run.read(path), 60.0), Summary("", [NUMBERS]))
     files = {"0.jsonl": intact.sign(path / "nodes" / "0.jsonl")}
-    (path / "tables" / "ingested.json").write_text(json.dumps({"records": {"files": files}}))
+    (path / "tables" / "ingested.json").write_text(json.dumps(sealed({"records": {"files": files}})))
     assert _summary(run.read(path), list(NUMBERS)) is not None
     text = (path / "scenario.toml").read_text()
     (path / "scenario.toml").write_text(text.replace("deadline = 10.0", "deadline = 1.0"))

@@ -311,4 +311,4 @@ def test_a_file_without_its_checksum_is_not_believed(path, name, seal):
     if name == "manifest.json":
         note = intact.EDITED if seal else intact.UNSEALED
         assert note in run.notes and note in look(path).notes
-    assert not (stored.state(run) if name.startswith("tables") else sides._summary(run, ()))
+    assert sides._summary(run, ()) is None and bool(stored.state(run)) != name.startswith("tables")
