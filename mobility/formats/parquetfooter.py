@@ -34,13 +34,16 @@ def _has_free_part(key: bytes, value: bytes) -> bool:
         return True
 
 
-def contradiction(group: Any, batch: Any) -> str | None:
+def contradiction(meta: Any, group: int, batch: Any) -> str | None:
     """The first column of a batch with numbers that its row group rules out. Few writers give pages a checksum."""
     import pyarrow as pa  # slow to import
     import pyarrow.compute as pc
 
     for k, column in enumerate(batch.columns):
-        stated, kind = group.column(k).statistics, column.type
+        chunk = meta.row_group(group).column(k)
+        if chunk.physical_type != meta.schema.column(k).physical_type:  # its statistics would abort the process
+            return f"two types for the column {quoted(batch.schema.names[k])}"
+        stated, kind = chunk.statistics, column.type
         numbers = pa.types.is_signed_integer(kind) or kind in (pa.float32(), pa.float64())
         if numbers and stated is not None and stated.has_min_max:
             found = pc.min_max(column).as_py()

@@ -42,6 +42,7 @@ _KNOWN = "|".join(_FACTORS)
 _UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({_KNOWN})|(.+)[(\[]({_KNOWN})[)\]]")
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 _MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
+_MOST_FOOTER = 16 << 20  # bytes of a Parquet footer
 _COARSE = {"float": 1 << 23, "halffloat": 1}  # from here on, such a float is too coarse: a whole number, or 3 digits
 Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the cells
 
@@ -279,7 +280,7 @@ def _batches(path: Path, file: Any) -> Iterator[Any]:
     left = file.metadata.num_rows
     for k in range(file.num_row_groups):
         for batch in file.iter_batches(2048, [k], use_threads=False):
-            if found := parquetfooter.contradiction(file.metadata.row_group(k), batch):
+            if found := parquetfooter.contradiction(file.metadata, k, batch):
                 raise TraceError(path, None, f"found {found}, so it is damaged; create it again")
             left -= len(batch)
             yield batch
@@ -299,16 +300,17 @@ def _batch_rows(batch: Any, notes: list[str]) -> Iterator[tuple[str, ...]]:
 
 def _check_parquet(path: Path, data: bytes, meta: Any) -> None:
     """Refuse a table that cannot be unpacked within the bounds."""
-    groups = list(map(meta.row_group, range(meta.num_row_groups)))
+    if parquetpages.footer_size(data) > _MOST_FOOTER:
+        raise TraceError(path, None, f"found a footer of over {_MOST_FOOTER >> 20} MB; save it with larger row groups")
+    groups, chunks = list(map(meta.row_group, range(meta.num_row_groups))), parquetpages.chunks(data)
     most = min(MOST_BYTES, max(ALWAYS_UNPACKED, MOST_RATIO * len(data)))
     if (
         sum(group.num_rows for group in groups) > min(MOST_SAMPLES, most // 8)
         or meta.num_columns > _MOST_COLUMNS
-        or any(size > most for size in accumulate(parquetpages.sizes(data, meta)))
+        or any(size > most for size in accumulate(parquetpages.sizes(data, chunks)))
     ):
         raise TraceError(path, None, "the table is too large when unpacked; split it, or save it as CSV")
-    encodings = {name for group in groups for k in range(group.num_columns) for name in group.column(k).encodings}
-    if encodings & {"DELTA_BYTE_ARRAY", "DELTA_LENGTH_BYTE_ARRAY"}:  # pyarrow cannot read these as a dictionary
+    if any(chunk.delta_text for chunk in chunks):  # pyarrow cannot read these as a dictionary
         raise TraceError(path, None, "found delta-encoded text; save the table with dictionary encoding, or as CSV")
 
 

@@ -341,7 +341,7 @@ def test_a_host_of_one_record_that_stays_against_the_option_gets_a_note(tmp_path
 def _parquet(path, name: str = "a", kind: str = "float64", **options) -> bytes:
     times = pa.array([0, 1111.5], "float32").cast(kind, safe=False)
     table = pa.table({"time_s": times, "node": [name] * 2, "x_m": [1, 2], "y_m": [3, 4]})
-    pq.write_table(table, path, compression="none", write_statistics=False, **options)
+    pq.write_table(table, path, compression="none", **{"write_statistics": False} | options)
     return path.read_bytes()
 
 
@@ -353,6 +353,18 @@ def test_parquet_that_is_joined_or_fails_its_checksum_is_refused(tmp_path):
         path.write_bytes(data)
         with pytest.raises(TraceError, match=words):
             mobility.read(path)
+
+
+def test_no_flipped_bit_in_a_parquet_footer_aborts_the_process(tmp_path):
+    path = tmp_path / "x.parquet"
+    data, refused = _parquet(path, store_schema=False, write_statistics=True), 0
+    for at in range(len(data) - 8 - int.from_bytes(data[-8:-4], "little"), len(data) - 8):
+        path.write_bytes(data[:at] + bytes([data[at] ^ 2]) + data[at + 1 :])
+        try:
+            mobility.read(path, "parquet")
+        except TraceError:
+            refused += 1
+    assert refused > 100
 
 
 def test_floats_of_16_bits_get_a_note(tmp_path):

@@ -151,7 +151,8 @@ def test_parquet_pages_add_up_to_an_honest_footer(options):
     file, table = io.BytesIO(), pa.table({"x": np.arange(6000.0), "node": list(map(str, range(6000)))})
     pq.write_table(table, file, row_group_size=3000, data_page_size=100, **options)
     meta = pq.read_metadata(file)
-    assert sum(parquetpages.sizes(file.getvalue(), meta)) == sum(meta.row_group(k).total_byte_size for k in range(2))
+    sizes = parquetpages.sizes(file.getvalue(), parquetpages.chunks(file.getvalue()))
+    assert sum(sizes) == sum(meta.row_group(k).total_byte_size for k in range(2))
 
 
 def test_a_parquet_footer_cannot_hide_a_bomb(tmp_path):
