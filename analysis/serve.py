@@ -230,7 +230,7 @@ def _listed(folder: Path, name: str) -> Listed:
 def _outdated(path: Path, summary: dict[str, Any]) -> bool:
     from analysis import run, sides
 
-    if "inputs_sha256" not in summary:  # nothing tells
+    if not sides.vouches(summary):
         return False
     try:
         return stat.S_ISFIFO(_mode(path / "manifest.json")) or sides.outdated(run.read(path), summary)

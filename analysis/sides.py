@@ -464,10 +464,15 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
     return found if whole and not gone_on and not changed and run.tables.is_dir() else None
 
 
+def vouches(summary: Mapping[str, Any]) -> bool:
+    """Whether a summary has a checksum or a digest of its inputs. An analysis writes both."""
+    return bool(summary.keys() & {SEAL, "inputs_sha256"})
+
+
 def outdated(run: Run, summary: Mapping[str, Any]) -> bool:
     """Whether a summary was edited, or is of other files than the run has now. Captures may go, to save room: their
     numbers hold."""
-    if summary.keys() & {SEAL, "inputs_sha256"} and not unbroken(summary):  # an analysis writes both
+    if vouches(summary) and not unbroken(summary):
         return True
     digests = {"scenario_sha256": run.digest, "inputs_sha256": inputs(run)}
     known, now = summary.get("captures"), captures(run)

@@ -312,3 +312,10 @@ def test_a_file_without_its_checksum_is_not_believed(path, name, seal):
         note = intact.EDITED if seal else intact.UNSEALED
         assert note in run.notes and note in look(path).notes
     assert sides._summary(run, ()) is None and bool(stored.state(run)) != name.startswith("tables")
+
+
+def test_the_list_of_runs_does_not_believe_a_summary_that_lost_its_digest(path):
+    content = json.loads((path / "summary.json").read_text())
+    del content["inputs_sha256"]
+    (path / "summary.json").write_text(json.dumps(content))
+    assert "analyse it again" in serve.listed(path.parent)[0][0].state
