@@ -8,7 +8,8 @@ from typing import Any
 
 from mobility.formats.values import quoted
 
-_WRITERS = (b"ARROW:", b"PARQUET:", b"pandas", b"org.apache.spark.")  # their metadata repeat the types of columns
+# their metadata repeat the types of columns; _PL_ is Polars
+_WRITERS = (b"ARROW:", b"PARQUET:", b"pandas", b"org.apache.spark.", b"_PL_CATEGORICAL", b"_PL_ENUM_VALUES")
 _FREE: dict[bytes, Callable[[Any], object]] = {  # but these parts hold what a user has attached, such as a unit
     b"pandas": lambda said: said.get("attributes"),
     b"org.apache.spark.sql.parquet.row.metadata": lambda said: any(one.get("metadata") for one in said["fields"]),
@@ -35,18 +36,31 @@ def _has_free_part(key: bytes, value: bytes) -> bool:
 
 
 def contradiction(meta: Any, group: int, batch: Any) -> str | None:
-    """The first column of a batch with numbers that its row group rules out. Few writers give pages a checksum."""
-    import pyarrow as pa  # slow to import
-    import pyarrow.compute as pc
-
+    """The first column of a batch with values that its row group rules out. Few writers give pages a checksum."""
     for k, column in enumerate(batch.columns):
         chunk = meta.row_group(group).column(k)
         if chunk.physical_type != meta.schema.column(k).physical_type:  # its statistics would abort the process
             return f"two types for the column {quoted(batch.schema.names[k])}"
-        stated, kind = chunk.statistics, column.type
-        numbers = pa.types.is_signed_integer(kind) or kind in (pa.float32(), pa.float64())
-        if numbers and stated is not None and stated.has_min_max:
-            found = pc.min_max(column).as_py()
-            if found["min"] is not None and (found["min"] < stated.min_raw or found["max"] > stated.max_raw):
-                return f"numbers in the column {quoted(batch.schema.names[k])} beyond those that the file states"
+        if (stated := chunk.statistics) is not None and stated.has_min_max and _beyond(stated, column):
+            return f"values in the column {quoted(batch.schema.names[k])} beyond those that the file states"
     return None
+
+
+def _beyond(stated: Any, column: Any) -> bool:
+    """Text counts as bytes, because its extremes may be cut short, and times as numbers, because Python rounds them."""
+    import pyarrow as pa  # slow to import
+    import pyarrow.compute as pc
+
+    if pa.types.is_dictionary(column.type):
+        column = column.dictionary.take(column.indices.unique())
+    kind, extremes = column.type, (stated.min_raw, stated.max_raw)
+    if pa.types.is_decimal(kind) or pa.types.is_unsigned_integer(kind):
+        extremes = stated.min, stated.max
+    elif stated.physical_type == "BYTE_ARRAY":
+        column = column.cast("large_binary")
+    elif pa.types.is_temporal(kind) and stated.physical_type == f"INT{kind.bit_width}":
+        column = column.view(f"int{kind.bit_width}")
+    elif not (pa.types.is_integer(kind) or kind in (pa.float32(), pa.float64())):
+        return False
+    found = pc.min_max(column).as_py()
+    return found["min"] is not None and bool(found["min"] < extremes[0] or found["max"] > extremes[1])

@@ -106,6 +106,33 @@ def test_a_parquet_file_that_contradicts_its_footer_is_refused(tmp_path, old, ne
         mobility.read(tmp_path / "x")
 
 
+@pytest.mark.parametrize(
+    ("values", "old", "new"),
+    [
+        (pa.array(["car1", "car2", "car3"]), b"car2", b"cas2"),
+        (pa.array([b"car1", b"car2", b"car\xff"]), b"car2", b"cas2"),
+        *(
+            (pa.array([1111, 2222, 3333], kind), struct.pack("<i", 2222), struct.pack("<i", 4444))
+            for kind in (pa.timestamp("ns", "UTC"), pa.timestamp("ms"), pa.date32(), pa.time32("ms"), pa.uint32())
+        ),
+        (pa.array([1111, 2222, 3333], pa.decimal128(9)), struct.pack(">i", 2222), struct.pack(">i", 4444)),
+    ],
+    ids=lambda value: str(getattr(value, "type", "")),
+)
+def test_parquet_columns_of_every_type_are_held_against_the_footer(tmp_path, values, old, new):
+    table, path = pa.table({"t": [0, 10, 20], "x": [1, 2, 3], "y": [1, 2, 3], "more": values}), tmp_path / "x"
+    pq.write_table(table, path, compression="none")
+    assert mobility.read(path).duration == 20
+    path.write_bytes(path.read_bytes().replace(old, new))
+    with pytest.raises(mobility.TraceError, match=r'column "more" .* so it is damaged'):
+        mobility.read(path)
+
+
+def test_the_categories_of_polars_get_no_note(tmp_path):
+    (tmp_path / "x").write_bytes(_parquet({"_PL_CATEGORICAL2": "0;0;u32;", "_PL_ENUM_VALUES2": "1;a"}))
+    assert "metadata" not in str(mobility.read(tmp_path / "x").notes)
+
+
 @pytest.mark.parametrize("attached", [{}, {"comment": "times in ms"}])
 def test_what_users_attach_through_pandas_and_spark_gets_a_note(tmp_path, attached):
     spark = "org.apache.spark.sql.parquet.row.metadata"
