@@ -20,6 +20,7 @@ from mobility.footprints.feature import (
     SMALLER,
     TOO_MANY,
     Feature,
+    has,
     is_area,
     is_ground,
     is_hollow,
@@ -159,7 +160,7 @@ def _tags_of_outline(relation: _Item, outline: list[_Item]) -> dict[str, str]:
 
 def _alike(way: _Item, relation: _Item) -> bool:
     """Whether both are buildings, or the way has no tags but those of the relation."""
-    return ("building" in way.tags and "building" in relation.tags) or way.tags.items() <= relation.tags.items()
+    return (has(way.tags, "building") and has(relation.tags, "building")) or way.tags.items() <= relation.tags.items()
 
 
 def _refuse_own_losses(path: Path, number: int, relation: _Item, outline: dict[int, _Item]) -> None:

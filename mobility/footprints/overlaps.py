@@ -14,6 +14,8 @@ import shapely
 MOST_NEAR = 10_000_000  # corners of probes that are checked against a polygon; a town has far fewer
 GAP = 1.5e-5  # degrees, up to 1.7 m: more than rounding to five decimals can open between the sides of a cut
 _DEEP = 0.2  # of a square's side; an overlap that is less deep may be sloppy drawing
+_TILES = 1 << 18  # around the Earth at zoom 18, whose edges include those of all larger tiles
+_EXACT = 6e-7  # degrees; rounding to six decimals moves a corner less
 _SIMPLE = 100  # corners; shrinking a polygon with many more may take long
 
 
@@ -37,15 +39,42 @@ def overlapping(shapes: Sequence[shapely.Polygon]) -> Iterator[int]:
 
 def adjoining(shapes: Sequence[shapely.Polygon]) -> Iterator[tuple[int, set[int]]]:
     """The index of each polygon that lies before a wall of others, within GAP, and theirs. Raises Crowded."""
+    tail, way, whose = _walls(shapes)
+    out = 1j * GAP * way / np.abs(way)  # normal rings have the outside on their left
+    spare = way * np.minimum(0.25, 4 * GAP / np.abs(way))  # to touch at a corner is not to adjoin
+    ends = np.column_stack((tail + out + spare, tail + out + way - spare))
+    return _meetings(shapes, shapely.linestrings(np.dstack((ends.real, ends.imag))), whose)
+
+
+def tile_edges(shapes: Sequence[shapely.Polygon]) -> Iterator[tuple[int, str]]:
+    """The index of each polygon that ends at an edge of web map tiles which no polygon crosses, and that edge's name.
+
+    Boxes do not count: they are drawn by hand, at round numbers such as 0.
+    """
+    tail, way, whose = _walls(shapes)
+    skew = np.isin(whose, whose[np.minimum(np.abs(way.real), np.abs(way.imag)) > 2 * _EXACT])
+    bounds = np.sort(shapely.bounds(np.array(shapes, dtype=object)), axis=0)
+    for axis, part in enumerate((np.real, np.imag)):
+        edge = _nearest_edge(part(tail), axis)
+        on = np.maximum(np.abs(part(tail) - edge), np.abs(part(tail + way) - edge)) <= _EXACT
+        crossed = np.searchsorted(bounds[:, axis], edge - _EXACT) > np.searchsorted(bounds[:, 2 + axis], edge + _EXACT)
+        yield from ((int(whose[k]), f"{axis} {edge[k]:.9f}") for k in np.flatnonzero(on & skew & ~crossed))
+
+
+def _nearest_edge(degrees: np.ndarray, axis: int) -> np.ndarray:
+    """For longitudes (axis 0) or latitudes (1). Tiles are squares in Web Mercator."""
+    side, angles = 2 * np.pi / _TILES, np.radians(degrees)
+    edges = np.round((np.arcsinh(np.tan(angles)) if axis else angles) / side) * side + 0.0  # not -0
+    return np.asarray(np.degrees(np.arctan(np.sinh(edges)) if axis else edges))
+
+
+def _walls(shapes: Sequence[shapely.Polygon]) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """Where each wall begins and its way from there, both as x + iy, and the index of its polygon."""
     rings, of_ring = shapely.get_rings(shapely.normalize(np.array(shapes, dtype=object)), return_index=True)
     points, ring = shapely.get_coordinates(rings, return_index=True)
     at = points[:, 0] + 1j * points[:, 1]
     walls = np.flatnonzero((np.diff(ring) == 0) & (np.diff(at) != 0))
-    tail, way = at[walls], np.diff(at)[walls]
-    out = 1j * GAP * way / np.abs(way)  # normal rings have the outside on their left
-    spare = way * np.minimum(0.25, 4 * GAP / np.abs(way))  # to touch at a corner is not to adjoin
-    ends = np.column_stack((tail + out + spare, tail + out + way - spare))
-    return _meetings(shapes, shapely.linestrings(np.dstack((ends.real, ends.imag))), of_ring[ring[walls]])
+    return at[walls], np.diff(at)[walls], of_ring[ring[walls]]
 
 
 def _meetings(

@@ -251,10 +251,14 @@ def _overlapping(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]
 
 
 def _cut_up(found: Mapping[_Key, Footprint], owners: Mapping[_Key, Feature]) -> Iterator[tuple[_Key, str]]:
-    """Pieces that adjoin, as where an export is cut into tiles. Pieces that share an id are one feature."""
+    """Pieces that adjoin, as where an export is cut into tiles. Those that share an id or a tile's edge are one."""
     features = {feature.name: feature for feature in owners.values()}
     by_name = {name: _identities(feature) for name, feature in features.items()}
     ids = {key: by_name[owners[key].name] for key, one in found.items() if one.solid and one.wall_loss}
+    pieces, edges = list(ids), defaultdict[_Key, set[tuple[str, str]]](set)
+    for number, edge in overlaps.tile_edges([found[key].shape for key in pieces]):
+        edges[pieces[number]].add(("tile edge", edge))
+    ids |= {key: ids[key] | own for key, own in edges.items()}
     counts = Counter(identity for own in ids.values() for identity in own)
     shared = {(key, value) for (key, value), count in counts.items() if count > 1 and (value != "0" or count <= _TILES)}
     keys = [key for key, own in ids.items() if own & shared]

@@ -5,7 +5,8 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from mobility.footprints import overlaps
+from mobility.footprints import overlaps, site
+from mobility.geo import Origin
 from tests.mobility.test_footprints import HOUSE, HUT, collection, feature, osm, read, relation, square, way, yard
 
 RING, BOTH = [10, 11, 12, 13, 10], (1.0, 1.0)
@@ -199,3 +200,25 @@ def test_a_wall_between_two_outer_rings_is_noted(tmp_path):
     halves = way(1, [10, 11, 12, 10]), way(2, [10, 12, 13, 10])
     assert told(read(tmp_path, osm(*halves, relation(1, 1, 2))), "two outer rings share")
     assert not read(tmp_path, osm(*halves, way(3, LARGE), relation(1, 1, 2, 3))).notes  # between two holes
+
+
+@pytest.mark.parametrize("axis", [0, 1])
+@pytest.mark.parametrize(
+    ("off", "across", "noted"), [(0, False, True), (2e-5, False, False), (0, True, False)], ids=["cut", "row", "chance"]
+)
+def test_pieces_without_an_id_are_noted_at_the_edge_of_a_tile(tmp_path, axis, off, across, noted):
+    turn = 2 * np.pi * 300 / 2**14
+    corner = np.degrees([turn, np.arctan(np.sinh(turn))])  # of a tile at zoom 14
+
+    def house(low, high, along=0.0):
+        ring = np.array([(low, 1), (high, 1.4), (high, 2.4), (low, 2), (low, 1)]) + (0, along)
+        ring = corner + off + 1e-4 * (ring[:, ::-1] if axis else ring)
+        return feature("Polygon", [ring.round(6).tolist()], building="yes")
+
+    (tmp_path / "map").write_text(collection(house(-1, 0), house(0, 1), house(-1, 1 if across else -0.5, 5)))
+    assert told(site.read(tmp_path / "map", Origin(*corner[::-1]), BOTH), "pieces of one feature") == noted
+
+
+def test_a_building_counts_although_it_is_the_outline_of_an_area_that_is_none(tmp_path):
+    area = relation(1, 1).replace(HOUSE, xml("building=no", "amenity=school"))
+    assert len(read(tmp_path, osm(way(1, RING, HOUSE) + area)).footprints) == 1
