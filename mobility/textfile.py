@@ -277,7 +277,7 @@ def base_name(path: Path, *endings: str) -> str:
 
 def natural(name: str) -> tuple[str, str]:
     """A sort key that puts node2 before node10, and node02 before node2."""
-    return re.sub(r"\d+", lambda digits: digits[0].zfill(20), name), name
+    return re.sub(r"\d+", lambda digits: digits[0].zfill(64), name), name
 
 
 def _without(name: str, ending: str) -> str:

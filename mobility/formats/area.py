@@ -1,4 +1,4 @@
-"""Whether a trace fits what a parameter file or a header declares: an area from 0 to a side in m, and a top speed."""
+"""Whether a trace fits what a parameter file or a header declares: an area and a top speed."""
 
 from __future__ import annotations
 
@@ -12,11 +12,12 @@ _ROUNDING = 0.01  # m and m/s
 BEYOND = 0.1  # of the side; groups and maps may go a little beyond it
 
 
-def outside(low: float, high: float, side: float) -> float | None:
-    """The coordinate that is outside; None if `low` to `high` fit."""
-    if high > side * (1 + BEYOND):
-        return high
-    return low if low < -side * BEYOND else None
+def outside(ways: Sequence[Trajectory], axis: int, end: float, says: str, start: float = 0.0) -> Iterator[str]:
+    """A note if hosts go far beyond `start` to `end` (m) on an axis that they have. says: what declares it."""
+    if axis < ways[0].points.shape[1]:
+        values, spare = np.concatenate([way.points[:, axis] for way in ways]), BEYOND * (end - start)
+        if (high := values.max() > end + spare) or values.min() < start - spare:
+            yield f"hosts reach {'xyz'[axis]} = {values.max() if high else values.min():.15g} m, but {says}"
 
 
 def too_fast(ways: Sequence[Trajectory], most: float | None, where: str) -> Iterator[str]:

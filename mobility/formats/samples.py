@@ -47,6 +47,11 @@ class Samples:
     def __len__(self) -> int:
         return len(self._rows) // 7
 
+    def note(self, sentence: str) -> None:
+        """Add a note that many records may give rise to."""
+        if sentence not in self.notes:
+            self.notes.append(sentence)
+
     def begin(self, file: Path) -> str:
         """Say that the next samples come from `file`. Returns its name without endings, for a file per host."""
         self._files.append(file)

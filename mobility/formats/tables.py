@@ -270,7 +270,7 @@ def _parquet_rows(path: Path, samples: Samples, _: Options) -> Rows:
         yield 0, schema.names
         file = pq.ParquetFile(pa.BufferReader(data), read_dictionary=schema.names, page_checksum_verification=True)
         batches = _batches(path, file)
-        yield from enumerate(chain.from_iterable(_batch_rows(batch, samples.notes) for batch in batches), 1)
+        yield from enumerate(chain.from_iterable(_batch_rows(batch, samples) for batch in batches), 1)
     except (pa.ArrowException, OSError, ValueError, LookupError, TypeError):
         raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
 
@@ -288,13 +288,12 @@ def _batches(path: Path, file: Any) -> Iterator[Any]:
         raise TraceError(path, None, "found more or fewer rows than the file states, so it is damaged; create it again")
 
 
-def _batch_rows(batch: Any, notes: list[str]) -> Iterator[tuple[str, ...]]:
+def _batch_rows(batch: Any, samples: Samples) -> Iterator[tuple[str, ...]]:
     """The rows of a batch, and a note for short floats that are too large to hold fractions, as Unix times are."""
     for name, column in zip(batch.schema.names, batch.columns):
         if (least := _COARSE.get(str(column.type))) and any(abs(value or 0) >= least for value in column.to_pylist()):
             found = f"the column {quoted(name)} has floats of {column.type.bit_width} bits"
-            note = f"{found}, which round numbers this large; save it with 64"
-            notes += [note] * (note not in notes)
+            samples.note(f"{found}, which round numbers this large; save it with 64")
     return zip(*map(_cells, batch.columns))
 
 

@@ -237,16 +237,9 @@ def _beside(trajectories: list[Trajectory], parameters: _Parameters) -> Iterator
             "both are from one run"
         )
     for axis, (name, most) in enumerate(zip("xyz", parameters.area)):
-        if most is None or axis >= trajectories[0].points.shape[1]:
-            continue
-        low = min(float(t.points[:, axis].min()) for t in trajectories)
-        high = max(float(t.points[:, axis].max()) for t in trajectories)
-        if (farthest := outside(low, high, most)) is not None:
-            yield (
-                f"hosts reach {name} = {farthest:.15g} m, but {parameters.path.name} next to it says "
-                f"{name}={most:.15g}; check that "
-                "both are from one run"
-            )
+        if most is not None:
+            says = f"{parameters.path.name} next to it says {name}={most:.15g}; check that both are from one run"
+            yield from outside(trajectories, axis, most, says)
 
 
 def _take(path: Path, unread: Unread) -> _Lines:

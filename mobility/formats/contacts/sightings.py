@@ -22,7 +22,7 @@ from mobility.formats.unread import heading
 from mobility.formats.values import is_number, number, quoted
 from mobility.movement import Movement
 from mobility.options import SECONDS
-from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
+from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, natural, read_lines
 from mobility.trajectory import ALWAYS, Trajectory
 
 MOST_RECORDS = 3_000_000
@@ -181,7 +181,7 @@ class Sightings:
         """The trace. `merges`: records that touch are normal in this format, and need no note."""
         if not self._contacts and not (self._declared and self.duration is not None):
             raise NotUnderstood(self._path, None, f"found no contact; expected lines of `{self._layout}`")
-        others = sorted(self._ids.keys() - self._declared.keys(), key=_natural)
+        others = sorted(self._ids.keys() - self._declared.keys(), key=natural)
         names = in_order([*self._declared, *others])
         rank = np.argsort([self._ids[name] for name in names])
         table = np.frombuffer(self._contacts).reshape(-1, 5)
@@ -336,8 +336,3 @@ def _unit(words: list[str]) -> str | None:
         if word in _TIME_UNITS and before != "of" and (before or word not in ("s", "h", "d", "min")):
             return _TIME_UNITS[word]
     return None
-
-
-def _natural(name: str) -> tuple[str, str]:
-    """Sorts c9 before c10."""
-    return re.sub(r"\d+", lambda digits: digits[0].zfill(64), name), name

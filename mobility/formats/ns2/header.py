@@ -53,16 +53,15 @@ class Header:
         """Its time (s), unless the `last` leg ends later."""
         return self.time if self.time is not None and self.time >= last - _ROUNDING else None
 
-    def notes(self, ways: Sequence[Trajectory], low: Sequence[float], high: Sequence[float], z: bool) -> Iterator[str]:
-        """low, high: m, the bounds of each axis. z: the file sets Z_, as setdest always does."""
+    def notes(self, ways: Sequence[Trajectory], z: bool) -> Iterator[str]:
+        """z: the file sets Z_, as setdest always does."""
         last = max(0.0, *(float(way.times[-1]) for way in ways))
         if self.nodes not in (None, len(ways)):
             yield f"the header says {self.nodes} nodes, but the file has {len(ways)}: those take part"
         if self.time is not None and self.duration(last) is None:
             yield f"the header says {self.time:g} s, but the last leg ends at {last:g} s: the trace lasts until then"
         for axis, most in zip(range(2), self.area or ()):
-            if (farthest := outside(low[axis], high[axis], most)) is not None:
-                yield f"hosts reach {'xy'[axis]} = {farthest:.15g} m, but the header says max {'xy'[axis]}: {most:.15g}"
+            yield from outside(ways, axis, most, f"the header says max {'xy'[axis]}: {most:.15g}")
         if self.time is not None or self.speed is None:  # not setdest's; CORE's own samples exceed their speed
             return
         yield from too_fast(ways, self.speed, "the header")

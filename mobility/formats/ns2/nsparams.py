@@ -15,6 +15,7 @@ from mobility.formats.area import outside
 from mobility.formats.ns2 import tcl
 from mobility.formats.unread import Unread
 from mobility.textfile import TraceError, companion, read_lines
+from mobility.trajectory import Trajectory
 
 _SET = re.compile(r'set\s+(?:(?:\w+\((\w+)\))|(\w+))\s+(?:"([^"]*)"|\{([^{}]*)\}|(\S+))')
 _KNOWN = re.compile(r"set\s+(?:\w+\((?:duration|stop|nn|x|y|z)\)|duration)(?:\s|$)")
@@ -32,17 +33,12 @@ class Parameters:
     idle: bool = False  # the file is there, and nothing of it is read
     other: str = ""  # BonnMotion's own .params, where there are no .ns_params
 
-    def notes(self, low: Sequence[float], high: Sequence[float]) -> list[str]:
-        """Sentences about what was ignored, and about an area that does not fit the movement.
-
-        low, high: m, the smallest and largest coordinate of each axis.
-        """
-        told = [
-            f"hosts reach {'xyz'[axis]} = {farthest:.15g} m, but {self.path.name} next to it says {side:.15g}; "
-            "check that both are from one run"
-            for axis, side in self.area.items()
-            if axis < len(low) and (farthest := outside(low[axis], high[axis], side)) is not None
-        ]
+    def notes(self, ways: Sequence[Trajectory]) -> list[str]:
+        """Sentences about what was ignored, and about an area that does not fit the movement."""
+        told: list[str] = []
+        for axis, side in self.area.items():
+            says = f"{self.path.name} next to it says {side:.15g}; check that both are from one run"
+            told += outside(ways, axis, side, says)
         if self.idle and not self.ignored:
             told.append(
                 f"{self.path.name} next to it is ignored, because it has no line `set val(duration) ..` or "

@@ -116,8 +116,6 @@ def read(source: Source) -> Movement:
     beside = nsparams.read(path, source.unread)
     declared, lasts = _duration(path, script, beside, last)
     duration, rest = (last, tail.length(trajectories, last)) if declared is None else (declared, 0.0)
-    low = np.min([np.asfortranarray(t.points).min(axis=0) for t in trajectories], axis=0).tolist()
-    high = np.max([np.asfortranarray(t.points).max(axis=0) for t in trajectories], axis=0).tolist()
     legs = {name: nodes[name].legs for name in names}
     generated = beside.area or beside.duration is None  # a duration that was added by hand is meant
     notes = [
@@ -129,8 +127,8 @@ def read(source: Source) -> Movement:
         *nsdoubts.places({name: nodes[name].origin for name in names}, legs),
         *_comings(path, script, activity, lives),
         *(nsdoubts.idle(legs, lives) if activity and script.by_sumo else ()),
-        *script.header.notes(trajectories, low, high, script.high),
-        *beside.notes(low, high),
+        *script.header.notes(trajectories, script.high),
+        *beside.notes(trajectories),
         *_beyond(script, beside),
         *(tail.unfilled(trajectories, declared) if generated and not activity else ()),
         *(tail.cut_off(names, trajectories, duration) if nsdoubts.by_node(legs) else ()),

@@ -83,11 +83,10 @@ def until(movement: Movement, end: float) -> Movement:
 def within(movement: Movement, header: Mapping[str, float]) -> Movement:
     """Add a note for each axis on which hosts go far beyond a header's `xmin`, `xmax`, `ymin` and so on (m)."""
     notes = list(movement.notes)
-    for axis, name in enumerate("xyz"[: movement.dimensions]):
-        low, high = header.get(f"{name}min", 0.0), header.get(f"{name}max", 0.0)
-        values = np.concatenate([way.points[:, axis] for way in movement.trajectories]) - low
-        if f"{name}max" in header and (farthest := outside(values.min(), values.max(), high - low)) is not None:
-            notes.append(f"hosts reach {name} = {low + farthest:.15g} m, but the header says {low:g} to {high:g}")
+    for axis, name in enumerate("xyz"):
+        if (high := header.get(f"{name}max")) is not None:
+            low = header.get(f"{name}min", 0.0)
+            notes += outside(movement.trajectories, axis, high, f"the header says {low:g} to {high:g}", low)
     return movement.replace(notes=notes)
 
 

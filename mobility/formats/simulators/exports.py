@@ -88,8 +88,8 @@ def _read_glomosim(source: Source) -> Movement:
                 raise unexpected(path, line, "id 10S (x, y, z)")
             time = number(path, line, match[2], _UNITS[match[3]])
             samples.add(line, match[1], time, *numbers(path, line, match.group(4, 5, 6)))
-            if match[7].strip(" \t0.") and _ORIENTATION not in samples.notes:
-                samples.notes.append(_ORIENTATION)
+            if match[7].strip(" \t0."):
+                samples.note(_ORIENTATION)
         if len(samples) == before:
             samples.notes.append(f"{quoted(path.name)} has no positions")
     if base_name(source.path).endswith(".glomo_nodes"):

@@ -35,8 +35,8 @@ def _read(source: Source) -> Movement:
         samples.declare(1, host, once=True)
         before = 0
         for count, (line, text) in enumerate(lines(path, samples, heading("xy"))):
-            if count and line > before + 1 and _UNCOUNTED not in samples.notes:
-                samples.notes.append(_UNCOUNTED)
+            if count and line > before + 1:
+                samples.note(_UNCOUNTED)
             before = line
             if len(words := text.split()) != 2:
                 raise unexpected(path, line, "x y")

@@ -93,14 +93,13 @@ Reader = Callable[[Path, Samples], Iterator[Snapshot]]
 class _Names:
     """SUMO numbers vehicles and persons separately, so an id alone may not identify a host."""
 
-    def __init__(self, notes: list[str]) -> None:
-        self._kinds, self._notes = dict[str, str](), notes
+    def __init__(self, samples: Samples) -> None:
+        self._kinds, self._samples = dict[str, str](), samples
 
     def of(self, kind: str, name: str) -> str:
         if self._kinds.setdefault(name, kind) == kind:
             return name
-        if _SHARED_IDS not in self._notes:
-            self._notes.append(_SHARED_IDS)
+        self._samples.note(_SHARED_IDS)
         return f"{kind}:{name}"
 
 
@@ -110,7 +109,7 @@ def _point(element: Element) -> list[float]:
 
 
 def _xml(path: Path, samples: Samples) -> Iterator[Snapshot]:
-    names, step = _Names(samples.notes), None
+    names, step = _Names(samples), None
     for opens, element in elements(path, _FCD, samples.unread):
         if element.tag == "timestep":
             if step:
@@ -121,7 +120,7 @@ def _xml(path: Path, samples: Samples) -> Iterator[Snapshot]:
 
 
 def _csv(path: Path, samples: Samples) -> Iterator[Snapshot]:
-    rows, names, step = lines(path, samples), _Names(samples.notes), None
+    rows, names, step = lines(path, samples), _Names(samples), None
     line, header = next(rows, (1, ""))
     separator = ";" if ";" in header else ","
     columns = header.split(separator)
@@ -147,7 +146,7 @@ def _csv(path: Path, samples: Samples) -> Iterator[Snapshot]:
             step = Snapshot(path, line, time)
         for kind in kinds:
             name, x, y, z = row[f"{kind}_id"], row[f"{kind}_x"], row[f"{kind}_y"], row.get(f"{kind}_z")
-            if (own := _kind(row, kind, samples.notes)) not in _KINDS:
+            if (own := _kind(row, kind, samples)) not in _KINDS:
                 samples.unread.add(path, line, own, name)
             elif name or x or y or z:
                 step.add(line, names.of(own, name), numbers(path, line, (x, y, z) if z else (x, y)))
@@ -157,14 +156,14 @@ def _csv(path: Path, samples: Samples) -> Iterator[Snapshot]:
         yield step
 
 
-def _kind(row: dict[str, str], kind: str, notes: list[str]) -> str:
+def _kind(row: dict[str, str], kind: str, samples: Samples) -> str:
     """SUMO's own CSV has persons and containers in the columns of vehicles. Only default types tell them apart."""
     if own := _TYPES.get(row.get(f"{kind}_type", "")):
         return own
     # without a column of edges or of persons, nothing speaks for a vehicle that has no lane
     doubtful = row.get("vehicle_edge", "person_id" not in row) and not row.get("vehicle_lane")
-    if kind == "vehicle" and row["vehicle_id"] and doubtful and _LANELESS not in notes:
-        notes.append(_LANELESS)
+    if kind == "vehicle" and row["vehicle_id"] and doubtful:
+        samples.note(_LANELESS)
     return kind
 
 
