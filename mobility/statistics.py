@@ -61,7 +61,8 @@ def twins(movement: Movement) -> Iterator[str]:
     first: dict[bytes, str] = {}
     found = []
     for name, way in zip(movement.names, movement.trajectories):
-        same = first.setdefault(way.times.tobytes() + way.points.tobytes() + way.lives.tobytes(), name)
+        stands = (way.points == way.points[0]).all()  # hosts may well wait at one place in turn
+        same = first.setdefault(way.times.tobytes() + way.points.tobytes() + way.lives.tobytes() * int(stands), name)
         if same != name and len(way.lives):
             found.append((name, same))
     if found:

@@ -65,6 +65,6 @@ def _harmless(key: str, value: object) -> bool:
         return is_filled({key: value}) or not has({key: value}, key) or is_number(str(value))
     if key == "layer":  # `site` has a note on those below the ground
         return not has({key: value}, key) or str(value).startswith("-")
-    if key.lower() == "type":  # of an OSM object, or else of a building
+    if key.lower() in ("type", "@type"):  # of an OSM object, or else of a building
         return str(value).lower() in _TYPES or not is_nested(value) and is_usual_building({"building": value}, "")
     return not is_nested(value) and _HARMLESS.fullmatch(key) is not None

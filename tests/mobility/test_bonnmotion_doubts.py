@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import mobility
+from mobility.statistics import twins
 
 
 def _read(tmp_path, text, name="x.movements", **options):
@@ -141,3 +142,10 @@ def test_lines_of_nodes_that_are_comments_are_said(tmp_path, comment):
     [note] = movement.notes
     assert "not read (1, the first: line 2): comment" in note and len(movement) == 2
     assert any("line 1)" in note for note in _read(tmp_path, "# 0 7 7 9 8 8\n" + "".join(rows)).notes)
+
+
+@pytest.mark.parametrize("present", ["", "#roamcast-present -inf 5\n"])
+@pytest.mark.parametrize("end", ["9 9 1", "1 1 1"])
+def test_a_line_twice_is_told_even_if_only_one_has_absences(tmp_path, present, end):
+    (path := tmp_path / "x.movements").write_text(f"#3D\n{present}" + f"0 1 1 1 10 {end}\n" * 2)
+    assert any(twins(mobility.read(path))) == (not present or end != "1 1 1")

@@ -182,7 +182,10 @@ def test_the_id_0_counts_unless_many_have_it(tmp_path, count, noted):
     assert told(read(tmp_path, collection(*pieces)), "pieces of one feature") == noted
 
 
-@pytest.mark.parametrize(("key", "odd", "usual"), [("type", "roof", "house"), ("type", "road", "way"), ("layer", 1, 0)])
+@pytest.mark.parametrize(
+    ("key", "odd", "usual"),
+    [("type", "roof", "house"), ("type", "road", "way"), ("@type", "road", "way"), ("layer", 1, 0)],
+)
 def test_a_type_or_layer_that_may_matter_is_noted(tmp_path, key, odd, usual):
     assert told(read(tmp_path, collection(feature(**{key: odd}))), f'the tag "{key}"')
     assert not read(tmp_path, collection(feature(**{key: usual}))).notes

@@ -168,3 +168,14 @@ def test_writing_says_what_the_formats_own_program_reads_otherwise(tmp_path, nam
 
     assert [words in sentence for sentence in dialects(point)] == [True]
     assert not dialects((5, 5))
+
+
+@pytest.mark.parametrize(
+    ("inside", "words"),
+    [("", ""), ('<device.fcd.probability value="0.5"/>', "may leave out"), ('<timestep time="9"/>', "not read")],
+)
+def test_the_metadata_of_sumo_count_like_its_opening_comment(tmp_path, inside, words):
+    about = f'<metadata><sumoConfiguration><fcd-output value="x"/>{inside}</sumoConfiguration></metadata>'
+    step = '<timestep time="0"><vehicle id="a" x="1" y="2"/></timestep>'
+    (tmp_path / "x").write_text(f"<fcd-export>{about}{step}</fcd-export>")
+    assert [words in note for note in mobility.read(tmp_path / "x").notes] == [True] * bool(words)

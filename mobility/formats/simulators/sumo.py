@@ -63,12 +63,13 @@ _INSTANT = 1e-4  # s; SUMO counts in ms
 _COARSE = 10.0  # s between timesteps, in which a car passes a block of houses
 _FCD = Shape(
     {
-        "fcd-export": "timestep",
+        "fcd-export": "timestep ~metadata",  # with --write-metadata, it holds what the opening comment does
         "timestep": "@time vehicle person",
         "vehicle": f"{_ATTRIBUTES} person",
         "person": _ATTRIBUTES,
     },
     comments=rf'{_GENERATED}|<fcd-output\.geo value="(true|false)"/>',
+    records="timestep vehicle person",
 )
 _SHAWN = Shape(
     {"scenario": "snapshot", "snapshot": "@id node location", "node": "@id location", "location": "@x @y @z"},
