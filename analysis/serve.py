@@ -24,6 +24,7 @@ from urllib.parse import quote, unquote_to_bytes
 
 from analysis import RULES, page
 from analysis.errors import AnalysisError
+from mobility.wholefile import SEAL
 
 HOST = "127.0.0.1"
 PATIENCE = 10.0  # s that a browser may take to ask
@@ -209,8 +210,9 @@ def _listed(folder: Path, name: str) -> Listed:
     there = stat.S_ISREG(mode) if (mode := _mode(path / _REPORT)) else False
     ratio = _table(summary, "numbers").get("ratio")
     good, state = _state(manifest, summary, there)
-    if summary and there and _outdated(path, summary):
-        good, state, ratio = False, "changed since its analysis; analyse it again", None
+    # another version takes other digests, and `_state` names it
+    if there and summary.get("rules") == RULES and (doubt := _doubt(path, summary)):
+        good, state, ratio = False, f"{doubt}; analyse it again", None
     elif there and isinstance(notes := summary.get("notes"), list) and notes:
         state += f"; {len(notes)} note{'s' * (len(notes) > 1)} in its report"
     return Listed(
@@ -227,15 +229,17 @@ def _listed(folder: Path, name: str) -> Listed:
     )
 
 
-def _outdated(path: Path, summary: dict[str, Any]) -> bool:
+def _doubt(path: Path, summary: dict[str, Any]) -> str:
+    """Why a summary may not be that of the run as it is now; empty if it is."""
     from analysis import run, sides
 
-    if not sides.vouches(summary):
-        return False
+    if SEAL not in summary:
+        return "its summary has no checksum, as after an edit or from an older version"
     try:
-        return stat.S_ISFIFO(_mode(path / "manifest.json")) or sides.outdated(run.read(path), summary)
+        changed = stat.S_ISFIFO(_mode(path / "manifest.json")) or sides.outdated(run.read(path), summary)
     except (AnalysisError, OSError):
-        return True
+        changed = True
+    return "changed since its analysis" if changed else ""
 
 
 def _state(manifest: dict[str, Any], summary: dict[str, Any], there: bool) -> tuple[bool, str]:

@@ -25,7 +25,7 @@ from analysis.run import Run, read, some, version_notes
 from analysis.summary import SAFETY, UNSAFE
 from mobility import outside
 from mobility.models import MODELS
-from mobility.wholefile import SEAL, fingerprint, unbroken
+from mobility.wholefile import fingerprint, unbroken
 from topologies.mininet import TOPOLOGY
 from topologies.motion import CONTACTS
 from topologies.obstacles import FOOTPRINTS
@@ -460,23 +460,18 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
         and ended != min(run.duration, run.ended)
         or any(log.stat().st_mtime > written for log in run.logs if log.is_file())
     )
-    changed = outdated(run, found) or not as_ingested(run, SEAL in found)
+    changed = outdated(run, found) or not as_ingested(run)
     return found if whole and not gone_on and not changed and run.tables.is_dir() else None
-
-
-def vouches(summary: Mapping[str, Any]) -> bool:
-    """Whether a summary has a checksum or a digest of its inputs. An analysis writes both."""
-    return bool(summary.keys() & {SEAL, "inputs_sha256"})
 
 
 def outdated(run: Run, summary: Mapping[str, Any]) -> bool:
     """Whether a summary was edited, or is of other files than the run has now. Captures may go, to save room: their
     numbers hold."""
-    if vouches(summary) and not unbroken(summary):
+    if not unbroken(summary):
         return True
     digests = {"scenario_sha256": run.digest, "inputs_sha256": inputs(run)}
     known, now = summary.get("captures"), captures(run)
-    return any(summary.get(key, digest) != digest for key, digest in digests.items()) or (
+    return any(summary.get(key) != digest for key, digest in digests.items()) or (
         isinstance(known, dict) and any(known.get(name) != print_ for name, print_ in now.items())
     )
 
@@ -518,20 +513,20 @@ def check_outcomes(folder: Path, pairs: int) -> None:
         )
 
 
-def as_ingested(run: Run, required: bool = False) -> bool:
+def as_ingested(run: Run) -> bool:
     """Whether the records are those of the tables: a file that was put in the place of another keeps its own time of
-    change. And whether the tables are those that were made of them. `required`: the tables must say so."""
+    change. And whether the tables are those that were made of them."""
     try:
         state = json.loads((run.tables / "ingested.json").read_text())
         files = state["records"]["files"]
-        if required and not unbroken(state):  # an edit may have removed the checksums below
+        if not unbroken(state):  # an edit may have removed the checksums below
             return False
         if "checksum" in state and state["checksum"] != intact.ingested(run.tables, state["kinds"]):
             return False
         if "drawn" in state and state["drawn"] != intact.checksum(run.tables, *intact.DRAWN):
             return False
     except (OSError, ValueError, TypeError, KeyError):
-        return not required  # nothing tells
+        return False
     return bool(files == {log.name: intact.sign(log) for log in run.logs if log.is_file()})
 
 

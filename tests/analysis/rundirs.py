@@ -14,7 +14,10 @@ from pathlib import Path
 import tomli_w
 
 import mobility
+from analysis import intact, sides
+from analysis import run as runs
 from analysis.lives import MEDIA
+from mobility.wholefile import sealed
 from node import schema
 
 
@@ -278,3 +281,14 @@ def _event(
                     queue.append((far, link, hops + 1, arrives))
             elif rng.random() < 0.5:
                 log.add(host, at, "event_dropped", event=event, link=link, reason="overflow")
+
+
+def summarize(path: Path, summary: dict | None = None) -> None:
+    """Write a summary, by default the one that is there, as if an analysis had made it of the run as it is now."""
+    summary = json.loads((path / "summary.json").read_text()) if summary is None else summary
+    run = runs.read(path)
+    digests = {"scenario_sha256": run.digest, "inputs_sha256": sides.inputs(run), "captures": sides.captures(run)}
+    (path / "summary.json").write_text(json.dumps(sealed(summary | digests)))
+    files = {log.name: intact.sign(log) for log in run.logs if log.is_file()}
+    run.tables.mkdir(exist_ok=True)
+    (run.tables / "ingested.json").write_text(json.dumps(sealed({"records": {"files": files}})))

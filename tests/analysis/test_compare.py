@@ -34,6 +34,8 @@ from analysis.sides import flat
 from analysis.statistics import difference, estimate, holm
 from analysis.summary import SAFETY
 from cli.main import main
+from mobility.wholefile import sealed
+from tests.analysis.rundirs import summarize
 
 SCENARIO = {
     "run": {
@@ -79,9 +81,7 @@ def made(
     (path / "manifest.json").write_text(json.dumps({"outcome": "complete", "ended": 60.0, "fidelity": fidelity}))
     (path / "trace.movements.gz").write_bytes(gzip.compress(trace))
     whole = {k: None if math.isnan(v) else v for k, v in (NUMBERS | (numbers or {})).items()}
-    (path / "summary.json").write_text(
-        json.dumps({"rules": RULES, "window": window, "ended": 60.0, "correct": True, "notes": [], "numbers": whole})
-    )
+    summarize(path, {"rules": RULES, "window": window, "ended": 60.0, "correct": True, "notes": [], "numbers": whole})
     sent = [
         [{"type": "HELLO", "messages": 20, "bytes": 400}, {"type": "DATA", "messages": 5, "bytes": 100}],
         [{"type": "HELLO", "messages": 10, "bytes": 200}, {"type": "SUB", "messages": 1, "bytes": 70}],
@@ -371,7 +371,7 @@ def test_an_old_analysis_is_made_again(tmp_path, monkeypatch):
 
     monkeypatch.setattr("analysis.analyse", again)
     for broken in ({**old, "numbers": {"ratio": 1.0}}, {**old, "ended": 30.0}, [], {**old, "numbers": None}):
-        (paths[1] / "summary.json").write_text(json.dumps(broken))
+        (paths[1] / "summary.json").write_text(json.dumps(broken and sealed(broken)))
         assert row(compare(paths, say=told.append), "ratio").right.mean == 0.5
     (paths[1] / "summary.json").unlink()
     compare(paths, say=told.append)
@@ -398,11 +398,13 @@ def test_an_analysis_by_other_rules_or_older_than_the_records_is_made_again(tmp_
     records = path / "nodes" / "0.jsonl"
     records.write_text("")
     os.utime(records, (4e9, 4e9))
+    summarize(path)
     assert _summary(read(path), list(NUMBERS)) is None
     os.utime(records, (0, 0))
+    summarize(path)
     assert _summary(read(path), list(NUMBERS)) is not None
     saved = json.loads((path / "summary.json").read_text())
-    (path / "summary.json").write_text(json.dumps(saved | {"rules": RULES - 1}))
+    summarize(path, saved | {"rules": RULES - 1})
     assert _summary(read(path), list(NUMBERS)) is None
 
 
@@ -412,7 +414,6 @@ def test_an_analysis_of_other_times_or_other_records_is_made_again(tmp_path):
     from analysis import _save, intact, run
     from analysis.sides import _summary
     from analysis.summary import Summary
-    from mobility.wholefile import sealed
 
     path = made(tmp_path / "a")
     (path / "nodes").mkdir()

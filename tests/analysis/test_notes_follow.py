@@ -30,6 +30,7 @@ from emulation.studies.measure import Measure
 from emulation.studies.points import Tables
 from mobility.wholefile import CHUNK, SEAL, fingerprint, fingerprint_unpacked, sealed
 from tests.analysis import test_compare, test_signals
+from tests.analysis.rundirs import summarize
 from tests.analysis.test_read_again import analysed, chain
 from tests.cli.command import here
 
@@ -178,6 +179,7 @@ def test_runs_that_are_less_alike_or_more_than_they_seem_are_named(tmp_path):
     for one, code in zip(paths, "ab", strict=True):
         edit(one, parts=[{"key": "node.strategy", "name": "mine", "sha256": code * 64}])
         (one / "trace.movements.gz").rename(one / "trace.contacts.gz")
+        summarize(one)
     [note] = compare.compare(paths)[0].notes
     assert note.startswith("the runs have different code for node.strategy = mine: aaaaaaaa")
     assert seeds.unlike([runs.read(one) for one in paths]) == [note]
@@ -314,8 +316,19 @@ def test_a_file_without_its_checksum_is_not_believed(path, name, seal):
     assert sides._summary(run, ()) is None and bool(stored.state(run)) != name.startswith("tables")
 
 
-def test_the_list_of_runs_does_not_believe_a_summary_that_lost_its_digest(path):
-    content = json.loads((path / "summary.json").read_text())
-    del content["inputs_sha256"]
-    (path / "summary.json").write_text(json.dumps(content))
-    assert "analyse it again" in serve.listed(path.parent)[0][0].state
+@pytest.mark.parametrize(
+    ("lost", "keys", "state"),
+    [
+        (["inputs_sha256"], {}, "changed since"),
+        ([SEAL], {}, "its summary has no checksum"),
+        ([SEAL, "inputs_sha256"], {}, "its summary has no checksum"),
+        ([SEAL, "inputs_sha256", "scenario_sha256", "captures"], {}, "its summary has no checksum"),
+        ([SEAL], {"rules": 1}, "counted by another version"),
+    ],
+)
+def test_a_summary_that_lost_its_digests_is_not_believed(path, lost, keys, state):
+    content = json.loads((path / "summary.json").read_text()) | keys
+    (path / "summary.json").write_text(json.dumps({key: one for key, one in content.items() if key not in lost}))
+    [listed], _ = serve.listed(path.parent)
+    assert listed.state.startswith(state) and "analyse it again" in listed.state and not listed.good
+    assert sides._summary(runs.read(path), ()) is None

@@ -14,6 +14,7 @@ import pytest
 
 from analysis import RULES, serve
 from cli.main import main
+from tests.analysis.rundirs import summarize
 from tests.cli.command import start
 
 MANIFEST = {"outcome": "complete", "started": "2026-11-29T09:13:28+00:00"}
@@ -27,17 +28,16 @@ def made(
     summary: dict | None = SUMMARY,
     report: str | None = "<p>report</p>",
 ) -> Path:
-    path = folder / name
+    path = folder / "being-made"  # an analysis refuses some names
     path.mkdir(parents=True)
-    (path / "scenario.toml").write_text(
-        f'[run]\nname = "of {name.encode(errors="replace").decode()}"\nworld = "sim"\nseed = 7\n'
-    )
+    title = json.dumps(f"of {name.encode(errors='replace').decode()}")
+    (path / "scenario.toml").write_text(f'[run]\nname = {title}\nworld = "sim"\nseed = 7\nduration = 60\n')
     (path / "manifest.json").write_text(json.dumps(manifest))
     if summary is not None:
-        (path / "summary.json").write_text(json.dumps(summary))
+        summarize(path, summary)
     if report is not None:
         (path / "report.html").write_text(report)
-    return path
+    return path.rename(folder / name)
 
 
 @pytest.fixture
