@@ -31,6 +31,10 @@ class Attached:
     def of(self, device: int) -> list[Stay]:
         return self._of.get(device, [])
 
+    def brokers(self, devices: Iterable[int], at: float) -> list[int]:
+        """Those with which these devices are at that moment (s)."""
+        return [stay.broker for device in devices for stay in self.of(device) if stay.up <= at <= stay.down]
+
     def until(self, device: int, at: float) -> float | None:
         """How long (s) it stays where it is at that moment; None if it is nowhere."""
         return max((stay.down for stay in self.of(device) if stay.up <= at <= stay.down), default=None)

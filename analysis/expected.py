@@ -55,6 +55,10 @@ class Wishes:
                 pairs.append(Pair(node, client, not up))
         return pairs
 
+    def wanting(self, filters: Iterable[str], at: float) -> set[int]:
+        """Hosts, up or down, with a client that asked for one of the filters at that moment (s)."""
+        return {node for node, _ in _covering(self._wants, filters, at, at)}
+
     def held(self, node: int, client: str, filters: Iterable[str], at: float) -> bool:
         """Whether the node knew at that moment that the client wants what one of the filters matches."""
         found = (self._held.get(hash_, {}).get((node, client)) for hash_ in filters)

@@ -6,6 +6,7 @@ small enough for every task to get a copy.
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from typing import NamedTuple
 
 import numpy as np
@@ -50,14 +51,15 @@ def put_together(found: pd.DataFrame) -> Intervals:
     wants = family("want", a="node", name="client", hash="hash")
     radio = _within(_within(family("radio", a="tail", b="head"), "tail", lives), "head", lives)
     ends = family("tree", a="near", b="far", name="link")
+    told = family("told", a="node", name="client", hash="hash")
     return Intervals(
         lives,
         radio,
         _contacts(radio),
         _tree_links(ends.rename(columns={"near": "i", "far": "j"}), lives),
         _ends(ends, lives),
-        wants,
-        _held(family("told", a="node", name="client", hash="hash"), wants, lives),
+        _renewed(told, wants, lives),
+        _held(told, wants, lives),
     )
 
 
@@ -171,6 +173,29 @@ def _ends(ends: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
     )
     both["down"] = np.where(died, np.fmax(both["down"], both["known"]), both["down"])
     return both.drop(columns="known")
+
+
+def _renewed(told: pd.DataFrame, wants: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:
+    """The wants, each interrupted from the end of a life that never hears of it until it is told again.
+
+    Nobody records what a client withdraws while its host is down. It shows when the client does not renew it.
+    """
+    births, deaths = (lives.groupby("node")[end].agg(list).to_dict() for end in ("up", "down"))
+    moments: dict[tuple[int, str, str], list[float]] = {}
+    for node, client, hash_, t, _ in told.sort_values("up").itertuples(index=False):
+        moments.setdefault((node, client, hash_), []).append(t)
+    rows = []
+    for node, client, hash_, up, down in wants.itertuples(index=False):
+        born, times = births.get(node, []), moments.get((node, client, hash_), [])
+        for life in range(bisect_right(born, up), bisect_right(born, down)):
+            place = bisect_left(times, born[life])
+            again = times[place] if place < len(times) else np.inf
+            if up < born[life] and again > deaths[node][life]:
+                rows.append((node, client, hash_, up, min(deaths[node][life], down)))
+                up = again
+        if up <= down:
+            rows.append((node, client, hash_, up, down))
+    return pd.DataFrame(rows, columns=wants.columns).astype(wants.dtypes)
 
 
 def _held(told: pd.DataFrame, wants: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:

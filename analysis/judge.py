@@ -118,7 +118,7 @@ class Judge:
             self._spoiled.update(self._safety.check(event, filters))
             if isinstance(event, Published) and known.rules.window[0] <= event.at <= known.rules.window[1]:
                 self._expect(event, filters)
-            self._count(event)
+            self._count(event, filters)
             if known.attached is not None:
                 self._stays(event, known.attached)
         columns = zip(*self._rows, strict=True) if self._rows else [()] * len(OUTCOMES)
@@ -183,9 +183,11 @@ class Judge:
             self._spoiled.add(event.at)
         return loss
 
-    def _count(self, event: Event) -> None:
+    def _count(self, event: Event, filters: list[str]) -> None:
         source, made, came = event.namesake, event.of("published"), event.of("delivered")
-        sent, wasted = misrouted.messages(event, self._known.attached, self._known.sessions)
+        known = self._known
+        wanting = () if known.sessions is None or event.at is None else known.wishes.wanting(filters, event.at)
+        sent, wasted = misrouted.messages(event, known.attached, known.sessions, wanting)
         clients = {(node, client) for _, node, client, *_ in came}
         local = sum(node == source for node, _ in clients)
         self._sums.update(

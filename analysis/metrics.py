@@ -265,7 +265,7 @@ METRICS: list[Metric] = [
            "a former broker did not hand over within handoff_wait", shown="known"),
     Metric("roam_first", "Roaming", "first event, median", "seconds", LOWER,
            of(Roaming, lambda f: float(f.moves["first"].median())),
-           "time from attachment to the first event, after a move", shown="known"),
+           "time from attachment to the first event, of the moves that had one", shown="known"),
     Metric("roam_first_p95", "Roaming", "first event, 95th perc.", "seconds", LOWER,
            of(Roaming, lambda f: float(f.moves["first"].quantile(0.95))),
            "95th percentile of the time to the first event", shown="known", plain=True),

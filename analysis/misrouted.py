@@ -10,6 +10,7 @@ misrouted, nor are those that led to it.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterable
 from functools import lru_cache
 
 from analysis.devices import Attached
@@ -18,11 +19,14 @@ from analysis.event import Event
 Step = tuple[int, str | None, str]  # host, link, end: see count
 
 
-def messages(event: Event, attached: Attached | None = None, sessions: Attached | None = None) -> tuple[int, int]:
+def messages(
+    event: Event, attached: Attached | None = None, sessions: Attached | None = None, wanting: Iterable[int] = ()
+) -> tuple[int, int]:
     """(messages, misrouted ones) of an event over tree links in the whole run, retransmissions not counted.
 
     `attached` and `sessions` are given where clients roam: what comes to a client was wanted by its broker, and by
-    those that held its subscriptions meanwhile; what a client publishes begins at its broker.
+    those that held its subscriptions meanwhile; what a client publishes begins at its broker. `wanting`: the hosts
+    that asked for the event when it was published.
     """
     ways: list[Step] = [(near, link, "sent") for _, near, _, to in event.of("forwarded") for link in to]
     ways += [(near, link, "came") for _, near, link, to in event.of("forwarded") if to]
@@ -31,11 +35,13 @@ def messages(event: Event, attached: Attached | None = None, sessions: Attached 
         ways += [(node, None, "wanted") for _, node, *_ in event.of("delivered")]
         return count(event.namesake, ways)
     for t, node, _, _, _, published in event.of("delivered"):
-        brokers = [one.broker for one in attached.of(node) if one.up <= t <= one.down] or [node]
+        brokers = attached.brokers([node], t) or [node]
         # brokers that it reached for a client that had it by another
         brokers += [one.broker for one in sessions.of(node) if one.up <= t and one.down >= published]
         ways += [(broker, None, "wanted") for broker in brokers]
     ways += [(broker, None, "wanted") for _, broker, _, _ in event.of("buffer_dropped")]  # for one that never had it
+    if event.at is not None:  # no record names what a broker still holds when it crashes or the run ends
+        ways += [(broker, None, "wanted") for broker in sessions.brokers(wanting, event.at)]
     ways += [(near, None, "begun") for _, near, link, _ in event.of("forwarded") if link is None]
     return count(event.namesake, ways)
 

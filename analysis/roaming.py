@@ -15,23 +15,13 @@ import pandas as pd
 import mobility
 from analysis.facts import Roaming
 from analysis.run import Run
+from node.schema import messages
 
-# Messages of a move; ALIVE, SERVED, events and what they cost the routing (SUB, UNSUB) are not among them.
-CONTROL = (
-    "KNOCK",
-    "INVITE",
-    "ATTACH",
-    "ATTACHED",
-    "MOVE_OUT",
-    "MOVED_OUT",
-    "WANT",
-    "UNWANT",
-    "MOVE_IN",
-    "READY",
-    "SETTLED",
-    "STOP",
-    "HANDED",
-    "FETCH",
+# Messages of a move: not signs of life, nor events, nor what they cost the routing (SUB, UNSUB).
+CONTROL = tuple(
+    name
+    for name, message in messages().items()
+    if message.family in ("clients", "handoff") and name not in ("ALIVE", "SERVED", "HAND_OUT", "PUBLISH")
 )
 SPEEDS = (0.0, 0.5, 1.5, 3.0, 7.0, 15.0, math.inf)  # m/s: bounds of the classes in the report
 ATTACHED = ["device", "broker", "link", "up", "down"]
@@ -127,10 +117,14 @@ def moves(run: Run, tables: dict[str, pd.DataFrame], attached: pd.DataFrame, cam
     found["moved"] = same_life & found["broker"].ne(found["broker"].shift())
     found["waited"] = found["waited"].eq(True)
     taken, ways = tables["handoff"], _ways(run)
+    # a broker may finish a handoff after the device has left, so a handoff counts for its latest attachment there
+    found["again"] = found.groupby(["device", "broker"])["at"].shift(-1, fill_value=math.inf)
     rows = []
     for row in found.itertuples():
         of = taken[
-            (taken["device"] == row.device) & (taken["node"] == row.broker) & taken["t"].between(row.at, row.down)
+            (taken["device"] == row.device)
+            & (taken["node"] == row.broker)
+            & taken["t"].between(row.at, row.again, "left")
         ]
         again = 0 if math.isnan(row.duplicates) else int(row.duplicates)
         rows.append((int(of["events"].sum()), int(of["duplicates"].sum()) + again, _speed(ways, row.device, row.at)))

@@ -22,6 +22,8 @@ from analysis import incidents, metrics, misrouted, overhead, portion, remarks, 
 from analysis.bound import ContactGraph
 from analysis.breakdown import PERCENTS, RECORDED
 from analysis.constraints import matches
+from analysis.devices import Attached
+from analysis.expected import Wishes
 from analysis.facts import Breaches, Cost, Delivered, Repairs, Sent
 from analysis.intervals import Intervals, put_together
 from analysis.routes import SLICE
@@ -330,19 +332,17 @@ class Tally:
 
     def _wanted(self, spans: Intervals) -> Iterator[tuple[str, int]]:
         """(event, broker that had a client that wants it), where clients roam; see misrouted.py."""
-        at, held = defaultdict(list), defaultdict(list)
-        for device, broker, _, up, down in roaming.attached(
-            self._told("moved_in", "moved_out", ["turn", "broker"]), spans.lives, self.ended
-        ).itertuples(index=False):
-            at[device].append((broker, up, down))
-        for device, broker, up, down in roaming.held(
-            self._told("session_opened", "session_closed", ["device"]), spans.lives, self.ended
-        ).itertuples(index=False):
-            held[device].append((broker, up, down))
+        moves = self._told("moved_in", "moved_out", ["turn", "broker"])
+        sessions = self._told("session_opened", "session_closed", ["device"])
+        at = Attached(roaming.attached(moves, spans.lives, self.ended))
+        held = Attached(roaming.held(sessions, spans.lives, self.ended))
         for t, node, fields in self._of["delivered"]:
-            brokers = [broker for broker, up, down in at[node] if up <= t <= down] or [node]
-            brokers += [broker for broker, up, down in held[node] if up <= t and down >= fields["published"]]
+            brokers = at.brokers([node], t) or [node]
+            brokers += [one.broker for one in held.of(node) if one.up <= t and one.down >= fields["published"]]
             yield from ((fields["event"], broker) for broker in brokers)
+        wishes = Wishes(spans.wants, spans.held, spans.lives)
+        for event, (t, _, filters) in self._events.items():
+            yield from ((event, broker) for broker in held.brokers(wishes.wanting(filters, t), t))
         yield from ((fields["event"], node) for _, node, fields in self._of["buffer_dropped"])
 
     def _told(self, begins: str, ends: str, names: list[str]) -> pd.DataFrame:

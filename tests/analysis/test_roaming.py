@@ -164,8 +164,8 @@ def test_the_tree_is_that_of_the_brokers(found):
 
 def test_what_came_to_a_client_was_not_misrouted(found):
     """Of 10 event messages those led somewhere that went to its broker with events that came, both of its own, the one
-    with the event that a buffer dropped, and the one to the former broker while that held its subscriptions."""
-    assert found.misrouted == {"sent": 10, "misrouted": 3}
+    with the event that a buffer dropped, and the two to the former broker while that held its subscriptions."""
+    assert found.misrouted == {"sent": 10, "misrouted": 2}
 
 
 def test_the_report_has_a_section_of_moves_by_speed(found):

@@ -1,0 +1,77 @@
+"""Numbers that depend on what no record names: a broker's buffer, and a client's wishes while its host is down."""
+
+from __future__ import annotations
+
+import pandas as pd
+import pytest
+
+import topologies
+from analysis import roaming
+from analysis import run as runs
+from analysis.findings import findings
+from analysis.intervals import put_together
+from analysis.local import Local
+from analysis.tally import Tally
+from emulation import runner
+from emulation.worlds.sim.observe import observe
+from tests.analysis.rundirs import Log
+from tests.analysis.test_roaming import DEVICE, moved
+
+
+def test_what_a_broker_keeps_for_a_client_that_is_away_is_not_misrouted(tmp_path):
+    scenario = topologies.build(
+        {
+            "run": {"duration": 12, "warm_up": 5, "grace": 1, "deadline": 1, "capture": False},
+            "mobility": {"model": "static", "positions": [[0, 0], [100, 0], [200, 0]]},
+            "node": {"strategy": "event"},
+            "faults": [{"at": 6, "link": [1, 2], "action": "cut"}],
+            "workload": {
+                "roam": [2],
+                "subscribe": [{"hosts": [2], "filter": "a = 1"}],
+                "publish": [
+                    {"hosts": [0], "at": 7, "every": 1, "until": 9.5, "event": {"a": 1}},
+                    {"hosts": [0], "at": 10, "event": {"a": 2}},
+                ],
+            },
+        }
+    )
+    found = findings(Local(), runs.read(runner.run(scenario, tmp_path / "run")))
+    assert found.misrouted == {"sent": 4, "misrouted": 1} and found.numbers["delivered"] == 0
+    tally = Tally(scenario)
+    observe(scenario, tally.record)
+    assert tally.numbers()["misrouted_share"] == 0.25
+
+
+def test_a_handoff_counts_for_its_move_after_the_client_has_left(tmp_path):
+    log = Log(4, 60.0)
+    log.scenario["workload"] = {"roam": [DEVICE]}
+    log.up(*range(4))
+    for turn, (t, broker) in enumerate(((5.0, 0), (10.0, 1), (15.0, 0), (20.0, 1)), 1):
+        moved(log, t, broker, turn, [], 1.0 if turn > 1 else None)
+        log.add(DEVICE, t + 4, "moved_out", broker=broker, turn=turn, reason="silent", announced=False)
+    rest = {"device": DEVICE, "holder": 0, "outcome": "fetched", "bytes": 9, "late": True, "asked": 1, "seconds": 1.0}
+    log.add(1, 16.0, "handoff", events=3, duplicates=1, **rest)
+    log.add(1, 21.0, "handoff", events=5, duplicates=2, **rest)
+    moves = findings(Local(), runs.read(log.write(tmp_path / "run"))).moves
+    assert (moves["fetched"].tolist(), moves["duplicates"].tolist()) == ([0, 3, 0, 5], [0, 1, 0, 2])
+
+
+def test_a_denial_is_a_control_message():
+    assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 15
+
+
+@pytest.mark.parametrize(
+    ("told", "wanted"),
+    [
+        ([1, 20, 40], [(1, 60)]),
+        ([1, 20.5, 41], [(1, 60)]),  # a program takes a moment to connect again
+        ([1], [(1, 30)]),
+        ([1, 20], [(1, 50)]),
+        ([1, 45], [(1, 30), (45, 60)]),
+    ],
+)
+def test_a_subscription_that_a_life_does_not_renew_is_over(told, wanted):
+    rows = [("life", 0, -1, "", "", up, up + 10.0) for up in (0.0, 20.0, 40.0)]
+    rows += [("want", 0, -1, "app", "00", 1.0, 60.0), *(("told", 0, -1, "app", "00", t, t) for t in told)]
+    wants = put_together(pd.DataFrame(rows, columns=["family", "a", "b", "name", "hash", "up", "down"])).wants
+    assert list(zip(wants["up"], wants["down"], strict=True)) == wanted
