@@ -86,6 +86,7 @@ FLAWS = [
     ("x.fcd", "<end", '<fcd-output.filter-edges.input-file value="e"/><end', "filter-edges"),
     ("x.fcd", "\n-->", "\nx and y are in feet -->", "not read"),
     ("x.anim", _rows(DESTROY, [6], 1), "", "without a <destroy> (1, the first: host 1)"),
+    ("x.anim", _rows(DESTROY, [6]), _rows(DESTROY, [60]), "host 1 for 55 s from 5 s"),
     ("x.wml", _rows(WISE, [2], 1), "", "leave out"),
     ("ansim.xml", PARAMETER, PARAMETER + "<parameter/>", "parameter"),
     ("ansim.xml", "<xmax>500", "<xmax>-500", "the header says 0 to -500"),
@@ -179,3 +180,11 @@ def test_the_metadata_of_sumo_count_like_its_opening_comment(tmp_path, inside, w
     step = '<timestep time="0"><vehicle id="a" x="1" y="2"/></timestep>'
     (tmp_path / "x").write_text(f"<fcd-export>{about}{step}</fcd-export>")
     assert [words in note for note in mobility.read(tmp_path / "x").notes] == [True] * bool(words)
+
+
+@pytest.mark.parametrize(("seconds", "gaps", "noted"), [(1, None, False), (20, None, True), (20, "line", False)])
+def test_coarse_steps_of_gpsdat_get_a_note(tmp_path, seconds, gaps, noted):
+    rows = (f"a\t1970-01-01 01:00:{k * seconds:02}+01:00\t{500 + k}\t3\t70\t9\n" for k in range(3))
+    (tmp_path / "x").write_text("".join(rows))
+    found = mobility.read(tmp_path / "x", gaps=gaps)
+    assert found.duration == 2 * seconds and ("cut corners" in str(found.notes)) == noted

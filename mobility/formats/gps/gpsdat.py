@@ -9,11 +9,12 @@ import numpy as np
 
 from mobility.formats.format import Format, Match, Source
 from mobility.formats.samples import RECORDED, Samples
+from mobility.formats.simulators.common import coarse, usual_step
 from mobility.formats.values import number
 from mobility.movement import Movement
 from mobility.textfile import NotUnderstood, TraceError, read_lines
 
-_ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+)\t(\S+)\t(\S+)\t\d+\t[-+.\deE]+")
+_ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+(?:[-+]\d\d:\d\d)?)\t(\S+)\t(\S+)\t\d+\t[-+.\deE]+")
 _FEW = 0.1  # share of the steps
 
 
@@ -37,6 +38,7 @@ def _read(source: Source) -> Movement:
 
 def _left_out(movement: Movement) -> Iterator[str]:
     """SUMO lists each vehicle at each timestep while it is on the road. Other writers have no common timesteps."""
+    yield from coarse(usual_step(movement))
     timesteps = np.unique(np.concatenate([way.times for way in movement.trajectories]))
     skips = np.concatenate([np.diff(np.searchsorted(timesteps, way.times)) > 1 for way in movement.trajectories])
     if 0 < skips.sum() < _FEW * len(skips):

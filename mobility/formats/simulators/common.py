@@ -24,6 +24,8 @@ FROM_0, FROM_1 = r"0|[1-9][0-9]{0,8}", r"[1-9][0-9]{0,8}"  # host names that are
 SHOWN = 8  # names in a note
 _MOST_LINE = 1 << 19
 _SKIPPED = 1.9  # shortest steps, from which on a step has skipped one
+_INSTANT = 1e-4  # s; SUMO counts in ms
+_COARSE = 10.0  # s between timesteps, in which a car passes a block of houses
 
 
 def sure(found: object) -> Match:
@@ -93,7 +95,8 @@ def within(movement: Movement, header: Mapping[str, float]) -> Movement:
 def left_out(movement: Movement, options: Options) -> Movement:
     """For formats that list every host at one fixed step: add a note if records are missing between a host's others.
 
-    As with gaps, a host that is found at the same position has only paused, and the options may confirm the lines.
+    As with gaps, a host that is found at the same position has only paused, unless it is removed there without
+    another record. The options may confirm the lines.
     """
     ways = movement.trajectories
     steps = [np.diff(way.times) * present_at(way, (way.times[:-1] + way.times[1:]) / 2) for way in ways]
@@ -104,7 +107,8 @@ def left_out(movement: Movement, options: Options) -> Movement:
     skips = [
         (way.times[leg], name, own[leg])
         for name, way, own in zip(movement.names, ways, steps)
-        for leg in np.flatnonzero((own > _SKIPPED * step) & np.diff(way.points, axis=0).any(axis=1))
+        for leg in np.flatnonzero(own > _SKIPPED * step)
+        if (way.points[leg] != way.points[leg + 1]).any() or not way.present(way.times[leg + 1])
     ]
     if not skips:
         return movement
@@ -114,6 +118,18 @@ def left_out(movement: Movement, options: Options) -> Movement:
         f"{time:.15g} s): unless that counts as a gap, hosts stay up and move in a straight line meanwhile"
     )
     return movement.replace(notes=(*movement.notes, note))
+
+
+def usual_step(movement: Movement) -> float:
+    """The median time (s) between two records of a host; 0 if none has two."""
+    steps = np.concatenate([np.diff(way.times) for way in movement.trajectories])
+    return float(np.median(steps)) if len(steps := steps[steps > _INSTANT]) else 0.0
+
+
+def coarse(step: float) -> Iterator[str]:
+    """A note on samples of road traffic that are `step` s apart."""
+    if step > _COARSE:
+        yield f"timesteps are {step:g} s apart: hosts move in straight lines between them, and so cut corners"
 
 
 def one_width(rows: Iterable[tuple[int, list[str]]], notes: list[str]) -> Iterator[tuple[int, list[str]]]:

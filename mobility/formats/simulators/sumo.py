@@ -12,12 +12,11 @@ from functools import partial
 from html import escape
 from pathlib import Path
 
-import numpy as np
-
 from mobility.formats.format import Files, Format, Head, Holds, Source, Target
 from mobility.formats.samples import MOST_NAME, Samples
 from mobility.formats.simulators.common import (
     Snapshot,
+    coarse,
     collect,
     left_out,
     lines,
@@ -26,6 +25,7 @@ from mobility.formats.simulators.common import (
     sampled,
     sure,
     unexpected,
+    usual_step,
 )
 from mobility.formats.values import is_number, number, quoted
 from mobility.formats.xmlfile import Element, Shape, elements
@@ -59,8 +59,6 @@ _COMPLETE = re.compile(
     r"skip-empty))?=.*|(person-)?device\.fcd\.((period|begin)=.*|deterministic=.*|probability=1(\.0*)?)"
     r"|device\.fcd-replay\..*"
 )
-_INSTANT = 1e-4  # s; SUMO counts in ms
-_COARSE = 10.0  # s between timesteps, in which a car passes a block of houses
 _FCD = Shape(
     {
         "fcd-export": "timestep ~metadata",  # with --write-metadata, it holds what the opening comment does
@@ -231,10 +229,7 @@ def _read(reader: Reader, source: Source) -> Movement:
 
 def _omissions(source: Source, movement: Movement) -> Iterator[str]:
     """What the file lacks of the simulation, by its timesteps and by the configuration in its opening comment."""
-    steps = np.concatenate([np.diff(way.times) for way in movement.trajectories])
-    step = float(np.median(steps)) if len(steps := steps[steps > _INSTANT]) else 0.0
-    if step > _COARSE:
-        yield f"timesteps are {step:g} s apart: hosts move in straight lines between them, and so cut corners"
+    yield from coarse(step := usual_step(movement))
     options = dict(_OPTION.findall(Head(source.path).text))
     for name, value in options.items():
         if "fcd" in name and not _COMPLETE.fullmatch(f"{name}={value}"):
