@@ -132,7 +132,7 @@ DERIVED = {
             Column("speed", "double", "m/s", "the client's speed at that time; null if unknown"),
             Column("let_in", "double", "s", "time until the handoff finished; null if the client left first"),
             Column("waited", "bool", "", "a former broker did not hand over in time"),
-            Column("first", "double", "s", "time until the first event; null if none arrived"),
+            Column("first", "double", "s", "time until the first event of another host; null if none arrived"),
             Column("fetched", "int64", "", "events from former brokers"),
             Column("duplicates", "int64", "", "events that arrived more than once"),
         ),

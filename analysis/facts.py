@@ -89,7 +89,7 @@ class Cost(NamedTuple):
     lost_links: int
     event_messages: int  # over tree links
     misrouted: int  # of these
-    duplicates: int
+    duplicates: float  # nan for a flood, whose nodes do not record them
     airtime: float  # s; nan where no medium tells
     seconds: float  # over which all this was counted
 

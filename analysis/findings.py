@@ -463,7 +463,7 @@ def _facts(whole: Findings) -> list[object]:
             whole.links.broken,
             whole.misrouted["sent"],
             whole.misrouted["misrouted"],
-            whole.deliveries["duplicates"],
+            math.nan if run.treeless else whole.deliveries["duplicates"],
             whole.traffic["airtime"],
             run.ended,
         ),

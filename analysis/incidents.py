@@ -152,8 +152,9 @@ def _limited(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 def _thinned(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return (
         f"{_names(table['node'], hosts)} removed {table['records'].sum():,} cheap records from before "
-        f"{table['t'].max():.0f} s to stay within `disk`: deliveries are kept, but the overhead is too low, and "
-        "the reasons for losses are unreliable; repairs, moves, exchanges and warnings of that time are missing"
+        f"{table['t'].max():.0f} s to stay within `disk`: deliveries are kept, but the traffic is too low, and "
+        "misrouted events, the normalized cost and the reasons for losses are unreliable; repairs, moves, exchanges "
+        "and warnings of that time are missing"
     )
 
 

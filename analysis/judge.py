@@ -209,7 +209,8 @@ class Judge:
         """What came to clients that roam, by their attachments."""
         for kind in ("delivered", "duplicate"):
             for t, node, *_ in event.of(kind):
-                for stay in attached.of(node):
+                # its own events come to it at once, with or without a broker
+                for stay in attached.of(node) if node != event.namesake else ():
                     if stay.up <= t <= stay.down:
                         first, again = self._came.get(stay.row, (np.inf, 0))
                         self._came[stay.row] = (min(first, t), again) if kind == "delivered" else (first, again + 1)

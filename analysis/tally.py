@@ -297,7 +297,7 @@ class Tally:
         )
         span = self.ended - max(since, 0.0)
         airtime = sum(fields["airtime"] for t, _, fields in self._of["radio_traffic"] if t > since)
-        duplicates = sum(t > since for t, _, _ in self._of["duplicate"])
+        duplicates = np.nan if self.treeless else sum(t > since for t, _, _ in self._of["duplicate"])
         return (
             Sent(remote, messages, octets, overhead.uptime(spans.lives, max(since, 0.0), self.ended)),
             Cost(cost, losses, over, wasted, duplicates, airtime, span),

@@ -66,9 +66,9 @@ NOTES = [
     "1,200 records could not be written at host h3, and are missing; the disk was full, or deliveries, past changes "
     "of the tree or samples for the clocks gave way to publications within `disk`",
     "host h2 left out records that came too fast, as in an attack: refused (60,000)",
-    "host h2 removed 900 cheap records from before 16 s to stay within `disk`: deliveries are kept, but the overhead "
-    "is too low, and the reasons for losses are unreliable; repairs, moves, exchanges and warnings of that time are "
-    "missing",
+    "host h2 removed 900 cheap records from before 16 s to stay within `disk`: deliveries are kept, but the traffic "
+    "is too low, and misrouted events, the normalized cost and the reasons for losses are unreliable; repairs, moves, "
+    "exchanges and warnings of that time are missing",
     "the disk took up to 1.7 s to sync at host h1: a power cut may have lost as much",
 ]
 

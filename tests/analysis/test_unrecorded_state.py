@@ -1,6 +1,8 @@
-"""Numbers that depend on what no record names: a broker's buffer, and a client's wishes while its host is down."""
+"""Numbers that depend on what no record names: a broker's buffer, wishes while a host is down, a flood's copies."""
 
 from __future__ import annotations
+
+import math
 
 import pandas as pd
 import pytest
@@ -54,6 +56,25 @@ def test_a_handoff_counts_for_its_move_after_the_client_has_left(tmp_path):
     log.add(1, 21.0, "handoff", events=5, duplicates=2, **rest)
     moves = findings(Local(), runs.read(log.write(tmp_path / "run"))).moves
     assert (moves["fetched"].tolist(), moves["duplicates"].tolist()) == ([0, 3, 0, 5], [0, 1, 0, 2])
+
+
+def test_the_first_event_after_a_move_is_another_hosts(tmp_path):
+    log = Log(4, 60.0)
+    log.scenario["workload"] = {"roam": [DEVICE]}
+    log.up(*range(4))
+    log.subscribe(DEVICE, 2.0, "app", [], "00")
+    moved(log, 5.0, 0, 1, [], None)
+    for source, t, hops in ((DEVICE, 5.5, 0), (0, 7.0, 1)):
+        log.publish(source, t, f"{source}.1.1", {"n": 1})
+        log.deliver(DEVICE, t, f"{source}.1.1", hops, t)
+    assert findings(Local(), runs.read(log.write(tmp_path / "run"))).moves["first"].tolist() == [2.0]
+
+
+def test_the_duplicates_of_a_flood_are_unknown(tmp_path):
+    log = Log(2, 60.0)
+    log.scenario["node"] |= {"tree": "none", "strategy": "flood"}
+    log.up(0, 1)
+    assert math.isnan(findings(Local(), runs.read(log.write(tmp_path / "run"))).numbers["duplicates"])
 
 
 def test_a_denial_is_a_control_message():
