@@ -137,3 +137,10 @@ def test_the_area_of_both_forms_of_setdests_header_is_compared(tmp_path, sign):
     head = f"#\n# nodes: 2, pause: 0.00, max speed: 10.00  max x{sign} 60.00, max y: 200.00\n#\n"
     walks = {node: _walk(node) for node in range(2)}
     assert "hosts reach x = 157 m, but the header says max x: 60" in _notes(tmp_path, head + _steps(walks), "x.tcl")
+
+
+def test_a_stray_quote_passes_only_after_a_closing_one(tmp_path):
+    placed = "$node_(0) set X_ 1\n$node_(0) set Y_ 31"
+    _notes(tmp_path, f'{placed}\n$ns_ at 0 "$node_(0) set Z_ 0" "\n', "x.tcl")
+    with pytest.raises(mobility.TraceError, match="2: found unclosed quotes"):
+        _notes(tmp_path, f'{placed}"\n', "x.tcl")

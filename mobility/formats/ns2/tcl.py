@@ -230,7 +230,8 @@ def _split(path: Path, number: int, text: str) -> Iterator[str]:
         command = re.sub(r"\s#.*", "", match[0]) if '"' not in match[0] else match[0]
         rest = rest[match.end() :]
         if rest and not rest.startswith(";"):
-            if set(rest) <= set('" ;') and match[0].lstrip().startswith("$"):  # one quote too many at the end
+            # a closing quote may be doubled; after a bare word, it is what remains of a torn line
+            if set(rest) <= set('" ;') and re.fullmatch(r'\$.*"', match[0].strip()):
                 rest = ""
             else:
                 raise NotUnderstood(path, number, f"found unclosed quotes or braces; {PLAIN}")
