@@ -9,12 +9,13 @@ from __future__ import annotations
 import argparse
 import errno
 import importlib
+import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Protocol, cast
 
-from cli import interrupts
+from cli import interrupts, variables
 from cli.arguments import Parser
 from cli.errors import FAILED, INTERRUPTED, USAGE_ERROR, UserError
 from cli.output import OutputError, checked, complain
@@ -158,6 +159,8 @@ def _dispatch(arguments: list[str]) -> int:
     command.add_arguments(parser)
     args, others = parser.parse_known_args(arguments[1:], command.Arguments())
     args.others = others
+    for note in variables.unread(os.environ, vars(args)):
+        complain(f"roamcast: {note}")
     with talking(args):
         return command.run(args)
 

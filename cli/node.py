@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -104,7 +105,7 @@ def run(args: Arguments) -> int:
     from node import daemon
     from node.shell import DaemonError, say
 
-    for key, told in chosen.config.doubts():
+    for key, told in chosen.config.doubts(file.given if file else ()):
         say(f"node.{key}: {told}")
     try:
         daemon.run(chosen)
@@ -116,6 +117,7 @@ def run(args: Arguments) -> int:
 def _settings(args: Arguments, file: File | None) -> Settings:
     """The file's settings, and over them the flags'."""
     from cli.errors import UserError
+    from cli.hosts import VARIABLE
     from node.config import NodeConfig
     from node.schema.bounds import LIFE
     from node.settings import PATHS, Settings, clash, fault
@@ -174,6 +176,8 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     if file is not None and "records" not in keys and "journal" not in keys:
         if file.config.traffic_interval != NodeConfig().traffic_interval:
             say("node.traffic_interval: has no effect without records or journal")
+    if "control" not in keys and os.environ.get(VARIABLE):
+        say(f"{VARIABLE}: only tells pub and sub where a node is; give --control, or no program can reach this one")
     keys["key_file"] = keys.pop("keys", None)
     chosen = Settings(**keys) if file is None else Settings(**keys, config=file.config)
     return replace(chosen, keys=_keys(chosen, args.config), signing=_signing(chosen, where))

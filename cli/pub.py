@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import argparse
+import os
 import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, TextIO
 
 from cli.hosts import AtNode, add_node, control_of, unreachable
 from cli.progress import say
+from cli.variables import unexpanded
 
 if TYPE_CHECKING:
     from node.client import Client
@@ -81,7 +83,7 @@ def run(args: Arguments) -> int:
     common = parse_attributes(args.attributes)
     if not common and not args.lines:
         raise UserError("found no attribute; give one, such as kind=temp, or -l to read lines")
-    for note in doubts(common):
+    for note in (*doubts(common), *_unfilled(common)):
         say(note)
     try:
         with Client(control_of(args)) as client:
@@ -221,6 +223,16 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
             yield f"{word} is text; write a number as in {name}:=0.5, and a truth value as in {name}:=true"
         if _SEVERAL.search(value):
             yield f"{word} is one attribute; give each attribute as a word of its own"
+
+
+def _unfilled(attributes: Attributes) -> Iterator[str]:
+    """Texts of the command line in whose place a shell was to put a value, or we a file, as curl would."""
+    for name, value in attributes.items():
+        if not isinstance(value, str):
+            continue
+        yield from (f"{name}: {note}" for note in unexpanded(value))
+        if value.startswith("@") and (value == "@-" or os.path.isfile(value[1:])):
+            yield f'{name}={_shown(value)} is this text, and no file is read; write {name}="$(cat {_shown(value[1:])})"'
 
 
 def _is_typed(text: str) -> bool:

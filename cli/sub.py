@@ -12,6 +12,7 @@ from cli.arguments import number, whole
 from cli.hosts import AtNode, add_node, control_of, unreachable
 from cli.output import is_read
 from cli.progress import say
+from cli.variables import unexpanded
 
 if TYPE_CHECKING:
     from node.client import Client, Received
@@ -145,6 +146,8 @@ def doubts(text: str) -> Iterator[str]:
                 yield f'"{word}" is text, and is compared only with texts; write {word} for the number or the value'
             elif _DRIVE.match(word):
                 yield "\\t, \\n and \\r in a text are escapes; write each backslash of a path twice"
+            elif notes := list(unexpanded(word)):
+                yield from notes
             elif wildcard := _WILDCARD.search(word):
                 yield f"{wildcard[0].strip('/')} in a text is no wildcard; use prefix, suffix or contains without it"
 

@@ -6,7 +6,7 @@ scenarios as well.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import asdict, dataclass
 from importlib import import_module
 from typing import Any
@@ -36,11 +36,18 @@ class NodeConfig(Keys):
         yield from config.mismatches(values)
         yield from stabilization.too_short(values)
 
-    def doubts(self) -> Iterator[tuple[str, str]]:
-        """(key, consequence) for each value that is valid but probably unintended."""
+    def doubts(self, given: Collection[str] = ()) -> Iterator[tuple[str, str]]:
+        """(key, consequence) for each value that is valid but probably unintended. `given`: the keys of a file, whose
+        author expects an effect even of a default."""
+        yield from (found := list(self._doubts(() if config.spells_out(given) else given)))
+        told = dict(found)
+        yield from (doubt for doubt in doubts.like_ms(asdict(self)) if doubt[0] not in told)
+
+    def _doubts(self, given: Collection[str]) -> Iterator[tuple[str, str]]:
         values, defaults = asdict(self), config.defaults()
+        chosen = {key for key in values if key in given or values[key] != defaults[key]}
         for names, without in config.idle(values):
-            yield from ((key, f"has no effect without {without}") for key in names if values[key] != defaults[key])
+            yield from ((key, f"has no effect without {without}") for key in names if key in chosen)
         if (self.tree == "none" or not self.multicast) and self.optimize == "none":  # a scenario's radio uses them
             rates = (key for key in ("base_rate", "data_rate") if values[key] != defaults[key])
             yield from ((key, "has no effect without multicast in a tree, or node.optimize") for key in rates)

@@ -92,6 +92,7 @@ class File:
     keys: Mapping[str, object]
     network: wireless.Network | None  # of [radio]
     config: NodeConfig
+    given: tuple[str, ...] = ()  # the keys in [node]
     scenario: bool = False  # a run's; of it only [node] counts, and the rates of its radio
 
 
@@ -122,7 +123,7 @@ def read(path: Path) -> File:
         raise SettingsError(f"{path}: address: found together with interface; give only one of the two")
     keys = {("node" if key == "id" else key): Path(value) if key in PATHS else value for key, value in keys.items()}
     network = _network(path, _table(path, document, "radio")) if "radio" in document else None
-    return File(keys, network, config)
+    return File(keys, network, config, tuple(_table(path, document, "node")))
 
 
 def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) -> File:
@@ -144,7 +145,7 @@ def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) ->
             f'{path}: node.root: found {config.root} with hosts.numbers = "names", but a node takes it for an id; '
             "give the scenario.toml of a run directory, which has the id"
         )
-    return File({}, None, _with_rates(path, document, config), scenario=True)
+    return File({}, None, _with_rates(path, document, config), tuple(_table(path, document, "node")), scenario=True)
 
 
 def _with_rates(path: Path, document: Mapping[str, Any], config: NodeConfig) -> NodeConfig:

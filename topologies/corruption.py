@@ -82,6 +82,12 @@ def notes(scenario: Scenario) -> Iterator[str]:
     faults, node = damaging(scenario.faults), scenario.node.model_dump()
     if not faults:
         return
+    for number, fault in faults.items():
+        if (end := _end(fault)) > scenario.run.duration:
+            yield (
+                f"faults[{number}].duration: messages are corrupted until {end:g} s, but the run ends at "
+                f"{scenario.run.duration:g} s, so nothing heals; expected s from `at` on"
+            )
     if why := unjudged(node):
         yield f"faults: the time to heal will not be measured, because {why}"
     elif bound := stabilization.bound(node, len(brokers(scenario))):

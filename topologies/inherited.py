@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from mobility.models import MODELS
+from node.schema.config import spells_out
 from topologies import file, fill
 from topologies.motion import Trace, kind_of
-from topologies.node import spells_out
 from topologies.radio import AnyRadio, LogDistanceRadio
 from topologies.run import Run
 from topologies.spelling import PAIRS

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from typing import TYPE_CHECKING, Any, Literal
 
 from pydantic import Field, create_model
@@ -36,8 +35,3 @@ else:
         __doc__="The table [node].",
         **{key.name: _field(key) for key in config.keys().values()},
     )
-
-
-def spells_out(keys: Collection[str]) -> bool:
-    """Whether a table [node] with these keys lists the defaults too, as a run directory's does."""
-    return 2 * len(keys) > len(Node.model_fields)

@@ -26,7 +26,7 @@ from topologies.mininet import Mininet
 from topologies.motion import Mobility, Outside, Static, Trace, reader_options
 from topologies.naming import Naming
 from topologies.netns import Fidelity, Netns
-from topologies.node import Node, spells_out
+from topologies.node import Node
 from topologies.obstacles import Obstacles
 from topologies.problems import ScenarioError, from_validation, line
 from topologies.radio import LogDistanceRadio, Radio, RadioLink, UnitDiskRadio
@@ -100,7 +100,7 @@ class Scenario(Section):
     @property
     def spelled_out(self) -> bool:
         """Whether its file lists the defaults too, as a run directory's does. Then nobody need have chosen a value."""
-        return spells_out(self.node.model_fields_set)
+        return config.spells_out(self.node.model_fields_set)
 
     @property
     def obstacles(self) -> Obstacles | None:

@@ -32,6 +32,7 @@ from topologies.seeds import FORM, LARGEST, seeds
 
 MOST_SETTINGS = 1_000  # each is checked before the first run
 MOST_RUNS = 100_000
+LIKE_RANGE = 5  # from this last seed on, a pair that begins with 0 or 1 is more likely a range
 LONGEST_LABEL = 80  # characters
 RESERVED = {  # key -> why no setting has it
     **dict.fromkeys(("run.seed", "run.name"), "all settings run the same seeds, under the study's name"),
@@ -121,6 +122,9 @@ def load(path: str | Path) -> Study:
 
 def _seeds(path: Path, given: object) -> tuple[int, ...]:
     if isinstance(given, list) and given and all(type(seed) is int and 0 <= seed <= LARGEST for seed in given):
+        if len(given) == 2 and given[0] <= 1 and given[1] >= LIKE_RANGE:  # a scenario writes its ranges so
+            cure = f'write "{given[0]}-{given[1]}" for the range, or "{given[0]},{given[1]}" for these two'
+            raise ScenarioError([line(path, "seeds", f"{given}, which looks like a range", cure)])
         given = ",".join(map(str, given))
     if not isinstance(given, str):
         raise ScenarioError(

@@ -19,6 +19,7 @@ from typing import Protocol
 
 from emulation.guest import GuestError, packages, qemu, uml
 from emulation.guest.packages import Package, Step
+from node.shell import users_folder
 
 CHOICE = "ROAMCAST_GUEST"  # environment variable: the kind to use if both are built
 ELSEWHERE = "set XDG_CACHE_HOME to another folder"
@@ -48,7 +49,7 @@ KINDS: dict[str, Kind] = {"uml": uml, "qemu": qemu}  # the better one first
 
 def root() -> Path:
     """The folder that holds all guests."""
-    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute() / "roamcast" / "guest"
+    return users_folder("XDG_CACHE_HOME", ".cache") / "roamcast" / "guest"
 
 
 def folder(kind: Kind) -> Path:

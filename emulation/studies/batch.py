@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from os.path import exists, samefile
@@ -41,6 +41,9 @@ def batch(
     todo = [{"key": key, "parameters": values} for key, values in _read(lines, folder).items()]
     failed, noted, told = 0, dict[str, set[str]](), set[str]()
 
+    for note in _repeated(todo):
+        say(note)
+
     def keep(given: dict[str, Any], result: dict[str, Any]) -> None:
         nonlocal failed
         failed += "failed" in result
@@ -61,6 +64,19 @@ def batch(
             more = f" and {len(keys) - NAMED:,} more" if len(keys) > NAMED else ""
             say(f"{note} (in {len(keys):,} runs: {', '.join(sorted(keys)[:NAMED])}{more})")
     return failed
+
+
+def _repeated(todo: Iterable[dict[str, Any]]) -> Iterator[str]:
+    """Runs that look like repetitions, but a simulation with the same seed gives the same numbers."""
+    first: dict[str, str] = {}
+    pairs = [
+        (one["key"], before)
+        for one in todo
+        if (before := first.setdefault(json.dumps(one["parameters"], sort_keys=True), one["key"])) != one["key"]
+    ]
+    for key, before in pairs[:1]:
+        more = f" (and {len(pairs) - 1:,} more such runs)" if len(pairs) > 1 else ""
+        yield f"{key}: has the same parameters as {before}, so it gives the same numbers{more}; give each its own seed"
 
 
 def _done(simulator: str, given: dict[str, Any]) -> dict[str, Any]:

@@ -8,7 +8,7 @@ what was found, what would do); texts write keys as people do, in the table [nod
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
@@ -148,6 +148,11 @@ def supplies() -> dict[str, Supply]:
 @cache
 def defaults() -> dict[str, Any]:
     return {name: key.default for name, key in keys().items()}
+
+
+def spells_out(given: Collection[str]) -> bool:
+    """Whether a table [node] with these keys lists the defaults too, as a run directory's does."""
+    return 2 * len(given) > len(keys())
 
 
 def keys_from(tables: Mapping[str, Any]) -> dict[str, Key]:

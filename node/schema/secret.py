@@ -7,7 +7,9 @@ import re
 STAND_IN = "emulated"  # a public passphrase: experiments cost and behave the same with it, and real nodes refuse it
 SHORTEST = 16  # characters, below which there is a warning
 # a path, a shell's variable or its command; random base64 has no dot and is rarely all lower case
-_REFERENCE = re.compile(r"(~|\.\.?)?(/[a-z0-9_.-]+)+|[\w./-]+\.(key|txt|toml)|\$([A-Z_]+|\{\w+\}|\(.+\))")
+_REFERENCE = re.compile(
+    r"(~|\.\.?)?(/[a-z0-9_.-]+)+|[\w./-]+\.(key|txt|toml)|\$([A-Z_][A-Z0-9_]*|[a-z_]+|\{\w+\}|\(.+\))"
+)
 
 
 def is_private(secret: object) -> bool:

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import sys
+from functools import cache
+from pathlib import Path
 
 
 class DaemonError(Exception):
@@ -14,3 +17,17 @@ def say(text: str) -> None:
     """Print a line for the node's operator. If it cannot be written, as on a full disk, the node continues."""
     with contextlib.suppress(OSError):
         print(f"roamcast: {text}", file=sys.stderr, flush=True)
+
+
+def users_folder(variable: str, default: str) -> Path:
+    """A folder of the XDG Base Directory Specification; `default` is below the home. It must not depend on the current
+    folder, so the specification calls a relative path invalid."""
+    given = os.environ.get(variable, "")
+    if os.path.isabs(given):
+        return Path(given)
+    if given:
+        _say_once(f"{variable}: found {given!r}, which is not an absolute path, so ~/{default} is used")
+    return Path.home() / default
+
+
+_say_once = cache(say)

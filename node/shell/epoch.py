@@ -14,7 +14,7 @@ from pathlib import Path
 
 from node.ids import Epoch, NodeId
 from node.schema.once import once
-from node.shell import DaemonError, say
+from node.shell import DaemonError, say, users_folder
 
 BORN = 1_672_531_200  # unix time: 2023; no clock that is right says less
 
@@ -24,7 +24,7 @@ def default_state(node: NodeId) -> Path:
     if os.geteuid() == 0:
         folder = Path("/var/lib/roamcast")
     else:
-        folder = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state", "roamcast")
+        folder = users_folder("XDG_STATE_HOME", ".local/state") / "roamcast"
     return folder / f"node-{node}.json"
 
 

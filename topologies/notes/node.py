@@ -14,7 +14,6 @@ from topologies.scenario import Scenario
 
 MOST_COARSE = 0.1  # share of the measured time that one record of traffic may span
 MOST_UNCOUNTED = 0.03  # share of all hosts' time whose traffic crashes may take with them
-LIKE_MS = 100.0  # s, and times its default, from which on a timer is more likely in ms
 _NEVER = {  # what does not come to pass where a timer of [node] is as long as the run
     "leader_interval": "leaders are hardly announced, and trees that meet hardly merge",
     "request_wait": "a host that seeks a tree waits for replies until the end and joins none",
@@ -52,11 +51,10 @@ def _node(scenario: Scenario) -> Iterator[str]:
         value = getattr(node, key)
         if value >= duration and f"node.{key}" not in idle_keys and value != type(node).model_fields[key].default:
             yield f"node.{key}: {value:g} s in a run of {duration:g} s: {then}"
-    for key in ("hello_interval", *_NEVER):  # in a long run, they stay below the limits above
-        value, default = getattr(node, key), type(node).model_fields[key].default
-        is_told = first >= duration / 2 if key == "hello_interval" else value >= duration or key == "traffic_interval"
-        if value >= LIKE_MS * max(default, 1.0) and not is_told and f"node.{key}" not in idle_keys:
-            yield f"node.{key}: {value:g} s, but the default is {default:g} s; expected s, not ms"
+    for key, told in doubts.like_ms(node.model_dump()):  # in a long run, they stay below the limits above
+        is_told = first >= duration / 2 if key == "hello_interval" else key in _NEVER and getattr(node, key) >= duration
+        if not is_told and f"node.{key}" not in idle_keys:
+            yield f"node.{key}: {told}"
     warm_up = scenario.run.warm_up
     if warm_up and not scenario.run.is_short and node.traffic_interval > (duration - warm_up) * MOST_COARSE:
         yield (

@@ -69,6 +69,8 @@ def _run(scenario: Scenario) -> Iterator[str]:
                     f"run.fidelity.{key}: {given:g} s, as long as run.deadline = {run.deadline:g}: a run would be "
                     "valid although all its events were late because of the machine; expected s"
                 )
+    if run.world != "sim" and (lost := run.fidelity.records_lost) % 1:
+        yield f"run.fidelity.records_lost: {lost:g} allows {int(lost)} records; expected a count, not a share"
     if run.journal and scenario.workload.roam:
         yield (
             f"run.journal: none is kept for roaming clients ({named(scenario, scenario.workload.roam)}); only "
@@ -90,7 +92,7 @@ def _hosts(scenario: Scenario) -> Iterator[str]:
             "files of the run directory use ids"
         )
     for key, own in hosts.each.items():
-        if own == type(own)():
+        if own.interface is None and own.command in (None, hosts.command) and own.node in (None, hosts.node):
             yield f"hosts.{key}: has no effect on {scenario.naming.who(int(key))}; leave it out"
         if own.interface is not None:
             yield f"hosts.{key}.interface: a run receives and sends frames on {own.interface} of this machine"
