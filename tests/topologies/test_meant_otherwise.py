@@ -155,3 +155,18 @@ def test_a_variable_in_single_quotes_is_noted(text, noted):
 
 def test_pub_says_that_it_reads_no_file(park):
     assert len(list(pub._unfilled({"kind": "", "data": f"@{park}", "to": "@ann", "value": 0}))) == 1
+
+
+@pytest.mark.parametrize(
+    ("command", "told"),
+    [
+        (["sh", "run.sh", "$ROAMCAST_HOST"], "no shell reads it"),
+        (["bash", "run.sh", ">", "log"], "no shell reads it"),
+        (["sh", "-c", "ping", "10.0.0.1"], 'runs only "ping"'),
+        (["sh", "-c", 'exec "$0" > log', "babeld"], None),
+        (["timeout", "5", "bash", "-ec", "echo $ROAMCAST_HOST"], None),
+    ],
+)
+def test_a_shell_reads_only_the_word_after_its_c(park, command, told):
+    notes = topologies.notes(topologies.load(park, {"run.world": "netns", "hosts.command": command}))
+    assert [told in note for note in notes] == ([True] if told else [])

@@ -97,16 +97,7 @@ def _hosts(scenario: Scenario) -> Iterator[str]:
         if own.interface is not None:
             yield f"hosts.{key}.interface: a run receives and sends frames on {own.interface} of this machine"
     for command in hosts.commands(count):
-        if len(command) == 1 and re.search(r"\s", command[0]):
-            yield (
-                f"hosts.command: {show(command[0])} is the name of a single program, spaces included; write "
-                '["program", "argument"]'
-            )
-        elif any(re.search(r"[$|<>&*~`]", part) for part in command) and Path(command[0]).name not in SHELLS:
-            yield (
-                f"hosts.command: {show(list(command))}: no shell reads it, so $, ~, *, "
-                '| and so on are not expanded; use ["sh", "-c", ".."] to run one'
-            )
+        yield from (f"hosts.command: {note}" for note in _command(command))
     without = [host for host in range(count) if not hosts.runs_node(host)]
     idle_ = [host for host in without if hosts.command_of(host) is None and hosts.interface_of(host) is None]
     if idle_:
@@ -119,6 +110,21 @@ def _hosts(scenario: Scenario) -> Iterator[str]:
             f"workload: has no effect at {named(scenario, without)} without our node; only your own programs "
             "subscribe and publish there"
         )
+
+
+def _command(command: tuple[str, ...]) -> Iterator[str]:
+    """Words that seem to be written for a shell. A shell reads only the one word after its -c."""
+    shell = next((k for k, word in enumerate(command) if Path(word).name in SHELLS), len(command))
+    script = next((k + 1 for k in range(shell + 1, len(command) - 1) if re.fullmatch("-[a-z]*c[a-z]*", command[k])), 0)
+    if len(command) == 1 and re.search(r"\s", command[0]):
+        yield f'{show(command[0])} is the name of a single program, spaces included; write ["program", "argument"]'
+    elif any(re.search(r"[$|<>&*~`]", word) for word in (command[:script] if script else command)):
+        yield (
+            f"{show(list(command))}: no shell reads it, so $, ~, *, | and so on are not expanded; use "
+            '["sh", "-c", ".."] to run one'
+        )
+    elif script and command[script + 1 :] and not re.search(r"\$\{?[0-9@*]", command[script]):
+        yield f"the shell runs only {show(command[script])}, without the words after it; put them all into one text"
 
 
 def _plans(scenario: Scenario) -> bool:
