@@ -380,7 +380,7 @@ def _known(told: Mapping[str, pa.Table], asked: Asked) -> set[int]:
 def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa.Table:
     """Pairs a < b of whom it is known that neither heard the other, though one receiver or more heard both."""
     links = set(zip(hearing["receiver"].to_pylist(), hearing["sender"].to_pylist(), strict=True))
-    known = _known(told, asked)
+    known, beaconing = _known(told, asked), set(told["telling"]["node"].to_pylist())
     heard: dict[str, list[int]] = defaultdict(list)
     for receiver, sender in links:
         if sender in known:
@@ -388,7 +388,8 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
     shared: dict[tuple[int, int], list[str]] = defaultdict(list)
     for receiver, senders in heard.items():
         for a, b in combinations(sorted(senders), 2):
-            if (str(a), b) not in links and (str(b), a) not in links:
+            # roaming clients send only to their brokers, so two of them hear nothing of each other at any distance
+            if {a, b} & beaconing and (str(a), b) not in links and (str(b), a) not in links:
                 shared[a, b].append(receiver)
     pairs = sorted(shared)
     return pa.table(

@@ -11,6 +11,7 @@ import topologies
 from analysis import roaming
 from analysis import run as runs
 from analysis.findings import findings
+from analysis.frames import show
 from analysis.intervals import put_together
 from analysis.local import Local
 from analysis.tally import Tally
@@ -75,6 +76,17 @@ def test_the_duplicates_of_a_flood_are_unknown(tmp_path):
     log.scenario["node"] |= {"tree": "none", "strategy": "flood"}
     log.up(0, 1)
     assert math.isnan(findings(Local(), runs.read(log.write(tmp_path / "run"))).numbers["duplicates"])
+
+
+def test_clients_side_by_side_are_no_hidden_terminals(tmp_path):
+    scenario = {
+        "run": {"duration": 5, "grace": 1, "deadline": 1},
+        "mobility": {"model": "static", "positions": [[0, 0], [100, 0], [200, 0], [210, 0]]},
+        "workload": {"roam": [2, 3]},
+    }
+    run = runs.read(runner.run(topologies.build(scenario), tmp_path / "run"))
+    hidden = show.of_run(Local(), run, (6e6, 24e6), None)[0]["hidden"].to_pylist()
+    assert [(row["a"], row["b"]) for row in hidden] == [(0, 2), (0, 3)]
 
 
 def test_a_denial_is_a_control_message():
