@@ -111,7 +111,8 @@ def read(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Feature]:
             parts.update(way for way in item.members if ways[way].tags == tags)
         # older data tags the outer ways too
         own = {way: ways[way] for way in item.members if _alike(ways[way], item) and outer.issuperset(lines[way])}
-        _refuse_own_losses(path, number, item, own)
+        bare = {way: ways[way] for way in item.members if not _meaning(ways[way])}  # also those of holes
+        _refuse_own_losses(path, number, item, own | bare)
         parts.update(own)
         if any(way not in parts and ways[way].tags.items() <= item.tags.items() for way in item.members):
             unread.add("a hole whose way repeats the tags of its relation, and so fills it", name)
@@ -159,8 +160,13 @@ def _tags_of_outline(relation: _Item, outline: list[_Item]) -> dict[str, str]:
 
 
 def _alike(way: _Item, relation: _Item) -> bool:
-    """Whether both are buildings, or the way has no tags but those of the relation."""
-    return (has(way.tags, "building") and has(relation.tags, "building")) or way.tags.items() <= relation.tags.items()
+    """Whether both are buildings, or nothing but the tags of the relation says what the way is."""
+    return (has(way.tags, "building") and has(relation.tags, "building")) or _meaning(way) <= relation.tags.items()
+
+
+def _meaning(way: _Item) -> set[tuple[str, str]]:
+    """The tags that say what it is."""
+    return {(key, value) for key, value in way.tags.items() if key not in _BARE and key not in LOSSES}
 
 
 def _refuse_own_losses(path: Path, number: int, relation: _Item, outline: dict[int, _Item]) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
+from mobility import TraceError
 from mobility.footprints import overlaps, site
 from mobility.geo import Origin
 from tests.mobility.test_footprints import HOUSE, HUT, collection, feature, osm, read, relation, square, way, yard
@@ -225,3 +226,15 @@ def test_pieces_without_an_id_are_noted_at_the_edge_of_a_tile(tmp_path, axis, of
 def test_a_building_counts_although_it_is_the_outline_of_an_area_that_is_none(tmp_path):
     area = relation(1, 1).replace(HOUSE, xml("building=no", "amenity=school"))
     assert len(read(tmp_path, osm(way(1, RING, HOUSE) + area)).footprints) == 1
+
+
+@pytest.mark.parametrize("tags", [["wall_loss=0"], ["depth_loss=0"], ["name=Mill", "wall_loss=3"]])
+@pytest.mark.parametrize("around", [[], [3]], ids=["outer", "inner"])
+def test_a_loss_on_a_bare_part_of_an_outline_is_refused(tmp_path, tags, around):
+    def halves(*more):
+        ways = way(1, RING[:3], xml(*tags, *more)), way(2, RING[2:]), way(3, [30, 31, 32, 33, 30])
+        return osm(*ways, relation(1, 1, 2, *around))
+
+    with pytest.raises(TraceError, match="on the outline of relation 1"):
+        read(tmp_path, halves())
+    assert len(read(tmp_path, halves("barrier=wall")).footprints) == 2
