@@ -193,6 +193,8 @@ def doubts(attributes: Mapping[str, object]) -> Iterator[str]:
     for name, value in attributes.items():
         if name != name.strip():
             yield f"the name {json.dumps(name)} has leading or trailing spaces; write {name.strip()}=... in one word"
+        elif not name.isprintable():
+            yield f"the name {_shown(json.dumps(name))} has invisible characters; remove them, such as color codes"
         elif isinstance(value, str) and value != value.strip() and not _is_typed(value):
             yield f"{name} is the text {_shown(json.dumps(value))}; remove unintended spaces or line breaks around it"
         elif isinstance(value, str) and "\0" in value:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 MOST_BYTES = 4  # that somebody may have meant for a number
 _TYPED = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?|true|false")
 _WILDCARD = re.compile(r"\*|^%|(?<![0-9 ])%$|(^|/)[+#](/|$)")  # of shells, SQL and MQTT
+_REGULAR = re.compile(r"^\^\w|[a-z]\$$|\[\w-\w\]|\\[dws][+{]|\(\w+\|\w[\w|]*\)")  # of regular expressions
 _DRIVE = re.compile(r"[A-Za-z]:[\t\n\r]")  # "C:\temp"
 HELP = "print matching events, received through a node"
 
@@ -150,6 +151,8 @@ def doubts(text: str) -> Iterator[str]:
                 yield from notes
             elif wildcard := _WILDCARD.search(word):
                 yield f"{wildcard[0].strip('/')} in a text is no wildcard; use prefix, suffix or contains without it"
+            elif _REGULAR.search(word):
+                yield "a text is no regular expression; use prefix, suffix or contains, or `in` for alternatives"
 
 
 def _events(number: int) -> str:

@@ -170,3 +170,20 @@ def test_pub_says_that_it_reads_no_file(park):
 def test_a_shell_reads_only_the_word_after_its_c(park, command, told):
     notes = topologies.notes(topologies.load(park, {"run.world": "netns", "hosts.command": command}))
     assert [told in note for note in notes] == ([True] if told else [])
+
+
+@pytest.mark.parametrize(
+    ("text", "noted"),
+    [
+        *((text, True) for text in ("^temp", "temp$", "room[0-9]+", "(temp|door)", r"room\\d+")),
+        *((text, False) for text in ("5 US$", "m^2", "a|b", "[warn]", r"C:\\data")),
+    ],
+)
+def test_a_regular_expression_in_a_filter_is_noted(text, noted):
+    assert ["no regular expression" in note for note in sub.doubts(f'kind contains "{text}"')] == [True] * noted
+
+
+@pytest.mark.parametrize("name", ["\x1b[32mvalue", "\0value", "val\u200bue"])
+def test_an_invisible_character_in_a_name_is_noted(name):
+    [note] = pub.doubts({name: 3, "größe": 3})
+    assert "invisible" in note
