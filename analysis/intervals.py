@@ -145,7 +145,8 @@ def _paired(changes: pd.DataFrame, end: float) -> pd.DataFrame:
 def _contacts(directed: pd.DataFrame) -> pd.DataFrame:
     there = directed[directed["tail"] < directed["head"]].rename(columns={"tail": "i", "head": "j"})
     back = directed[directed["tail"] > directed["head"]].rename(columns={"tail": "j", "head": "i"})
-    return meet(overlapping(there, back, ["i", "j"]))
+    both = meet(overlapping(there, back, ["i", "j"]))
+    return both[both["up"] < both["down"]]  # one direction's end and the other's start in one instant are no contact
 
 
 def _tree_links(ends: pd.DataFrame, lives: pd.DataFrame) -> pd.DataFrame:

@@ -14,6 +14,7 @@ from analysis.findings import findings
 from analysis.frames import show
 from analysis.intervals import put_together
 from analysis.local import Local
+from analysis.outages import outages
 from analysis.tally import Tally
 from emulation import runner
 from emulation.worlds.sim.observe import observe
@@ -108,3 +109,12 @@ def test_a_subscription_that_a_life_does_not_renew_is_over(told, wanted):
     rows += [("want", 0, -1, "app", "00", 1.0, 60.0), *(("told", 0, -1, "app", "00", t, t) for t in told)]
     wants = put_together(pd.DataFrame(rows, columns=["family", "a", "b", "name", "hash", "up", "down"])).wants
     assert list(zip(wants["up"], wants["down"], strict=True)) == wanted
+
+
+def test_a_link_that_is_cut_and_restored_in_one_instant_is_one_outage():
+    rows = [("life", host, -1, "", "", 0.0, 60.0) for host in (0, 1)]
+    for a, b in ((0, 1), (1, 0)):
+        rows += [("radio", a, b, "", "", *span) for span in ((0.0, 20.0), (20.0, 60.0))]
+        rows.append(("tree", a, b, "0-1.00000001", "", 1.0, 60.0))
+    spans = put_together(pd.DataFrame(rows, columns=["family", "a", "b", "name", "hash", "up", "down"]))
+    assert outages(spans.tree_links, spans.contacts, spans.lives, 60.0)["outcome"].tolist() == ["returned"]
