@@ -7,7 +7,8 @@ What was seen is known by (source, epoch, sequence), as everywhere. A forger can
 that memory, and their copies would then go round. So the latest events are also remembered one by one.
 
 Only two-way neighbors are believed, and each has a rate. A host that has just come into range is none yet, so what it
-floods is held until it is one.
+floods is held until it is one. All devices share a lower rate, so that they leave room in this node's own at its
+neighbors.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ JITTER = 0.01  # s a node waits at most before it repeats an event
 MAX_EVENT = 1150  # bytes of one, which is one datagram: nothing puts broadcasts together again
 WAITING = 256  # events that wait to be repeated
 OF_NEIGHBOR = 512, 100  # new events from one neighbor that are repeated: at once, and per second
+OF_DEVICES = 256, 50  # likewise of all devices together; one datagram can bring dozens, and an id costs nothing
 HELD = 256  # events that wait for their sender to become a neighbor
 HOLD = 10  # beacon intervals for which they do
 TAKEN = 4096  # events that are remembered one by one
@@ -38,6 +40,7 @@ class Flooding(Strategy):
         self._two_way = around.neighbors.two_way
         self._interval = around.station.config.hello_interval
         self._quota = Quota(self._env, "flooded events from neighbor {}", *OF_NEIGHBOR)
+        self._of_devices = Quota(self._env, "flooded events of devices", *OF_DEVICES)
         self._held: Memory[tuple[NodeId, Key], tuple[wire.Event, float]] = Memory(HELD)  # and until when
         self._taken: Once[Version] = Once(TAKEN)
         self._waiting = 0
@@ -51,6 +54,13 @@ class Flooding(Strategy):
         return [], clients
 
     def publish(self, event: wire.Event) -> None:
+        if event.source == self._me or self._of_devices.allows(self._me):
+            self._send_first(event)
+        else:
+            self._station.dropped("not_repeated")
+        super().publish(event)
+
+    def _send_first(self, event: wire.Event) -> None:
         message = wire.Flood(event._replace(hops=event.hops + 1))
         size = wire.encoded_size(message)
         if size > MAX_EVENT:
@@ -58,7 +68,6 @@ class Flooding(Strategy):
             self._env.record("refused", what=what, limit=MAX_EVENT)
         else:
             self._station.broadcast(message)
-        super().publish(event)
 
     def _flood_received(self, sender: Peer, message: wire.Flood) -> None:
         event = message.event

@@ -93,7 +93,7 @@ DROPPED = {
     "many_requests": "a route request over the rate of its seeker, or of the neighbor that sent it",
     "digest": "gossip or a request that lists too many events",
     "flooded": "gossip, requests or answers over the node's limit per gossip interval",
-    "not_repeated": "a flooded event over the hop limit, its neighbor's rate or the limit on pending rebroadcasts",
+    "not_repeated": "a flooded event over the hop limit, a rate or the limit on pending rebroadcasts",
     "attach_identity": "an attach request with an id that belongs to another device or a broker",
     "attach_unproven": "an attach request that was altered or replayed, or answers no challenge",
     "attach_busy": "a knock or an attach request beyond the broker's rate for all devices together",

@@ -9,6 +9,7 @@ from node.ids import Peer
 from node.routing import flooding
 from node.trees import search
 from tests.node.attacked_chain import Field, hello
+from tests.node.intruder import Intruder
 
 KEYS = pytest.mark.parametrize("secret", ["", "emulated"], ids=["keyless", "member"])
 
@@ -82,3 +83,16 @@ def test_what_a_neighbor_floods_is_repeated_at_a_rate(secret):
     field.brokers[1].flush_records()
     repeated = sum(w["messages"] for r in field.of_kind("traffic", 1) for w in r["sent"] if w["type"] == "FLOOD")
     assert most <= repeated <= most + a_second + 1
+
+
+def test_devices_do_not_use_up_the_rate_of_their_broker_at_its_neighbors():
+    field = Field(strategy="flood", tree="none")
+    intruder = Intruder(field, 0)
+    for name in range(100, 104):
+        intruder.tell(link := intruder.attach(name, 7), wire.MoveIn(0))
+        events = [wire.Publish(wire.Event(name, 1, i, 0.0, 0, {}, b"")) for i in range(300)]
+        field.every(0.1, 1.0, lambda i, link=link, events=events: intruder.tell(link, *events[30 * i : 30 * i + 30]))
+    assert field.stream(1.0) == 1
+    most, a_second = flooding.OF_DEVICES
+    assert [(r["node"], r["limit"]) for r in field.of_kind("refused")] == [(0, a_second)]
+    assert 3 * most <= field.sent("FLOOD") - 3 * 10 <= 3 * (most + a_second)
