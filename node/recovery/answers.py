@@ -2,6 +2,7 @@
 
 costa-epidemic-reliability, section 4 ("the sending of the missing event": out of band). Whoever asks for much, often,
 or for the same thing again and again is served no faster than this: the relay carries the tree's repairs too.
+One short request can name a whole cache, and each answer crosses every hop of its route. So their bytes have a rate.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 from collections import deque
 
 from node import wire
+from node.bucket import Bucket
 from node.event import AnyEvent, Key, age_of, key_of, size_of
 from node.ids import NodeId
 from node.memory import Memory
@@ -17,6 +19,7 @@ from node.seams import Host, OffTree
 WAITING = 512  # answers that wait
 AT_ONCE, BYTES = 8, 16384  # that leave together, and their bytes ...
 PACE = 0.02  # s, ... this often
+GIVEN = 262144, 131072  # bytes of answers to all together: at once, and per second
 REMEMBERED = 4096  # answers given lately
 
 
@@ -29,6 +32,7 @@ class Answers:
         self._waiting: deque[tuple[tuple[NodeId, ...], AnyEvent, float]] = deque()
         self._given: Memory[tuple[NodeId, Key], float] = Memory(REMEMBERED)
         self._running = False
+        self._allowed = Bucket(*GIVEN, self._env.now())
 
     def put(self, route: tuple[NodeId, ...], event: AnyEvent, born: float) -> None:
         """Send an event that was published at `born` (s) along the route, this node's id first. What went there less
@@ -36,7 +40,7 @@ class Answers:
         now, key = self._env.now(), (route[-1], key_of(*event[:3]))
         if now - self._given.get(key, -self._interval) < self._interval:
             return
-        if len(self._waiting) >= WAITING:
+        if len(self._waiting) >= WAITING or not self._allowed.take(size_of(event), now):
             self._station.dropped("flooded")
             return
         self._given.remember(key, now)

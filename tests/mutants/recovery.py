@@ -252,7 +252,7 @@ MUTANTS = [
         "answers leave all at once",
     ),
     _in("answers", "no age", "age_of(born, self._env.now())", "0", "an answer does not tell how old its event is"),
-    _in("answers", "any number", "if len(self._waiting) >= WAITING:", "if False:", "any number of answers waits"),
+    _in("answers", "any number", "len(self._waiting) >= WAITING or ", "", "any number of answers waits"),
     _in(
         "adverts",
         "of closed links",

@@ -10,7 +10,7 @@ import pytest
 from node import wire
 from node.broker import RECOVERIES
 from node.ids import Peer
-from node.recovery.answers import REMEMBERED, WAITING
+from node.recovery.answers import GIVEN, REMEMBERED, WAITING
 from node.recovery.combined import Combined
 from node.recovery.counters import HEARD
 from node.recovery.digest import MOST
@@ -143,6 +143,17 @@ def test_a_flood_of_requests_is_answered_at_a_walk():
     core.run(1.0)
     assert len(core.relayed) <= 8 * 51, "8 in 20 ms"
     assert len(core.recovery._answers._given) <= REMEMBERED
+
+
+def test_short_requests_under_ever_new_names_get_large_events_only_at_a_rate():
+    core = Core(Push).wants(2, "a")
+    core.passes(event(0)._replace(payload=bytes(32000)), 1)
+    for k in range(200):
+        core.routed((100 + k, 2, ME), wire.GossipRequest(digest_of(1)))
+        core.run(0.01)
+    most, a_second = GIVEN
+    assert most + a_second < 32000 * len(core.relayed) <= most + 2 * a_second
+    assert set(core.drops) == {"flooded"}
 
 
 def test_who_asks_for_the_same_again_and_again_gets_it_once_an_interval():
