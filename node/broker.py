@@ -88,7 +88,7 @@ class Broker:
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self, self._is_attached)
         self.signatures = Signatures(self.station, signing) if config.signatures else None
-        self.relay = Relay(self.station, self.neighbors)
+        self.relay = Relay(self.station, self.neighbors, self.linked)
         self.courier = Courier(self.station, self.relay, self)
         self.links = self.channels(self.station, self.neighbors, self)
         self.tree: Tree = TREES[config.tree](

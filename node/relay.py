@@ -6,18 +6,22 @@ that loses frames, within tens of milliseconds: the reliable channels would be t
 these messages would wait there behind events and their round-trip estimate. No order is promised.
 
 Everything is bounded: messages in flight, tries, and what is remembered of each neighbor to tell repetitions.
+
+An honest route follows the tree but for one link. A made-up one can zigzag through all nodes in range, so that one
+datagram makes each of them send. So passing a message on has a rate if neither side is a tree neighbor.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from node import wire
 from node.bucket import Bucket
 from node.environment import Timer
 from node.ids import Epoch, NodeId, Peer
 from node.memory import Lately, Memory
+from node.quota import Quota
 from node.seams import HopMessages, Neighborhood, Radio
 
 Misplaced = Callable[[Peer, wire.Message], None]
@@ -30,6 +34,7 @@ DEAF = 10  # tries in a row without an acknowledgement, after which a neighbor s
 # Tries to all that seem deaf, at once and per second; further ones are as if lost. A neighbor can provoke messages at
 # will, and the radio would repeat each try while all else waits.
 TO_THE_DEAF = 4, 4
+OFF_THE_TREE = 64, 8  # messages that are passed on, at once and per second; the tree may have changed under them
 
 Failed = Callable[[], None]
 
@@ -54,7 +59,13 @@ class _Flight:
 class Relay:
     """One hop of multi-hop messages: repeated until acknowledged, handed on once."""
 
-    def __init__(self, station: Radio, neighbors: Neighborhood) -> None:
+    def __init__(
+        self, station: Radio, neighbors: Neighborhood, linked: Callable[[], Collection[NodeId]] | None = None
+    ) -> None:
+        """`linked()`: the tree neighbors."""
+        self._linked = linked
+        self._handling: tuple[NodeId, type[wire.Message]] | None = None  # from whom, and what
+        self._off_the_tree = Quota(station.env, "messages relayed past all tree neighbors", *OFF_THE_TREE)
         self._station = station
         self._env = station.env
         self._neighbors = neighbors
@@ -97,7 +108,7 @@ class Relay:
             if failed is not None:
                 self._env.call_later(0.0, failed)
             return
-        if not self._make_room(to):
+        if self._strays(to, message) or not self._make_room(to):
             self._station.dropped("not_relayed")
             return
         self._flights[self._number] = flight
@@ -108,6 +119,15 @@ class Relay:
         for flight in [f for f in self._flights.values() if f.to == to]:
             self._give_up(flight)
         self._unanswered.pop(to, None)
+
+    def _strays(self, to: NodeId, message: wire.Message) -> bool:
+        """Whether this passes on what is being handled, outside the tree and beyond the rate for that."""
+        if self._linked is None or self._handling is None:
+            return False
+        sender, kind = self._handling
+        if type(message) is not kind or to == sender or not {sender, to}.isdisjoint(self._linked()):
+            return False
+        return not self._off_the_tree.allows(self._station.me.node)
 
     def _make_room(self, to: NodeId) -> bool:
         """If all places are taken, the neighbor with the most gives up its latest. Otherwise one that never answers
@@ -172,7 +192,9 @@ class Relay:
             return
         self._station.acknowledge(sender.node, wire.RelayAck(message.number))
         if self._first(sender, message.number):
+            self._handling = sender.node, type(message.message)
             handler(sender, message.message)
+            self._handling = None
 
     def _first(self, sender: Peer, number: int) -> bool:
         """Whether this number of the sender's life has not come lately."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
+from node import relay, wire
 from node.ids import Peer
 from node.routing import flooding
 from node.trees import search
@@ -96,3 +96,25 @@ def test_devices_do_not_use_up_the_rate_of_their_broker_at_its_neighbors():
     most, a_second = flooding.OF_DEVICES
     assert [(r["node"], r["limit"]) for r in field.of_kind("refused")] == [(0, a_second)]
     assert 3 * most <= field.sent("FLOOD") - 3 * 10 <= 3 * (most + a_second)
+
+
+ALONG_A_ROUTE = {
+    "ROUTED": lambda route: wire.Routed(route, wire.Resync(0)),
+    "REPLACED": lambda route: wire.Replaced((route[-1], route[0], 1), (0, 1, 1), route),
+    "RREP": lambda route: wire.Rrep(1, route[::-1], 1, 0, route[:1], False),
+    "REFUSE": lambda route: wire.Refuse(1, route[::-1], (), "busy"),
+}
+
+
+@pytest.mark.parametrize("kind", ALONG_A_ROUTE)
+def test_a_route_that_leaves_the_tree_has_a_rate_and_spoils_none_along_it(kind):
+    field = Field()
+    intruder, asked = Intruder(field, 1), []
+    for name in (100, 99):
+        intruder.meet(name)
+    field.brokers[1].relay._try = lambda flight: asked.append(flight.to)
+    for to in [99] * 100 + [2]:
+        intruder.relay(100, ALONG_A_ROUTE[kind]((100, 1, to)))
+    most, a_second = relay.OFF_THE_TREE
+    assert asked == [99] * most + [2]
+    assert [r["limit"] for r in field.of_kind("refused")] == [a_second]
