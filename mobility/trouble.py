@@ -49,6 +49,8 @@ def resolve(movement: Movement, format: Format, source: Source) -> Movement:
         if format.holds.motion == "steps" and not options.max_speed:
             movement = movement.replace(notes=(*movement.notes, *_leaps(movement)))
         movement = _without_idle_years(_teleports(movement, options))
+        if options.time_zero == "file" and (options.absent == "down" or format.lists_present and not options.absent):
+            movement = _nobody_before(movement)
     return _time_zero(movement, options.time_zero)
 
 
@@ -74,11 +76,13 @@ def _unplaced(movement: Movement, source: Source) -> Movement:
         return movement
     ways = dict(zip(movement.names, movement.trajectories))
     ends = np.array([first := _first(movement), max(first, movement.duration)])
+    # at z = 0, a host would be far below those with GPS elevations
+    height = np.median(np.concatenate([way.points[:, 2:] for way in movement.trajectories]), axis=0)
     for name in unplaced:
         if choice == "drop":
             ways.pop(name, None)
         elif choice == "origin":
-            ways.setdefault(name, Trajectory(ends, np.zeros((2, movement.dimensions))))
+            ways.setdefault(name, Trajectory(ends, np.tile((0.0, 0.0, *height), (2, 1))))
     if not ways:
         raise TraceError(source.path, None, 'no host has a starting position; add some, or use unplaced = "origin"')
     names = in_order(list(ways))
@@ -105,10 +109,10 @@ def _absent(movement: Movement, choice: str | None, ask: bool) -> Movement:
         early = lives[-1, 1] == end or stays and len(way.times) > 1
         if stays and not early:
             standing.append(movement.names[host])
-        if late:
-            lives[0, 0] = begin if choice == "down" else -np.inf
-        if early:
-            lives[-1, 1] = end if choice == "down" else np.inf
+        if choice == "down":
+            lives = _within(lives, begin if late else -np.inf, end if early else np.inf)
+        else:
+            lives[0, 0], lives[-1, 1] = -np.inf if late else lives[0, 0], np.inf if early else lives[-1, 1]
         if late or early:
             events.append((begin, host, "begins") if late else (float(way.times[-1]), host, "ends"))
             ways[host] = Trajectory(way.times, way.points, lives) if choice else way
@@ -126,6 +130,19 @@ def _absent(movement: Movement, choice: str | None, ask: bool) -> Movement:
         f"{movement.names[host]} {verb} at {at:.15g} s)"
     )
     return _report(movement.replace(trajectories=ways), "absent", choice or (None if ask else "down"), found, at)
+
+
+def _within(lives: np.ndarray, begin: float, end: float) -> np.ndarray:
+    lives = lives.clip(begin, end)
+    return lives[lives[:, 0] < lives[:, 1]]
+
+
+def _nobody_before(movement: Movement) -> Movement:
+    """Hosts that have the trace's first record are not late. But a run may begin before it, and they are down then."""
+    if (first := _first(movement)) <= 0:
+        return movement
+    ways = [Trajectory(way.times, way.points, _within(way.lives, first, np.inf)) for way in movement.trajectories]
+    return movement.replace(trajectories=ways)
 
 
 def _comes_or_goes(way: Trajectory) -> bool:

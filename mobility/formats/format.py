@@ -119,6 +119,7 @@ class Format:
     holds: Holds = field(default_factory=Holds)
     options: tuple[str, ...] = ()  # besides those of `takes`; gaps are looked for only if "gaps" is among them
     asks_absent: bool = False  # the format leaves open whether a host exists outside its records
+    lists_present: bool = False  # it says that a host does not, unless the option `absent` overrules that
     folder: bool = False  # a trace may be a folder with a file per host
     side_files: Callable[[Path], Iterable[Path | None]] | None = None  # what `read` looks for next to a file
 

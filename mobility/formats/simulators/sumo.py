@@ -313,6 +313,7 @@ FCD = Format(
     write=_write_xml,
     holds=Holds(motion="samples", names=rf"[\w!-~]{{1,{MOST_NAME}}}", heights=True, absences="any", degrees="if known"),
     options=("duplicates", "absent", "coordinates", "truncated"),
+    lists_present=True,
 )
 FCD_CSV = replace(
     FCD,
@@ -331,6 +332,7 @@ SHAWN = Format(
     recognize=lambda head: sure(head.tags[:2] == ["scenario", "snapshot"]),
     read=partial(_read, _shawn),
     options=FCD.options,
+    lists_present=True,
 )
 OMNET = Format(
     name="omnet",
@@ -339,4 +341,5 @@ OMNET = Format(
     recognize=lambda head: sure("mobility_trace" in head.tags[:2]),
     read=_read_omnet,
     options=("unsorted", "duplicates", "unplaced", "coordinates"),
+    lists_present=True,
 )
