@@ -29,6 +29,9 @@ from tests.node.tree_world import TreeWorld
 KINDS = "abc"
 FLUSHES = ("broadcast", "piggyback", "path")
 FILTERS = {kind: parse(f'kind = "{kind}"') for kind in KINDS}
+# Each event adds steps at which more are published, and timers wait for them all. Replay owes only what its memory
+# holds (recent.MOST_BYTES), which is about 1,280 of these events.
+MOST_EVENTS = 1000
 
 
 def reached(world, source, kind):
@@ -87,6 +90,8 @@ class Publications:
         """One more publication, or a client that wants from now on what others wanted all the while."""
         node, kind = self.chance.choice(self.world.cores), self.chance.choice(KINDS)
         what = self.chance.random()
+        if what < 0.25 and len(self.owed) >= MOST_EVENTS:
+            return
         if what < 0.25:
             name = node.clients.publish("c", {"kind": kind})
             self.owed[name] = {
