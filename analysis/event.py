@@ -15,7 +15,7 @@ TOLD = {
     "delivered": ["t", "node", "client", "hops", "recovered", "published"],
     "falsely_delivered": ["t", "node", "client"],
     "undelivered": ["t", "node", "client"],
-    "duplicate": ["t", "node"],
+    "duplicate": ["t", "node", "link"],
     "event_dropped": ["t", "node", "link", "reason"],
     "event_recovered": ["node"],
     "publication_dropped": ["node"],

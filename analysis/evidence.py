@@ -35,7 +35,15 @@ def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Ev
             way: Rejections(frozenset(rows["event"]), sorted(rows["t"]))
             for way, rows in tables["event_rejected"].groupby(["node", "giver"])
         },
+        _passed(found.sums["passed"]),
     )
+
+
+def _passed(parts: pd.DataFrame) -> dict[tuple[int, str], tuple[float, float]]:
+    if parts.empty:
+        return {}
+    latest = parts.groupby(["node", "from"])[["t", "published"]].max()
+    return {end: (t, published) for end, t, published in latest.itertuples()}
 
 
 def _held_back(tables: Mapping[str, pd.DataFrame]) -> dict[tuple[int, str], Span]:

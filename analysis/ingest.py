@@ -154,7 +154,10 @@ def _put_together(handed: list[dict[str, pa.Table]], torn: int) -> Ingest:
     by_kind = good.groupby("kind")["node"].agg(lambda told: set(map(int, told)))
     return Ingest(
         tables,
-        {name: whole(name) for name in (*COUNTED, "sent", "dropped", "datagrams", "radio_traffic", "numbers")},
+        {
+            name: whole(name)
+            for name in (*COUNTED, "sent", "dropped", "datagrams", "radio_traffic", "numbers", "passed")
+        },
         segments,
         {kind: int(n) for kind, n in totals.items() if kind in known},
         sorted(nodes),

@@ -91,6 +91,8 @@ class Evidence(NamedTuple):
     overflowed: Mapping[int, list[float]]  # host -> reports that its radio's queue had been full
     tables: bool  # whether events go only where tables say so
     rejected: Mapping[tuple[int, int], Rejections]  # by (host, giver)
+    # (host, link) -> when it last passed on an event from that link, and the latest publication among all those
+    passed: Mapping[tuple[int, str], tuple[float, float]]
 
 
 class Signs:
@@ -98,9 +100,11 @@ class Signs:
 
     def __init__(self, event: Event) -> None:
         self.seen: dict[int, float] = {}  # hosts it came to, and when
+        # a recovered event goes to the host's own clients and no further, so it is no sign of its way through the tree
+        recovered = {(node, kind) for (node,) in event.of("event_recovered") for kind in ("delivered", "undelivered")}
         for kind in SIGNS:
             t, node = TOLD[kind].index("t"), TOLD[kind].index("node")
-            for record in event.of(kind):
+            for record in (one for one in event.of(kind) if (one[node], kind) not in recovered):
                 self.seen[record[node]] = min(record[t], self.seen.get(record[node], math.inf))
         self.queued: dict[tuple[int, str], float] = {}  # (near, link) -> when first
         for at, near, _, to in sorted(event.of("forwarded"), key=lambda record: -record[0]):
@@ -292,6 +296,9 @@ class Losses:
         if not self._lived(near, sent, until):
             return WENT_DOWN
         if far != pair.node:
+            last, newest = self._evidence.passed.get((far, link), (-math.inf, math.inf))
+            if newest < sent and last > max(sent, until):
+                return "radio", "it waited for a link that still carried older events after the deadline"
             return self._unheard(way[1:], sent) or ("stale_route", "a host on the way had no route onward")
         if self._evidence.closed.get((near, link), math.inf) <= until:
             return (

@@ -9,7 +9,6 @@ misrouted, nor are those that led to it.
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterable
 from functools import lru_cache
 
@@ -17,6 +16,7 @@ from analysis.devices import Attached
 from analysis.event import Event
 
 Step = tuple[int, str | None, str]  # host, link, end: see count
+_ARRIVED = ("came", "again")
 
 
 def messages(
@@ -25,12 +25,12 @@ def messages(
     """(messages, misrouted ones) of an event over tree links in the whole run, retransmissions not counted.
 
     `attached` and `sessions` are given where clients roam: what comes to a client was wanted by its broker, and by
-    those that held its subscriptions meanwhile; what a client publishes begins at its broker. `wanting`: the hosts
-    that asked for the event when it was published.
+    those that held its subscriptions meanwhile. `wanting`: the hosts that asked for the event when it was published.
     """
     ways: list[Step] = [(near, link, "sent") for _, near, _, to in event.of("forwarded") for link in to]
     ways += [(near, link, "came") for _, near, link, to in event.of("forwarded") if to]
     ways += [(near, link, "lost") for _, near, link, _ in event.of("event_dropped")]
+    ways += [(far, link, "again") for _, far, link in event.of("duplicate")]
     if attached is None or sessions is None:
         ways += [(node, None, "wanted") for _, node, *_ in event.of("delivered")]
         return count(event.namesake, ways)
@@ -42,33 +42,28 @@ def messages(
     ways += [(broker, None, "wanted") for _, broker, _, _ in event.of("buffer_dropped")]  # for one that never had it
     if event.at is not None:  # no record names what a broker still holds when it crashes or the run ends
         ways += [(broker, None, "wanted") for broker in sessions.brokers(wanting, event.at)]
-    ways += [(near, None, "begun") for _, near, link, _ in event.of("forwarded") if link is None]
     return count(event.namesake, ways)
 
 
 def count(source: int, ways: list[Step]) -> tuple[int, int]:
     """(messages, misrouted ones) of one event that `source` published, from (host, link, end).
 
-    end is `sent` or `lost` over the link, or `came` over it and went on, or `wanted` at the host, or `begun` there (at
-    the source where there is none such). Messages that came again are misrouted too.
+    end is `sent` or `lost` over the link, or `came` over it and went on, or came `again` over it as a duplicate, or
+    `wanted` at the host. Only the message that first brought the event to a host can be of use; with replay, that is
+    often not the one on the shortest way.
     """
     sent = {(near, link) for near, link, end in ways if end == "sent" and link is not None}
-    lost = sent & {(near, link) for near, link, end in ways if end == "lost" and link is not None}
+    told = set(ways)
+    went_on, again = (
+        {(near, link) for near, link in sent if (_far(link, near), link, end) in told} for end in _ARRIVED
+    )
     # A sender also gives up what has arrived, if the acknowledgement is missing or may be forged.
-    lost -= {(_far(link, far), link) for far, link, end in ways if end == "came" and link is not None}
-    beside: dict[int, list[str]] = {}
-    for near, link in sorted(sent - lost):
-        beside.setdefault(near, []).append(link)
-    begun = dict.fromkeys([host for host, _, end in ways if end == "begun"]) or {source: None}
-    came: dict[int, tuple[int, str] | None] = dict(begun)  # host -> the message that brought the event there
-    queue = deque(begun)
-    while queue:
-        near = queue.popleft()
-        for link in beside.get(near, ()):
-            far = _far(link, near)
-            if far not in came:
-                came[far] = (near, link)
-                queue.append(far)
+    lost = {(near, link) for near, link in sent - went_on - again if (near, link, "lost") in told}
+    # host -> the message that brought the event there; the better the evidence, the later it is entered
+    came = {
+        _far(link, near): (near, link) for some in (lost, sent - lost - again, went_on) for near, link in sorted(some)
+    }
+    came.pop(source, None)
     useful = set(lost)
     for host in [host for host, _, end in ways if end == "wanted"] + [near for near, _ in lost]:
         while (message := came.get(host)) is not None and message not in useful:

@@ -282,6 +282,8 @@ def _handed(lines: Lines, parsed: Parsed, back: np.ndarray, hole: np.ndarray) ->
             yield kind, counted(table, *COUNTED[kind])
         elif kind == "published":
             yield "numbers", _numbers(table)
+        elif kind == "forwarded":
+            yield "passed", counted(table, ["from"], [], ["t", "published"])
         elif kind == "traffic":
             yield from _traffic(table)
         elif kind == "radio_traffic":

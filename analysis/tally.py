@@ -319,10 +319,8 @@ class Tally:
             ways[event].append((node, None, "wanted"))
         for t, node, fields in self._of["event_dropped"]:
             ways[fields["event"]].append((node, fields["link"], "lost"))
-        if self.roams:
-            for t, node, fields in self._of["forwarded"]:
-                if fields["from"] is None:
-                    ways[fields["event"]].append((node, None, "begun"))
+        for t, node, fields in self._of["duplicate"]:
+            ways[fields["event"]].append((node, fields["link"], "again"))
         counted = [
             misrouted.count(int(event.partition(".")[0]), of)
             for event, of in ways.items()

@@ -8,6 +8,9 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
+from analysis import run as runs
+from analysis.findings import findings
+from analysis.local import Local
 from analysis.losses import DROPS
 from tests.analysis.rundirs import Log
 
@@ -68,6 +71,41 @@ def outcomes(tmp_path_factory, study):
 def test_where_an_event_ended(outcomes, number, node, reason, detail, hop):
     row = outcomes.loc[(f"0.1.{number}", node)]
     assert row["reason"] == reason and detail in row["detail"] and (row["near"], row["far"]) == hop
+
+
+def chain() -> tuple[Log, list[str]]:
+    """Hosts 0-1-2 with a client at 2, and their links."""
+    log = Log(3, 30.0, deadline=2.0)
+    log.up(0, 1, 2)
+    for i in (0, 1):
+        log.contact(i, i + 1, 0.0)
+    log.subscribe(2, 2.0, "app", [], "00")
+    return log, [log.link(i, i + 1, 1.0) for i in (0, 1)]
+
+
+def reasons(log: Log, path: Path) -> dict[str, str]:
+    pairs = pd.read_parquet(findings(Local(), runs.read(log.write(path))).run.tables / "outcomes.parquet")
+    return dict(zip(pairs["event"], pairs["reason"], strict=True))
+
+
+def test_a_host_that_recovered_an_event_for_itself_is_not_blamed_for_keeping_it(tmp_path):
+    log, links = chain()
+    log.publish(0, 20.0, "0.1.1", {})
+    log.add(0, 20.0, "forwarded", event="0.1.1", to=links[:1], **{"from": None})
+    log.add(0, 20.0, "event_dropped", event="0.1.1", link=links[0], reason="overflow")
+    log.add(1, 21.0, "event_recovered", event="0.1.1", giver=0, rounds=1, seconds=0.5)
+    log.deliver(1, 21.0, "0.1.1", 1, 20.0)
+    assert reasons(log, tmp_path / "run") == {"0.1.1": "overflow"}
+
+
+def test_an_event_that_still_waits_for_a_link_at_the_end_met_no_stale_route(tmp_path):
+    log, links = chain()
+    for number in (1, 2, 3):
+        log.publish(0, 20.0 + number, f"0.1.{number}", {})
+        log.add(0, 20.0 + number, "forwarded", event=f"0.1.{number}", to=links[:1], **{"from": None})
+    log.add(1, 29.0, "forwarded", event="0.1.2", to=links[1:], published=22.0, **{"from": links[0]})
+    log.deliver(2, 29.1, "0.1.2", 2, 22.0)
+    assert reasons(log, tmp_path / "run") == {"0.1.1": "stale_route", "0.1.2": "late", "0.1.3": "radio"}
 
 
 def test_an_event_that_a_client_did_not_read_in_time_ended_at_no_hop(outcomes):

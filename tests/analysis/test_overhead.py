@@ -8,6 +8,7 @@ import pandas as pd
 import pytest
 
 from analysis import analyse, overhead
+from analysis.devices import Attached
 from analysis.event import Event
 from analysis.misrouted import count, messages
 from tests.analysis.rundirs import Log
@@ -37,6 +38,33 @@ def test_an_event_that_its_sender_gave_up_but_that_went_on_is_judged_by_where_it
         "delivered": [(1.2, 2, 1, 2, False, 1.0)],
     }
     assert messages(Event("0.1.1", told)) == (3, 1)
+
+
+SHORT = "0-2.00000005"
+
+
+@pytest.mark.parametrize("roaming", [False, True])
+@pytest.mark.parametrize(
+    "told, found",
+    [
+        (  # 0-1-2 brought it; a replay over a shorter way came too late
+            {
+                "forwarded": [(1.0, 0, None, [A]), (1.1, 1, A, [B]), (3.0, 0, None, [SHORT])],
+                "duplicate": [(3.1, 2, SHORT)],
+            },
+            (3, 1),
+        ),
+        ({"forwarded": [(1.0, 0, None, [A]), (1.1, 1, None, [B])]}, (2, 0)),  # 1 replays what 0 brought
+        (  # the same, and 0 had no acknowledgement
+            {"forwarded": [(1.0, 0, None, [A]), (1.1, 1, None, [B])], "event_dropped": [(2.0, 0, A, "link_lost")]},
+            (2, 0),
+        ),
+    ],
+)
+def test_the_way_of_a_replayed_event_is_the_one_that_it_took(told, found, roaming):
+    nobody = Attached(pd.DataFrame(columns=["device", "broker", "up", "down"])) if roaming else None
+    event = Event("0.1.1", told | {"delivered": [(1.2, 2, "app", 2, False, 1.0)]})
+    assert messages(event, nobody, nobody) == found
 
 
 def test_the_cost_of_a_run(spark, tmp_path):
