@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from analysis.timeline import Timeline
+from analysis.timeline import Timeline, moment
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -71,7 +71,7 @@ class Slice(ContactGraph):
         arrival[source] = start
         if not len(self.tail):
             return arrival
-        limit = np.minimum(self.down, end)
+        limit = np.minimum(self.down, moment(end))
         before = arrival[self.heads]
         while True:
             reached = np.maximum(arrival[self.tail], self.up)

@@ -47,14 +47,14 @@ class Breakdown(NamedTuple):
 
 def count(outcomes: pa.Table, window: tuple[float, float]) -> dict[str, pa.Table]:
     """Some rows of the table `outcomes`, counted in all ways at once: way -> its sums."""
-    width, number = bin_width(window), pa.int64()
+    number = pa.int64()
     at, in_time, bound = outcomes["published"], outcomes["in_time"], outcomes["bound"]
     beyond = pc.or_kleene(pc.is_null(bound), pc.less(outcomes["delivered"], pc.subtract(bound, RECORDED)))
     hops = pc.if_else(in_time, outcomes["hops"], pa.scalar(None, number))
     pairs = pa.table(
         {
             "class": pc.if_else(outcomes["node_down"], "node_down", pc.if_else(outcomes["local"], "local", "counted")),
-            "bin": pc.add(pc.multiply(pc.floor(pc.divide(pc.subtract(at, window[0]), width)), width), window[0]),
+            "bin": _bins(at.to_numpy(), window),
             **{name: outcomes[name] for name in ("reason", "detail", "kind", "node", "source")},
             "hops": hops,
             "delivered": in_time.cast(number),
@@ -88,6 +88,14 @@ def count(outcomes: pa.Table, window: tuple[float, float]) -> dict[str, pa.Table
             .rename_columns([*keys, "expected", "reachable", *_SUMS, *(["latency"] if spread else [])])
         )
     return found
+
+
+def _bins(at: np.ndarray, window: tuple[float, float]) -> np.ndarray:
+    """The start (s) of each time's bin. The window's end belongs to the last. Rounded as by timeline.moment."""
+    width = bin_width(window)
+    last = max(np.ceil(round((window[1] - window[0]) / width, 9)) - 1, 0)
+    starts: np.ndarray = window[0] + width * np.minimum(np.floor(np.round((at - window[0]) / width, 9)), last)
+    return starts.round(9)
 
 
 def breakdown(whole: dict[str, pd.DataFrame], window: tuple[float, float]) -> Breakdown:

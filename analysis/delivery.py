@@ -8,6 +8,7 @@ from typing import NamedTuple
 from analysis.event import Event, Published
 from analysis.expected import Client, Pair
 from analysis.run import Rules
+from analysis.timeline import moment
 
 
 class Outcome(NamedTuple):
@@ -39,7 +40,8 @@ def outcome(
     """`got`: the pair's own of `deliveries`; `arrival`: when it could have come (s), inf for never."""
     delivered, hops, recovered = min(got) if got else (None, None, None)
     bound = event.at if pair.node == event.source else None if math.isinf(arrival) else float(arrival)
-    latency = delivered - event.at if delivered is not None and delivered <= event.at + rules.deadline else None
+    due = moment(event.at + rules.deadline)
+    latency = delivered - event.at if delivered is not None and delivered <= due else None
     apart = rules.apart(event.source, pair.node)
     in_time = latency is not None
     if latency is not None and apart is not None and apart > latency:

@@ -10,7 +10,7 @@ import pyarrow.compute as pc
 
 # The kinds of records that name an event, and what of each is needed to judge it, in this order.
 TOLD = {
-    "published": ["t", "node", "client", "attributes"],
+    "published": ["t", "node", "client", "attributes", "bytes"],
     "forwarded": ["t", "node", "from", "to"],
     "delivered": ["t", "node", "client", "hops", "recovered", "published"],
     "falsely_delivered": ["t", "node", "client"],
@@ -42,6 +42,11 @@ class Event:
 
     def of(self, kind: str) -> list[tuple[Any, ...]]:
         return self.told.get(kind, [])
+
+    @property
+    def payload(self) -> int:
+        """Its length in bytes; 0 if the publication is not on record."""
+        return max((record[4] for record in self.of("published")), default=0)
 
     @property
     def namesake(self) -> int:

@@ -197,6 +197,13 @@ def notes(scenario: Mapping[str, Any], corrupted: pd.DataFrame, judged: Sequence
         said.append(f"the report lists {len(judged) - MOST_NOTES} more corruptions")
     if any("clients" in one.what for one in judged):
         said.append('a corrupted client entry can deliver unwanted events, which count as "not subscribed"')
+    if scenario.get("node", {}).get("tree") == "colored" and any(
+        one.changes and LATENT & set(one.what) for one in judged
+    ):
+        said.append(
+            "corrupted flags and clocks also damage the colored tree, whose colors and pointers are not recorded: the "
+            "events that this loses get other reasons than `corrupted`, and the times to heal may be too short"
+        )
     faults = scenario.get("faults")
     planned = {
         number

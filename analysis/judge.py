@@ -25,6 +25,7 @@ from analysis.fragments import Forest, Hop, Pieces, Standings
 from analysis.losses import Evidence, Loss, Losses, Signs, blamed
 from analysis.routes import Routes
 from analysis.run import Rules
+from analysis.timeline import moment
 from analysis.unrecorded import Numbered
 
 _TEXT, _WHOLE, _REAL, _FLAG = pa.string(), pa.int64(), pa.float64(), pa.bool_()
@@ -131,7 +132,7 @@ class Judge:
     def _expect(self, event: Published, filters: list[str]) -> None:
         """The rows of an event in the window."""
         rules, wishes = self._known.rules, self._known.wishes
-        start, end = event.at - rules.grace, event.at + rules.deadline
+        start, end = moment(event.at - rules.grace), moment(event.at + rules.deadline)
         pairs = wishes.expected(filters, start, end)
         if not pairs:
             return

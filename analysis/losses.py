@@ -21,6 +21,7 @@ from analysis.flaws import Gaps
 from analysis.fragments import Hop, Pieces
 from analysis.routing import Place
 from analysis.run import Rules
+from node.schema import messages
 
 REASONS = {  # what each says; docs/analysis.md has the rules
     "partitioned": "no path over space and time led from publisher to subscriber before the deadline",
@@ -54,6 +55,8 @@ GIVEN_UP = {
 SPREAD = 2.0  # s after which a link that opened has told what is wanted beyond it; it is given up sooner if it cannot
 REPORT = 1.0  # s between two reports of a world on its radio
 REJECTING = 1.0  # s between two `event_rejected` of a host that drops more events than it may record
+# bytes; a longer payload travels in fragments, which are retransmitted even where events are sent once
+PIECE = next(field.type.bound for field in messages()["FRAGMENT"].fields if field.name == "piece")
 LOOSE = ("stale_route", "radio", "unknown")  # what a fault, or a client that left its broker, explains better
 MOVED = "handoff", "the client moved before the deadline"
 WITHHELD = "handoff", "its broker did not deliver it"
@@ -273,7 +276,8 @@ class Losses:
         sent = signs.queued.get((near, link))
         if sent is None:
             return self._not_sent(way, signs.seen[near])
-        return (self._sent if self._run.retransmits else self._sent_once)(event, pair, way, sent)
+        reliable = self._run.retransmits or event.payload > PIECE
+        return (self._sent if reliable else self._sent_once)(event, pair, way, sent)
 
     def _not_sent(self, way: list[Hop], at: float) -> Why:
         """`at`: when the event was at the near host (s)."""

@@ -194,7 +194,7 @@ def _time(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
         (high - low) / MOST_BINS,
     )
     edges = low + width * np.arange(max(1, math.ceil((high - low) / width - 1e-9)) + 1)
-    return _cut(pairs["published"], edges)
+    return _cut(pairs["published"], np.minimum(edges, high).round(9))
 
 
 def _speed(run: Run, pairs: pd.DataFrame) -> pd.Categorical:

@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 from analysis import clocks, intact
 from analysis.errors import AnalysisError
+from analysis.timeline import moment
 from node.schema.once import Twice, once
 
 SECTIONS = ("run", "hosts", "mobility", "radio", "node", "workload")
@@ -508,8 +509,8 @@ def with_end(run: Run, last: float) -> Run:
     notes = run.notes
     if ended < run.duration:
         notes = (*notes, f"the run ended after {ended:g} s of {run.duration:g} s; later events do not count")
-    first, final = run.window
-    return replace(run, ended=ended, window=(first, max(first, min(final, ended - run.deadline))), notes=notes)
+    first, final = run.window[0], moment(min(run.window[1], ended - run.deadline))
+    return replace(run, ended=ended, window=(first, max(first, final)), notes=notes)
 
 
 def _toml(path: Path) -> dict[str, Any]:

@@ -28,6 +28,7 @@ from analysis.facts import Breaches, Cost, Delivered, Repairs, Sent
 from analysis.intervals import Intervals, put_together
 from analysis.routes import SLICE
 from analysis.summary import SAFETY, UNSAFE
+from analysis.timeline import moment
 from analysis.tree import EXCHANGED
 
 if TYPE_CHECKING:
@@ -105,7 +106,7 @@ class Tally:
         self._names, self._order = dict(enumerate(scenario.names)), scenario.node.order
         self.ended, self.warm_up, self.grace, self.deadline = run.duration, run.warm_up, run.grace, run.deadline
         first, last = run.window
-        self.window = (first, max(first, min(last, run.duration - run.deadline)))
+        self.window = (first, max(first, moment(min(last, run.duration - run.deadline))))
         self.roams = bool(scenario.workload.roam)
         self.treeless = scenario.node.tree == "none" or scenario.node.strategy == "flood"
         self._repairs_recorded = not self.treeless and scenario.node.tree != "colored"
@@ -218,7 +219,7 @@ class Tally:
         for event, (t, source, filters) in self._events.items():
             if not self.window[0] <= t <= self.window[1]:
                 continue
-            start, end = t - self.grace, t + self.deadline
+            start, end = moment(t - self.grace), moment(t + self.deadline)
             asked: dict[tuple[int, str], set[bool]] = {}
             for known, of in ((False, wants), (True, held)):
                 several: dict[tuple[int, str], list[Span]] = defaultdict(list)
@@ -255,7 +256,7 @@ class Tally:
             )
         for pair, bound in zip(due, bounds, strict=True):
             got = first.get((pair.event, pair.node, pair.client))
-            if got is not None and got[0] <= pair.published + self.deadline:
+            if got is not None and got[0] <= moment(pair.published + self.deadline):
                 yield Arrival(pair.published, bound, *got)
 
     def _breaches(self, spans: Intervals) -> Breaches:

@@ -13,6 +13,12 @@ if TYPE_CHECKING:
 STRIDE = 256  # intervals that begin between two checkpoints, at least
 
 
+def moment(t: float) -> float:
+    """A sum of times (s) as a record would state it. 10.6 - 0.3 is less than 10.3 otherwise, and a scenario's round
+    times would fall on either side of an edge."""
+    return round(t, 9)
+
+
 class Timeline:
     """Intervals in the order of their beginnings, with checkpoints that list the earlier ones that are still open."""
 

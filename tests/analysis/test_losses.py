@@ -108,6 +108,15 @@ def test_an_event_that_still_waits_for_a_link_at_the_end_met_no_stale_route(tmp_
     assert reasons(log, tmp_path / "run") == {"0.1.1": "stale_route", "0.1.2": "late", "0.1.3": "radio"}
 
 
+def test_a_large_event_is_never_sent_only_once(tmp_path):
+    log, links = chain()
+    log.scenario["node"]["retransmission"] = False
+    for number, size in ((1, 0), (2, 3000)):
+        log.add(0, 20.0, "published", client="app", event=f"0.1.{number}", bytes=size, attributes=[])
+        log.add(0, 20.0, "forwarded", event=f"0.1.{number}", to=links[:1], **{"from": None})
+    assert reasons(log, tmp_path / "run") == {"0.1.1": "radio", "0.1.2": "stale_route"}
+
+
 def test_an_event_that_a_client_did_not_read_in_time_ended_at_no_hop(outcomes):
     row = outcomes.loc[("0.1.6", 3)]
     assert row["reason"] == "overflow" and "read too slowly" in row["detail"] and pd.isna(row["near"])

@@ -9,7 +9,7 @@ import pandas as pd
 import pytest
 
 import topologies
-from analysis import flaws, report, run
+from analysis import flaws, healing, report, run
 from analysis.findings import findings
 from analysis.healing import HARMLESS, HEALED, LATE, NEVER, UNJUDGED
 from analysis.local import Local
@@ -289,3 +289,12 @@ def test_a_withdrawal_still_in_transit_after_a_repair_is_not_blamed_on_a_fault(l
     network.edit(link, [], ["f"])
     network.judge(10.0 + later, injected=False)
     assert [flaw.blamed for flaw in network.flaws() if flaw.missing] == [blamed]
+
+
+@pytest.mark.parametrize(
+    "tree, what, noted", [("colored", "flags", True), ("colored", "tables", False), ("maodv", "flags", False)]
+)
+def test_a_note_says_that_damage_to_the_colored_tree_itself_is_not_seen(tree, what, noted):
+    episode = healing.Episode("faults[0]", [what], 1, 1, 8.0, 8.0)
+    notes = healing.notes({"node": {"tree": tree}}, pd.DataFrame({"fault": [0]}), [episode])
+    assert any("colors and pointers are not recorded" in note for note in notes) == noted
