@@ -165,6 +165,8 @@ def _corners(positions: Any, least: int, skip: Skip) -> list[list[float]]:
             raise ValueError(f"found the position {reprlib.repr(at)}; expected [longitude, latitude] in degrees")
         if len(at) > 3:
             skip("a position's fourth number")
+    if 0 < sum(len(at) == 3 and at[2] != 0 for at in positions) < sum(len(at) == 2 for at in positions):
+        skip("a third number that few positions of a line have, as from a decimal comma")
     if len(positions) < least:
         raise ValueError(f"found a line or ring with too few positions; expected at least {least}")
     return [at[:2] for at in positions]

@@ -282,6 +282,8 @@ def _doubts_of_kind(tags: Mapping[str, object], kind: str, footprints: Collectio
     by_default = not kind and tags.keys().isdisjoint(LOSSES)
     if by_default and any(one.solid and _is_wide(one.shape) for one in footprints):
         yield "features more than 3 km wide count as buildings, so check that the map is in degrees"
+    if has(tags, "barrier") and not kind and any(_has_long_side(one.shape) for one in footprints if not one.solid):
+        yield "walls that run straight for more than 3 km count, so check that no corner is misplaced"
     of_ground = kind and kind.partition("=")[0] not in _OF_A_BARRIER and "wall_loss" not in tags
     if not of_ground or not _built(tags) or any(one.wall_loss for one in footprints):
         return
@@ -294,6 +296,12 @@ def _doubts_of_kind(tags: Mapping[str, object], kind: str, footprints: Collectio
 def _is_wide(shape: shapely.Geometry) -> bool:
     west, south, east, north = shape.bounds
     return bool(max(north - south, (east - west) * math.cos(math.radians(south))) > WIDEST)
+
+
+def _has_long_side(line: shapely.Geometry) -> bool:
+    corners = shapely.get_coordinates(line)
+    sides = np.diff(corners, axis=0) * (math.cos(math.radians(corners[0, 1])), 1.0)
+    return bool((np.hypot(*sides.T) > WIDEST).any())
 
 
 def _doubts(tags: Mapping[str, object], kind: str, footprints: Collection[Footprint]) -> Iterator[str]:

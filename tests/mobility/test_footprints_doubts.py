@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import numpy as np
 import pytest
 
@@ -238,3 +240,19 @@ def test_a_loss_on_a_bare_part_of_an_outline_is_refused(tmp_path, tags, around):
     with pytest.raises(TraceError, match="on the outline of relation 1"):
         read(tmp_path, halves())
     assert len(read(tmp_path, halves("barrier=wall")).footprints) == 2
+
+
+@pytest.mark.parametrize(
+    ("corners", "words"),
+    [
+        ([[0, 0], [0.0002, 0], [0.0002, 0, 3017]], "a third number that few positions of a line have"),
+        ([[0, 0], [0.0002, 0], [0.2, 0.0003]], "walls that run straight for more than 3 km"),
+        ([[0, 0, 5], [0.0002, 0, 5], [0.0002, 0.0003]], None),
+        ([[0, 0], [0.0002, 0], [0.0002, 0.0003, 0]], None),
+        ([[k / 100, 0] for k in range(9)], None),
+    ],
+)
+def test_a_damaged_corner_of_a_wall_is_noted(tmp_path, corners, words):
+    wall = {"properties": {"barrier": "wall"}, "geometry": {"type": "LineString", "coordinates": corners}}
+    found = read(tmp_path, json.dumps({"type": "Feature", **wall}))
+    assert told(found, words) if words else not found.notes
