@@ -179,7 +179,7 @@ class Losses:
                 else self._in_tree(event, signs, pair, way)
             )
             if self._attached is not None:
-                why = self._moved(event, pair, way, self._attached, why)
+                why = self._moved(event, signs, pair, way, self._attached, why)
         return Loss(*why, *(way[0][:2] if way else (None, None)))
 
     def _anywhere(self, event: Published, signs: Signs, pair: Pair, outcome: Outcome) -> Why | None:
@@ -246,11 +246,15 @@ class Losses:
             return "handoff", "the client was attached to no broker when it was published"
         return None
 
-    def _moved(self, event: Published, pair: Pair, way: list[Hop], devices: Attached, why: Why) -> Why:
-        """What the tree tells, unless the client had left its broker, or that had the event."""
-        until = devices.until(pair.node, event.at) if pair.node in devices.ids else None
-        if until is not None and until < event.at + self._run.deadline and why[0] in LOOSE:
-            return MOVED
+    def _moved(self, event: Published, signs: Signs, pair: Pair, way: list[Hop], devices: Attached, why: Why) -> Why:
+        """What the tree tells, unless a client had left its broker, or the subscriber's broker had the event."""
+        first_hop = bool(way) and way[0].near in devices.ids  # the publisher's broker shows no sign of the event
+        if first_hop and signs.seen.keys() - {event.source} and why[0] in LOOSE:
+            return "handoff", "the publisher had to hand it to another broker"
+        for host in (pair.node, event.source) if first_hop else (pair.node,):
+            until = devices.until(host, event.at)
+            if until is not None and until < event.at + self._run.deadline and why[0] in LOOSE:
+                return MOVED
         if way and way[0].link.startswith("@") and way[0].far == pair.node:
             return WITHHELD
         return why

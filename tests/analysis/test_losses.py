@@ -73,10 +73,10 @@ def test_where_an_event_ended(outcomes, number, node, reason, detail, hop):
     assert row["reason"] == reason and detail in row["detail"] and (row["near"], row["far"]) == hop
 
 
-def chain() -> tuple[Log, list[str]]:
+def chain(hosts: int = 3) -> tuple[Log, list[str]]:
     """Hosts 0-1-2 with a client at 2, and their links."""
-    log = Log(3, 30.0, deadline=2.0)
-    log.up(0, 1, 2)
+    log = Log(hosts, 30.0, deadline=2.0)
+    log.up(*range(hosts))
     for i in (0, 1):
         log.contact(i, i + 1, 0.0)
     log.subscribe(2, 2.0, "app", [], "00")
@@ -115,6 +115,19 @@ def test_a_large_event_is_never_sent_only_once(tmp_path):
         log.add(0, 20.0, "published", client="app", event=f"0.1.{number}", bytes=size, attributes=[])
         log.add(0, 20.0, "forwarded", event=f"0.1.{number}", to=links[:1], **{"from": None})
     assert reasons(log, tmp_path / "run") == {"0.1.1": "radio", "0.1.2": "stale_route"}
+
+
+def test_an_event_that_a_roaming_publisher_did_not_get_to_its_broker_met_no_stale_route(tmp_path):
+    """Host 3 is with broker 0 until 21 s, then with 1."""
+    log, links = chain(4)
+    log.scenario["workload"] = {"roam": [3]}
+    for turn, t in enumerate((5.0, 21.0)):
+        log.contact(3, turn, 0.0)
+        log.add(3, t, "moved_in", broker=turn, turn=turn, holders=[], away=None)
+    for number, t in ((1, 10.0), (2, 18.0), (3, 20.0)):
+        log.publish(3, t, f"3.1.{number}", {})
+    log.add(1, 21.1, "forwarded", event="3.1.2", to=links[1:], **{"from": None})
+    assert reasons(log, tmp_path / "run") == {"3.1.1": "stale_route", "3.1.2": "handoff", "3.1.3": "handoff"}
 
 
 def test_an_event_that_a_client_did_not_read_in_time_ended_at_no_hop(outcomes):
