@@ -149,7 +149,7 @@ class Judge:
                 if ways is None:
                     ways = self._routes.paths(event.source, event.at), Signs(event)
                 paths, signs = ways
-                loss = self._why(event, filters, signs, pair, became, None if local else paths.get(pair.node))
+                loss = self._why(event, filters, signs, pair, became, paths.get(pair.node))
             self._rows.append(
                 (
                     event.name,

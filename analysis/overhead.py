@@ -47,10 +47,11 @@ def normalized(sent: pd.DataFrame, misrouted: int) -> pd.Series:
 
     nan for a type that the table does not weigh, and where records lack the number of filters.
     """
-    # of one run all are the one or the other; if all are too large for a datagram, they travel only as fragments
-    events = [name for name in ("TAGGED_EVENT", "EVENT") if (sent["type"] == name).any()] or [FRAGMENT] * (
-        misrouted > 0
-    )
+    # Of one run all are the one or the other. If all are replayed, or too large for a datagram, they have other names.
+    types = set(sent["type"])
+    events = [name for name in ("TAGGED_EVENT", "EVENT") if name in types]
+    if misrouted and not events:
+        events = ["LATE" if "LATE" in types else FRAGMENT]
 
     def cost(kind: str, messages: int, filters: float) -> float:
         if kind in events:

@@ -130,6 +130,12 @@ def test_an_event_that_a_roaming_publisher_did_not_get_to_its_broker_met_no_stal
     assert reasons(log, tmp_path / "run") == {"3.1.1": "stale_route", "3.1.2": "handoff", "3.1.3": "handoff"}
 
 
+def test_a_loss_at_the_publishers_own_host_is_not_blamed_on_the_tree(tmp_path):
+    log, _ = chain()
+    log.publish(2, 20.0, "2.1.1", {})
+    assert reasons(log, tmp_path / "run") == {"2.1.1": "unknown"}
+
+
 def test_an_event_that_a_client_did_not_read_in_time_ended_at_no_hop(outcomes):
     row = outcomes.loc[("0.1.6", 3)]
     assert row["reason"] == "overflow" and "read too slowly" in row["detail"] and pd.isna(row["near"])

@@ -67,6 +67,12 @@ def test_the_way_of_a_replayed_event_is_the_one_that_it_took(told, found, roamin
     assert messages(event, nobody, nobody) == found
 
 
+@pytest.mark.parametrize("carrier", ["EVENT", "TAGGED_EVENT", "LATE", "FRAGMENT"])
+def test_misrouted_events_cost_the_same_whatever_carried_them(carrier):
+    sent = pd.DataFrame({"type": ["SUB", carrier], "messages": [2, 3], "filters": [2, math.nan]})
+    assert overhead.cost(sent.assign(cost=overhead.normalized(sent, 2)), treeless=False) == 4
+
+
 def test_the_cost_of_a_run(spark, tmp_path):
     log = Log(3, 30.0, deadline=5.0, world="hwsim")
     log.up(0, 1, 2)
