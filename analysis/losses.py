@@ -54,6 +54,7 @@ GIVEN_UP = {
 }
 SPREAD = 2.0  # s after which a link that opened has told what is wanted beyond it; it is given up sooner if it cannot
 REPORT = 1.0  # s between two reports of a world on its radio
+AIRTIME = 1e-6  # s that a frame takes at least, and that records can tell
 REJECTING = 1.0  # s between two `event_rejected` of a host that drops more events than it may record
 # bytes; a longer payload travels in fragments, which are retransmitted even where events are sent once
 PIECE = next(field.type.bound for field in messages()["FRAGMENT"].fields if field.name == "piece")
@@ -317,9 +318,10 @@ class Losses:
 
     def _sent_once(self, event: Published, pair: Pair, way: list[Hop], sent: float) -> Why:
         near, far, link = way[0]
-        if not self._lived(far, sent, sent):
+        heard = sent + AIRTIME  # a fault in the very instant of sending hits the frame
+        if not self._lived(far, sent, heard):
             return NEXT_DOWN
-        if self._run.radio_known and not self._joined(near, far, sent):
+        if self._run.radio_known and not self._joined(near, far, heard):
             return "link_broke", "sent over a link whose radio was gone"
         if (
             not self._run.radio_known

@@ -136,6 +136,18 @@ def test_a_loss_at_the_publishers_own_host_is_not_blamed_on_the_tree(tmp_path):
     assert reasons(log, tmp_path / "run") == {"2.1.1": "unknown"}
 
 
+def test_a_fault_in_the_instant_of_sending_is_no_loss_of_the_radio(tmp_path):
+    log, links = chain()
+    log.scenario["node"]["retransmission"] = False
+    log.add(-1, 20.0, "radio_down", **{"from": 0, "to": 1})
+    log.add(-1, 21.0, "radio_up", **{"from": 0, "to": 1})
+    log.add(-1, 25.0, "host_down", host=1, how="crash")
+    for number, t in ((1, 20.0), (2, 25.0)):
+        log.publish(0, t, f"0.1.{number}", {})
+        log.add(0, t, "forwarded", event=f"0.1.{number}", to=links[:1], **{"from": None})
+    assert reasons(log, tmp_path / "run") == {"0.1.1": "link_broke", "0.1.2": "node_down"}
+
+
 def test_an_event_that_a_client_did_not_read_in_time_ended_at_no_hop(outcomes):
     row = outcomes.loc[("0.1.6", 3)]
     assert row["reason"] == "overflow" and "read too slowly" in row["detail"] and pd.isna(row["near"])
