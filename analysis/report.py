@@ -64,7 +64,7 @@ def write(whole: Findings, summary: Summary) -> Path:
         drops=whole.drops.to_dict("records"),
         codes=codes,
         traffic=whole.traffic,
-        givers=recovery.by_giver(whole.recoveries),
+        givers=_givers(whole),
         moves=[] if whole.moves is None else roaming.by_speed(whole.moves),
         bin_width=whole.parts.bin_width,
         left_out=left_out,
@@ -189,6 +189,12 @@ def _groups(whole: Findings, frame: pd.DataFrame, key: str) -> list[dict[str, An
 def _hosts(whole: Findings, frame: pd.DataFrame, key: str) -> list[dict[str, Any]]:
     names = whole.run.hosts
     return [{**row, "name": names.get(int(row["name"]), int(row["name"]))} for row in _groups(whole, frame, key)]
+
+
+def _givers(whole: Findings) -> list[dict[str, Any]]:
+    """By name, as in the other tables: a host's name may be another's id."""
+    names = whole.run.hosts
+    return [{**row, "giver": names.get(row["giver"], row["giver"])} for row in recovery.by_giver(whole.recoveries)]
 
 
 def _text(x: float, form: str) -> str:

@@ -95,4 +95,5 @@ def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_
     assert pairs.loc["0.1.4", "reason"] == "radio" and "once" in pairs.loc["0.1.4", "detail"]
     assert list(pairs.loc[["0.1.2", "0.1.3"], "recovered"]) == [True, True]
     assert "Recovered events" in (path / "report.html").read_text()
+    assert "<tr><td>h" in (path / "report.html").read_text().partition("events given")[2].partition("</table>")[0]
     assert "recovered or replayed" in summary.table()
