@@ -196,6 +196,8 @@ class Gossip:
         else:
             self._recovered.first_time(*event[:4], late=True)
             born = self._env.now() - message.age / 1000
+            hops = min(event.hops + len(route) - 1, 255)
+            event = event._replace(hops=hops)  # also for whoever recovers it from here
             self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, True, born)
             since, rounds = asked
             self._env.record(
@@ -205,5 +207,4 @@ class Gossip:
                 rounds=rounds,
                 seconds=round(self._env.now() - since, 6),
             )
-            hops = min(event.hops + len(route) - 1, 255)
-            self._delivery.deliver_recovered(event._replace(hops=hops), born)
+            self._delivery.deliver_recovered(event, born)

@@ -165,7 +165,7 @@ def test_push_remembers_a_bounded_number_of_events_that_it_misses():
     assert len(core.recovery._missed) == REMEMBERED
 
 
-def test_a_recovered_event_is_passed_on_as_old_as_it_is():
+def test_a_recovered_event_is_passed_on_with_its_age_and_its_hops():
     core = Core(Push).wants("c", "a")
     core.over(2, wire.PushGossip((2,), A, digest(2)))
     core.routed((2, ME), wire.GossipAnswer(4000, event(2)))
@@ -173,7 +173,7 @@ def test_a_recovered_event_is_passed_on_as_old_as_it_is():
     core.take()
     core.routed((7, 3, ME), wire.GossipRequest(digest(2)))
     core.run(0.1)
-    assert core.take() == [((ME, 3, 7), wire.GossipAnswer(5000, event(2)))]
+    assert core.take() == [((ME, 3, 7), wire.GossipAnswer(5000, event(2)._replace(hops=3)))]
 
 
 # ---- section 4.2: tags, and losses noticed by them -----------------------------------------------------
@@ -331,7 +331,7 @@ def test_pulls_take_the_answer_once_and_count_the_rounds(pull):
     ]
     core.routed((7, 2, ME), wire.GossipAnswer(0, answer))
     assert core.drops == ["late"] and len(core.delivered) == 1
-    assert core.recovery.cache.numbered((hash_of("b"), 9, 1, 7)) == answer
+    assert core.recovery.cache.numbered((hash_of("b"), 9, 1, 7)) == answer._replace(hops=4)
 
 
 # ---- figure 3, right: publisher pull -------------------------------------------------------------------
