@@ -306,6 +306,7 @@ def replay(
             yield from _done(*before)
             before = None
         try:
+            _check_texts(line)
             if before is not None:
                 before[1].note(line)
                 continue
@@ -331,6 +332,13 @@ def replay(
     if before is not None:
         yield from _done(*before)
     doubts.end()
+
+
+def _check_texts(line: Mapping[str, object]) -> None:
+    """Anything else would pass for the request of an unknown client, which a node refuses without a word."""
+    for key in ("client", "filter", "event") if "in" in line else ():
+        if not isinstance(line.get(key, ""), str):
+            raise ValueError(f"the {key} is not a text")
 
 
 LATEST = 1e12  # s: of an input; a whole number of JSON may have more digits than a float has
