@@ -154,6 +154,12 @@ def is_placeholder(signal: int | None) -> bool:
     return signal is not None and not -127 < signal < 0
 
 
+def _need_content(rest: bytes, what: str) -> None:
+    """A crash leaves zeros, which would pass for a foreign frame. `rest`: from a field on that is never 0."""
+    if not any(rest):
+        raise _Short(f"{what}: only zeros from within its header on")
+
+
 def _need(data: bytes, size: int, what: str) -> None:
     if len(data) < size:
         raise _Short(f"{what}: {len(data)} bytes, but its header needs {size}")
@@ -280,6 +286,7 @@ def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -
             found.station = _mac(data[10:16])
         return
     _need(data, 24, "802.11")
+    _need_content(data[10:] if form == 2 else data, "802.11")  # other frames keep their kind, which is all they tell
     found.station = _mac(data[10:16])
     if form != 2:
         found.kind = MANAGEMENT.get(subtype, "802.11 management") if form == 0 else "802.11 extension"
@@ -311,6 +318,7 @@ def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -
 
 def _ethernet(found: Layers, length: int, data: bytes) -> None:
     _need(data, 14, "ethernet")
+    _need_content(data[12:], "ethernet")
     found.target, found.station, found.kind = _mac(data[:6]), _mac(data[6:12]), "data"
     at = 12
     while (kind := int.from_bytes(data[at : at + 2], "big")) in VLANS:
@@ -323,6 +331,7 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
     """`length`: bytes that the packet may have, of which `data` were kept."""
     if kind == IPV4:
         _need(data, 20, "ip")
+        _need_content(data[9:], "ip")
         head, whole = 4 * (data[0] & 15), int.from_bytes(data[2:4], "big")
         protocol, later = data[9], int.from_bytes(data[6:8], "big") & 0x3FFF  # a fragment
         found.source = f"{data[12]}.{data[13]}.{data[14]}.{data[15]}"

@@ -371,3 +371,9 @@ def test_a_wrong_stamp_on_the_first_or_last_frame_gets_a_note(tmp_path, first, l
     (tmp_path / "x.pcap").write_bytes(pcap(ends[:1], start=first) + rest)
     _, counts, notes = told(tmp_path / "x.pcap")
     assert not counts["malformed"] and ["for 257 s after" in note for note in notes] == [True] * bool(first or last)
+
+
+@pytest.mark.parametrize(("frame", "link", "kept"), [(PLAIN, 105, 0), (WIRED, 1, 12), (WIRED, 1, 22), (PLAIN, 105, 10)])
+def test_a_frame_that_a_crash_has_filled_with_zeros_is_malformed(tmp_path, frame, link, kept):
+    found = frames(tmp_path, pcap([frame, frame[:kept].ljust(len(frame), b"\0")], link))["malformed"].to_pylist()
+    assert found[0] is None and "only zeros" in found[1]
