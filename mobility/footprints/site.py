@@ -40,6 +40,7 @@ from mobility.textfile import TraceError, open_bytes
 FARTHEST = 1e6  # m from the origin; the plane distorts shapes beyond
 MOST_LOSS = 1000.0  # dB, or dB/m
 WIDEST = 0.03  # degrees of latitude, over 3 km: no building is that large
+_STRAY = 30  # times as far from the middle of a feature as all its other corners
 SLIVER = 1e-10  # square degrees, about 1 m²
 _DEGREE = 111_200.0  # m of latitude
 _BY_HAND, _DECIMALS = 100, 4  # so many corners with no more decimals are not written by hand
@@ -282,8 +283,8 @@ def _doubts_of_kind(tags: Mapping[str, object], kind: str, footprints: Collectio
     by_default = not kind and tags.keys().isdisjoint(LOSSES)
     if by_default and any(one.solid and _is_wide(one.shape) for one in footprints):
         yield "features more than 3 km wide count as buildings, so check that the map is in degrees"
-    if has(tags, "barrier") and not kind and any(_has_long_side(one.shape) for one in footprints if not one.solid):
-        yield "walls that run straight for more than 3 km count, so check that no corner is misplaced"
+    elif any(_has_stray_corner(one.shape, 2 if has(tags, "barrier") else 3) for one in footprints):
+        yield "features with one corner over 3 km from all their others count as drawn, so check that corner"
     of_ground = kind and kind.partition("=")[0] not in _OF_A_BARRIER and "wall_loss" not in tags
     if not of_ground or not _built(tags) or any(one.wall_loss for one in footprints):
         return
@@ -298,10 +299,13 @@ def _is_wide(shape: shapely.Geometry) -> bool:
     return bool(max(north - south, (east - west) * math.cos(math.radians(south))) > WIDEST)
 
 
-def _has_long_side(line: shapely.Geometry) -> bool:
-    corners = shapely.get_coordinates(line)
-    sides = np.diff(corners, axis=0) * (math.cos(math.radians(corners[0, 1])), 1.0)
-    return bool((np.hypot(*sides.T) > WIDEST).any())
+def _has_stray_corner(shape: shapely.Geometry, least: int) -> bool:
+    """least: corners that it takes to tell. A line of two without tags may be an endless wall on purpose."""
+    if not _is_wide(shape) or len(corners := np.unique(shapely.get_coordinates(shape), axis=0)) < least:
+        return False
+    middle = corners[np.abs(corners - np.median(corners, axis=0)).sum(axis=1).argmin()]
+    *_, others, farthest = np.sort(np.hypot(*(corners - middle).T))
+    return bool(farthest > _STRAY * others)
 
 
 def _doubts(tags: Mapping[str, object], kind: str, footprints: Collection[Footprint]) -> Iterator[str]:

@@ -246,7 +246,8 @@ def test_a_loss_on_a_bare_part_of_an_outline_is_refused(tmp_path, tags, around):
     ("corners", "words"),
     [
         ([[0, 0], [0.0002, 0], [0.0002, 0, 3017]], "a third number that few positions of a line have"),
-        ([[0, 0], [0.0002, 0], [0.2, 0.0003]], "walls that run straight for more than 3 km"),
+        ([[0, 0], [0.0002, 0], [0.2, 0.0003]], "one corner over 3 km"),
+        ([[0, 0], [0.2, 0.0003]], "one corner over 3 km"),
         ([[0, 0, 5], [0.0002, 0, 5], [0.0002, 0.0003]], None),
         ([[0, 0], [0.0002, 0], [0.0002, 0.0003, 0]], None),
         ([[k / 100, 0] for k in range(9)], None),
@@ -256,3 +257,11 @@ def test_a_damaged_corner_of_a_wall_is_noted(tmp_path, corners, words):
     wall = {"properties": {"barrier": "wall"}, "geometry": {"type": "LineString", "coordinates": corners}}
     found = read(tmp_path, json.dumps({"type": "Feature", **wall}))
     assert told(found, words) if words else not found.notes
+
+
+@pytest.mark.parametrize("tags", [{"natural": "wood"}, {"building": "yes", "wall_loss": 3}])
+@pytest.mark.parametrize(("side", "noted"), [(0.0002, True), (0.1, False)])
+def test_a_stray_corner_of_an_area_is_noted(tmp_path, tags, side, noted):
+    ring = [[0, 0], [side, 0], [side, 0.2], [0, side], [0, 0]]
+    area = {"type": "Feature", "properties": tags, "geometry": {"type": "Polygon", "coordinates": [ring]}}
+    assert told(read(tmp_path, json.dumps(area), [("natural=wood", BOTH)]), "one corner over 3 km") == noted
