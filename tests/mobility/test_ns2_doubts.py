@@ -144,3 +144,9 @@ def test_a_stray_quote_passes_only_after_a_closing_one(tmp_path):
     _notes(tmp_path, f'{placed}\n$ns_ at 0 "$node_(0) set Z_ 0" "\n', "x.tcl")
     with pytest.raises(mobility.TraceError, match="2: found unclosed quotes"):
         _notes(tmp_path, f'{placed}"\n', "x.tcl")
+
+
+@pytest.mark.parametrize("line", ['$ns_ at 1 "$node_(0) setdest 10 20 3"# in "km"', "$node_(0) set Z_ 0#in km"])
+def test_a_comment_that_is_glued_to_a_command_gets_the_note(tmp_path, line):
+    (tmp_path / "x.tcl").write_text(f"$node_(0) set X_ 1\n$node_(0) set Y_ 1\n{line}\n")
+    assert any('line 3): comment "in ' in note for note in mobility.read(tmp_path / "x.tcl").notes)

@@ -141,6 +141,7 @@ class Aside:
 
 STATUS = "a node's status"
 _COMMENT = re.compile(r'(?:^|(?<=[\s;}]))#.*|(?<=")#[^"]*$')
+_UNQUOTED = re.compile(r'(?:[^"#]|"[^"]*")*+(?=#)')  # what comes before a comment that is glued to a command
 _SCHEDULED = re.compile(r'(\sat\s+\S+\s+["{])#')  # a comment may begin there without a blank
 _SETTING = (
     r"(?:pause|pause type|speed type|(?:min|max|avg) speed|max [xy]|nominal range|link bw|"
@@ -162,10 +163,17 @@ _USUAL_COMMENT = re.compile(
 def joined(path: Path, lines: Iterable[tuple[int, str]], unread: Unread) -> Iterator[tuple[int, str]]:
     """Like `_joined`, and tells `unread` the comments."""
     for number, line in _joined(path, lines):
-        if "#" in line and (comment := _COMMENT.search(_SCHEDULED.sub(r"\1 #", line))):
+        if "#" in line and (comment := _comment(line)):
             header = not line[: comment.start()].strip() and "nodes" in line.lower()
             unread.comment(path, number, comment[0], _USUAL_HEADER if header else _USUAL_COMMENT)
         yield number, line
+
+
+def _comment(line: str) -> re.Match[str] | None:
+    spaced = _SCHEDULED.sub(r"\1 #", line)
+    if before := _UNQUOTED.match(spaced):
+        spaced = f"{before[0]} {spaced[before.end() :]}" if before[0].strip() else spaced
+    return _COMMENT.search(spaced)
 
 
 def _joined(path: Path, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, str]]:
