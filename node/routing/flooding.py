@@ -6,8 +6,8 @@ answer it at once (Ni, Tseng, Chen and Sheu, MobiCom 1999, call what happens oth
 What was seen is known by (source, epoch, sequence), as everywhere. A forger can make two events push each other out of
 that memory, and their copies would then go round. So the latest events are also remembered one by one.
 
-Only two-way neighbors are believed, and each has a rate. A host that has just come into range is none yet, so what it
-floods is held until it is one. All devices share a lower rate, so that they leave room in this node's own at its
+Only two-way neighbors are believed, and they share a rate (repeats.py). A host that has just come into range is none
+yet, so what it floods is held until it is one. All devices share a lower rate, so that they leave room in that of the
 neighbors.
 """
 
@@ -20,13 +20,11 @@ from node.intake import DELIVERY
 from node.memory import Memory, Once
 from node.quota import Quota
 from node.routing.backlog import PAUSE, Budget
+from node.routing.repeats import Repeats
 from node.routing.strategy import MAX_HOPS, Strategy, Surroundings
 
-JITTER = 0.01  # s a node waits at most before it repeats an event
-MAX_EVENT = 1150  # bytes of one, which is one datagram: nothing puts broadcasts together again
-WAITING = 256  # events that wait to be repeated
-OF_NEIGHBOR = 512, 100  # new events from one neighbor that are repeated: at once, and per second
-OF_DEVICES = 256, 50  # likewise of all devices together; one datagram can bring dozens, and an id costs nothing
+MAX_EVENT = 1150  # bytes of an event, which is one datagram: nothing puts broadcasts together again
+OF_DEVICES = 256, 50  # events of all devices, at once and per second; a datagram brings dozens, and an id is free
 HELD = 256  # events that wait for their sender to become a neighbor
 HOLD = 10  # beacon intervals for which they do
 TAKEN = 4096  # events that are remembered one by one
@@ -39,11 +37,10 @@ class Flooding(Strategy):
         assert around.neighbors is not None, "flooding needs a radio"
         self._two_way = around.neighbors.two_way
         self._interval = around.station.config.hello_interval
-        self._quota = Quota(self._env, "flooded events from neighbor {}", *OF_NEIGHBOR)
+        self._repeats = Repeats(around.station, self._two_way, self._repeat)
         self._of_devices = Quota(self._env, "flooded events of devices", *OF_DEVICES)
         self._held: Memory[tuple[NodeId, Key], tuple[wire.Event, float]] = Memory(HELD)  # and until when
         self._taken: Once[Version] = Once(TAKEN)
-        self._waiting = 0
         self._budget = Budget(self._env)  # for deliveries to devices
         self.link_messages = {}
         self.hop_messages = {wire.Flood: self._flood_received}
@@ -99,19 +96,19 @@ class Flooding(Strategy):
             self._env.call_later(self._interval / 4, self._release)
 
     def _take(self, neighbor: NodeId, event: wire.Event) -> None:
-        if not self._taken.first_time(version_of(event)):
+        if not self._taken.first_time(version := version_of(event)):
+            if neighbor in self._two_way:
+                self._repeats.again(neighbor, version)
             return  # every neighbor repeats it: no record
         if not self._seen.first_time(*event[:4]):
             if self._seen.is_guess(*event[:3]):
                 self._env.record("duplicate", **named(event), link=None)
             return
         self._route(event, None)
-        if event.hops >= self._hop_limit or self._waiting >= WAITING or not self._quota.allows(neighbor):
+        if event.hops >= self._hop_limit:
             self._station.dropped("not_repeated")
-            return
-        self._waiting += 1
-        self._env.call_later(JITTER * self._env.random.random(), lambda: self._repeat(event))
+        else:
+            self._repeats.add(neighbor, event)
 
     def _repeat(self, event: wire.Event) -> None:
-        self._waiting -= 1
         self._station.broadcast(wire.Flood(event._replace(hops=min(event.hops + 1, MAX_HOPS))))

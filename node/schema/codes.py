@@ -60,7 +60,7 @@ DROPPED = {
     "bad_recolor": "a RECOLOR that is not from the parent or has an impossible color or depth, or a needless answer",
     "many_places": "an ASK_PLACE beyond the rate at which a broker grants places in the colored tree",
     "bad_place": "a PLACED or POINTER that this broker is not waiting for, or with an impossible color",
-    "no_exchange": "a PROPOSE or PROPOSED that is late, overlaps another, or does not follow the colored tree",
+    "no_exchange": "a PROPOSE or PROPOSED that is not allowed, late, overlaps another, or does not follow the tree",
     "unknown_table": "for a table of the wrapper, or of a color, that this broker does not have, or has just discarded",
     "bad_cycle": "a LOCK for a path that is none, or that did not come along it",
     "unknown_exchange": "a step of a planned exchange that this broker is not locked for (any more)",

@@ -64,7 +64,7 @@ class Keys:
     hierarchical: bool = False  # with leased or wrapped routing, subscriptions go only up to the root, and so do all events
     diameter: int = 0  # hops on the longest path that the tree will ever have; 0: one less than the scenario's brokers, which the colored tree does not accept
     root: int = 0  # id of the colored tree's root
-    max_children: int = 8  # a broker of the colored tree with this many children points newcomers to one of them
+    max_children: int = 8  # a broker of the colored tree with this many children points newcomers to one of them; over radio it takes those that find no other place
     hop_delay_min: float = 0.0  # s: shortest time that a message is assumed to take over one tree link; it delays nothing
     hop_delay_max: float = 0.25  # s: longest time that a message is assumed to take over one tree link; a slower message counts as a fault
     optimize_interval: float = 5.0  # s: interval at which a broker tells its neighborhood about its costs and interests

@@ -13,7 +13,6 @@ from collections.abc import Callable
 from functools import partial
 
 from node import wire
-from node.bucket import Bucket
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.rhythm import Periodic
@@ -23,9 +22,9 @@ from node.trees import Surroundings
 from node.trees.layer import Layer, Share
 from node.trees.places import MARGIN, Places
 from node.trees.proposals import Proposals
+from node.trees.waitlist import Waitlist
 
 DEEPEST = 255  # that a HELLO can state
-GRANTS = 128, 4.0  # places at once, and per second: each opens a link, which costs records and a table
 
 
 class ColoredTree:
@@ -50,7 +49,7 @@ class ColoredTree:
         self.patience = config.lease + config.diameter * config.hop_delay_max + MARGIN  # s
         self._timer: Timer | None = None
         self.places, self.proposals = Places(around), Proposals(around, self)
-        self._grants = Bucket(*GRANTS, self._env.now())
+        self._waitlist = Waitlist(self._env)
         self.hop_messages: HopMessages = {}
         self.relayed_messages: HopMessages = {
             wire.AskPlace: self._asked_for_place,
@@ -93,7 +92,8 @@ class ColoredTree:
     def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
         """Replace the link between cycle[old] and cycle[old + 1] with one between the ends of `cycle`, a path in the
         new tree that starts here. `done` gets no_cycle, busy or unreachable at once. Otherwise it gets refused or
-        exchanged at the next RECOLOR; events use the new link from the RECOLOR after that."""
+        exchanged at the next RECOLOR; events use the new link from the RECOLOR after that. All brokers must have
+        `proposals.allowed` set."""
         self.proposals.propose(cycle, old, done)
 
     # ---- recoloring -----------------------------------------------------------------------------
@@ -163,12 +163,13 @@ class ColoredTree:
             self._lose(link, "superseded", tell=self._station.keyed)
         overdue = self._env.now() - self._recolored_at > 2 * self._config.hop_delay_max + MARGIN
         children = sorted(self.new.children - self.silent if overdue else self.new.children)
+        stranded = self._waitlist.asks(sender.node)
         if not self._is_root and (self.new.parent is None or self.depth >= self._config.diameter):
             self._relay.send(sender.node, wire.Pointer(message.nonce, None))
-        elif len(children) >= self._config.max_children:
+        elif len(children) >= self._config.max_children and not stranded:
             child = self._env.random.choice(children).far_end(self._me)
             self._relay.send(sender.node, wire.Pointer(message.nonce, child))
-        elif not self._grants.take(1, self._env.now()):
+        elif not self._waitlist.grant(sender.node):
             self._station.dropped("many_places")
             self._relay.send(sender.node, wire.Pointer(message.nonce, None))
         else:
@@ -253,6 +254,7 @@ class ColoredTree:
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         self.places.depths.pop(peer.node, None)
+        self._waitlist.heard(peer.node, seeking=False)
         for link in self._links_to(peer.node):
             self._lose(link, reason, tell=reason == "channel")
 
@@ -263,6 +265,7 @@ class ColoredTree:
             )
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
+        self._waitlist.heard(peer.node, hello.seeking)
         if hello.leader == self._config.root and not hello.seeking:
             self.places.depths[peer.node] = hello.depth
         else:

@@ -4,6 +4,9 @@ jaeger-self-managing-thesis, sections 4.5.3 ("Reconfiguration") and 4.5.5 ("Para
 sends the change straight to the root, which cannot tell whether it yields a tree. Here PROPOSE first walks the cycle in
 the newest tree, and each broker takes part in one exchange per period. So the root hears only of real cycles that share
 no broker. Everything is forgotten at the next RECOLOR, so there is nothing to unlock.
+
+No broker can check a proposal, and a forged one cuts a link or holds all events. A node never proposes by itself, so it
+takes part only where the code around it does, and has set `allowed`.
 """
 
 from __future__ import annotations
@@ -35,6 +38,7 @@ class Proposals:
         self._station, self._neighbors, self._channels = around.station, around.neighbors, around.channels
         self._me, self._config = around.station.me.node, around.station.config
         self._tree = tree
+        self.allowed = False
         self.share: Share | None = None
         self.ready: dict[int, bool] = {}  # at the root, the thesis's set R: nonce -> whether the first side is below
         self._done: Callable[[str], None] | None = None
@@ -65,7 +69,7 @@ class Proposals:
         cycle, old, last = message.cycle, message.old, len(message.cycle) - 1
         if not 2 <= last < LONGEST or not 0 <= old < last or len(set(cycle)) <= last:
             return "no_cycle"
-        if self.share is not None or message.color != self._tree.color:
+        if not self.allowed or self.share is not None or message.color != self._tree.color:
             return "busy"
         if at in (0, last) and cycle[last - at] not in self._neighbors.two_way:
             return "unreachable"
@@ -90,7 +94,7 @@ class Proposals:
 
     def proposed_received(self, link: LinkId, message: wire.Proposed) -> None:
         timely = message.color == self._tree.color and message.hops <= self._config.diameter
-        if timely and link in self._tree.new.children:
+        if self.allowed and timely and link in self._tree.new.children:
             self._pass_up(message)
         else:
             self._station.dropped("no_exchange")

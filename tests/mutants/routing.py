@@ -201,7 +201,7 @@ MUTANTS = [
         "pass",
         "each copy of an event is repeated",
     ),
-    _in("flooding", "hops not counted", "if event.hops >= self._hop_limit or", "if", "a flooded event's hops overflow"),
+    _in("flooding", "hops not counted", "event.hops >= self._hop_limit", "False", "a flooded event's hops overflow"),
     _in("hierarchical", "not up", "links.append(up)", "pass", "events do not go to the parent"),
     _in(
         "hierarchical",

@@ -110,6 +110,7 @@ def test_a_parent_cannot_give_one_neighbor_ever_more_links_in_the_colored_tree()
     world.run(5.0)
     victim, intruder = world.brokers[1], Intruder(world, 1)
     above = victim.tree.new.parent
+    victim.tree.proposals.allowed = True
     intruder.meet(7)
     for nonce in range(1, 9):
         victim.link_message(above, wire.Propose(victim.tree.color, (7, 0, 1), 0, nonce, True))

@@ -64,6 +64,8 @@ def test_what_waited_for_a_recolor_is_applied_in_slices_and_in_order():
     world.link(0, 2)
     world.run(2.5)
     root, liar = world.brokers[0], world.brokers[2]
+    for broker in world.brokers.values():
+        broker.tree.proposals.allowed = True
     liar.tree.exchange((2, 1, 0), 0)
     world.run(0.1)
     link, color = root.tree.proposals.share.towards_new, (root.tree.color + 1) % 3

@@ -377,6 +377,8 @@ class Ring(RadioWorld):
 @pytest.mark.parametrize("forwarding", ["identity", "merging"])
 def test_exchanges_over_a_lossy_radio_lose_nothing(forwarding):
     world, outcomes = Ring(loss=0.05, order="fifo", forwarding=forwarding), []
+    for broker in world.brokers.values():
+        broker.tree.proposals.allowed = True
 
     def propose(old):
         world.brokers[world.gap()[0]].tree.exchange(world.gap(), old, outcomes.append)

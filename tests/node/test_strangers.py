@@ -6,7 +6,7 @@ import pytest
 
 from node import relay, wire
 from node.ids import Peer
-from node.routing import flooding
+from node.routing import flooding, repeats
 from node.trees import search
 from tests.node.attacked_chain import Field, hello
 from tests.node.intruder import Intruder
@@ -77,12 +77,12 @@ def test_what_a_neighbor_floods_is_repeated_at_a_rate(secret):
     field = Field(2, strategy="flood", tree="none", secret=secret)
     field.every(0.001, 1.0, lambda i: field.brokers[0].station.broadcast(flood(i)))
     field.run(2.0)
-    most, a_second = flooding.OF_NEIGHBOR
+    most, a_second = repeats.REPEATS
     assert len(field.got) == 1000
     assert [r["limit"] for r in field.of_kind("refused", 1)] == [a_second]
     field.brokers[1].flush_records()
     repeated = sum(w["messages"] for r in field.of_kind("traffic", 1) for w in r["sent"] if w["type"] == "FLOOD")
-    assert most <= repeated <= most + a_second + 1
+    assert most <= repeated <= most + a_second + repeats.QUEUED + 1
 
 
 def test_devices_do_not_use_up_the_rate_of_their_broker_at_its_neighbors():

@@ -12,7 +12,7 @@ from node.broker import RECONCILERS
 from node.config import NodeConfig
 from node.filters import parse
 from node.reconcile.strawman import Strawman
-from node.routing import flooding
+from node.routing import flooding, repeats
 from node.routing.events import EventForwarding
 from node.routing.hierarchical import HierarchicalForwarding
 from tests.node import histories
@@ -223,11 +223,11 @@ def test_a_flood_of_nonsense_is_dropped_and_repetition_is_bounded():
     world, got = radio(2, strategy="flood", tree="none")
     broker, sender = world.brokers[1], world.brokers[0].me
     broker.routing._flood_received(sender, wire.Flood(wire.Unsub(())))
-    for sequence in range(flooding.WAITING + 10):
+    for sequence in range(repeats.WAITING + 10):
         broker.routing._flood_received(sender, wire.Flood(wire.Event(9, 1, sequence, 0.0, 3, {"x": 1}, b"")))
-    assert broker.routing._waiting == flooding.WAITING and len(got[1]) == flooding.WAITING + 10
+    assert broker.routing._repeats.waiting == repeats.WAITING and len(got[1]) == repeats.WAITING + 10
     world.run(1.0)
-    assert broker.routing._waiting == 0
+    assert broker.routing._repeats.waiting == 0
 
 
 @pytest.mark.parametrize(

@@ -46,6 +46,7 @@ class Broker:
         self.two_way = {other: Peer(other, 1) for other in range(brokers) if other != node}
         self.subscriptions: dict[Filter, float] = {}  # -> since when (s)
         self.tree = ColoredTree(TreeSurroundings(self, self, _Direct(node, world), self, self))
+        self.tree.proposals.allowed = True
         around = Surroundings(self, self, self.tree, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
         self.routing = ColoredRouting(around)
         self._handlers = self.routing.link_messages | self.tree.link_messages
