@@ -176,6 +176,8 @@ def _settings(args: Arguments, file: File | None) -> Settings:
     if file is not None and "records" not in keys and "journal" not in keys:
         if file.config.traffic_interval != NodeConfig().traffic_interval:
             say("node.traffic_interval: has no effect without records or journal")
+    if file is not None and file.config.tree == "colored" and "root" not in file.given and keys["node"] != 0:
+        say("node.root: not set, so no tree forms unless a node has the id 0; give the id of the root")
     if "control" not in keys and os.environ.get(VARIABLE):
         say(f"{VARIABLE}: only tells pub and sub where a node is; give --control, or no program can reach this one")
     keys["key_file"] = keys.pop("keys", None)

@@ -22,7 +22,8 @@ HELP = "run one node again from its journal"
 GAPS = ("continued", "records_limited", "records_lost", "records_thinned")  # kinds that say that records are missing
 JOURNALS = (
     "a journal holds all of a node's inputs, so the node can be run again; `roamcast run --journal` writes "
-    "journals/N.journal for each node, and `roamcast node --journal FILE` writes one for a field node"
+    "journals/N.journal for each broker (roaming clients write none), and `roamcast node --journal FILE` writes one "
+    "for a field node"
 )
 
 

@@ -103,7 +103,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="KEY=VALUE",
         help="override a scenario value, such as node.reconcile=path or mobility.speed=[1,2]; may be repeated",
     )
-    parser.add_argument("--journal", action="store_true", help="keep the inputs of every node, for `roamcast replay`")
+    parser.add_argument("--journal", action="store_true", help="keep the inputs of every broker, for `roamcast replay`")
     parser.add_argument(
         "--no-capture",
         action="store_true",
@@ -273,7 +273,7 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
             "use `roamcast sweep`, which keeps only metrics"
         )
     say_units([scenario])
-    for sentence in runner.notes(scenario):
+    for sentence in (*_allowed_in_vain(args, scenario), *runner.notes(scenario)):
         note(sentence)
     try:
         with for_runs(raw(sys.stderr)) as report:
@@ -308,7 +308,7 @@ def _run(args: Arguments, file: Path) -> int:
         raise UserError("--watch: found together with -q, which hides progress; use one of the two")
     if args.watch and scenario.run.world == "sim":
         raise UserError("--watch: the simulator ends before you could look; use it for runs in real time")
-    for sentence in runner.notes(scenario):
+    for sentence in (*_allowed_in_vain(args, scenario), *runner.notes(scenario)):
         note(sentence)
     if not args.no_analysis and scenario.run.world == "sim":  # in real time the machine is for the nodes
         import analysis
@@ -333,6 +333,12 @@ def _run(args: Arguments, file: Path) -> int:
     if manifest["outcome"] == "complete":
         return INVALID if manifest["fidelity"].get("valid") is False else 0
     return INTERRUPTED if manifest["outcome"] == "interrupted" else CUT_SHORT
+
+
+def _allowed_in_vain(args: Arguments, scenario: Scenario) -> list[str]:
+    """A note, not a refusal: a script may give the option to all its runs."""
+    in_vain = args.allow_commands and not commands(scenario)
+    return ["--allow-commands: has no effect without hosts.command or mininet.topology"] if in_vain else []
 
 
 def _display(args: Arguments, scenario: Scenario, out: Path) -> AbstractContextManager[Report]:

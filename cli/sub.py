@@ -21,6 +21,8 @@ MOST_BYTES = 4  # that somebody may have meant for a number
 _TYPED = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?|true|false")
 _WILDCARD = re.compile(r"\*|^%|(?<![0-9 ])%$|(^|/)[+#](/|$)")  # of shells, SQL and MQTT
 _REGULAR = re.compile(r"^\^\w|[a-z]\$$|\[\w-\w\]|\\[dws][+{]|\(\w+\|\w[\w|]*\)")  # of regular expressions
+_TEXT = r"""(?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')"""
+_ONE_OF_ONE = re.compile(rf"(?i){_TEXT}|\bin\s*\[\s*({_TEXT})\s*\]")  # the parser makes `=` of it
 _DRIVE = re.compile(r"[A-Za-z]:[\t\n\r]")  # "C:\temp"
 HELP = "print matching events, received through a node"
 
@@ -135,6 +137,8 @@ def doubts(text: str) -> Iterator[str]:
     if why := never(wanted):
         yield f"no event can ever match it: {why}"
     yield from filter(None, map(like_interval, wanted))
+    for only in (only for only in _ONE_OF_ONE.findall(text) if re.search("[,;|]", only)):
+        yield f'{only} is one text; give each value its own quotes, as in ["a", "b"], or write = for this text'
     for value in (value for constraint in wanted for value in constraint.values if isinstance(value, bytes)):
         if 0 < len(value) <= MOST_BYTES:
             yield (

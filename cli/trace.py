@@ -215,6 +215,8 @@ def _read(args: Arguments) -> Movement:
     movement = mobility.read(args.source, args.format, **options)
     if movement.links is not None and args.range is not None:
         raise UserError(f"--range: {args.source} is a contact trace, which has no positions; leave the range out")
+    if "origin" in options and not movement.projected and args.action in ("contacts", "plot"):
+        complain("note: --origin: has no effect here, because the trace is in meters")
     return movement
 
 

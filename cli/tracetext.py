@@ -123,9 +123,9 @@ def _number(value: float) -> str:
 def remarks(movement: Movement) -> list[str]:
     """A line for each note and each trouble."""
     from mobility import tail
-    from mobility.statistics import period, twins
+    from mobility.statistics import period
 
-    notes = (*movement.notes, *tail.notes(movement, *period(movement)), *twins(movement))
+    notes = (*movement.notes, *tail.notes(movement, *period(movement)))
     lines = (*(f"note: {note}" for note in notes), *(f"trouble: {one}" for one in movement.trouble))
     return [with_flags(line) for line in lines]
 

@@ -431,6 +431,7 @@ def _settings(surveys: dict[NodeId, Survey], clocks: dict[LifeId, Clock], config
     """Settings that differ between the nodes on this walk, and given ones that are not theirs."""
     lives = {node: [life for life in found.lives if life.name in clocks] for node, found in surveys.items()}
     yield from fieldsettings.mixed(lives, of_nodes)
+    yield from fieldsettings.rootless(lives)
     if config is None:
         yield UNTOLD
         return

@@ -83,6 +83,16 @@ def mixed(lives: Mapping[NodeId, Sequence[Life]], named: Callable[[list[NodeId]]
             yield f"node.{key} was {values}, so events may have been lost; give all nodes the same value"
 
 
+def rootless(lives: Mapping[NodeId, Sequence[Life]]) -> Iterator[str]:
+    """A note for each root of a colored tree that is none of these nodes."""
+    present = {str(node) for node, own in lives.items() if own}
+    for root in sorted(_stated(lives)["root"].keys() - present):
+        yield (
+            f"node.root was {root[:LONGEST]}, but that node has no records of this walk; if it did not run, the "
+            "colored tree never formed"
+        )
+
+
 def _stated(lives: Mapping[NodeId, Sequence[Life]]) -> dict[str, dict[str, list[NodeId]]]:
     """Key -> value -> the nodes that recorded it."""
     found: dict[str, dict[str, list[NodeId]]] = {key.name: {} for key in keys().values() if key.shared}

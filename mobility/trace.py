@@ -17,6 +17,7 @@ from mobility.formats.values import quoted
 from mobility.geo import Origin
 from mobility.movement import Movement
 from mobility.options import Options
+from mobility.statistics import twins
 from mobility.textfile import NotUnderstood, TraceError, write_files
 from mobility.trajectory import Trajectory
 
@@ -61,7 +62,8 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     movement = _heights(movement.replace(notes=notes, units=chosen.units(checked)), path, checked.dimensions)
     if checked.origin:
         movement = movement.replace(origin=Origin(*checked.origin))
-    return trouble.resolve(movement, chosen, source)
+    movement = trouble.resolve(movement, chosen, source)
+    return movement.replace(notes=(*movement.notes, *twins(movement)))
 
 
 def _heights(movement: Movement, path: Path, dimensions: int | None) -> Movement:

@@ -29,7 +29,7 @@ class Run(Section):
     )
     seed: int = Field(1, ge=0, lt=2**63, description="seed of all random streams")
     world: Literal["sim", "netns", "hwsim", "mininet"] = Field("sim", description="where the nodes run")
-    journal: bool = Field(False, description="keep every node's inputs, for `roamcast replay`")
+    journal: bool = Field(False, description="keep every broker's inputs, for `roamcast replay`")
     capture: bool = Field(True, description="write a pcap of what every radio saw")
     capture_most: Annotated[int, Field(ge=1024)] | None = Field(
         None, description="bytes: size limit for each radio's pcap; unlimited by default"

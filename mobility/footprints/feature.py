@@ -8,6 +8,8 @@ from typing import NamedTuple
 
 import shapely
 
+from mobility.formats.marks import NO_DATA
+
 MOST_CORNERS = 500_000  # in one file: a town
 SMALLER = "export only the area in which the hosts move"
 NO_SHAPE = "without a line or polygon"
@@ -15,7 +17,8 @@ CROSSES = "with an outline that crosses itself or has no extent"
 TOO_MANY = f"found more than {MOST_CORNERS:,} corners; {SMALLER}"
 LOSSES = ("wall_loss", "depth_loss")  # properties or tags with which a feature states its own
 LIKE_A_LOSS = re.compile(r"(?i)(wall|depth)[-_:. ]?loss?")
-_NO = ("", "no", "n", "false", "f", "0", "0.0", "nan", "none", "null", "na", "<na>", "n/a", "-")
+_NO: tuple[str, ...] = ("", "no", "n", "false", "f", "0", "0.0", "nan", "none", "null", "na", "<na>", "n/a", "-")
+_NO += tuple(text for value in NO_DATA for text in (str(value), str(float(value))))
 _LINEAR = """
     natural=tree_row natural=cliff natural=ridge natural=arete natural=earth_bank natural=coastline
     man_made=embankment man_made=dyke man_made=pipeline man_made=cutline power=line power=minor_line

@@ -58,6 +58,8 @@ _KNOWN = {  # (parent, element) -> its attributes; None where neither they nor i
 }
 _STATES = {"action": ("modify", "delete"), "visible": ("true", "false")}
 _SIDES = ("minlat", "minlon", "maxlat", "maxlon")
+_CLIPPERS = ("osmconvert", "osmfilter", "osmosis")  # they can drop the corners beyond the bounds without a trace
+_NEAR = 0.0005  # degrees, about 50 m: a node this close to the bounds may have had a neighbor beyond them
 _BARE = {"type", "name", "note", "source", "created_by"}  # keys that do not say what a multipolygon is
 
 Point = tuple[float, float]  # longitude, latitude
@@ -77,13 +79,23 @@ class _Item:
         return zip(self.members, self.roles, strict=True)
 
 
-def read(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Feature]:
+@dataclass(slots=True)
+class Export:
+    """bounds: the areas that were exported. generator: by which program. clipped: ways may have lost corners."""
+
+    bounds: list[Bounds] = field(default_factory=list)
+    generator: str = ""
+    clipped: bool = False
+
+
+def read(path: Path, unread: Unread, export: Export) -> Iterator[Feature]:
     """The relations, the ways that are not just a part of a multipolygon, and the tagged nodes. Raises TraceError.
 
-    bounds: gets the areas that were exported.
+    export: gets what the file shows of its making.
     """
-    nodes, items = _parse(path, unread, bounds)
+    nodes, items = _parse(path, unread, export)
     ways, relations = items["way"], items["relation"]
+    export.clipped = _is_clipped(export, nodes, ways)
     lines = {
         number: [nodes[node] for node in way.members]
         for number, way in ways.items()
@@ -129,6 +141,16 @@ def read(path: Path, unread: Unread, bounds: list[Bounds]) -> Iterator[Feature]:
         yield _way(f"way {number}", item.tags, lines.get(number))
     for number, item in items["node"].items():
         yield Feature(f"node {number}", item.tags, [], NO_SHAPE)
+
+
+def _is_clipped(export: Export, nodes: dict[int, Point], ways: dict[int, _Item]) -> bool:
+    """Whether nodes come close to the bounds, but no way crosses them or names a node that is missing."""
+    if len(export.bounds) != 1 or not nodes or not export.generator.lower().startswith(_CLIPPERS):
+        return False
+    south, west, north, east = export.bounds[0]
+    points = np.array(list(nodes.values()))
+    margin = min((points - (west, south)).min(), ((east, north) - points).min())
+    return bool(0 <= margin < _NEAR) and all(node in nodes for way in ways.values() for node in way.members)
 
 
 def _has_inside(tags: dict[str, str]) -> bool:
@@ -228,15 +250,17 @@ def _every_other(faces: list[shapely.Polygon]) -> list[shapely.Polygon]:
     return [face for number, face in enumerate(faces) if inside.get(number)]
 
 
-def _parse(path: Path, unread: Unread, bounds: list[Bounds]) -> tuple[dict[int, Point], dict[str, dict[int, _Item]]]:
+def _parse(path: Path, unread: Unread, export: Export) -> tuple[dict[int, Point], dict[str, dict[int, _Item]]]:
     """The places of nodes, and the tagged nodes, the ways and the relations, by id and without the deleted ones."""
     nodes: dict[int, Point] = {}
     items: dict[str, dict[int, _Item]] = {"node": {}, "way": {}, "relation": {}}
     item, node = _Item(), None
     exists: dict[str, dict[int, bool]] = {tag: {} for tag in items}  # a history has an object both ways
-    for element in _known(path, unread, bounds):
+    for element in _known(path, unread, export.bounds):
         tag, attributes = element.tag, element.attributes
-        if tag == "tag":
+        if tag == "osm":
+            export.generator = attributes.get("generator", "")
+        elif tag == "tag":
             if node is not None:
                 item = items["node"].setdefault(node, item)
             _tag(element, item.tags, unread)

@@ -56,6 +56,10 @@ _CROWDED = "the map is too crowded to look for all overlaps, whose losses add up
 _ONLY_WALLS = "closed lines are only walls, and need to be polygons for a depth_loss"
 _NO_DEPTH = "lines have no inside, so these get no depth_loss"
 _NO_EFFECT = "lines have no inside, so these have no effect without a wall_loss"
+_CLIPPED = (
+    "no way crosses its <bounds>, so buildings and walls at the edge may have lost corners; cut the map with "
+    "osmconvert's --complete-ways"
+)
 _NO_WALLS = ("building=roof", "building=carport", "location=underground")
 _MAYBE_NO_WALLS = """
     parking=underground parking=carports wall=no amenity=shelter man_made=canopy man_made=reservoir_covered
@@ -133,8 +137,7 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
     Raises TraceError, also for a file without obstacles.
     """
     unread, asked = Unread(), {tag.partition("=")[0] for tag, _ in kinds}
-    bounds: list[osm.Bounds] = []
-    features, from_osm = _features(path, unread, bounds)
+    features, from_osm = _features(path, unread, export := osm.Export())
     found: dict[_Key, Footprint] = {}
     owners: dict[_Key, Feature] = {}
     noted: dict[str, list[str]] = defaultdict(list)
@@ -180,12 +183,13 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
         raise TraceError(path, None, f"found no obstacles{details}; give a map with buildings or walls")
     if not from_osm and len(features) > 1:
         notes.append("the file has no OSM tags, so every polygon and line is an obstacle, even a road or a boundary")
-    notes += _rounded(found.values())
+    notes += (*[_CLIPPED] * export.clipped, *_rounded(found.values()))
     notes += _unused([tag for tag, _ in kinds], features)
     notes += _overridden(kinds, taken)
     told = {name for remark in (_ONLY_WALLS, _NO_DEPTH, _NO_EFFECT) for name in noted[remark]}
     notes += _only_lines(kinds, kind_of, told | {owners[key].name for key, one in found.items() if one.solid})
-    return Site(_projected(path, list(found.values()), origin), notes, from_osm, taken.get("", ()), origin, bounds)
+    footprints = _projected(path, list(found.values()), origin)
+    return Site(footprints, notes, from_osm, taken.get("", ()), origin, export.bounds)
 
 
 def _lines(
@@ -363,14 +367,14 @@ def _only_lines(kinds: Sequence[tuple[str, Loss]], kind_of: Mapping[str, str], s
             yield f"the depth_loss of the kind {tag} has no effect, because only lines take it; set it to 0"
 
 
-def _features(path: Path, unread: Unread, bounds: list[osm.Bounds]) -> tuple[list[Feature], bool]:
+def _features(path: Path, unread: Unread, export: osm.Export) -> tuple[list[Feature], bool]:
     """The features, and whether they have OSM tags."""
     with open_bytes(path) as stream:
         first = stream.read(4096).decode("utf-8-sig", "replace").lstrip()[:1]
     if first not in ("<", "{"):
         raise TraceError(path, None, "found neither GeoJSON nor OSM XML; export the map in one of these formats")
     features, corners = [], 0
-    for feature in osm.read(path, unread, bounds) if first == "<" else geojson.read(path, unread):
+    for feature in osm.read(path, unread, export) if first == "<" else geojson.read(path, unread):
         features.append(feature)
         corners += max(1, shapely.count_coordinates(feature.shapes))
         if corners > MOST_CORNERS:

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import numpy as np
 
 from mobility.formats.values import quoted
+from mobility.options import METERS
 from mobility.trajectory import Trajectory
 
 _ENOUGH = 5  # legs whose height is their speed
@@ -28,6 +29,10 @@ _FIXES, _DECIMALS = 50, 3  # so many fixes with no more decimals are not written
 _DIGITS = (0.001, 0.01, 0.1, 1.0)  # degrees by which such fixes hop
 _MADE_UP = 0.05  # degrees from the equator, or radians across a region
 DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
+# what loggers, elevation models and tables write for no data: nines, and the ends of 16-bit integers
+NO_DATA = (-999, -999.25, -999.9, -999.99, -9999, -9999.9, -99999, -32767, -32768)
+_MARKS = (*NO_DATA, 9999, 9999.9, 9999.99, 99999, 99999.9, 999999, 32767, 65535)
+_ALONE = 200.0  # m from all other values; a diver or a pilot passes through such a value
 
 
 def nowhere(trajectories: Sequence[Trajectory], cure: str = "use DisasterArea's dialect for absence") -> Iterator[str]:
@@ -76,11 +81,17 @@ def _corners(ways: Sequence[np.ndarray], low: np.ndarray, high: np.ndarray) -> s
 
 def _beyond(place: np.ndarray, others: np.ndarray) -> bool:
     """Whether a place is farther from all others than these are from each other; for 0, 0 it is enough to be below
-    them."""
+    them, and for a mark of no data to be beyond them."""
     low, high = others.min(axis=0), others.max(axis=0)
     if not place.any():
         return bool((low > 0).all())
+    if _is_no_data(place) and (np.maximum(low - place, place - high) > _ALONE).all():
+        return True
     return bool(np.maximum(low - place, place - high).max() > (high - low).max() > 0)
+
+
+def _is_no_data(place: Sequence[float] | np.ndarray) -> bool:
+    return bool(place[0] == place[1] and place[0] in _MARKS)
 
 
 def _comes_and_goes(at: Sequence[np.ndarray], place: tuple[float, ...]) -> bool:
@@ -88,6 +99,8 @@ def _comes_and_goes(at: Sequence[np.ndarray], place: tuple[float, ...]) -> bool:
     only of hosts that always stand there. `at`: for each way, which of its places it is."""
     if not any(place):
         return any((there[1:] & ~there[:-1]).any() for there in at)
+    if _is_no_data(place):
+        return True
     return sum(int(there.sum()) for there in at) > 1 and not all(there.all() for there in at if there.any())
 
 
@@ -110,8 +123,16 @@ def heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
 
 def unknown_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     """Heights that loggers write when they have none."""
-    if count := sum(int((t.points[:, 2:] <= DEEPEST).sum()) for t in trajectories):
-        yield f"heights of {DEEPEST:g} m or less ({count}) are read as heights, not as unknown; see dimensions = 2"
+    levels, counts = np.unique(np.concatenate([t.points[:, 2:].ravel() for t in trajectories]), return_counts=True)
+    then = "are read as heights, not as unknown; see dimensions = 2"
+    if count := counts[levels <= DEEPEST].sum():
+        yield f"heights of {DEEPEST:g} m or less ({count}) {then}"
+        return
+    marked = np.isin(levels.round(3), np.outer((1, METERS["ft"]), _MARKS).round(3))
+    for level, count in zip(levels[marked], counts[marked]):
+        if not (np.abs(levels[~marked] - level) < _ALONE).any():
+            yield f"heights of {level:g} m ({count}) {then}"
+            return
 
 
 def other_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:

@@ -71,3 +71,16 @@ def test_a_path_whose_backslash_became_an_escape_is_told():
 )
 def test_two_numbers_that_look_like_an_interval_get_a_note(values, noted):
     assert ["only these two values" in note for note in doubts(f"value in [{values}]")] == [True] * noted
+
+
+@pytest.mark.parametrize("text", ['kind in ["a, b"]', "kind IN ['a|b']", 'x > 1 and "my kind" in [ "a;b" ]'])
+def test_a_list_in_one_pair_of_quotes_is_said(text):
+    [told] = doubts(text)
+    assert "is one text" in told
+
+
+@pytest.mark.parametrize(
+    "text", ['city = "Paris, TX"', 'city in ["Paris, TX", "Rome"]', 'a in ["b"]', "a = \"in ['b, c']\""]
+)
+def test_a_text_may_have_a_comma(text):
+    assert not list(doubts(text))

@@ -18,6 +18,7 @@ from emulation.collect import collect
 from emulation.studies import batch, measure
 from emulation.studies import study as sweep
 from emulation.studies.overlay import OverlayError
+from tests.cli.command import here
 from topologies import ScenarioError, file, study
 
 STILL = "run.duration = 60\nmobility.positions = [[0, 0], [90, 5], [170, 40]]\n"
@@ -181,3 +182,20 @@ def test_collect_names_records_deep_in_a_folder():
     for host, name in enumerate(("in/0.jsonl", "in/pi/var/1.jsonl")):
         write(name, json.dumps({"t": 0.0, "node": host, "kind": "node_started", "epoch": 1, "version": "1"}) + "\n")
     assert any("pi/var" in note for note in collect([Path("in")], Path("out")).notes)
+
+
+def test_allowing_commands_is_noted_where_there_are_none():
+    write("x.toml", STILL)
+    done = here("run", "x.toml", "--allow-commands", "--no-analysis", "--no-capture", cwd=Path())
+    assert done.returncode == 0 and "--allow-commands: has no effect" in done.stderr
+
+
+@pytest.mark.parametrize(("action", "noted"), [("contacts", True), ("inspect", False)])
+def test_an_origin_is_noted_where_no_degrees_are_read_or_written(action, noted):
+    write("a.movements", "0 1 2 9 5 5\n0 7 7 9 8 8\n")
+    done = here("trace", action, "a.movements", "--range", 50, "--origin", 50, 7, cwd=Path())
+    assert done.returncode == 0 and ("--origin: has no effect" in done.stderr) == noted
+
+
+def test_replay_says_who_has_no_journal():
+    assert "roaming clients write none" in here("replay", "journals/4.journal", cwd=Path()).stderr

@@ -229,7 +229,7 @@ def test_the_parameters_of_a_longer_run_get_a_note(tmp_path, ending, more, decla
 
 @pytest.mark.parametrize(("legs", "most", "told"), [(10, 1, ""), (5, 1, "stops for good"), (10, 0.5, "at most 0.5")])
 def test_a_bonnmotion_file_is_held_to_its_parameters(tmp_path, legs, most, told):
-    rows = (" ".join(f"{10 * k} {k % 2 * 8} 1" for k in range(count + 1)) for count in (10, 10, 10, 10, legs))
+    rows = (" ".join(f"{10 * k} {k % 2 * 8} {y}" for k in range(n + 1)) for y, n in enumerate((10, 10, 10, 10, legs)))
     (path := tmp_path / "x.movements").write_text("#2D\n" + "\n".join(rows) + "\n")
     (tmp_path / "x.params").write_text(f"model=RandomWaypoint\nnn=5\nduration=100\nmaxspeed={most}\n")
     assert [told in note for note in mobility.read(path).notes] == [True] * bool(told)

@@ -288,7 +288,8 @@ def test_the_houses_of_a_real_village_have_their_geodesic_areas():
     areas = [abs(Geod(ellps="WGS84").polygon_area_perimeter(*np.transpose(ring))[0]) for ring in closed]
     found = site.read(VILLAGE, Origin(48.136, 10.0695), (9.0, 0.4))
     assert found.from_osm and [one.shape.area for one in found.footprints] == pytest.approx(areas, rel=1e-4)
-    assert len(areas) == 31 and found.notes[-1].endswith("crosses itself or has no extent: way 275490781")
+    assert len(areas) == 31 and found.notes[-2].endswith("crosses itself or has no extent: way 275490781")
+    assert "may have lost corners" in found.notes[-1]  # osmconvert has left one house with a single node
 
 
 BAD = {

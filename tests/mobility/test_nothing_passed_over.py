@@ -297,7 +297,7 @@ def test_the_note_is_short_and_has_no_escape_codes(tmp_path):
 
 def test_a_folder_gets_one_note_that_names_the_first_file(tmp_path):
     for name in "abc":
-        (tmp_path / f"{name}.txt").write_text("0 5 5\n" + "# in feet\n" * (name != "a"))
+        (tmp_path / f"{name}.txt").write_text(f"0 5 {ord(name)}\n" + "# in feet\n" * (name != "a"))
     assert mobility.read(tmp_path, "kaist").notes == ('not read (2, the first: "b.txt", line 2): comment "in feet"',)
 
 

@@ -16,7 +16,7 @@ from mobility import Movement, TraceError, Trajectory
 
 def _rows(row: str, times: Iterable[int] = range(6), hosts: int = 2) -> str:
     """Hosts 1, 2 and so on, which move at 3 m/s."""
-    return "".join(row.format(t=t, h=h, x=200 + 3 * t) for t in times for h in range(1, hosts + 1))
+    return "".join(row.format(t=t, h=h, x=180 + 20 * h + 3 * t) for t in times for h in range(1, hosts + 1))
 
 
 def _fcd(options: str = "", step: int = 1) -> str:
@@ -52,7 +52,7 @@ SOUND = {
     "x.eel": _rows("{t} nem:{h} location gps 50.000{t},7.0,3\n") + "5 nem:1 velocity 1,2,3\n",
     "x.dat": "1 1\n2 2\n3 3\n",
     "x.ns2": "# nodes: 2, pause: 2.00, max speed: 5.00, max x: 500.00, max y: 500.00\n"
-    + _rows("$node_({h}) set X_ 5\n$node_({h}) set Y_ 6\n$node_({h}) set Z_ 0\n", [0])
+    + _rows("$node_({h}) set X_ 5\n$node_({h}) set Y_ 6.00{h}\n$node_({h}) set Z_ 0\n", [0])
     + "$god_ set-dist 1 2 1\n"
     + "".join(LEG.format(t, h, 7 + t) for t in (2, 6, 10, 14) for h in (1, 2))
     + "# Destination Unreachables: 0\n",
@@ -122,7 +122,7 @@ def test_a_flaw_gets_one_note_that_the_sound_file_does_not(tmp_path, name, old, 
     [
         *((name, SOUND[name], {}) for name in ("x.one", "z.one", "x.fcd", "x.wml", "ansim.xml", "x.ns2", "x.dat")),
         ("x.one", "0 13 0 500 0 500\n" + _rows("{t} {h} {x} 9\n", (0, 10, 13)), {}),  # a short last step
-        ("x.one", "0 9 0 500 0 500\n" + _rows("{t} {h} 5 9\n", (0, 1, 2, 8, 9)), {}),  # a pause
+        ("x.one", "0 9 0 500 0 500\n" + _rows("{t} {h} 5 {h}\n", (0, 1, 2, 8, 9)), {}),  # a pause
         ("x.one", _edited("x.one", "2 1 206 9\n", ""), {"gaps": "line"}),
         ("x.fcd", _fcd('<device.fcd.probability value="1"/><device.fcd.period value="10"/>', 10), {}),
         ("x.fcd", _edited("x.fcd", "\n<conf", "\nThis data file and the accompanying materials\nare free\n<conf"), {}),

@@ -94,8 +94,8 @@ def test_parquet_with_timestamps_and_errors_by_row(tmp_path):
 
 
 def test_a_folder_has_a_file_per_host_and_all_count_for_a_sweep(tmp_path):
-    for name in ("n10.csv", "n2.csv"):
-        _file(tmp_path, "t,x,y 0,0,0 9,1,1", name)
+    for y, name in enumerate(("n10.csv", "n2.csv"), 1):
+        _file(tmp_path, f"t,x,y 0,0,0 9,1,{y}", name)
     _file(tmp_path, "hello", "README")
     movement = mobility.read(tmp_path)
     assert movement.names == ["n2", "n10"] and '"README"' in movement.notes[-1]

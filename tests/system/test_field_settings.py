@@ -75,3 +75,13 @@ def test_the_run_says_whether_the_nodes_had_a_group_key(tmp_path, text, secret):
     cards = write(tmp_path / "in", n0=reports(a_life(0, 1)), n1=reports(a_life(1, 0)))
     collect.run(Namespace(source=[cards], out=tmp_path / "run", config=config, walk=None))
     assert tomllib.loads((tmp_path / "run" / "scenario.toml").read_text())["node"]["secret"] == secret
+
+
+@pytest.mark.parametrize(("root", "noted"), [(0, True), (2, False)])
+def test_a_walk_without_the_root_of_its_colored_tree_is_noted(tmp_path, capsys, root, noted):
+    lives = {f"n{node}": reports(a_life(node, 3 - node)) for node in (1, 2)}
+    for node, life in enumerate(lives.values(), 1):
+        shared = [{"key": "tree", "value": "colored"}, {"key": "root", "value": str(root)}]
+        life.insert(1, {"t": 0, "node": node, "kind": "settings", "shared": shared})
+    collect.run(Namespace(source=[write(tmp_path / "in", **lives)], out=tmp_path / "run", config=None, walk=None))
+    assert ("node.root was 0, but" in capsys.readouterr().out) == noted

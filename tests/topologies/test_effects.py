@@ -321,3 +321,33 @@ def test_the_papers_simulator_has_the_doubts_of_a_node(given, told):
 def test_the_radios_delay_is_compared_with_the_timers_that_are_used(tmp_path, node, delay, told):
     notes = runner.notes(load(tmp_path, PARK + node, {"radio.delay": delay}))
     assert [told in note for note in notes] == [True] if told else not notes
+
+
+def test_an_origin_that_only_labels_the_map_is_noted_but_not_in_a_run_directory(tmp_path):
+    scenario = load(tmp_path, RUN + '[mobility]\ntrace = "a.movements"\norigin = [50, 7]', a_movements=WAYS)
+    assert any(note.startswith("mobility.origin: has no effect") for note in runner.notes(scenario))
+    again = topologies.load(runner.run(scenario, tmp_path / "run") / "scenario.toml")
+    assert not any("origin" in note for note in runner.notes(again))
+
+
+def test_hosts_that_move_alike_are_noted_once(tmp_path):
+    scenario = load(tmp_path, RUN + '[mobility]\ntrace = "a.movements"', a_movements=WAYS * 2)
+    assert sum("exactly like" in note for note in runner.notes(scenario)) == 1
+
+
+@pytest.mark.parametrize(
+    ("faults", "noted"),
+    [([(0, 0, "crash")], True), ([(20, 0, "stop")], True), ([(30, 0, "start")], True), ([(20, 1, "stop")], False)],
+)
+def test_a_colored_tree_without_its_root_is_noted(tmp_path, faults, noted):
+    tail = "".join(f'[[faults]]\nat = {at}\nhost = {host}\naction = "{action}"\n' for at, host, action in faults)
+    assert any(note.startswith("node.root: ") for note in runner.notes(load(tmp_path, PARK + COLORED + tail))) == noted
+
+
+@pytest.mark.parametrize(("own", "root", "noted"), [(1, "", True), (0, "", False), (1, "root = 0", False)])
+def test_a_field_node_says_that_it_waits_for_a_root_that_nobody_named(tmp_path, capsys, own, root, noted):
+    (tmp_path / "node.toml").write_text(f'id = {own}\ninterface = "lo"\n{COLORED}{root}')
+    node_command.add_arguments(parser := argparse.ArgumentParser())
+    args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
+    node_command._settings(args, settings.read(args.config))
+    assert ("node.root: " in capsys.readouterr().err) == noted

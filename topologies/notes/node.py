@@ -10,6 +10,7 @@ from topologies import corruption, idle, leases
 from topologies.churn import joining_late
 from topologies.faults import HostFault, LinkFault
 from topologies.notes.words import named
+from topologies.notes.workload import down, why_down
 from topologies.scenario import Scenario
 
 MOST_COARSE = 0.1  # share of the measured time that one record of traffic may span
@@ -87,6 +88,18 @@ def _order(scenario: Scenario) -> Iterator[str]:
         )
 
 
+def _root(scenario: Scenario) -> Iterator[str]:
+    """No other broker takes the place of a colored tree's root."""
+    if scenario.node.tree != "colored":
+        return
+    root, spans, run = scenario.node.root, down(scenario), scenario.run
+    if away := sum(max(0.0, min(end, run.duration) - max(begin, run.warm_up)) for begin, end in spans.get(root, ())):
+        yield (
+            f"node.root: {scenario.naming.who(root)} is {why_down(scenario, spans, [root])} for {away:g} s after the "
+            "warm-up; no other host takes its place, so the colored tree falls apart or never forms"
+        )
+
+
 def _faults(scenario: Scenario) -> Iterator[str]:
     if late := joining_late(scenario.faults):
         yield (
@@ -122,4 +135,4 @@ def _faults(scenario: Scenario) -> Iterator[str]:
             )
 
 
-KINDS = (_node, _doubts, _order, _faults, corruption.notes, leases.notes)
+KINDS = (_node, _doubts, _order, _root, _faults, corruption.notes, leases.notes)

@@ -50,6 +50,11 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     if scenario.obstacles and not whole.projected and not _is_copy(scenario.mobility):
         if origin := scenario.obstacles.origin or whole.origin:
             yield f"mobility.trace: {axes_doubt(Origin(*origin))}"
+    if scenario.mobility.origin and not (scenario.obstacles or whole.projected or _is_copy(scenario.mobility)):
+        yield (
+            "mobility.origin: has no effect on a trace in meters without [radio.obstacles], except that it labels the "
+            "report's map; it neither shifts hosts nor makes x and y degrees"
+        )
     yield from _hosts(scenario, whole)
     start = scenario.mobility.start
     if not scenario.run.is_short:
@@ -59,7 +64,7 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     yield from _two_clocks(scenario, start)
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
     yield from (f"mobility.trace: {note}" for note in _ways(moved))
-    yield from (f"mobility.trace: {note}" for note in (*twins(moved), *_own_origins(whole), *_two_sites(whole)))
+    yield from (f"mobility.trace: {note}" for note in (*_twins(whole, moved), *_own_origins(whole), *_two_sites(whole)))
 
 
 def _is_copy(motion: Trace) -> bool:
@@ -92,7 +97,13 @@ def _modelled(scenario: Scenario) -> Iterator[str]:
         )
     if not scenario.run.is_short:
         yield from _times(whole, 0.0, scenario.run.duration)
-    yield from (*_ways(moved), *twins(moved))
+    yield from (*_ways(moved), *_twins(whole, moved))
+
+
+def _twins(whole: Movement, moved: Movement) -> Iterator[str]:
+    """Hosts that move alike in this run, unless the reader has already found some in the whole trace."""
+    if not any(note in whole.notes for note in twins(whole)):
+        yield from twins(moved)
 
 
 def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:

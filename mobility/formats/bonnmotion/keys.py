@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Set
 from contextlib import suppress
 
 from mobility.formats.values import quoted
@@ -43,6 +43,12 @@ def doubts(file: str, settings: Mapping[str, str]) -> Iterator[str]:
             f"x and y are read as meters, but the crs {quoted(settings['crs'])} in {file} next to it is {problem}; "
             "give the GPX file instead, or import it in UTM"
         )
+
+
+def missing(file: str, given: Set[str]) -> Iterator[str]:
+    """A note on a file that begins as BonnMotion's own do, but ends before what they all have."""
+    if given >= {"model", "x"} and (lacking := [key for key in ("duration", "nn") if key not in given]):
+        yield f"{file} next to it has no line {lacking[0]}=, which BonnMotion always writes; it may be truncated"
 
 
 def _problem(code: str) -> str | None:

@@ -518,6 +518,7 @@ def _parameters(path: Path, unread: Unread) -> _Parameters:
         if key in found and _side(found[key]) is None and not (key == "z" and found[key] in ("0", "0.0"))
     ]
     doubts += keys.doubts(beside.name, settings)
+    doubts += keys.missing(beside.name, {*found, *others})
     if strange and not idle:
         doubts.append(
             f"{len(strange)} {'lines' if len(strange) > 1 else 'line'} of {beside.name} next to it (line "

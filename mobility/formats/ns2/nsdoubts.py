@@ -85,6 +85,19 @@ def idle(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple[floa
         yield f"the activity goes on until {end:.15g} s, but the legs end at {times[-1]:.15g} s; they may be truncated"
 
 
+def unstopped(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple[float, float]]]) -> Iterator[str]:
+    """In a file with a leg at each step: hosts whose legs end early, but which never stop, although others do."""
+    staying = [name for name in legs if lives[name][-1][1] == np.inf]
+    if len(staying) == len(legs) or not leaving([*legs.values()]):
+        return
+    times = np.unique(np.concatenate([of[:, TIME] for of in legs.values()]))
+    if found := [name for name in staying if legs[name][-1, TIME] < times[-_FEW:][0]]:
+        yield (
+            f"hosts stay to the end without a setdest or a `stop` ({len(found)}, the first: host {found[0]}); the "
+            "activity may be truncated"
+        )
+
+
 def places(origins: Mapping[str, tuple[float, ...]], legs: Mapping[str, np.ndarray]) -> Iterator[str]:
     """Places and times that stand for something else, as in a BonnMotion file: of the legs as they are written, since a
     node may never come to where one leads."""

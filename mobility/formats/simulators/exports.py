@@ -79,19 +79,25 @@ def _placement(path: Path) -> list[Path]:
 
 
 def _read_glomosim(source: Source) -> Movement:
-    samples = Samples(source)
+    samples, hosts = Samples(source), list[set[str]]()  # of each file
     for path in (*_placement(source.path), source.path):
         samples.begin(path)
-        before = len(samples)
+        hosts.append(set())
         for line, text in lines(path, samples):
             if not (match := _WAYPOINT.fullmatch(text)):
                 raise unexpected(path, line, "id 10S (x, y, z)")
             time = number(path, line, match[2], _UNITS[match[3]])
             samples.add(line, match[1], time, *numbers(path, line, match.group(4, 5, 6)))
+            hosts[-1].add(match[1])
             if match[7].strip(" \t0."):
                 samples.note(_ORIENTATION)
-        if len(samples) == before:
+        if not hosts[-1]:
             samples.notes.append(f"{quoted(path.name)} has no positions")
+    if hosts[0] and (lacking := hosts[-1] - hosts[0]):
+        samples.notes.append(
+            f"the .glomo_nodes file lacks hosts that move ({len(lacking)}, such as host {min(lacking)}), so they start "
+            "at their first waypoints; it may be truncated"
+        )
     if base_name(source.path).endswith(".glomo_nodes"):
         samples.notes.append("this file has only starting positions; for the movement, read the .glomo_mobility file")
     elif not _placement(source.path):
