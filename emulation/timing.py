@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import heapq
 import math
+import random
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from emulation import chance, draws
-from topologies.draws import Amount
+from topologies.draws import Amount, Exponential, Normal, Walk, bounds
 from topologies.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe, instant
 
 LOOKS = 60  # halvings of a span of time, until nothing is left of it
+MOST_CYCLES = 10_000  # that are drawn to find the one under way
 ROUNDING = 1e-9  # s: an event that is due this close to the end of an on period belongs to the next one
 
 
@@ -33,11 +35,34 @@ def spans(
     while time < end:
         up, down = max(on_of(draw), SHORTEST), max(off_of(draw), SHORTEST)
         if first and anywhere:
+            up, down = _under_way(draw, on, off, up, down)
             time -= draw.random() * (up + down)
         first = False
         if time + up > begin:
             yield max(time, begin), min(instant(time + up), end)
         time = instant(time + (up + down))
+
+
+def _under_way(draw: random.Random, on: Amount, off: Amount, up: float, down: float) -> tuple[float, float]:
+    """The spans (s) of the cycle into which a random moment falls, beginning with the candidate `up`, `down`.
+
+    A cycle is met in proportion to its length. With any cycle taken as it comes, short ones would be too frequent, and
+    hosts that mostly rest would be on far too often at the start. A walk stays at its first value.
+    """
+    on, off = (span.mean() if isinstance(span, Walk) else span for span in (on, off))
+    on_of, off_of, longest = draws.number(on), draws.number(off), _longest(on) + _longest(off)
+    for _ in range(MOST_CYCLES):
+        if up + down >= longest or draw.random() * longest < up + down:
+            break
+        up, down = max(on_of(draw), SHORTEST), max(off_of(draw), SHORTEST)
+    return up, down
+
+
+def _longest(span: Amount) -> float:
+    """s that fewer than one draw in a million exceeds."""
+    if isinstance(span, Exponential):
+        return 14 * span.exponential
+    return max(span.normal[0] + 5 * span.normal[1] if isinstance(span, Normal) else bounds(span)[1], SHORTEST)
 
 
 def publications(row: Publish, number: int, host: int, rank: int, hosts: int, seed: int, end: float) -> Iterator[float]:

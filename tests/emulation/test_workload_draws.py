@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 import topologies
-from emulation import runner
+from emulation import runner, timing
 from emulation.workload import WorkloadError, check_workload, expected, planned, publications
 from tests.emulation.test_workload import diary, table
 from topologies import ScenarioError
@@ -85,6 +85,29 @@ def test_on_and_off_leave_silence():
     assert max(later - earlier for earlier, later in pairwise(drawn)) > 100
     begins = {times(every=1.0, on=10.0, off=20.0, hosts=8, host=host)[0] for host in range(8)}
     assert max(begins) > 5  # some hosts begin while off
+
+
+@pytest.mark.parametrize(
+    ("on", "off", "share"),
+    [
+        ({"exponential": 30}, {"exponential": 120}, 0.2),
+        (10, {"exponential": 290}, 1 / 30),
+        ({"uniform": [1, 19]}, {"choice": [10, 910], "weights": [9, 1]}, 1 / 11),
+        ({"walk": [20, 0]}, {"normal": [80, 20]}, 0.2),
+    ],
+)
+def test_as_many_hosts_are_on_at_the_start_as_later(on, off, share):
+    hosts = 3000
+    row = Subscribe.model_validate({"filter": "a = 1", "on": on, "off": off})
+    held = [one for host in range(hosts) for one in timing.holdings(row, 0, host, hosts, 1, 100.0)]
+    for time in (0.0, 15.0, 60.0):
+        assert near(sum(one.begin <= time < (one.until or math.inf) for one in held), share * hosts)
+
+
+def test_the_first_minute_of_hosts_that_pause_has_the_mean_rate():
+    keys = {"every": 10.0, "on": {"exponential": 30}, "off": {"exponential": 120}}
+    count = sum(len(times(60.0, 3000, host, **keys)) for host in range(3000))
+    assert count == pytest.approx(3000 * 60 / 10 / 5, rel=0.1)
 
 
 def test_a_day_has_its_highest_rate_at_noon():
