@@ -69,6 +69,14 @@ def test_hidden_terminals_collide_at_the_host_between_them():
     assert air.run().got == [] and air.medium.counts["collided"] == 2
 
 
+@pytest.mark.parametrize(("apart", "arrives"), [(673.0, False), (675.0, True)])
+def test_under_log_distance_frames_collide_as_far_as_check_says(apart, arrives):
+    air = Air(standing((0.0, 0.0), (5.0, 0.0), (5.0 + apart, 0.0)), model="log_distance")
+    air.at(1.0, 2, None, b"a" * 1000)
+    air.at(1.0005, 0, None)
+    assert any(got[1:3] == (1, 0) for got in air.run().got) == arrives
+
+
 def test_a_host_cannot_hear_while_it_sends():
     air = Air(line(2))
     air.at(1.0, 0, None)

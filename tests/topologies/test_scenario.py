@@ -311,9 +311,12 @@ def test_notes_say_what_is_in_order_and_perhaps_not_meant(tmp_path):
     far = '[radio]\nmodel = "log_distance"\n'
     reach = "radio: half of the broadcasts (6 Mbit/s) are received at 196 m, half of the unicasts (24 Mbit/s) at {} m"
     assert notes("") == []
-    assert notes(far) == ["radio: half of the frames are received at 196 m"]
+    shared = "; hosts wait for each other's frames, and frames collide, up to {} m"
+    assert notes(far) == ["radio: half of the frames are received at 196 m" + shared.format(674)]
+    assert notes(far + "shadowing = 0\n")[0].endswith(shared.format(340))
+    assert notes(far + "carrier_sense = false\n") == ["radio: half of the frames are received at 196 m"]
     told, warning = notes(far + "data_sensitivity = -80\n")
-    assert told == reach.format(94)
+    assert told == reach.format(94) + shared.format(674)
     assert warning.startswith(
         "radio.data_sensitivity: -80 dBm with sensitivity = -88: beacons make neighbors between 94 "
     )

@@ -53,6 +53,8 @@ def _reach(scenario: Scenario) -> Iterator[str]:
         return
     base, data = half_range(radio, radio.sensitivity), half_range(radio, radio.data_sensitivity)
     where = " in the open; obstacles shorten the range" if radio.obstacles else ""
+    if radio.carrier_sense:
+        where += f"; hosts wait for each other's frames, and frames collide, up to {farthest(radio)[0]:.0f} m"
     if round(base) == round(data):
         yield f"radio: half of the frames are received at {base:.0f} m{where}"
     else:
