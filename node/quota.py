@@ -1,8 +1,9 @@
-"""A rate for each of several nodes, on what this node does because of them."""
+"""Rates on what this node does because of others: one for each of them, or one that they share."""
 
 from __future__ import annotations
 
 import math
+from collections import OrderedDict
 
 from node.bucket import Bucket
 from node.environment import Runtime
@@ -11,6 +12,7 @@ from node.memory import Memory
 
 NODES = 256  # whose buckets are remembered
 PAUSE = 60.0  # s between two records
+CROWD, CROWDS = 4, 8  # neighbors that make a crowd; the most crowds that count, because ids can be made up
 
 
 class Quota:
@@ -31,3 +33,39 @@ class Quota:
             self._recorded = now
             self._env.record("refused", what=f"{self._what.format(node)}, a second", limit=self._a_second)
         return False
+
+
+class SharedQuota:
+    """One rate for all nodes together, because an id costs nothing. No node may hold more than it leaves free, so the
+    greedy leave room for the modest, unless they are `most` or more (Choudhury and Hahne's dynamic thresholds). What
+    they hold runs out in turns."""
+
+    def __init__(self, env: Runtime, what: str, most: int, a_second: int) -> None:
+        """`what` names it in the record `refused`. One node gets half of `most` at once."""
+        self._env, self._what, self._a_second = env, what, a_second
+        self._free, self._at = most, env.now()
+        self._held: OrderedDict[NodeId, int] = OrderedDict()
+        self._recorded = -math.inf
+
+    def allows(self, node: NodeId, hearers: int = 1) -> bool:
+        """Count one more for this node, if there is room. `hearers`: how many may have heard the same broadcast. What
+        they all send takes the same air, so it counts once for each crowd of them."""
+        now, cost = self._env.now(), min(math.ceil(max(hearers, 1) / CROWD), CROWDS)
+        self._run_out(now)
+        held = self._held.get(node, 0) + cost
+        if held <= self._free:
+            self._held[node], self._free = held, self._free - cost
+            return True
+        if now - self._recorded >= PAUSE:
+            self._recorded = now
+            self._env.record("refused", what=f"{self._what}, a second", limit=self._a_second)
+        return False
+
+    def _run_out(self, now: float) -> None:
+        while self._held and now - self._at >= 1 / self._a_second:
+            self._at, self._free = self._at + 1 / self._a_second, self._free + 1
+            node, held = self._held.popitem(last=False)
+            if held > 1:
+                self._held[node] = held - 1
+        if not self._held:
+            self._at = now

@@ -90,7 +90,7 @@ DROPPED = {
     "many_replies": "a route to a new link, beyond the number that a seeking node considers at once",
     "many_scouts": "a SCOUT beyond the rate at which a broker serves them",
     "bad_signal": "a signal strength that no radio can have; the datagram itself is taken",
-    "many_requests": "a route request over the rate of its seeker, or of the neighbor that sent it",
+    "many_requests": "a route request, an offer or a JOIN over its rate",
     "digest": "gossip or a request that lists too many events",
     "flooded": "gossip, requests or answers over one of the node's limits",
     "not_repeated": "a flooded event over the hop limit, a rate or the limit on pending rebroadcasts",

@@ -55,12 +55,14 @@ repeated. That is why the depth rule may be relaxed on later attempts.
 Liveness. The leader that comes first in a connected part never asks to join another, so it is pending
 never, or only to a walk that it is about to refuse; whoever borders on its tree is granted. Two that wait
 for each other both get "busy" at once, and try again after random pauses. A liar can claim a long way, and so a long
-wait. A leader's JOIN therefore times out early if it has been out for `join_wait` when a walk comes. Even with a key, a
-stranger can delay each hop until its repetition. After a timeout, a root therefore allows for that until it has joined.
+wait. A leader's JOIN therefore times out early if it has been out for `join_wait` when a walk comes, or for longer than
+the way of another offer may take; an orphan's whole search has a deadline. Even with a key, a stranger can delay each
+hop until its repetition. After a timeout, a root therefore allows for that until it has joined.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -69,7 +71,7 @@ from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory, Once
 from node.relay import WAITS
-from node.routes import place
+from node.routes import Route, place
 from node.seams import HopMessages
 from node.trees import Surroundings
 from node.trees.position import Position, Standing
@@ -165,24 +167,31 @@ class Join:
 
     # ---- the root that asks ---------------------------------------------------------------------
     def start(
-        self, route: tuple[NodeId, ...], rid: LinkId | None, path: tuple[NodeId, ...] | None, hops: int, done: Done
+        self, route: Route, rid: LinkId | None, path: Route | None, hops: int, done: Done, most: float = math.inf
     ) -> None:
         """Ask to join over `route` (this root, ..., near end, far end); `done(outcome)` is called once.
 
-        That is always later. `hops`: how many there are to the other root, as far as is known.
+        That is always later, after `most` s at the latest. `hops`: how many there are to the other root, as claimed.
         """
         self._request = (self._request + 1) & 0xFFFFFFFF
         pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now())
-        wait = self._config.join_wait * max(1.0, hops / PROMPT_HOPS)
-        if self._slowed:
-            wait = max(wait, SLOWED_HOP * min(hops, ROUTE + WALK))
-        self._timer = self._env.call_later(wait, lambda: self._end("timeout"))
+        self._timer = self._env.call_later(min(self.wait(hops), most), lambda: self._end("timeout"))
         if self._next_hop(route, 0) is None:
             self._timer.cancel()
             self._timer = self._env.call_later(0.0, lambda: self._end("gone"))
             return
         message = wire.Join(pending.request, rid, path or (), route, ())
         self._relay.send(route[1], message, lambda: self._end("gone", pending))
+
+    def wait(self, hops: int) -> float:
+        """Seconds that a JOIN may take if there are so many hops to the other root."""
+        wait = self._config.join_wait * max(1.0, hops / PROMPT_HOPS)
+        return max(wait, SLOWED_HOP * min(hops, ROUTE + WALK)) if self._slowed else wait
+
+    def time_out_after(self, wait: float) -> None:
+        """End the JOIN that is out, if it has been for longer than this (s)."""
+        if self._pending is not None and self._env.now() - self._pending.began > wait:
+            self._end("timeout")
 
     def cancel(self) -> None:
         """The JOIN that is out cannot commit any more; its `done` is not called."""
@@ -247,8 +256,8 @@ class Join:
             self._walked.first_time((message.route[0], message.request))
         if parent is None:
             seeking = self._tree.standing is Standing.ORPHAN
-            if not seeking and self._pending and self._env.now() - self._pending.began > self._config.join_wait:
-                self._end("timeout")
+            if not seeking:
+                self.time_out_after(self._config.join_wait)
             if self.pending or (seeking and message.route[0] < self._me):
                 self._refuse(message, sender, "busy")
                 return
@@ -260,7 +269,7 @@ class Join:
             self._refuse(message, sender, "far")
         else:
             self._asked.remember(parent, None)
-            self._tree.relay_up(message, lambda: self._refuse(message, sender, "gone"))
+            self._tree.relay_up(message, sender, failed=lambda: self._refuse(message, sender, "gone"))
 
     # ---- the answer -----------------------------------------------------------------------------------
     def _refuse(self, message: wire.Join, sender: NodeId, reason: str) -> None:

@@ -23,6 +23,7 @@ from collections.abc import Callable
 from node import wire
 from node.ids import Epoch, LinkId, NodeId, Peer
 from node.memory import Memory, Once
+from node.quota import SharedQuota
 from node.rhythm import Rhythm
 from node.routes import has_come
 from node.seams import HopMessages, LinkMessages
@@ -37,6 +38,8 @@ from node.trees.turn import BROKEN, Turn
 PATH = 64  # ids of a root path that are known; a deeper node knows the nearest
 FORMER = 64  # links lost by this life that are remembered
 DEEPEST = 255  # depths beyond are counted no further
+# What goes up to the parent, at once and per second. Each has its own rate, so a flood of one leaves the others alone.
+RISING: dict[type[wire.Message], tuple[int, int]] = {wire.Rreq: (32, 16), wire.Offer: (32, 16), wire.Join: (48, 32)}
 
 
 class Maodv:
@@ -60,6 +63,9 @@ class Maodv:
         self._former: Once[LinkId] = Once(FORMER)  # links that this life had and lost
         self._contrary: Memory[LinkId, float] = Memory(FORMER)  # since when a child has sent beacons like a parent
         self._untold: Memory[Peer, LinkId] = Memory(FORMER)  # links closed because this life seemed to have ended
+        self._rising = {
+            kind: SharedQuota(self._env, f"{kind.name} to the parent", *rate) for kind, rate in RISING.items()
+        }
         self._own_sequence = 0
         self._rhythm = Rhythm(self._env)
         self._news_at = 0.0  # when the leader was last heard anew
@@ -217,9 +223,15 @@ class Maodv:
         self._become_root(Standing.ORPHAN)
         self.search.begin(rid, former, depth)
 
-    def relay_up(self, message: wire.Message, failed: Callable[[], None] | None = None) -> None:
-        """Relay to the parent. If it does not answer it is lost: sooner than beacons or channel tell."""
+    def relay_up(
+        self, message: wire.Message, asker: NodeId, hearers: int = 1, failed: Callable[[], None] | None = None
+    ) -> None:
+        """Relay to the parent, because of that neighbor, whom so many may have heard. If the parent does not answer
+        it is lost: sooner than beacons or channel tell. So this has a rate, or a busy radio would cost the link."""
         assert self.parent is not None, "a root has nobody above"
+        if not self._rising[type(message)].allows(asker, hearers):
+            self._station.dropped("many_requests")
+            return
         link = self.links[self.parent]
 
         def unanswered() -> None:

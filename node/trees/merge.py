@@ -64,6 +64,11 @@ class Offer(NamedTuple):
     distance: int  # from this leader to the far end, and from there to the other leader
     route: tuple[NodeId, ...]  # this leader, ..., near end, far end
 
+    @property
+    def hops(self) -> int:
+        """That its JOIN is given time for."""
+        return len(self.route) + self.distance
+
 
 class Merge:
     """What this node hears of other trees, and the merge of this leader."""
@@ -124,6 +129,8 @@ class Merge:
     def _consider(self, neighbor: NodeId, message: wire.Offer, most: int) -> None:
         """Let this offer rise if it is among the first, or else that of the neighbor whose turn it is."""
         self._line.note(neighbor, message)
+        if self._phase is Phase.JOINING:  # a way that is claimed to be long does not hold up a shorter one
+            self._joins.time_out_after(self._joins.wait(self._seen_from_here(message).hops))
         if not self._line.is_stuck:
             if self._allowed(message.leader, most):
                 self._rise(message)
@@ -146,9 +153,15 @@ class Merge:
         tree = self._tree
         hops = (*message.hops, self._me)
         if tree.parent is None:
-            self._gather(Offer(message.leader, len(hops) + message.depth, (*reversed(hops), message.far)))
+            self._gather(self._seen_from_here(message))
+        elif not message.hops:  # it comes from a beacon, which others have heard, too
+            tree.relay_up(message._replace(hops=hops), message.far, len(self._neighbors.two_way))
         elif len(hops) < DEEP:
-            tree.relay_up(message._replace(hops=hops))
+            tree.relay_up(message._replace(hops=hops), hops[-2])
+
+    def _seen_from_here(self, message: wire.Offer) -> Offer:
+        hops = (*message.hops, self._me)
+        return Offer(message.leader, len(hops) + message.depth, (*reversed(hops), message.far))
 
     def _offer(self, sender: Peer, message: wire.Offer) -> None:
         hops, far = message.hops, message.far
@@ -194,9 +207,7 @@ class Merge:
             return
         best = min(self._offers)
         self._enter(Phase.JOINING)
-        self._joins.start(
-            best.route, None, None, len(best.route) + best.distance, lambda outcome: self._answered(best, outcome)
-        )
+        self._joins.start(best.route, None, None, best.hops, lambda outcome: self._answered(best, outcome))
 
     def _answered(self, offer: Offer, outcome: str) -> None:
         if outcome == "joined":

@@ -8,7 +8,7 @@ path of each reply, and takes the link whose far end is nearest to the lost link
 
 The depth rule holds for the first attempt. Later ones are answered by the crossed-to node whatever its
 depth: depth says who is probably not below the orphan, but only the join's walk (join.py) makes sure. After
-`request_attempts` the orphan elects itself.
+`request_attempts`, or the time that they could take over short ways, the orphan elects itself.
 
 Two things are sooner than in the paper. The orphan chooses SETTLE after the first reply: the nearest links answer
 within milliseconds, and are the best by its measure. And a fragment that seeks, too, replies to an orphan whose id is
@@ -25,7 +25,7 @@ from node import wire
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Lately
-from node.quota import Quota
+from node.quota import Quota, SharedQuota
 from node.routes import Route, has_come, place
 from node.seams import HopMessages
 from node.state import Changes, State, changed
@@ -40,6 +40,7 @@ TRIES = 4  # joins through replies to one request
 SEEN = 128  # requests of others that are remembered
 OF_SEEKER = 16, 2  # requests of one seeker that are handled: at once, and per second
 OF_NEIGHBOR = 64, 8  # likewise through one neighbor, who may make up seekers
+REPLIES = 96, 64  # to all neighbors together, likewise
 FORWARD_JITTER = 0.004  # s, so that those who heard one broadcast do not all answer at once
 SETTLE = 0.03  # s after the first reply for a better one
 
@@ -109,6 +110,7 @@ class Search:
         self._seen: Lately[tuple[NodeId, int]] = Lately(SEEN)
         self._of_seeker = Quota(self._env, "route requests of node {}", *OF_SEEKER)
         self._of_neighbor = Quota(self._env, "route requests from neighbor {}", *OF_NEIGHBOR)
+        self._replies = SharedQuota(self._env, "replies to route requests", *REPLIES)
         self._phase = Phase.IDLE
         self._rid: LinkId | None = None
         self._former: tuple[NodeId, ...] = ()
@@ -185,7 +187,17 @@ class Search:
             )
         )
 
+    def _time_left(self) -> float:
+        """Seconds until this repair has taken as long as all its tries over short ways could. Replies can claim long
+        ways; if one is true, the merge after the election has time for it."""
+        config = self._config
+        collecting = config.request_wait * 1.2 * (2**config.request_attempts - 1)
+        return self._began + collecting + config.request_attempts * TRIES * config.join_wait - self._env.now()
+
     def _choose(self) -> None:
+        if (left := self._time_left()) < 1e-9:
+            self._end("elected")
+            return
         if not self._candidates or self._tries == TRIES:
             self._next_attempt()
             return
@@ -194,7 +206,7 @@ class Search:
         self._tries += 1
         self._enter(Phase.JOINING)
         hops = len(best.route) + best.far_depth
-        self._join.start(best.route, self._rid, self._path(best), hops, self._joined)
+        self._join.start(best.route, self._rid, self._path(best), hops, self._joined, left)
 
     def _path(self, candidate: Candidate) -> tuple[NodeId, ...] | None:
         return reconfiguration_path(self._former, candidate.route, candidate.far_path)
@@ -299,7 +311,13 @@ class Search:
             self._rivals = self._rivals or self._me < hops[0]
         if seeking and hops[0] < tree.leader:
             return
-        if tree.depth <= message.depth or message.attempt > 1 or seeking:
+        hearers = len(self._neighbors.two_way) if message.crossing is None else 1
+        if tree.depth > message.depth and message.attempt <= 1 and not seeking:
+            if len(hops) < HOPS and len(hops) - crossing <= self._config.request_hops:
+                tree.relay_up(message._replace(hops=hops, crossing=crossing), hops[-2], hearers)
+        elif not self._replies.allows(hops[-2], hearers):
+            self._station.dropped("many_requests")
+        else:
             self._relay.send(
                 hops[-2],
                 wire.Rrep(
@@ -311,8 +329,6 @@ class Search:
                     seeking=seeking,
                 ),
             )
-        elif len(hops) < HOPS and len(hops) - crossing <= self._config.request_hops:
-            tree.relay_up(message._replace(hops=hops, crossing=crossing))
 
     def _sound(self, sender: Peer, message: wire.Rreq) -> bool:
         hops = message.hops

@@ -139,6 +139,33 @@ def test_a_false_parent_splits_a_tree_only_while_he_stays():
     assert world.longest_gap() < 1
 
 
+class DeepLiar(FalseParent):
+    """His replies, and his beacons if `offering`, claim the greatest depth. He answers no JOIN."""
+
+    offering = False
+
+    def _claim(self) -> None:
+        self._beacons[FIRST] += 1
+        heard = (tuple(self.broker.me),)
+        self.say(FIRST, wire.Hello(self._beacons[FIRST], 500, heard, 1, 0, 255, not self.offering, ()))
+        self.world.at(self.world.time + 0.1001, self._claim)
+
+    def relay(self, name: int, message: wire.Message) -> None:
+        if type(message) is not wire.Grant:
+            super().relay(name, message._replace(depth=255) if type(message) is wire.Rrep else message)
+
+
+@pytest.mark.parametrize("offering", [False, True], ids=["replies", "replies and beacons"])
+def test_claimed_depths_do_not_prolong_a_repair(offering):
+    world = Field()
+    liar = DeepLiar(world, 1)
+    world.run(2)
+    liar.offering = offering
+    liar.relay(FIRST, wire.Replaced(world.brokers[1].tree.links[0], (1, FIRST, 5), (0, FIRST, 1)))
+    world.stream(15)
+    assert 5 < world.longest_gap() < 10
+
+
 @pytest.mark.parametrize(("loser", "far"), [(0, 1), (1, 0), (1, 2), (2, 1)])
 def test_a_lost_leave_in_the_colored_tree_heals_without_any_answer(loser, far):
     world = Field(tree="colored", strategy="colored", diameter=3, refresh=1, lease=3)

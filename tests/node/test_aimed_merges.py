@@ -137,3 +137,14 @@ def test_slow_refusals_do_not_stretch_a_turn():
     attacker.world.run(1)
     attacker.world.link(0, 1)
     assert attacker.merged_within(12)
+
+
+@AT_EITHER
+def test_a_claimed_depth_does_not_hold_up_a_shorter_way(node):
+    """The leader would wait 13 s for each of his JOINs."""
+    attacker = Liar(node)
+    attacker.depth = 255
+    attacker.claim()
+    attacker.world.run(1)
+    attacker.world.link(0, node)
+    assert attacker.merged_within(8)
