@@ -148,15 +148,15 @@ MUTANTS = [
     _in(
         "search",
         "any depth replies at first",
-        "if tree.depth <= message.depth or message.attempt > 1 or seeking:",
-        "if True:",
+        "if tree.depth > message.depth and message.attempt <= 1 and not seeking:",
+        "if False:",
         "the depth rule of 5.1.1 is gone",
     ),
     _in(
         "search",
         "depth counts always",
-        "if tree.depth <= message.depth or message.attempt > 1 or seeking:",
-        "if tree.depth <= message.depth:",
+        "if tree.depth > message.depth and message.attempt <= 1 and not seeking:",
+        "if tree.depth > message.depth:",
         "who has deeper neighbors only never finds a link",
     ),
     _in(
