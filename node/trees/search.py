@@ -191,7 +191,7 @@ class Search:
         """Seconds until this repair has taken as long as all its tries over short ways could. Replies can claim long
         ways; if one is true, the merge after the election has time for it."""
         config = self._config
-        collecting = config.request_wait * 1.2 * (2**config.request_attempts - 1)
+        collecting = config.request_wait * 1.2 * (2.0**config.request_attempts - 1)
         return self._began + collecting + config.request_attempts * TRIES * config.join_wait - self._env.now()
 
     def _choose(self) -> None:
