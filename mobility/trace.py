@@ -74,7 +74,7 @@ def _heights(movement: Movement, path: Path, dimensions: int | None) -> Movement
             raise TraceError(path, None, "found dimensions = 3 for a trace without heights; leave it out")
         return movement
     if dimensions != 2:
-        movement = movement.replace(notes=(*movement.notes, *marks.unknown_heights(ways)))
+        movement = movement.replace(notes=(*movement.notes, *marks.unknown_heights(ways, movement.projected)))
     if dimensions == 3 or dimensions is None and movement.origin is None:
         return movement
     low, high = min(way.points[:, 2].min() for way in ways), max(way.points[:, 2].max() for way in ways)

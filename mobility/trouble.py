@@ -6,7 +6,7 @@ Sentences give times as the file has them.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import numpy as np
 
@@ -44,11 +44,12 @@ def resolve(movement: Movement, format: Format, source: Source) -> Movement:
         movement = _unplaced(movement, source)
         if format.takes("absent"):
             movement = _absent(movement, options.absent, format.asks_absent)
+        recorded = movement.trajectories
         if format.takes("gaps"):
             movement = _gaps(movement, options)
         if format.holds.motion == "steps" and not options.max_speed:
             movement = movement.replace(notes=(*movement.notes, *_leaps(movement)))
-        movement = _without_idle_years(_teleports(movement, options))
+        movement = _without_idle_years(_teleports(movement, options, recorded))
         if options.time_zero == "file" and (options.absent == "down" or format.lists_present and not options.absent):
             movement = _nobody_before(movement)
     return _time_zero(movement, options.time_zero)
@@ -213,14 +214,24 @@ def _leaps(movement: Movement) -> Iterator[str]:
         )
 
 
-def _teleports(movement: Movement, options: Options) -> Movement:
-    """Unless the user states a limit, a jump that takes no time is what the file means."""
-    most = options.max_speed or MAX_SPEED
-    fast = [
-        np.flatnonzero((length > _NEAR) & (length / most > took) & ((took > 0) | bool(options.max_speed)))
-        for took, length in map(_legs, movement.trajectories)
-    ]
-    return _bridge(movement, fast, "teleports", options.teleports, f"moves faster than {most:g} m/s", "max_speed")
+def _teleports(movement: Movement, options: Options, recorded: Sequence[Trajectory]) -> Movement:
+    """Unless the user states a limit, a jump that takes no time is what the file means.
+
+    recorded: the ways before their gaps were bridged, because the jumps of gaps = "stay" are the user's own.
+    """
+    most, fast, jumps = options.max_speed or MAX_SPEED, [], 0
+    for way, own in zip(movement.trajectories, recorded):
+        took, length = _legs(way)
+        counts = took > 0
+        if options.max_speed:
+            counts |= np.isin(way.times[1:], own.times[1:][np.diff(own.times) == 0])
+        fast.append(np.flatnonzero((length > _NEAR) & (length / most > took) & counts))
+        jumps += int((took[fast[-1]] == 0).sum())
+    movement = _bridge(movement, fast, "teleports", options.teleports, f"moves faster than {most:g} m/s", "max_speed")
+    if jumps and options.teleports in ("down", "line"):
+        note = f'teleports that take no time ({jumps}) remain jumps, in spite of teleports = "{options.teleports}"'
+        return movement.replace(notes=(*movement.notes, note))
+    return movement
 
 
 def _bridge(

@@ -60,7 +60,20 @@ def _overrides_command(scenario: Scenario) -> bool:
     return sum(bool(own.command or own.interface) for own in scenario.hosts.each.values()) == len(scenario.names)
 
 
+def _covers_nothing(scenario: Scenario) -> bool:
+    """Leases renew covering filters by other rules, and a corruption makes up filters."""
+    own = scenario.workload.subscribe or _has_programs(scenario)
+    corrupted = any(fault.action == "corrupt" for fault in scenario.faults)
+    return scenario.node.forwarding == "covering" and scenario.node.strategy != "leased" and not (own or corrupted)
+
+
+def _links_all(scenario: Scenario) -> bool:
+    return 0 < len(scenario.radio.links) == len(scenario.names) * (len(scenario.names) - 1)
+
+
 IDLE = (
+    Idle("node", ("forwarding",), _covers_nothing, "filters that cover others, which the generator's never do"),
+    Idle("radio", ("loss",), _links_all, "a direction that radio.links leaves out"),
     Idle("node", _ROAMING, lambda s: not s.workload.roam and not _has_programs(s), "hosts that roam (workload.roam)"),
     Idle(
         "node",

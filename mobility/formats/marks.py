@@ -37,17 +37,25 @@ _ALONE = 200.0  # m from all other values; a diver or a pilot passes through suc
 
 def nowhere(trajectories: Sequence[Trajectory], cure: str = "use DisasterArea's dialect for absence") -> Iterator[str]:
     """Places that others write for a host that is not there: x and y are -1, and no others are below 0."""
-    count, total = 0, 0
-    for points in (np.asfortranarray(t.points[:, :2]) for t in trajectories):
-        away = (points == -1).all(axis=1)
-        if ((points < 0).any(axis=1) & ~away).any():
-            return
-        count, total = count + int(away.sum()), total + len(points)
-    if count:
+    below, total = _below_zero(trajectories, (-1,))
+    if (count := len(below)) and (below < 0).all():
         yield (
             f"{count} of {total} places {'are' if count > 1 else 'is'} -1, -1 and no others are below 0: read as "
             f"places in m, not as absence; {cure}"
         )
+
+
+def _below_zero(trajectories: Sequence[Trajectory], marks: Sequence[float]) -> tuple[np.ndarray, int]:
+    """The places (k, 2) with a coordinate below 0, if all these are one of the marks in m, ft or cm; and how many
+    places there are in all."""
+    values, found = np.outer([METERS[unit] for unit in ("m", "ft", "cm")], marks).round(6), []
+    for points in (t.points[:, :2] for t in trajectories):
+        if len(below := points[(points[:, 0] < 0) | (points[:, 1] < 0)]):
+            if not np.isin(below[below < 0].round(6), values).all():
+                return np.empty((0, 2)), 0
+            found.append(below)
+    below = np.concatenate([np.empty((0, 2)), *found])
+    return below if len(np.unique(below[below < 0])) == 1 else below[:0], sum(len(t.times) for t in trajectories)
 
 
 def places(trajectories: Sequence[Trajectory], cure: str = "") -> Iterator[str]:
@@ -68,6 +76,11 @@ def places(trajectories: Sequence[Trajectory], cure: str = "") -> Iterator[str]:
                 "or a missing fix" + (f"; {cure}" if cure else ", which DisasterArea's dialect can express")
             )
             return
+    if len(below := _below_zero(trajectories, NO_DATA)[0]):
+        yield (
+            f"{len(below)} of {total} places have x or y = {below.min():g} m and no others are below 0: they are read "
+            "as places, not as absence or a missing fix"
+        )
 
 
 def _corners(ways: Sequence[np.ndarray], low: np.ndarray, high: np.ndarray) -> set[tuple[float, ...]]:
@@ -121,14 +134,14 @@ def heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         )
 
 
-def unknown_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
-    """Heights that loggers write when they have none."""
+def unknown_heights(trajectories: Sequence[Trajectory], elevations: bool) -> Iterator[str]:
+    """Heights that loggers write when they have none. elevations: they count from sea level, so 0 may be one too."""
     levels, counts = np.unique(np.concatenate([t.points[:, 2:].ravel() for t in trajectories]), return_counts=True)
     then = "are read as heights, not as unknown; see dimensions = 2"
     if count := counts[levels <= DEEPEST].sum():
         yield f"heights of {DEEPEST:g} m or less ({count}) {then}"
         return
-    marked = np.isin(levels.round(3), np.outer((1, METERS["ft"]), _MARKS).round(3))
+    marked = np.isin(levels.round(3), np.outer((1, METERS["ft"]), _MARKS).round(3)) | (elevations & (levels == 0))
     for level, count in zip(levels[marked], counts[marked]):
         if not (np.abs(levels[~marked] - level) < _ALONE).any():
             yield f"heights of {level:g} m ({count}) {then}"

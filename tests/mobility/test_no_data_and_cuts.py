@@ -109,3 +109,25 @@ def test_a_map_whose_ways_were_clipped_is_noted(tmp_path, generator, more, noted
 def test_a_tag_without_data_does_not_choose_a_kind(tmp_path, value, loss):
     [found] = osm(tmp_path, tags=f'<tag k="glass" v="{value}"/>', kinds=[("glass", (1, 0))]).footprints
     assert found.wall_loss == loss
+
+
+@pytest.mark.parametrize(
+    ("unit", "place", "noted"),
+    [
+        ("m", "-999,-999", True),
+        ("m", "-999,7", True),
+        ("ft", "5,-9999", True),
+        ("cm", "-1,-1", True),
+        ("m", "-1,7", False),
+        ("m", "-999,-5", False),
+    ],
+)
+def test_the_only_negative_coordinate_may_stand_for_no_data_in_any_unit(tmp_path, unit, place, noted):
+    told = notes(tmp_path, {"t.csv": f"time_s,id,x_{unit},y_{unit}\n0,a,200,300\n100,a,{place}\n200,a,900,800\n"})
+    assert ("no others are below 0" in told) == noted
+
+
+@pytest.mark.parametrize(("others", "noted"), [(600, True), (30, False)])
+def test_an_elevation_of_0_in_the_hills_is_noted(tmp_path, others, noted):
+    rows = "".join(f"{10 * k},50.000{k},7,{z}\n" for k, z in enumerate([others, 0, others]))
+    assert ("not as unknown" in notes(tmp_path, {"t.csv": "time,lat,lon,ele\n" + rows}, dimensions=3)) == noted

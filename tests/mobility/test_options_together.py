@@ -51,3 +51,16 @@ def test_absent_down_cuts_stated_lives_that_lie_outside_the_records(tmp_path):
 def test_an_unplaced_host_starts_at_the_height_of_the_others(tmp_path):
     text = "0 nem:1 location gps 50,7,500\n0 nem:2 pathloss nem:1,60\n10 nem:1 location gps 50.0001,7,500\n"
     assert _read(tmp_path, "t.eel", text, unplaced="origin").positions(0)[1].tolist() == [0, 0, 500]
+
+
+def test_the_jump_after_a_gap_is_no_teleport(tmp_path):
+    text = "time,x,y\n0,1,1\n5,2,2\n10,5,5\n2000,90,90\n"
+    assert not _read(tmp_path, "t.csv", text, gaps="stay", max_gap=60.0, max_speed=30.0).trouble
+    [trouble] = _read(tmp_path, "t.csv", text + "2001,900,90\n", gaps="stay", max_gap=60.0, max_speed=30.0).trouble
+    assert "(1, " in trouble.found
+
+
+@pytest.mark.parametrize(("choice", "noted"), [("down", True), ("line", True), ("stay", False)])
+def test_a_jump_has_no_time_in_which_to_be_down_or_to_move(tmp_path, choice, noted):
+    found = _read(tmp_path, "t.movements", "#2D\n0 1 1 5 1 1 5 500 500 9 501 501\n", max_speed=30.0, teleports=choice)
+    assert found.trajectories[0].always_present and ("remain jumps" in str(found.notes)) == noted

@@ -351,3 +351,25 @@ def test_a_field_node_says_that_it_waits_for_a_root_that_nobody_named(tmp_path, 
     args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
     node_command._settings(args, settings.read(args.config))
     assert ("node.root: " in capsys.readouterr().err) == noted
+
+
+def _records(scenario):
+    found = []
+    observe(scenario, lambda *record: found.append(record))
+    return found
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "idle", "needed"),
+    [
+        ("node.forwarding", "covering", "", "[[workload.subscribe]]\nfilter = 'kind exists'\n"),
+        ("radio.loss", 0.5, "[[radio.links]]\nfrom = 1\nto = 0\nloss = 0.1\n", ""),
+    ],
+)
+def test_a_key_is_noted_exactly_if_the_records_are_the_same_without_it(tmp_path, key, value, idle, needed):
+    pair = "[run]\nduration = 20\n[mobility]\npositions = [[0, 0], [50, 0]]\n[workload]\nkinds = 3\n"
+    pair += "[[radio.links]]\nfrom = 0\nto = 1\nloss = 0.1\n"
+    for tail in (idle, needed):
+        without, given = (load(tmp_path, pair + tail, more) for more in ({}, {key: value}))
+        noted = any(note.startswith(f"{key}: has no effect") for note in runner.notes(given))
+        assert noted == (_records(given) == _records(without)) == (tail is idle)
