@@ -115,6 +115,7 @@ class ColoredRouting(Strategy):
         for age, table, links in zip((2, 1, 0), self.tables, coloring.links):
             table.color = (coloring.color - age) % COLORS
             table.follow(links)
+            table.inner.share_pace(self)
             if turns == COLORS:
                 table.inner.refresh((client, wanted) for (client, _), wanted in self._renewed.items())
         if turns and self._intake is not None:

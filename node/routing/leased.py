@@ -6,7 +6,7 @@ broker's clock. An entry that expires is withdrawn from the neighbors like any o
 
 Work that grows with the table is done in slices (backlog.py). Comparisons have a budget of their own, so that they
 never hold up renewals or expiry. So have the visits to links beyond a few: a link that an input has no time for notes
-what has changed, and catches up in slices.
+what has changed, and catches up in slices. The same holds for a link whose pace is used up (pace.py).
 """
 
 from __future__ import annotations
@@ -52,6 +52,7 @@ class Leased(Replaying):
         self._removals = Backlog()  # of the entries that have expired or lost their link
         self._removed: list[FilterHash] = []  # in this input
         self._refreshing = Refreshing(self._env, self._subscribe, self.renewals, around.slices_links)
+        self._paced = around.slices_links
         self._slicing = False
         self._turn = 0
         self.clock = Periodic(self._env, config.lease, self._overrun)
@@ -186,7 +187,7 @@ class Leased(Replaying):
             if self.links[link].shut:
                 if since is not None and link not in hops:
                     self.links[link].shelter(self._env.now(), since)
-            elif not renewals.due and (place < few or self._visits.allows(VISIT * changes)):
+            elif not renewals.waits() and (place < few or self._visits.allows(VISIT * changes)):
                 renewals.follow(changed, () if link in hops else renewed, since)
             elif not renewed:
                 renewals.put_off_withdrawals(changed)
@@ -272,17 +273,26 @@ class Leased(Replaying):
         for link in self.room.turning({link: self.links[link] for link in self.renewals}, self._is_busy):
             self._shut_or_open(link, self.links[link])
         for link, told in self.links.items():
-            if told.again or told.to_sub:
-                filters, since = told.take_subscriptions()
-                for part in parts(filters.values()):
-                    self._channels.send([link], wire.Sub(part, self._ago(since)))
-            if told.to_unsub:
-                gone, told.to_unsub = tuple(told.to_unsub), {}
-                for message in withdrawals(gone):
-                    self._channels.send([link], message)
+            if told.again or told.to_sub or told.to_unsub:
+                self._send_due(link, told)
         if not self._slicing and (self._removals or self._is_busy()):
             self._slicing = True
             self._env.call_later(PAUSE, self._slice)
+
+    def _send_due(self, link: LinkId, told: Told) -> None:
+        messages: list[wire.Message] = []
+        if told.again or told.to_sub:
+            filters, since = told.take_subscriptions()
+            messages += [wire.Sub(part, self._ago(since)) for part in parts(filters.values())]
+        if told.to_unsub:
+            gone, told.to_unsub = tuple(told.to_unsub), {}
+            messages += withdrawals(gone)
+        for message in messages:
+            self._channels.send([link], message)
+        if self._paced:
+            told.pace.count(len(messages), self._env.now())
+            if told.sheltered:
+                told.pace.report(link, self._env)
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:

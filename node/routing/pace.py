@@ -5,7 +5,8 @@ tell all of it again. The sender's allowance counts only the two. So jobs wait w
 sent, or while they would use up the broker's own allowance at the far end. The umbrella stands in meanwhile.
 
 Changes without comparisons can use up that allowance, too: a SNAPSHOT causes a SUB and an UNSUB, and the changes of
-several neighbors add up. From then on they also become jobs, and leave in batches.
+several neighbors add up. From then on they also become jobs, and leave in batches. The tables of the wrapper, and
+those of the colors, share the pace of a link.
 """
 
 from __future__ import annotations
@@ -37,9 +38,13 @@ class Pace:
         """Messages about filters have taken these positions in the channel."""
         if len(positions) > 1 or self.bytes > LONG:  # one short one for one is no more than came in
             self._latest.extend(positions)
+        self.count(len(positions), now)
+
+    def count(self, messages: int, now: float) -> None:
+        """So many messages about filters were sent."""
         self._bucket = self._bucket or Bucket(int(SHARE * FILTERS), SHARE * FILTERS_A_SECOND, now)
         if self._bucket.holds(-DEBT, now):  # requests for replay never wait here, and must not pile up a debt
-            self._bucket.charge(len(positions), now)
+            self._bucket.charge(messages, now)
 
     def is_used_up(self, now: float) -> bool:
         """Whether the link has had its share of the allowance."""

@@ -89,6 +89,10 @@ class Renewals:
     def changed(self, keys: Collection[FilterHash]) -> None:
         """Take note that entries with these ids came or went. Queues nothing."""
 
+    def waits(self) -> bool:
+        """Whether changes and renewals must be put off."""
+        return bool(self.due) or self._told.pace.is_used_up(self._env.now())
+
     def follow(self, changed: Collection[FilterHash], renewed: Iterable[Filter], since: float | None) -> None:
         """Entries with the ids `changed` came or went, and other hops have renewed these filters."""
         if changed:
@@ -143,6 +147,12 @@ class Renewals:
 
     def advance(self) -> None:
         """One slice: continue the jobs, use room that has become free, and take down an umbrella that is not needed."""
+        if not self._told.pace.is_used_up(self._env.now()):
+            self._go_on()
+        if self._lagging is not None and self._env.now() - self._lagging > LATE:
+            self._stand_in(None)
+
+    def _go_on(self) -> None:
         told = self._told
         if told.backlog.advance(self._upkeep) and told.next_excess() is not None:
             told.backlog.add("refill", self._refilling(), self._upkeep)
@@ -151,8 +161,6 @@ class Renewals:
             self._lagging = None
         if self._lagging is None and not self._opening and not told.excess:
             told.unshelter()
-        elif self._lagging is not None and self._env.now() - self._lagging > LATE:
-            self._stand_in(None)
 
     def _refilling(self) -> Job:
         while (wanted := self._told.next_excess()) is not None:

@@ -95,6 +95,12 @@ class Strategy:
     def tree_changed(self) -> None:
         """This node's parent, depth or leader has changed."""
 
+    def share_pace(self, outer: Strategy) -> None:
+        """This is one of several tables, and the far end has one allowance for all."""
+        for link, told in self.links.items():
+            if link in outer.links:
+                told.pace = outer.links[link].pace
+
     def _refuse(self, link: LinkId) -> None:
         state = self.links[link]
         if not state.refused:  # once a link, or its far end could fill the log

@@ -123,6 +123,7 @@ class Wrapped(Replaying):
             self._channels.send(onward, wire.Switch(tag))
         self.newer.tags = dict.fromkeys(self.links, tag)
         self.newer.inner.begin_with(self.links)
+        self.newer.inner.share_pace(self)
         if self._around.intake is not None:
             self._around.intake.rebuilt(len(self.links))
 
@@ -147,6 +148,8 @@ class Wrapped(Replaying):
         super().add_link(link)
         self.older.add_link(link, OLDER)
         self.newer.add_link(link, NEWER)
+        for table in self.tables:
+            table.inner.share_pace(self)
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         super().remove_link(link)

@@ -32,7 +32,7 @@ def say(world: RadioWorld, sender: int, to: int, *messages: wire.Message) -> Non
     """Over the air, in the channel of their tree link."""
     broker = world.brokers[sender]
     for message in messages:
-        broker.links.send([broker.tree.links[to]], message)
+        broker.links.send([link for link in broker.routing.links if link.far_end(sender) == to][:1], message)
 
 
 def drops(world: RadioWorld, reason: str) -> int:

@@ -77,3 +77,50 @@ def test_the_umbrella_itself_keeps_the_pace():
         say(world, liar, 1, *toggle(liar, 2 * turn), *toggle(liar, 2 * turn + 1))
         world.run(1 / 60)
     assert world.of_kind("refused", 1) and not world.of_kind("refused", 0)
+
+
+HEALING = {"lease": 2.0, "refresh": 0.5, "hop_delay_max": 0.1, "diameter": 4}
+
+
+def for_tables(world, liar: int, message: wire.Message, turn: int) -> wire.Message:
+    """The two tables in use get every other pair of messages."""
+    routing, age = world.brokers[liar].routing, -1 - turn // 2 % 2
+    if world.config.strategy == "leased":
+        return message
+    table = routing.tables[age]
+    return wire.ForTable(table.color if world.config.tree == "colored" else [*table.tags.values()][0], message)
+
+
+@pytest.mark.parametrize(
+    "config",
+    [
+        {"strategy": "leased"},
+        {"strategy": "leased", "forwarding": "covering"},
+        {"strategy": "wrapped"},
+        {"strategy": "colored", "tree": "colored"},
+    ],
+    ids=str,
+)
+def test_leases_and_several_tables_keep_one_pace(config):
+    liars = range(2, 6)
+    world, got = grown((0, 1), *((1, liar) for liar in liars), **HEALING | config), []
+    for node in (0, 1):
+        world.brokers[node].attach("c", got.append)
+    world.brokers[0].subscribe("c", "up exists")
+    world.brokers[1].subscribe("c", "always exists")
+    for turn in range(300):
+        for liar in liars:
+            say(world, liar, 1, for_tables(world, liar, *toggle(liar, turn), turn))
+            world.run(1 / 200)
+        if turn % 20 == 0:
+            world.brokers[1].subscribe("c", f"down = {turn}")
+        elif turn % 20 == 2:
+            world.brokers[1].publish("c", {"up": turn})
+            world.brokers[0].publish("c", {"down": turn - 2})
+            world.brokers[0].publish("c", {"always": turn})
+        elif turn % 20 == 4:
+            assert len(got) == 3 * (turn // 20 + 1)
+    world.run(3 * world.config.lease)
+    assert not world.of_kind("link_lost") and not world.of_kind("refused", 0)
+    told = world.brokers[0].routing.snapshot()[next(iter(world.brokers[0].routing.links))]
+    assert len(told) == 16 and parse("*").hash not in told
