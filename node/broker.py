@@ -243,10 +243,13 @@ class Broker:
             raise ValueError("this node started without signatures; start it again to turn them on")
         self.signatures.use(signing)
 
-    def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
-        """What the radio heard, with its signal (dBm) if the radio reports that, and where it came from (see
-        `Environment.source`). Returns whether it was accepted; if not, it is counted and changes nothing else."""
-        opened = self.station.received(datagram, source, self.neighbors.heard)
+    def datagram_received(
+        self, datagram: bytes, signal: int | None = None, source: bytes = b"", broadcast: bool = False
+    ) -> bool:
+        """What the radio heard, with its signal (dBm) if the radio reports that, where it came from (see
+        `Environment.source`), and whether it was sent to more hosts than this one. Returns whether it was accepted; if
+        not, it is counted and changes nothing else."""
+        opened = self.station.received(datagram, source, self.neighbors.heard, broadcast)
         if opened is None:
             return False
         sender, _, messages = opened

@@ -12,8 +12,9 @@ with other sources says so.
 
 Then comes one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so that a
 missing one shows, and `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal: dBm, if
-the radio reported it; source: base64, if the world has sources), ended (to, acknowledged: the radio's report on a
-unicast), rekey, timer (number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe,
+the radio reported it; source: base64, if the world has sources; broadcast: true, if it came as one),
+ended (to, acknowledged: the radio's report on a unicast), rekey,
+timer (number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe,
 advertise, unadvertise, publish. Behind an input stands an `untaken` (client, event) for each event that it brought to a
 client that had no room for it. A node that returns appends its next life. Of group keys that the node was given, the
 header and `rekey` hold only the numbers ("keys", "sending") and a short tag each ("checks"); the config's secret counts
@@ -199,7 +200,9 @@ class JournaledBroker(Broker):
         super().change_signing(signing)
         self._input("signing", **as_json(signing))
 
-    def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
+    def datagram_received(
+        self, datagram: bytes, signal: int | None = None, source: bytes = b"", broadcast: bool = False
+    ) -> bool:
         if reason := self.station.only_counts(datagram, source):
             self.station.dropped(reason)
             self._junk[reason] += 1
@@ -209,8 +212,9 @@ class JournaledBroker(Broker):
             data=binary_out(datagram),
             **({} if signal is None else {"signal": signal}),
             **({"source": binary_out(source)} if source else {}),
+            **({"broadcast": True} if broadcast else {}),
         )
-        return super().datagram_received(datagram, signal, source)
+        return super().datagram_received(datagram, signal, source, broadcast)
 
     def unicast_ended(self, to: NodeId, acknowledged: bool) -> None:
         self._input("ended", to=to, acknowledged=acknowledged)
@@ -471,7 +475,9 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
         source = binary_in("source", line.get("source", ""))
         if len(source) > 255:
             raise ValueError("the source is longer than 255 bytes")
-        return partial(broker.datagram_received, binary_in("data", line["data"]), signal, source)
+        if type(broadcast := line.get("broadcast", False)) is not bool:
+            raise ValueError("broadcast is neither true nor false")
+        return partial(broker.datagram_received, binary_in("data", line["data"]), signal, source, broadcast)
     if kind == "ended":
         if type(line["to"]) is not int or type(line["acknowledged"]) is not bool:
             raise ValueError("this is no report on a unicast")

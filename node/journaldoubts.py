@@ -18,7 +18,7 @@ KEYS = {
     "stop": (),
     "flush": (),
     "inject": Injection._fields,
-    "datagram": ("data", "signal", "source"),
+    "datagram": ("data", "signal", "source", "broadcast"),
     "ended": ("to", "acknowledged"),
     "junk": ("dropped",),
     "rekey": ("keys", "sending", "checks"),

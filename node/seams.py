@@ -76,7 +76,8 @@ class Radio(Sender, Protocol):
         """Send these messages in one datagram to one radio neighbor."""
 
     def answer(self, to: NodeId, message: wire.Message) -> bool:
-        """`acknowledge` for what anyone can provoke. Hosts that are no partners share a rate; False beyond it."""
+        """`acknowledge` for what anyone can provoke. Hosts that are no partners share a rate, and so do all
+        broadcasts; False beyond these."""
 
     def acknowledge(self, to: NodeId, *messages: wire.Message) -> None:
         """Like `unicast`, for what a neighbor can provoke at will. Beyond a rate it is broadcast, which the radio does

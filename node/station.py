@@ -30,10 +30,14 @@ ANSWERS = 16, 8  # to all hosts that are no partners, at once and per second
 UNICAST_ANSWERS = 8, 24
 SELDOM = 8, 0.1  # so many more, for the burst of a repair, which needs the radio's repetitions most
 TWICE = 128, 16  # broadcast answers that go out twice, because a lost one stalls a busy channel
+# Answers to all broadcasts together, such as a RESET to DATA for several links. One broadcast can name every node in
+# range. Whoever gets no answer repeats by unicast.
+TO_BROADCASTS = 4, 0.5
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
 _BATCHED = frozenset(kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Reply))
 _ADDRESSED = (wire.Data, wire.Fragment, wire.Once, wire.Ack)  # all but their addressee pass them over
+_FOR_ONE = frozenset((wire.Relay, wire.Knock, wire.Attach, wire.Alive, wire.MoveOut))  # whoever gets them answers
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 Heard = Callable[[Peer, int, bytes], bool]
@@ -73,6 +77,8 @@ class Station:
         self._answers = Quota(env, "unicasts to strangers", *ANSWERS)
         self._unicast_answers = Bucket(*UNICAST_ANSWERS, env.now()), Bucket(*SELDOM, env.now())
         self._twice = Bucket(*TWICE, env.now())
+        self._to_broadcasts = Bucket(*TO_BROADCASTS, env.now())
+        self._to_all = False  # the latest datagram was for all in range
         self._spent = False  # that they are all sent was recorded
 
     @property
@@ -101,9 +107,10 @@ class Station:
         self._keys = keys
 
     # ---- what comes ---------------------------------------------------------------------------
-    def received(self, datagram: bytes, source: bytes, heard: Heard) -> wire.Datagram | None:
+    def received(self, datagram: bytes, source: bytes, heard: Heard, broadcast: bool = False) -> wire.Datagram | None:
         """What the radio heard; None for what is nothing to this node, which is counted and changes nothing else.
-        `heard(sender, counter, source)` says whether the datagram is new, and its sender's."""
+        `heard(sender, counter, source)` says whether the datagram is new, and its sender's. `broadcast`: it was not
+        sent to this host alone."""
         if not self.running:
             return None
         try:
@@ -123,6 +130,10 @@ class Station:
             self.dropped("own" if sender.node == self.me.node else "stale")
             return None
         self.traffic.received(messages, len(datagram))
+        self._to_all = broadcast and not wire.flags_of(datagram) & wire.ADDRESSED  # only one can check a copy
+        if self._to_all and not _FOR_ONE.isdisjoint(map(type, messages)):
+            self.dropped("misplaced")  # or all in range would answer
+            return wire.Datagram(sender, counter, ())
         return opened
 
     def only_counts(self, datagram: bytes, source: bytes) -> str | None:
@@ -189,6 +200,8 @@ class Station:
 
     def answer(self, to: NodeId, message: wire.Message) -> bool:
         """What anyone can provoke. Returns whether it was sent."""
+        if self._to_all and not self._to_broadcasts.take(1, self.env.now()):
+            return False
         allowed = self._relies_on(to) or self._answers.allows(self.me.node)
         if allowed:
             self.acknowledge(to, message)

@@ -182,9 +182,11 @@ class Device:
     def rekey(self, keys: Keyring) -> None:
         self.station.rekey(keys)
 
-    def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
+    def datagram_received(
+        self, datagram: bytes, signal: int | None = None, source: bytes = b"", broadcast: bool = False
+    ) -> bool:
         """What the radio heard. Most of it is between brokers, and nothing to a device; nor does it use the signal."""
-        opened = self.station.received(datagram, source, self._beacons.heard)
+        opened = self.station.received(datagram, source, self._beacons.heard, broadcast)
         if opened is None:
             return False
         sender, _, messages = opened

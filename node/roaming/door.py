@@ -52,7 +52,7 @@ class Door:
         if self._station.answer(sender.node, invite):
             return
         if self._air.take(1, self._env.now()):
-            self._air.charge(max(len(self._neighbors.two_way) - 1, 0), self._env.now())  # all may answer this KNOCK
+            self._air.charge(max(len(self._neighbors.two_way) - 1, 0), self._env.now())  # he may knock at all of them
             self._station.broadcast(invite)  # the radio does not repeat that, and the nonce says whose it is
         else:
             self._station.dropped("attach_busy")

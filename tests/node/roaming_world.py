@@ -42,6 +42,7 @@ class World:
         delay: float = 0.02,
         loss: float = 0.0,
         make: Callable | None = None,
+        carrier_sense: bool = False,
         **config,
     ) -> None:
         self.brokers, self.devices = range(brokers), range(brokers, brokers + devices)
@@ -51,7 +52,7 @@ class World:
         self.records: list[tuple[float, int, str, dict]] = []
         self.sim = Simulation(
             mobility.Movement([str(host) for host in range(hosts)], places, end),
-            UnitDiskRadio(range=10.0, delay=delay, loss=loss, carrier_sense=False),
+            UnitDiskRadio(range=10.0, delay=delay, loss=loss, carrier_sense=carrier_sense),
             NodeConfig(**config),
             seed,
             end,
