@@ -31,6 +31,7 @@ from node.neighbors import Neighbors
 from node.optimize import Optimizer
 from node.optimize.radio import RadioCosts
 from node.optimize.tap import Tap
+from node.passing import Passing
 from node.quality import Qualities
 from node.reconcile import Reconciler, Routing
 from node.reconcile.strawman import Strawman
@@ -88,7 +89,7 @@ class Broker:
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self, self._is_attached)
         self.signatures = Signatures(self.station, signing) if config.signatures else None
-        self.relay = Relay(self.station, self.neighbors, self.linked)
+        self.relay = Relay(self.station, self.neighbors, Passing(self.station, self.neighbors, self.linked).allows)
         self.courier = Courier(self.station, self.relay, self)
         self.links = self.channels(self.station, self.neighbors, self)
         self.tree: Tree = TREES[config.tree](

@@ -22,12 +22,12 @@ class Quota:
         self._buckets: Memory[NodeId, Bucket] = Memory(NODES)
         self._recorded = -math.inf
 
-    def allows(self, node: NodeId) -> bool:
-        """Count one more for this node, if it is within its rate."""
+    def allows(self, node: NodeId, amount: int = 1) -> bool:
+        """Count so many more for this node, if it is within its rate."""
         now = self._env.now()
         bucket = self._buckets.get(node) or Bucket(self._most, self._a_second, now)
         self._buckets.remember(node, bucket)
-        if bucket.take(1, now):
+        if bucket.take(amount, now):
             return True
         if now - self._recorded >= PAUSE:
             self._recorded = now

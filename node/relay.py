@@ -6,25 +6,23 @@ that loses frames, within tens of milliseconds: the reliable channels would be t
 these messages would wait there behind events and their round-trip estimate. No order is promised.
 
 Everything is bounded: messages in flight, tries, and what is remembered of each neighbor to tell repetitions.
-
-An honest route follows the tree but for one link. A made-up one can zigzag through all nodes in range, so that one
-datagram makes each of them send. So passing a message on has a rate if neither side is a tree neighbor.
+Passing a message on has rates (node/passing.py).
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 
 from node import wire
 from node.bucket import Bucket
 from node.environment import Timer
 from node.ids import Epoch, NodeId, Peer
 from node.memory import Lately, Memory
-from node.quota import Quota
 from node.seams import HopMessages, Neighborhood, Radio
 
 Misplaced = Callable[[Peer, wire.Message], None]
+MayPass = Callable[[NodeId, NodeId, wire.Message], bool]
 
 WAITS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s for the acknowledgement of each try; a lost frame costs the first
 IN_FLIGHT = 128  # messages that wait for an acknowledgement
@@ -34,7 +32,6 @@ DEAF = 10  # tries in a row without an acknowledgement, after which a neighbor s
 # Tries to all that seem deaf, at once and per second; further ones are as if lost. A neighbor can provoke messages at
 # will, and the radio would repeat each try while all else waits.
 TO_THE_DEAF = 4, 4
-OFF_THE_TREE = 64, 8  # messages that are passed on, at once and per second; the tree may have changed under them
 
 Failed = Callable[[], None]
 
@@ -59,13 +56,10 @@ class _Flight:
 class Relay:
     """One hop of multi-hop messages: repeated until acknowledged, handed on once."""
 
-    def __init__(
-        self, station: Radio, neighbors: Neighborhood, linked: Callable[[], Collection[NodeId]] | None = None
-    ) -> None:
-        """`linked()`: the tree neighbors."""
-        self._linked = linked
+    def __init__(self, station: Radio, neighbors: Neighborhood, may_pass: MayPass | None = None) -> None:
+        """`may_pass(giver, to, message)`: whether to pass on what a neighbor has just handed over."""
+        self._may_pass = may_pass
         self._handling: tuple[NodeId, type[wire.Message]] | None = None  # from whom, and what
-        self._off_the_tree = Quota(station.env, "messages relayed past all tree neighbors", *OFF_THE_TREE)
         self._station = station
         self._env = station.env
         self._neighbors = neighbors
@@ -108,7 +102,7 @@ class Relay:
             if failed is not None:
                 self._env.call_later(0.0, failed)
             return
-        if self._strays(to, message) or not self._make_room(to):
+        if self._exceeds(to, message) or not self._make_room(to):
             self._station.dropped("not_relayed")
             return
         self._flights[self._number] = flight
@@ -120,14 +114,12 @@ class Relay:
             self._give_up(flight)
         self._unanswered.pop(to, None)
 
-    def _strays(self, to: NodeId, message: wire.Message) -> bool:
-        """Whether this passes on what is being handled, outside the tree and beyond the rate for that."""
-        if self._linked is None or self._handling is None:
+    def _exceeds(self, to: NodeId, message: wire.Message) -> bool:
+        """Whether this passes on what is being handled, beyond the rates for that."""
+        if self._may_pass is None or self._handling is None:
             return False
         sender, kind = self._handling
-        if type(message) is not kind or to == sender or not {sender, to}.isdisjoint(self._linked()):
-            return False
-        return not self._off_the_tree.allows(self._station.me.node)
+        return type(message) is kind and to != sender and not self._may_pass(sender, to, message)
 
     def _make_room(self, to: NodeId) -> bool:
         """If all places are taken, the neighbor with the most gives up its latest. Otherwise one that never answers

@@ -36,12 +36,12 @@ def kept_apart_by_their_own(seed: int, newcomer: int, longest: float, pause: flo
     def preceded(sender: int, to: int):
         honest = hosts[to].datagram_received
 
-        def received(datagram: bytes, signal: int | None, source: bytes) -> bool:
+        def received(datagram: bytes, signal: int | None, source: bytes, broadcast: bool) -> bool:
             first = wire.decode(datagram, True).messages[0]
             if source == sources[sender] and type(first) is wire.Challenge and not datagram[3] & wire.COPY:
                 stock[sender].append(datagram)
                 honest(stock[sender].popleft(), None, source)
-            return honest(datagram, signal, source)
+            return honest(datagram, signal, source, broadcast)
 
         return received
 

@@ -196,7 +196,7 @@ def test_inputs_before_a_header_are_damage(tmp_path):
 
 
 def test_an_error_of_the_node_itself_comes_out_as_it_is(run, monkeypatch):
-    def broken(self, datagram, signal, source):
+    def broken(self, datagram, signal, source, broadcast):
         raise KeyError("the fault met in the field")
 
     monkeypatch.setattr("node.broker.Broker.datagram_received", broken)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from node import relay, wire
+from node import passing, wire
 from node.ids import Peer
 from node.routing import flooding, repeats
 from node.trees import search
@@ -115,6 +115,6 @@ def test_a_route_that_leaves_the_tree_has_a_rate_and_spoils_none_along_it(kind):
     field.brokers[1].relay._try = lambda flight: asked.append(flight.to)
     for to in [99] * 100 + [2]:
         intruder.relay(100, ALONG_A_ROUTE[kind]((100, 1, to)))
-    most, a_second = relay.OFF_THE_TREE
+    most, a_second = passing.OFF_THE_TREE
     assert asked == [99] * most + [2]
     assert [r["limit"] for r in field.of_kind("refused")] == [a_second]
