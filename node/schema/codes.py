@@ -69,7 +69,7 @@ DROPPED = {
     "exchanged": "under way on a link when a planned exchange gave it up",
     "dead_link": "for a link that is not open here",
     "not_neighbor": "relayed or flooded by a node that is not (yet) a two-way neighbor",
-    "not_relayed": "could not be relayed: the next node did not answer, or too many were waiting or left the tree",
+    "not_relayed": "could not be relayed: the next node did not answer, or too many were waiting or came at once",
     "incomplete": "parts of an off-tree message whose other parts did not arrive in time",
     "bad_route": "its route does not pass through this node as it must",
     "bad_path": "its path through the tree is invalid",
