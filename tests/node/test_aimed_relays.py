@@ -205,12 +205,15 @@ def test_a_crowd_of_ids_shares_one_rate_and_leaves_older_neighbors_theirs():
 
 @pytest.mark.parametrize(("recovery", "most"), [("none", passing.ALONG[0]), ("push", passing.RECOVERED[0])])
 def test_a_tree_neighbor_has_a_rate_too_in_which_bytes_count(recovery, most):
-    intruder = Intruder(Field(recovery=recovery), 1)
+    intruder = Intruder(field := Field(recovery=recovery), 1)
     intruder.meet(NAME)
     intruder.join(NAME)
     assert passed_on(intruder, [NAME] * 700, "ROUTED") == most // 3
     assert passed_on(intruder, [NAME] * 600) == passing.ALONG[0]
-    assert passed_on(intruder, [0]) == 1
+    intruder.broker.relay._try = (flights := []).append
+    field.brokers[0].relay.send(1, ALONG_A_ROUTE["RREP"](1, (0, 1, 2)))
+    field.run(0.004)
+    assert [flight.to for flight in flights] == [2]
 
 
 def test_the_rate_for_recovery_holds_all_that_one_cache_gives():
