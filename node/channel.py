@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from enum import auto
 from hashlib import blake2s
 from typing import Any, TypeAlias
@@ -222,6 +222,7 @@ class Channel:
         self.paused = False  # what comes is held, in its turn or not
         self.pause_timer: Timer | None = None
         self.unacknowledged = 0  # arrivals that no ACK has told
+        self.audience: Collection[NodeId] = ()  # whom the datagram of the latest one named
         self.ack_now = False
         self.ack_timer: Timer | None = None
         self._pieces = bytearray()

@@ -32,6 +32,7 @@ from node.hurry import Hurry
 from node.ids import LinkId, NodeId, Peer
 from node.intake import Intake
 from node.memory import Memory
+from node.quota import SharedQuota
 from node.seams import Feeder, HopMessages, LinkNotices, Neighborhood, Radio
 from node.spool import Spool
 from node.turnstile import Turnstile
@@ -51,6 +52,7 @@ RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
 PRESSING = 16  # messages behind one another that wait for the allowance of their neighbor: a record
 NEIGHBORS = 256  # whose allowances are remembered, over all links that they ever had
+CHORUS = 96, 128  # lone ACKs for datagrams that named others, too, at once and per second; further ones wait
 
 Send = tuple[Channel, Flight]  # one transmission to one neighbor
 S = TypeVar("S", Send, tuple[Channel, None])  # or one that is sent once
@@ -82,6 +84,8 @@ class Links:
         self._once_bytes = 0
         self._resets: dict[tuple[NodeId, int], float] = {}
         self._last_reset: tuple[NodeId, float] | None = None  # to whom, and when
+        self._chorus = SharedQuota(self._env, None, *CHORUS)
+        self._named: tuple[NodeId, float, set[NodeId]] | None = None  # by a datagram: its sender and time, and whom
         self._allowances: Memory[NodeId, Allowance] = Memory(NEIGHBORS)
         self.hop_messages: HopMessages = {
             wire.Data: self._data,
@@ -293,9 +297,9 @@ class Links:
         size = parcel.size + ENVELOPE + ADDRESSEE * len(to)
         outgoing.setdefault(tuple(channel.far for channel in to), []).append((message, size, []))
 
-    @staticmethod
-    def _add_acknowledgements(outgoing: dict[tuple[NodeId, ...], list[Item]], ready: Iterable[Channel]) -> None:
-        """An ACK rides with whatever goes to its addressee; alone only if it can wait no longer."""
+    def _add_acknowledgements(self, outgoing: dict[tuple[NodeId, ...], list[Item]], ready: Iterable[Channel]) -> None:
+        """An ACK rides with whatever goes to its addressee; alone only if it can wait no longer. One broadcast can
+        make a whole cell send one, so that has a rate. A repetition names only one, and is always answered."""
         for channel in ready:
             if not channel.unacknowledged or channel.closed:
                 continue
@@ -303,6 +307,9 @@ class Links:
             if company is not None:
                 outgoing[company].append((channel.acknowledgement(), ACK, []))
             elif channel.ack_now:
+                if len(channel.audience) > 1 and not self._chorus.allows(channel.far, len(channel.audience)):
+                    self._acknowledge_later(channel)
+                    continue
                 outgoing[channel.far,] = [(channel.acknowledgement(), ACK, [])]
 
     def _transmit(self, addressees: tuple[NodeId, ...], items: list[Item], now: float) -> None:
@@ -373,11 +380,16 @@ class Links:
 
     # ---- receiving --------------------------------------------------------------------------
     def _data(self, sender: Peer, message: wire.Data | wire.Fragment) -> None:
-        me = self._me
+        me, now = self._me, self._env.now()
+        if self._named is None or self._named[:2] != (sender.node, now):
+            self._named = sender.node, now, set()
+        audience = self._named[2]
+        audience.update([one[0] for one in message.addressees])
         for node, nonce, sequence in message.addressees:
             if node == me:
                 channel = self._channels.get((sender.node, nonce)) or self._unknown(sender, nonce)
                 if channel is not None and not channel.closed:
+                    channel.audience = audience
                     self._arrived(channel, sequence, message)
                 elif channel is not None:
                     self._station.dropped("dead_link")  # it has failed just now
@@ -455,7 +467,12 @@ class Links:
             self._forgeries.watch_gap(channel)
         if channel.ack_now:
             self._wake(channel)
-        elif channel.ack_timer is None:
+        else:
+            self._acknowledge_later(channel)
+
+    def _acknowledge_later(self, channel: Channel) -> None:
+        channel.ack_now = False
+        if channel.ack_timer is None:
             # jittered: neighbors that heard one broadcast are often hidden from each other, and would collide
             delay = self._config.ack_delay * self._env.random.uniform(0.5, 1.0)
             channel.ack_timer = self._env.call_later(delay, lambda: self._ack_timer_ran(channel))

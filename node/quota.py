@@ -40,8 +40,8 @@ class SharedQuota:
     greedy leave room for the modest, unless they are `most` or more (Choudhury and Hahne's dynamic thresholds). What
     they hold runs out in turns."""
 
-    def __init__(self, env: Runtime, what: str, most: int, a_second: int) -> None:
-        """`what` names it in the record `refused`. One node gets half of `most` at once."""
+    def __init__(self, env: Runtime, what: str | None, most: int, a_second: int) -> None:
+        """`what` names it in the record `refused`, if it needs one. One node gets half of `most` at once."""
         self._env, self._what, self._a_second = env, what, a_second
         self._free, self._at = most, env.now()
         self._held: OrderedDict[NodeId, int] = OrderedDict()
@@ -56,7 +56,7 @@ class SharedQuota:
         if held <= self._free:
             self._held[node], self._free = held, self._free - cost
             return True
-        if now - self._recorded >= PAUSE:
+        if self._what is not None and now - self._recorded >= PAUSE:
             self._recorded = now
             self._env.record("refused", what=f"{self._what}, a second", limit=self._a_second)
         return False

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
-from itertools import combinations, count
+from itertools import combinations, count, product
 
 import numpy as np
 
 import mobility
 from emulation.worlds.sim.simulation import Simulation
 from node import wire
+from node.broker import Broker
 from node.config import NodeConfig
 from node.ids import Peer
 from topologies.radio import UnitDiskRadio
@@ -111,16 +112,41 @@ class Loud:
     def every(self, pause: float, action: Callable[[], object]) -> None:
         self._soon(lambda: (action(), self.every(pause, action)), pause)
 
-    def keep_saying(self, a_second: int, message: Callable[[int, int], wire.Message]) -> None:
+    def keep_saying(self, a_second: int, message: Callable[[int, int], wire.Message | list[wire.Message]]) -> None:
         """From now on `message(id, number)`, under his ids in turn."""
 
         def once() -> None:
             number = next(numbers)
             name = self.names[number % len(self.names)]
-            self.say(name, message(name, number))
+            said = message(name, number)
+            self.say(name, *(said if isinstance(said, list) else [said]))
 
         numbers = count(1)
         self.every(1 / a_second, once)
+
+    def join(self, victims: list[Broker]) -> dict[tuple[int, int], int]:
+        """Each of his ids becomes a child of each of these. Returns the links' nonces by id and broker."""
+        nonces = {}
+        self.every(0.05, self._acknowledge)
+        for name, victim in product(self.names, victims):
+            route = name, victim.me.node
+            self._tell(victim, name, wire.Relay(1, wire.Join(1, None, (), route, ())))
+            self.run(0.02)
+            nonce = nonces[route] = victim.tree.join._crossings[name][name, 1].nonce
+            self._tell(victim, name, wire.Relay(2, wire.Activate(None, (), route, nonce, nonce)))
+        self.run(1.0)
+        self.records.clear()
+        self.sent.clear()
+        return nonces
+
+    def _acknowledge(self) -> None:
+        for victim in self.victims:
+            for link, channel in list(victim.links._links.items()):
+                if channel.far in self.names and channel.flights:
+                    self._tell(victim, channel.far, wire.Ack(victim.me.node, link.nonce, channel.next_sequence, 0))
+
+    def _tell(self, victim: Broker, name: int, message: wire.Message) -> None:
+        victim.datagram_received(self._datagram(name, message), None, self._source)
 
     def stream(self, seconds: int) -> tuple[int, int]:
         """Ten events a second. Returns how many arrive, and how often an end gives up a link."""

@@ -48,3 +48,17 @@ def test_the_greedy_share_one_rate_and_leave_room_for_the_modest(greedy):
             allowed += sum(quota.allows(name) for name in range(greedy))
         assert quota.allows(-1)
     assert 10 * 32 <= allowed <= 96 + 10 * 32
+
+
+@pytest.mark.parametrize(("ids", "apart"), [(1, False), (1, True), (10, False)])
+def test_a_child_of_many_does_not_fill_the_air_with_their_acknowledgements(ids, apart):
+    """He repeats one message to 16 parents, in one DATA or in one for each."""
+    world = Loud(20, ids)
+    nonces = world.join(world.victims[2:18])
+
+    def again(name: int, _: int) -> list[wire.Message]:
+        addressees = tuple((node, nonce, 0) for (child, node), nonce in nonces.items() if child == name)
+        return [wire.Data(some, wire.Unsub(())) for some in ([(one,) for one in addressees] if apart else [addressees])]
+
+    world.keep_saying(1000, again)
+    assert world.stream(2) == (20, 0)
