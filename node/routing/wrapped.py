@@ -8,6 +8,7 @@ I is not needed. docs/stabilization.md explains where and why this differs from 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 
 from node import wire
@@ -30,6 +31,7 @@ from node.routing.table import FilterHash, Hop, SubscriptionTable
 OLDER, NEWER = 0, 1  # on a new link, the tags of the two tables that already exist
 TAGS = range(2, 2**32)  # for SWITCH
 CATCH_UPS = 4  # per lease; limits the work that forged SWITCH messages can cause
+WARY = 2  # with fewer of them left, a neighbor may have none, and so have left its filters out of a table
 
 
 class Table(Rewriting):
@@ -86,6 +88,7 @@ class Wrapped(Replaying):
         self.older, self.newer = Table(around, self), Table(around, self)
         self.clock = Periodic(self._env, config.lease, self._overrun)
         self._catch_ups = Bucket(CATCH_UPS, CATCH_UPS / config.lease, self._env.now())
+        self._wary_until = -math.inf  # s; until then events take all links
         self.link_messages |= {wire.Switch: self._switch_received, wire.ForTable: self._control_received}
 
     @property
@@ -114,9 +117,8 @@ class Wrapped(Replaying):
             self._switch(message.tag, link)
 
     def _switch(self, tag: int, arrival: LinkId | None) -> None:
-        now = self._env.now()
-        if now - self.newer.begun < self._config.refresh and self._catch_ups.take(1, now):
-            self._catch_up()
+        if self._env.now() - self.newer.begun < self._config.refresh:
+            self._came_early()
         self.older.inner.discard()
         self.older, self.newer = self.newer, Table(self._around, self)
         if onward := [link for link in self.links if link != arrival]:
@@ -127,8 +129,24 @@ class Wrapped(Replaying):
         if self._around.intake is not None:
             self._around.intake.rebuilt(len(self.links))
 
+    def _came_early(self) -> None:
+        """A SWITCH came before the renewals were due, as happens when two trees merge. Many in a row are forged."""
+        now = self._env.now()
+        if self._catch_ups.take(1, now):
+            self._catch_up()
+        else:  # the one that knows the local clients stays
+            self.older, self.newer = self.newer, self.older
+        if not self._catch_ups.holds(WARY, now):
+            if not self._is_wary():
+                what = "early SWITCH messages at once, so that events take all links for a lease"
+                self._env.record("refused", what=what, limit=CATCH_UPS - WARY)
+            self._wary_until = now + self._config.lease
+
+    def _is_wary(self) -> bool:
+        return self._env.now() < self._wary_until
+
     def _catch_up(self) -> None:
-        """A SWITCH came before the renewals were due, as happens when two trees merge. Renew on the clients' behalf."""
+        """Renew on the clients' behalf."""
         for offered in self.older.advertisements.values():
             self.newer.advertise(offered)
         self.newer.subscribe([(client, wanted) for (client, _), wanted in self.older.subscriptions.items()])
@@ -167,7 +185,7 @@ class Wrapped(Replaying):
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         # The advertisements that a subscription must follow may not be renewed yet.
-        for table in self.tables if self._config.advertisements == "on" else (self.newer,):
+        for table in self.tables if self._config.advertisements == "on" or self._is_wary() else (self.newer,):
             table.subscriptions |= {(client, wanted.hash): wanted for wanted in filters}
             table.inner.subscribe_all(client, filters)
 
@@ -196,7 +214,7 @@ class Wrapped(Replaying):
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
         links, clients = self.older.inner.next_hops(event, arrival)
         more_links, more_clients = self.newer.inner.next_hops(event, arrival)
-        return sorted({*links, *more_links}), sorted({*clients, *more_clients})
+        return sorted(self.links if self._is_wary() else {*links, *more_links}), sorted({*clients, *more_clients})
 
     # ---- injected faults ------------------------------------------------------------------------
     def snapshot(self) -> Entries:
