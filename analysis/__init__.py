@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from analysis.summary import Summary
 
 __all__ = ["AnalysisError", "analyse", "prepare"]
-RULES = 8  # of counting, in summary.json: a comparison takes no numbers that were counted by others
+RULES = 9  # of counting, in summary.json: a comparison takes no numbers that were counted by others
 
 
 def analyse(

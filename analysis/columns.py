@@ -111,7 +111,12 @@ DERIVED = {
             _I,
             _J,
             Column("lost", "double", "s", "when radio contact was lost"),
-            Column("noticed", "double", "s", "when the first end closed the link; null: never"),
+            Column(
+                "noticed",
+                "double",
+                "s",
+                "when the first end closed the link; null: never, or an end went down before that",
+            ),
             Column(
                 "seconds",
                 "double",

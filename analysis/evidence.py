@@ -5,13 +5,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
+from typing import Any
 
 import pandas as pd
 
 from analysis import lives
 from analysis.ingest import Ingest
 from analysis.intervals import Intervals
-from analysis.losses import Evidence, Rejections, Span
+from analysis.losses import Evidence, Passed, Rejections, Span
 from analysis.run import Run
 from topologies.corruption import floods
 
@@ -35,15 +36,16 @@ def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Ev
             way: Rejections(frozenset(rows["event"]), sorted(rows["t"]))
             for way, rows in tables["event_rejected"].groupby(["node", "giver"])
         },
-        _passed(found.sums["passed"]),
+        _passed(found.sums["passed"], ["node", "from"]),
+        _passed(found.sums["passed"], ["node", "from", "to"]),
     )
 
 
-def _passed(parts: pd.DataFrame) -> dict[tuple[int, str], tuple[float, float]]:
+def _passed(parts: pd.DataFrame, by: list[str]) -> dict[Any, Passed]:
     if parts.empty:
         return {}
-    latest = parts.groupby(["node", "from"])[["t", "published"]].max()
-    return {end: (t, published) for end, t, published in latest.itertuples()}
+    latest = parts.groupby(by)[["t", "published"]].max()
+    return {end: Passed(t, published) for end, t, published in latest.itertuples()}
 
 
 def _held_back(tables: Mapping[str, pd.DataFrame]) -> dict[tuple[int, str], Span]:

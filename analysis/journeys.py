@@ -146,6 +146,7 @@ def _travels(tables: Path, whole: Findings, names: Sequence[str]) -> list[list[A
         "delivered": ["t", "node"],
         "undelivered": ["t", "node"],
         "duplicate": ["t", "node", "link"],
+        "event_recovered": ["t", "node"],
     }.items():
         for table in _of(tables, kind, ["event", *columns], kept):
             fields = [table[name].to_pylist() for name in columns]
@@ -173,23 +174,37 @@ def _hops(
     records: dict[str, list[tuple[Any, ...]]], ends: dict[str, tuple[int, int]], start: float
 ) -> list[tuple[int, int, int, int]]:
     """depart, near, far, arrive (-1: no record tells) of the hops of one event, in the order of departure."""
-    over: dict[tuple[int, str], float] = {}  # (host, link) -> when it came there over it
-    for t, node, link in [record[:3] for record in records["forwarded"]] + records["duplicate"]:
+    left = sorted(  # a link whose ends no record tells is left out
+        (t, near, sum(ends[link]) - near, link)
+        for t, near, _, to in records["forwarded"]
+        for link in to
+        if near in ends.get(link, ())
+    )
+    towards: dict[int, list[int]] = defaultdict(list)
+    for row, (_, _, far, _) in enumerate(left):
+        towards[far].append(row)
+    came: dict[int, int] = {}  # by row of `left`
+    for t, node, link in _arrivals(records):
+        rows = [row for row in towards[node] if row not in came and left[row][0] <= t and link in (None, left[row][3])]
+        if rows:  # the earlier ones were lost, or are still on their way
+            came[rows[-1]] = _ticks(t - start)
+    return sorted((_ticks(t - start), near, far, came.get(row, -1)) for row, (t, near, far, _) in enumerate(left))
+
+
+def _arrivals(records: dict[str, list[tuple[Any, ...]]]) -> list[tuple[float, int, str | None]]:
+    """When an event came to which host, and over which link; those where no record tells the link come last."""
+    over: dict[tuple[int, str], float] = {}
+    for t, node, link, _ in records["forwarded"]:
         if link is not None:
             over[node, link] = min(t, over.get((node, link), t))
-    exact = {node for node, _ in over}
-    at: dict[int, float] = {}  # hosts that tell only that it came
+    # a recovered event came over no link of the tree
+    told = {node for node, _ in over} | {node for _, node in records["event_recovered"]}
+    at: dict[int, float] = {}
     for t, node in records["delivered"] + records["undelivered"]:
-        at[node] = min(t, at.get(node, t))
-    found = []
-    for t, near, _, to in records["forwarded"]:
-        for link in to:
-            if near not in ends.get(link, ()):
-                continue  # no record tells between whom it is
-            far = sum(ends[link]) - near
-            came = over.get((far, link), None if far in exact else at.get(far))
-            found.append((_ticks(t - start), near, far, _ticks(came - start) if came is not None and came >= t else -1))
-    return sorted(found)
+        if node not in told:
+            at[node] = min(t, at.get(node, t))
+    linked = [(t, node, link) for (node, link), t in over.items()] + [one for one in records["duplicate"] if one[2]]
+    return [*sorted(linked), *((t, node, None) for node, t in at.items())]
 
 
 def _sizes(tables: Path, names: Sequence[str]) -> dict[str, int]:

@@ -53,6 +53,7 @@ GIVEN_UP = {
     "expired": "the client was away for longer than client_age",
 }
 SPREAD = 2.0  # s after which a link that opened has told what is wanted beyond it; it is given up sooner if it cannot
+RETRIED = 1.0  # s by which retransmissions may delay an event before its channel gives up
 REPORT = 1.0  # s between two reports of a world on its radio
 AIRTIME = 1e-6  # s that a frame takes at least, and that records can tell
 REJECTING = 1.0  # s between two `event_rejected` of a host that drops more events than it may record
@@ -66,6 +67,8 @@ Span = tuple[float, float]  # s
 
 NEXT_DOWN = "node_down", "the next host on its way was down"
 WENT_DOWN = "node_down", "a host went down with it"
+CLOSED = "link_broke", "a link broke before the event reached it"
+NO_RADIO = "link_broke", "sent over a link whose radio was gone"
 MISSING = "unknown", "records of a host on its way are missing"
 
 
@@ -85,6 +88,21 @@ class Rejections(NamedTuple):
     times: list[float]  # s, ascending
 
 
+class Passed(NamedTuple):
+    """The events that a host passed on from one link. A channel keeps their order."""
+
+    last: float = -math.inf  # s: when it last did
+    newest: float = -math.inf  # s: the latest publication among them
+
+    def proves(self, sent: float) -> bool:
+        """Whether an event that was queued for the link at `sent` (s) had arrived: a later one did."""
+        return self.newest > sent
+
+    def behind(self, sent: float) -> bool:
+        """Whether that event waited behind older ones, and no later one arrived."""
+        return self.newest <= sent < self.last
+
+
 class Evidence(NamedTuple):
     """What the records of a run tell beside those that name events. Times in s."""
 
@@ -95,8 +113,8 @@ class Evidence(NamedTuple):
     overflowed: Mapping[int, list[float]]  # host -> reports that its radio's queue had been full
     tables: bool  # whether events go only where tables say so
     rejected: Mapping[tuple[int, int], Rejections]  # by (host, giver)
-    # (host, link) -> when it last passed on an event from that link, and the latest publication among all those
-    passed: Mapping[tuple[int, str], tuple[float, float]]
+    passed: Mapping[tuple[int, str], Passed]  # (host, link) -> the events from that link that it passed on
+    onward: Mapping[tuple[int, str, str], Passed]  # the same by (host, link, the link that it passed them to)
 
 
 class Signs:
@@ -288,7 +306,7 @@ class Losses:
         """`at`: when the event was at the near host (s)."""
         near, far, link = way[0]
         if self._evidence.closed.get((near, link), math.inf) <= at:
-            return "link_broke", "a link broke before the event reached it"
+            return CLOSED
         return self._unheard(way, at) or ("stale_route", "a host on the way did not know that it was wanted")
 
     def _unheard(self, way: list[Hop], at: float) -> Why | None:
@@ -302,13 +320,22 @@ class Losses:
         """Over a channel, which names all events that it drops: so it came, or was on its way still."""
         near, far, link = way[0]
         until = event.at + self._run.deadline
+        passed = self._evidence.passed.get((far, link), Passed())
+        if far != pair.node and passed.proves(sent):
+            return self._no_further(way, sent, until)
         if not self._lived(near, sent, until):
             return WENT_DOWN
+        if (near, link) not in self._evidence.closed:  # its life or the run ended before the channel could give up
+            if not self._lived(far, sent, sent + AIRTIME):
+                return NEXT_DOWN
+            if self._run.radio_known and not any(self._joined(near, far, at) for at in (sent + AIRTIME, until)):
+                return NO_RADIO
         if far != pair.node:
-            last, newest = self._evidence.passed.get((far, link), (-math.inf, math.inf))
-            if newest < sent and last > max(sent, until):
+            if passed.behind(sent) and passed.last > until:
                 return "radio", "it waited for a link that still carried older events after the deadline"
-            return self._unheard(way[1:], sent) or ("stale_route", "a host on the way had no route onward")
+            if passed.behind(sent):
+                return "unknown", "it waited behind older events, and no record shows whether it crossed the link"
+            return self._no_further(way, sent, until)
         if self._evidence.closed.get((near, link), math.inf) <= until:
             return (
                 "unknown",
@@ -316,13 +343,26 @@ class Losses:
             )
         return "radio", "sent over the last link, but did not arrive in time"
 
+    def _no_further(self, way: list[Hop], sent: float, until: float) -> Why:
+        """It crossed a link that was not the last, at an unknown time after `sent`. `until`: its deadline (s)."""
+        (_, host, came), (_, _, link) = way[:2]
+        closed = self._evidence.closed.get((host, link), math.inf)
+        if closed <= sent:
+            return CLOSED
+        if held := self._unheard(way[1:], sent):
+            return held
+        passed = self._evidence.onward.get((host, came, link), Passed())
+        if not passed.proves(sent) and closed <= min(max(sent, passed.last) + RETRIED, until):
+            return "unknown", "the next link closed about when it arrived: the host lacked either the link or the route"
+        return "stale_route", "a host on the way had no route onward"
+
     def _sent_once(self, event: Published, pair: Pair, way: list[Hop], sent: float) -> Why:
         near, far, link = way[0]
         heard = sent + AIRTIME  # a fault in the very instant of sending hits the frame
         if not self._lived(far, sent, heard):
             return NEXT_DOWN
         if self._run.radio_known and not self._joined(near, far, heard):
-            return "link_broke", "sent over a link whose radio was gone"
+            return NO_RADIO
         if (
             not self._run.radio_known
             and min(self._evidence.closed.get((end, link), math.inf) for end in (near, far))

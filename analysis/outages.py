@@ -53,8 +53,10 @@ def _breaks(tree_links: pd.DataFrame, contacts: pd.DataFrame, lives: pd.DataFram
         found = found.merge(stops, on=[host, "lost"], how="left", indicator="stopped")
         found = found[found["stopped"] == "left_only"].drop(columns="stopped")
     back = found["back"] <= found["down"]
+    stopped = set(zip(lives["node"], lives["down"], strict=True))
+    died = [(i, down) in stopped or (j, down) in stopped for i, j, down in found[["i", "j", "down"]].itertuples(False)]
     return found.assign(
-        noticed=found["down"].where(~back & (found["down"] < end)),
+        noticed=found["down"].where(~back & (found["down"] < end) & ~np.array(died, dtype=bool)),
         seconds=(found["back"] - found["lost"]).where(back),
         outcome=np.where(back, "returned", ""),
     ).reset_index(drop=True)
@@ -171,6 +173,8 @@ def waits(found: pd.DataFrame) -> Waits:
 
     within = np.flatnonzero(seconds <= PROMPT)
     prompt = 1 - float(left[within[-1]]) if len(within) else 0.0
+    if not len(counted) or seconds[-1] < PROMPT and left[-1] > 0:  # the estimate ends with the longest wait
+        prompt = np.nan
     outcomes = found["outcome"].value_counts()
     noticed = (counted["noticed"] - counted["lost"]).median()
     return Waits(
@@ -178,7 +182,7 @@ def waits(found: pd.DataFrame) -> Waits:
         quantile(0.5),
         quantile(0.95),
         float(seconds.max(initial=0.0)) if len(counted) else np.nan,
-        prompt if len(counted) else np.nan,
+        prompt,
         float(noticed),
         int((~joined).sum()),
         int(outcomes.get("apart", 0)),

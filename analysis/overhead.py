@@ -78,8 +78,8 @@ def notes(sent: pd.DataFrame, treeless: bool) -> list[str]:
     count = int(sent[sent["type"] == FRAGMENT]["messages"].sum())
     unknown = [name[:40] for name in sorted(set(sent["type"]) - messages().keys())]
     return [
-        f"large messages were sent as {count:,} fragments, which hide their type: the table by type lacks them, and "
-        "the normalized cost lacks any filters in them"
+        f"large messages were sent as {count:,} fragments, which hide their type: they count in the family "
+        f"{families()[FRAGMENT]}, even if they are events, and the normalized cost lacks any filters in them"
     ] * bool(count and not treeless) + [
         f"reports on traffic name unknown types of messages ({some(unknown)}), as from another version or a damaged "
         "file: they count as other messages, and have no normalized cost"

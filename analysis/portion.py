@@ -283,7 +283,7 @@ def _handed(lines: Lines, parsed: Parsed, back: np.ndarray, hole: np.ndarray) ->
         elif kind == "published":
             yield "numbers", _numbers(table)
         elif kind == "forwarded":
-            yield "passed", counted(table, ["from"], [], ["t", "published"])
+            yield "passed", _passed(table)
         elif kind == "traffic":
             yield from _traffic(table)
         elif kind == "radio_traffic":
@@ -315,6 +315,13 @@ def counted(table: pa.Table, by: list[str], sums: list[str], most: list[str]) ->
         [([], "count_all"), *((name, "sum") for name in sums), *((name, "max") for name in most)]
     )
     return found.rename_columns(["node", *by, "n", *sums, *most])
+
+
+def _passed(forwarded: pa.Table) -> pa.Table:
+    """By `node` and the links `from` and `to`: the latest `t` and `published`."""
+    links = forwarded["to"].combine_chunks()
+    rows = forwarded.select(["node", "from", "t", "published"]).take(pc.list_parent_indices(links))
+    return counted(rows.append_column("to", pc.list_flatten(links)), ["from", "to"], [], ["t", "published"])
 
 
 def _numbers(published: pa.Table) -> pa.Table:

@@ -27,7 +27,7 @@ def facts(found: pd.DataFrame, sent: pd.DataFrame) -> Recovery | None:
     return Recovery(found, spent, int(sent["bytes"].sum())) if len(found) or spent else None
 
 
-def by_giver(found: pd.DataFrame, most: int = 10) -> list[dict[str, Any]]:
+def by_giver(found: pd.DataFrame) -> list[dict[str, Any]]:
     """Who gave events back, who gave most first: `giver`, `events`, `takers`, `rounds` (mean), `seconds` (median)."""
     rows = (
         found.groupby("giver")
@@ -39,5 +39,5 @@ def by_giver(found: pd.DataFrame, most: int = 10) -> list[dict[str, Any]]:
         )
         .reset_index()
     )
-    rows = rows.sort_values(["events", "giver"], ascending=[False, True]).head(most)
+    rows = rows.sort_values(["events", "giver"], ascending=[False, True])
     return [{**row, "giver": int(row["giver"])} for row in rows.to_dict("records")]

@@ -58,6 +58,8 @@ def write(whole: Findings, summary: Summary) -> Path:
         sent=_sent(whole),
         repairs=whole.repairs.to_dict("records"),
         lost_links=whole.links.lost,
+        links_gained=whole.links.gained,
+        samples=len(whole.shape),
         event_kinds=_groups(whole, whole.parts.kinds, "kind"),
         nodes=_hosts(whole, whole.parts.nodes, "node"),
         sources=_hosts(whole, whole.parts.sources, "source"),

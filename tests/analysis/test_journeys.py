@@ -113,6 +113,24 @@ def test_a_hop_arrives_when_the_far_host_first_tells_of_it(study, tmp_path):
     assert data["events"][0][4] == [105, 2] and hops(data["events"][1]) == [(0, 0, 1, -1)]
 
 
+def test_a_delivery_ends_only_the_hop_that_brought_the_event(study, tmp_path):
+    log = Log(3, 60.0)
+    log.up(0, 1, 2)
+    old, new = log.link(0, 1, 1.0), log.link(0, 1, 1.0, nonce=2)
+    for number in (1, 2, 3):
+        log.publish(0, 10.0 * number, f"0.1.{number}", {})
+        log.add(0, 10.0 * number, "forwarded", event=f"0.1.{number}", to=[old], **{"from": None})
+    log.add(0, 11.0, "forwarded", event="0.1.1", to=[new], **{"from": None})  # lost, then replayed
+    log.deliver(1, 11.1, "0.1.1", 1, 10.0)
+    log.deliver(1, 20.1, "0.1.2", 1, 20.0)  # arrived, and replayed all the same
+    log.add(0, 21.0, "forwarded", event="0.1.2", to=[new], **{"from": None})
+    log.add(1, 21.1, "duplicate", event="0.1.2", link=new)
+    log.add(1, 31.0, "event_recovered", event="0.1.3", giver=2, rounds=1, seconds=0.5)  # lost, then recovered
+    log.deliver(1, 31.0, "0.1.3", 1, 30.0)
+    events = journeys.journeys(study(log.write(tmp_path / "run")))["events"]
+    assert [[hop[3] for hop in hops(event)] for event in events] == [[-1, 11_000], [1_000, 11_000], [-1]]
+
+
 def test_the_page_holds_so_many_and_says_how_many_there_are(whole, outcomes, monkeypatch):
     monkeypatch.setattr(journeys, "MAX_LOSSES", 12)
     data = journeys.journeys(whole)

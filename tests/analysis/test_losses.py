@@ -108,6 +108,71 @@ def test_an_event_that_still_waits_for_a_link_at_the_end_met_no_stale_route(tmp_
     assert reasons(log, tmp_path / "run") == {"0.1.1": "stale_route", "0.1.2": "late", "0.1.3": "radio"}
 
 
+def sent(log: Log, links: list[str], number: int, t: float, passed: float | None = None) -> None:
+    """Host 0 publishes and queues an event, which host 1 passes on to its subscriber at `passed`, or never."""
+    name = f"0.1.{number}"
+    log.publish(0, t, name, {})
+    log.add(0, t, "forwarded", event=name, to=links[:1], published=t, **{"from": None})
+    if passed is not None:
+        log.add(1, passed, "forwarded", event=name, to=links[1:], published=t, **{"from": links[0]})
+        log.deliver(2, passed, name, 2, t)
+
+
+def test_an_event_behind_older_ones_that_stop_before_its_deadline_may_never_have_arrived(tmp_path):
+    log, links = chain()
+    sent(log, links, 1, 26.0, passed=29.9)
+    sent(log, links, 2, 28.0)
+    assert reasons(log, tmp_path / "run")["0.1.2"] == "unknown"
+
+
+@pytest.mark.parametrize(
+    "closed, other, reason",
+    [
+        (20.3, None, "unknown"),  # it may have come after that
+        (20.3, (20.1, 20.2), "stale_route"),  # a later event found the link open
+        (21.5, None, "stale_route"),
+        (21.5, (19.9, 21.4), "unknown"),  # behind an older one
+    ],
+)
+def test_an_event_may_find_the_next_link_closed(tmp_path, closed, other, reason):
+    log, links = chain()
+    log.add(1, closed, "link_lost", link=links[1], neighbor=2, reason="unanswered")
+    sent(log, links, 2, 20.0)
+    if other:
+        sent(log, links, 3 if other[0] > 20 else 1, *other)
+    assert reasons(log, tmp_path / "run")["0.1.2"] == reason
+
+
+def test_a_next_link_that_closed_before_the_event_was_queued_broke(tmp_path):
+    log, links = chain()
+    log.publish(0, 20.0, "0.1.1", {})
+    log.add(1, 20.1, "link_lost", link=links[1], neighbor=2, reason="unanswered")
+    log.add(0, 20.2, "forwarded", event="0.1.1", to=links[:1], **{"from": None})
+    assert reasons(log, tmp_path / "run") == {"0.1.1": "link_broke"}
+
+
+@pytest.mark.parametrize("fault, reason", [("radio", "link_broke"), ("host", "node_down")])
+def test_a_run_may_end_before_a_channel_gives_up(tmp_path, fault, reason):
+    log, links = chain()
+    log.contact(0, 2, 0.0)  # no link of the tree
+    if fault == "radio":
+        log.add(-1, 27.9, "radio_down", **{"from": 0, "to": 1})
+    else:
+        log.add(-1, 27.9, "host_down", host=1, how="crash")
+    sent(log, links, 1, 28.0)
+    assert reasons(log, tmp_path / "run") == {"0.1.1": reason}
+
+
+def test_a_sender_that_crashes_takes_no_event_with_it_that_had_arrived(tmp_path):
+    log, links = chain()
+    sent(log, links, 1, 20.0)
+    sent(log, links, 2, 20.5, passed=20.6)
+    sent(log, links, 3, 20.9)
+    log.add(-1, 21.0, "host_down", host=0, how="crash")
+    found = reasons(log, tmp_path / "run")
+    assert (found["0.1.1"], found["0.1.3"]) == ("stale_route", "node_down")
+
+
 def test_a_large_event_is_never_sent_only_once(tmp_path):
     log, links = chain()
     log.scenario["node"]["retransmission"] = False

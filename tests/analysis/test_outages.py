@@ -165,3 +165,15 @@ def test_numbers():
     assert (
         nothing.counted == 0 and math.isnan(nothing.median) and math.isnan(nothing.prompt) and math.isnan(nothing.worst)
     )
+
+
+@pytest.mark.parametrize("last, prompt", [("parted", math.nan), ("ended", math.nan), ("joined", 1.0)])
+def test_waits_that_were_cut_short_within_2_s_say_nothing_of_that_time(last, prompt):
+    made = frame([(10.0, 10.1, 0.2, "joined"), (20.0, 20.1, 0.3, last)], "lost", "noticed", "seconds", "outcome")
+    assert waits(made).prompt == pytest.approx(prompt, nan_ok=True)
+
+
+def test_an_end_that_goes_down_has_not_noticed_the_loss():
+    radio = [(0, 1, 0.0, 20.0), (0, 2, 0.0, END), (1, 2, 0.0, 20.1)]
+    found = study([("a", 0, 1, 1.0, 20.1)], radio, [(0, 0.0, END), (1, 0.0, 20.1), (2, 0.0, END)])
+    assert only(found)[0] == "parted" and math.isnan(only(found)[3])

@@ -105,3 +105,11 @@ def test_a_spike_at_the_start_is_cut_off_and_named():
 )
 def test_an_axis_ends_where_a_few_values_would_flatten_it(values, top):
     assert figures.ceiling(np.array(values, dtype=float)) == top
+
+
+def test_the_sentences_on_the_tree_say_what_was_counted(study, tmp_path):
+    log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
+    log.scenario["node"] |= {"tree": "colored", "strategy": "colored"}
+    text = page(study(log.write(tmp_path / "run")))
+    assert "In 40 samples spread evenly over the run" in text and "– elections" not in text
+    assert re.search(r"\d+ links opened\.", text)

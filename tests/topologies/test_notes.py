@@ -286,6 +286,8 @@ ODD = [  # what is odd about it, the key that the note begins with
      "node.traffic_interval: 30 s, but 40 s are measured"),
     ({"tail": "[node]\ntraffic_interval = 20\n" + fault(35, 1, "crash")},
      "node.traffic_interval: a host that crashes has not recorded up to 20 s of its traffic"),
+    ({"tail": "".join(fault(at, 1, "crash") + fault(at + 1, 1, "start") for at in range(3, 58, 3))},
+     "node.traffic_interval: a host that crashes has not recorded up to 1 s of its traffic"),
     ({"tail": FLOW + fault(7, 0, "crash") + fault(21, 0, "start")},
      "workload.publish[0]: 3 of its events are due while host 0 is down"),
     ({"tail": "".join(f"[[radio.links]]\nfrom = {a}\nto = {1 - a}\nloss = 1\n" for a in (0, 1)) + '[[faults]]\nat = '

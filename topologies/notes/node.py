@@ -64,8 +64,7 @@ def _node(scenario: Scenario) -> Iterator[str]:
             "after it"
         )
     crashes = sum(isinstance(fault, HostFault) and fault.action == "crash" for fault in scenario.faults)
-    is_coarser = node.traffic_interval > type(node).model_fields["traffic_interval"].default
-    if is_coarser and crashes * node.traffic_interval > MOST_UNCOUNTED * len(scenario.names) * duration:
+    if crashes * node.traffic_interval > MOST_UNCOUNTED * len(scenario.names) * duration:
         yield (
             f"node.traffic_interval: a host that crashes has not recorded up to {node.traffic_interval:g} s of its "
             "traffic, so the overhead is too low; use a shorter interval"
