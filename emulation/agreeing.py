@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import accumulate
 from math import inf
 from statistics import median_high
@@ -81,6 +81,24 @@ def agreeing(forth: Delays, back: Delays) -> Agreed:
     # only now: beside a predicted datagram, every true event would seem to have waited
     highest, lowest = _timely(highest, forth[1]), _negated(_timely(_negated(lowest), back[1]))
     return Agreed(_unstalled(highest, 1), _unstalled(lowest, -1), thrown, 0.0 if sure and decided else reach)
+
+
+def telling(tops: Mapping[int, float], floors: Mapping[int, float], width: float) -> list[int]:
+    """The windows of `width` (s) with a bound from each side, in order, but those that add nothing: the bounds of the
+    one before or behind, widened by drift, leave less room. The middle of such a window is half a wait off."""
+    both = sorted(tops.keys() & floors.keys())
+    loose = set()
+    for windows in (both, both[::-1]):
+        last = None
+        for k in windows:
+            if last is not None:
+                drift = DRIFT * width * (abs(k - last) + 1)
+                top, floor = tops[last] + drift, floors[last] - drift
+                if floors[k] <= top and floor <= tops[k] and tops[k] - floors[k] > abs(top - floor):
+                    loose.add(k)
+                    continue
+            last = k
+    return [k for k in both if k not in loose]
 
 
 def _outrun(datagrams: Sequence[Bound]) -> float:

@@ -35,7 +35,7 @@ from typing import NamedTuple
 import numpy as np
 
 from emulation import clockbounds
-from emulation.agreeing import SLACK, Delays, agreeing, first_and_last
+from emulation.agreeing import SLACK, Delays, agreeing, first_and_last, telling
 from emulation.clockbounds import DRIFT as DRIFT
 from emulation.clockbounds import WANDER, Bound, Corridor, Pair
 from emulation.clockbounds import LifeId as LifeId
@@ -111,6 +111,9 @@ class _Edge(NamedTuple):
         return _Edge(at, tuple(-o for o in self.offsets), self.wrong, self.by)
 
 
+_Edges = Mapping[LifeId, Mapping[LifeId, _Edge]]
+
+
 class Walk(NamedTuple):
     """Lives that heard each other, and when that was."""
 
@@ -169,7 +172,7 @@ def align(lives: Mapping[LifeId, Life], number: int | None = None) -> Aligned:
             clocks[root] = Clock((0.0,), (offset,), WALL, math.nan)
             _spread(root, clocks, edges)
     seconds = next(one.seconds for one in walks if one.lives == walk)
-    followed = _followed(clocks, edges)
+    followed = _followed(clocks, _useful(edges, clocks, DRIFT * seconds))
     misfits = _misfits(followed, edges, WANDER * seconds) | _misfits(clocks, edges, DRIFT * seconds)
     for name, clock in followed.items() if misfits else ():  # any pair on the ways between those may be the false one
         followed[name] = clock._replace(wrong=clock.wrong + max(misfits.values()) * (clock.by == DATAGRAMS))
@@ -241,10 +244,7 @@ def _twice(
 
 
 def _walks(
-    groups: Sequence[list[LifeId]],
-    walk: list[LifeId],
-    lives: Mapping[LifeId, Life],
-    edges: Mapping[LifeId, Mapping[LifeId, _Edge]],
+    groups: Sequence[list[LifeId]], walk: list[LifeId], lives: Mapping[LifeId, Life], edges: _Edges
 ) -> list[Walk]:
     """Groups of two nodes or more, and where the walk itself is of one node, all; those whose time is not known come
     last."""
@@ -262,7 +262,7 @@ def _walks(
 
 
 # ---- lives that exchanged nothing with the others ------------------------------------------------
-def _groups(edges: Mapping[LifeId, Mapping[LifeId, _Edge]]) -> list[list[LifeId]]:
+def _groups(edges: _Edges) -> list[list[LifeId]]:
     """Lives that are connected, each group in order."""
     groups, done = [], set()
     for name in sorted(edges):
@@ -360,7 +360,7 @@ def _span(seconds: float) -> str:
 
 
 # ---- lives that are connected ----------------------------------------------------------------------
-def _spread(root: LifeId, clocks: dict[LifeId, Clock], edges: Mapping[LifeId, Mapping[LifeId, _Edge]]) -> None:
+def _spread(root: LifeId, clocks: dict[LifeId, Clock], edges: _Edges) -> None:
     """Clocks for all who are connected with `root`, along the surest ways."""
     root_by = clocks[root].by
     waiting: list[tuple[float, LifeId, LifeId | None]] = [(0.0, root, None)]
@@ -388,7 +388,16 @@ def _spread(root: LifeId, clocks: dict[LifeId, Clock], edges: Mapping[LifeId, Ma
                 heapq.heappush(waiting, (wrong + edge.wrong, neighbor, name))
 
 
-def _followed(clocks: Mapping[LifeId, Clock], edges: Mapping[LifeId, Mapping[LifeId, _Edge]]) -> dict[LifeId, Clock]:
+def _useful(edges: _Edges, clocks: Mapping[LifeId, Clock], drift: float) -> _Edges:
+    """Without meetings that say less than the two clocks do after `drift` (s), as when one slow event bounds them."""
+    return {
+        a: {b: edge for b, edge in own.items() if not edge.wrong > clocks[a].wrong + clocks[b].wrong + drift}
+        for a, own in edges.items()
+        if a in clocks
+    }
+
+
+def _followed(clocks: Mapping[LifeId, Clock], edges: _Edges) -> dict[LifeId, Clock]:
     """The clocks, corrected so that in each minute those agree that were in touch then, directly or over others.
 
     A group without the reference follows one of its members, so its delays stay right while it drifts as a whole.
@@ -416,7 +425,7 @@ def _followed(clocks: Mapping[LifeId, Clock], edges: Mapping[LifeId, Mapping[Lif
 
 
 def _in_touch(
-    ranked: Sequence[LifeId], edges: Mapping[LifeId, Mapping[LifeId, _Edge]], own: Mapping[LifeId, float]
+    ranked: Sequence[LifeId], edges: _Edges, own: Mapping[LifeId, float]
 ) -> Iterator[tuple[LifeId, LifeId, float, float]]:
     """The surest ways at one moment, which is `own` by each clock: (source, life, the offset of the life's clock
     against the source's, how wrong it may be against its group's first). A source comes before those that follow it."""
@@ -439,9 +448,7 @@ def _in_touch(
                     heapq.heappush(waiting, (*way, other, name, Clock(edge.at, edge.offsets, "", 0.0).offset(t)))
 
 
-def _misfits(
-    clocks: Mapping[LifeId, Clock], edges: Mapping[LifeId, Mapping[LifeId, _Edge]], drift: float
-) -> dict[Pair, float]:
+def _misfits(clocks: Mapping[LifeId, Clock], edges: _Edges, drift: float) -> dict[Pair, float]:
     """Pairs whose own estimate differs from their clocks by more than all errors and `drift` (s), and by how much (s)
     the clocks can then be off. A meeting that is forged as a whole contradicts only the ways over other lives."""
     found = {}
@@ -454,10 +461,7 @@ def _misfits(
 
 
 def _proved(
-    clocks: Mapping[LifeId, Clock],
-    edges: Mapping[LifeId, Mapping[LifeId, _Edge]],
-    corridors: Mapping[Pair, Corridor],
-    lives: Mapping[LifeId, Life],
+    clocks: Mapping[LifeId, Clock], edges: _Edges, corridors: Mapping[Pair, Corridor], lives: Mapping[LifeId, Life]
 ) -> dict[LifeId, Clock]:
     """The clocks, with errors so wide that the sum of two covers their deliveries and the minutes of their meetings."""
     timelines = {
@@ -573,7 +577,7 @@ def _estimate(highest: Sequence[tuple[float, float]], lowest: Sequence[tuple[flo
         t, bound = min(highest, key=lambda x: x[1]) if highest else max(lowest, key=lambda x: x[1])
         return _Edge((t,), (bound,), 1.0, ONE_WAY)
     tops, floors = _by_minute(highest, min), _by_minute(lowest, max)
-    minutes = sorted(tops.keys() & floors.keys())
+    minutes = telling(tops, floors, MINUTE)
     if not minutes:  # the two that are nearest in time, between which the clocks drifted
         known = sorted(floors)
         top = min(tops, key=lambda minute: _away(known, minute))

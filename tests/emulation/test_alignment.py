@@ -411,3 +411,26 @@ def test_a_shared_clock_that_the_datagrams_contradict_is_ignored():
 def test_two_walks_on_one_machine_stay_apart():
     lives = {(node, day): Life(0.0, 60.0, machine="one", zero=86400.0 * day) for node in (0, 1) for day in (1, 2)}
     assert [walk.lives for walk in align(lives).walks] == [[(0, 1), (1, 1)], [(0, 2), (1, 2)]]
+
+
+def test_a_slow_event_alone_in_its_minute_does_not_move_a_clock_that_earlier_minutes_place():
+    a, b = (0, 1), (1, 1)
+    field = Field({a: (0.0, 1.0), b: (5.0, 1 + 20e-6)}, until=300)
+    field.talk(a, b, jitter=0.001, span=(0, 170))
+    field.talk(b, a, jitter=0.001, span=(0, 230))
+    field.lives[b].followed[a].append((field.shown(a, 209.0), field.shown(b, 209.6)))  # it waited for a repair
+    clocks = align(field.lives).clocks
+    assert max(field.errors(clocks).values()) < 0.01 and clocks[b].wrong < 0.02
+
+
+def test_a_meeting_that_only_a_replayed_event_bounds_does_not_override_an_earlier_good_one():
+    a, b, c = (0, 1), (1, 1), (2, 1)
+    field = Field({a: (0.0, 1.0), b: (5.0, 1 + 20e-6), c: (9.0, 1 - 20e-6)}, until=600)
+    for one, other in ((a, b), (b, a)):
+        field.talk(one, other, jitter=0.001)
+    for one, other in ((a, c), (c, a)):
+        field.talk(one, other, jitter=0.001, span=(0, 150))
+    field.talk(c, b, jitter=0.001, span=(400, 415))
+    field.lives[c].followed[b].append((field.shown(b, 395.0), field.shown(c, 399.4)))
+    clocks = align(field.lives).clocks
+    assert max(field.errors(clocks).values()) < 0.02 and clocks[c].wrong < 0.05
