@@ -9,10 +9,11 @@ from __future__ import annotations
 from node import wire
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
-from node.memory import Memory
+from node.memory import Memory, Once
 from node.trees import Surroundings
 
 UNANSWERED = 64  # brokers that are remembered as such
+ROUND = 256  # neighbors that are remembered as asked; ever new ids would keep a round from ending
 MARGIN = 1e-6  # s added to a timeout, so that a message that takes exactly as long as it may is still in time
 
 
@@ -24,7 +25,7 @@ class Places:
         self._env, self._config = around.station.env, around.station.config
         self.asked: LinkId | None = None  # the link that the broker who was asked last may open
         self.depths: dict[NodeId, int] = {}  # of the neighbors whose beacons say that they are in the tree
-        self._started_at: set[NodeId] = set()  # in this round
+        self._started_at: Once[NodeId] = Once(ROUND)  # in this round
         self._pointers = 0  # followed since the last start
         self._unanswered: Memory[NodeId, bool] = Memory(UNANSWERED)  # whose latest answer did not come in time
         self._timer: Timer | None = None
@@ -36,7 +37,7 @@ class Places:
         self._pointers = 0
         if untried:
             best = min(untried, key=lambda node: (known[node], self._env.random.random()))
-            self._started_at.add(best)
+            self._started_at.remember(best, None)
             self._ask(best)
         else:
             self.stop()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from node import wire
+from node.neighbors import PEERS
 from tests.node.attacked_chain import Field
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
@@ -78,3 +79,19 @@ def test_a_forged_exchange_cuts_no_link():
     color = intruder.broker.tree.color
     intruder.tell(link, wire.Propose(color, (100, 1, 2, 101), 1, 7, False), wire.Proposed(color, 7, False, 0))
     assert field.stream(28.0) == 1 and not field.of_kind("link_lost")
+
+
+def test_a_seeker_does_not_remember_ever_new_ids_for_good():
+    """While each try finds a new one, the round never ends."""
+    field = without_the_last()
+    intruder, seeker = Intruder(field, 2), field.brokers[2]
+    for name in range(100, 100 + 2 * PEERS):
+        for number in range(1, 4):
+            intruder.say(name, wire.Hello(number, 100, (tuple(seeker.me),), 1, field.config.root, 1, False, ()))
+        if name == 100:
+            field.run(field.config.hop_delay_max)
+        else:
+            intruder.relay(name - 1, wire.Pointer(seeker.tree.places.asked.nonce, None))
+        field.run(0.02)
+        assert name in seeker.tree.places._started_at
+    assert len(seeker.tree.places._started_at) <= PEERS
