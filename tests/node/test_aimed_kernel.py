@@ -13,6 +13,7 @@ from contextlib import closing, suppress
 from functools import partial
 from itertools import product
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -169,3 +170,49 @@ def test_answers_to_nobody_at_these_rates_cost_no_event_even_beside_those_of_the
     world.play(4.0, 64)
     world.every(pause, lambda: [world.sim.medium.transmit(*frame) for frame in burst], 1e9)
     assert world.stream(10) == (100, 0)
+
+
+SECOND, ELSEWHERE, LINK_LOCAL = "10.77.0.9", "192.168.7.1", "fe80::77:1"
+BY_BROADCAST = {
+    "ipv4": {
+        **dict.fromkeys((OWN, SECOND, ELSEWHERE), False),
+        **dict.fromkeys((ALL, "192.168.7.255", "255.255.255.255", "224.0.0.1"), True),
+    },
+    "ipv6": {LINK_LOCAL: False, "fe80::77:9": False, "ff02::1": True},
+}
+
+
+def _datagram_to(address: str) -> tuple[int, bytes]:
+    """The protocol and the packet."""
+    udp = struct.pack("!4H", wire.PORT, wire.PORT, 10, 0) + b"xx"
+    if ":" not in address:
+        return ETH_P_IP, packet(FAR, address, socket.IPPROTO_UDP, udp)
+    ends = b"".join(socket.inet_pton(socket.AF_INET6, one) for one in ("fe80::66", address))
+    udp = summed(ends + struct.pack("!I3xB", len(udp), socket.IPPROTO_UDP) + udp, 46)[40:]
+    return ETH_P_IPV6, struct.pack("!IHBB", 6 << 28, len(udp), socket.IPPROTO_UDP, 1) + ends + udp
+
+
+def _taken_for_broadcasts(family: str) -> dict[str, bool]:
+    for address in (OWN, SECOND, ELSEWHERE):
+        ip("address", "add", f"{address}/24", "brd", "+", "dev", "radio")
+    for address in (LINK_LOCAL, "fe80::77:9") if family == "ipv6" else ():
+        ip("address", "add", f"{address}/64", "dev", "radio", "nodad")
+    ip("link", "set", "radio", "up")
+    heard: list[bool] = []
+    core = SimpleNamespace(datagram_received=lambda *told: heard.append(told[3]), linked=list, tick=lambda: 0.0)
+    with closing(Radio(Settings(1, "radio", family=family))) as radio:
+        with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as air:
+            for address, for_all in BY_BROADCAST[family].items():
+                protocol, sent = _datagram_to(address)
+                mac = b"\xff" * 6 if for_all else bytes.fromhex(MAC.replace(":", ""))
+                air.sendto(sent, ("air", protocol, 0, 0, mac))
+                assert select.select([radio._socket], [], [], PATIENCE)[0], address
+                radio.read(core, core)
+    return dict(zip(BY_BROADCAST[family], heard, strict=True))
+
+
+@pytest.mark.parametrize("family", BY_BROADCAST)
+def test_a_radio_tells_each_kind_of_broadcast_from_a_unicast_to_any_of_its_addresses(family):
+    if family == "ipv6" and not socket.has_dualstack_ipv6():
+        pytest.skip("this kernel has no IPv6")
+    assert apart(partial(_taken_for_broadcasts, family)) == BY_BROADCAST[family]
