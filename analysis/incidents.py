@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 
 import pandas as pd
 
-from node.schema.words import REJECTIONS
+from node.schema.words import FLOOD_RATE, REJECTIONS
 
 SHOWN = 5  # names in a line
 UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # of codes.DROPPED
@@ -20,9 +20,8 @@ def incidents(counted: dict[str, pd.DataFrame], hosts: dict[int, str]) -> list[s
     """A note for each kind that was met. `counted`: how often, by node and what portion.COUNTED says, and all records
     of `event_rejected`; `hosts`: their names."""
     told = [tell(counted[kind], hosts) for kind, tell in _TELL.items() if len(counted[kind])]
-    return [
-        note for note in (*told, _rejected_unrecorded(counted), _unreadable(counted["dropped"])) if note is not None
-    ]
+    told += _flood_rate(counted["refused"], hosts), _rejected_unrecorded(counted), _unreadable(counted["dropped"])
+    return [note for note in told if note is not None]
 
 
 def _identities(table: pd.DataFrame, hosts: dict[int, str]) -> str:
@@ -81,13 +80,26 @@ def _unreadable(drops: pd.DataFrame) -> str | None:
     )
 
 
-def _refused(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+def _flood_rate(refused: pd.DataFrame, hosts: dict[int, str]) -> str | None:
+    """Flooding is the baseline of comparisons, so this limit has a line of its own."""
+    found = refused[refused["what"] == FLOOD_RATE] if len(refused) else refused
+    if not len(found):
+        return None
+    return (
+        f"{_names(found['node'], hosts)} reached the rate at which a node repeats flooded events, "
+        f"{found['limit'].max()} a second: events waited or went no further, so delivery, latency and traffic are not "
+        "those of unlimited flooding, and such losses count as `radio`; publish fewer events"
+    )
+
+
+def _refused(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
+    table = table[table["what"] != FLOOD_RATE]
     found = sorted(table.groupby(["what", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
     told = [
         f"{what} (limit {limit}; {_times(rows['n'].sum())} at {_names(rows['node'], hosts)})"
         for (what, limit), rows in found
     ]
-    return f"nodes refused something at a limit: {_some(told)}"
+    return f"nodes refused something at a limit: {_some(told)}" if told else None
 
 
 def _queues(table: pd.DataFrame, hosts: dict[int, str]) -> str:

@@ -16,7 +16,7 @@ from typing import Any
 
 import mobility
 import topologies
-from emulation import corruption, futile, killed, rundir, worlds
+from emulation import corruption, floodrate, futile, killed, rundir, worlds
 from emulation.propagation import TRUTH_INTERVAL
 from emulation.records import DiskFull, is_full
 from emulation.rundir import RunDirectory
@@ -52,7 +52,7 @@ def notes(scenario: Scenario) -> list[str]:
     """What a person should know of a sound scenario (topologies.notes, and what needs the node). Raises
     mobility.TraceError."""
     told = [*topologies.notes(scenario), *workload_notes(scenario), *few(corruption.notes(scenario))]
-    return [*told, *futile.notes(scenario, told)]
+    return [*told, *floodrate.notes(scenario), *futile.notes(scenario, told)]
 
 
 def run(

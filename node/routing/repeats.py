@@ -18,6 +18,7 @@ from node.bucket import Bucket
 from node.event import Version, version_of
 from node.ids import NodeId, Peer
 from node.memory import Memory
+from node.schema.words import FLOOD_RATE
 from node.seams import Sender
 
 REPEATS = 512, 200  # events at once, and per second
@@ -116,11 +117,13 @@ class Repeats:
         self._turns.add((band, giver, 0 if source == giver else self._sources.band(source, now)), owed)
         if not self._paused:
             self._serve()
-        if self._turns.size > QUEUED and not self._turns.drop(self._env.random).repeated:
+        lost = self._turns.size > QUEUED and not self._turns.drop(self._env.random).repeated
+        if lost:
             self._station.dropped("not_repeated")
-            if now - self._recorded >= PAUSE:
-                self._recorded = now
-                self._env.record("refused", what="flooded events to repeat, a second", limit=REPEATS[1])
+        waits = self._turns.size > 0 and not self._bucket.holds(1, now)  # a delay changes a run's results, too
+        if (lost or waits) and now - self._recorded >= PAUSE:
+            self._recorded = now
+            self._env.record("refused", what=FLOOD_RATE, limit=REPEATS[1])
 
     def _serve(self) -> None:
         while self._turns.size and self.waiting < WAITING and self._bucket.holds(1, self._env.now()):

@@ -23,6 +23,7 @@ def troubled(tmp_path_factory, spark):
     log.add(3, 6.0, "refused", what="event 3.1.5 of 2000 bytes, to be flooded", limit=1150)
     log.add(3, 7.0, "refused", what="event 3.1.6 of 1500 bytes, to be flooded", limit=1150)
     log.add(1, 7.0, "refused", what="neighbors", limit=64)
+    log.add(2, 7.5, "refused", what="flooded events to repeat, a second", limit=200)
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(1, 8.0, "queue_overflow", link="1-2.00000001", message="SUB")
@@ -55,6 +56,9 @@ NOTES = [
     "same roster; the messages that brought them count as misrouted",
     "nodes refused something at a limit: event … of … bytes, to be flooded (limit 1150; 2 times at host h3), "
     "neighbors (limit 64; once at host h1)",
+    "host h2 reached the rate at which a node repeats flooded events, 200 a second: events waited or went no further, "
+    "so delivery, latency and traffic are not those of unlimited flooding, and such losses count as `radio`; "
+    "publish fewer events",
     "full channel queues refused 3 messages at hosts h1, h2: EVENT (2), SUB (1)",
     "full transmit queues of radios dropped 42 frames of host h3",
     "digests found a wrong subscription table and repaired it 2 times at hosts h0, h1 (5 filters added, 1 removed)",

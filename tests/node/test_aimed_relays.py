@@ -110,6 +110,13 @@ def test_a_cell_does_not_answer_a_flood_of_broadcasts(kind, secret):
     assert cell.datagrams() - before < 15 * HOSTS
 
 
+def test_route_requests_under_many_ids_stop_no_events():
+    """His radio acknowledges none of the replies, so links still break."""
+    cell = Cell(20, 50)
+    cell.attack(500, lambda name, number: cell.say(name, None, wire.Rreq(None, number, 2, 0, (), (name,), None)))
+    assert cell.stream(3)[0] == 0
+
+
 @KEYS
 @pytest.mark.parametrize("kind", FOR_ONE)
 def test_the_one_addressee_answers_a_unicast_or_its_copy(kind, secret):

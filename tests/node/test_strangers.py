@@ -85,6 +85,16 @@ def test_what_a_neighbor_floods_is_repeated_at_a_rate(secret):
     assert most <= repeated <= most + a_second + repeats.QUEUED + 1
 
 
+@pytest.mark.parametrize(("events", "recorded"), [(600, 0), (680, 1)])
+def test_a_node_says_so_if_the_rate_only_delays_flooded_events(events, recorded):
+    field = Field(2, strategy="flood", tree="none")
+    field.every(0.001, events / 1000, lambda i: field.brokers[0].station.broadcast(flood(i)))
+    field.run(2.0)
+    assert len(field.of_kind("refused", 1)) == recorded
+    field.brokers[1].flush_records()
+    assert not any(record["dropped"] for record in field.of_kind("traffic", 1))
+
+
 def test_devices_do_not_use_up_the_rate_of_their_broker_at_its_neighbors():
     field = Field(strategy="flood", tree="none")
     intruder = Intruder(field, 0)

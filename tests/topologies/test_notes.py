@@ -322,6 +322,25 @@ def test_a_first_try_of_some_seconds_is_told_once(path, warm_up):
 NEAR_LINK = '[[radio.links]]\nfrom = 1\nto = 0\nloss = 0.5\n[[faults]]\nat = 5\nlink = [2, 1]\naction = "cut"\n'
 
 
+FLOOD = '[node]\ntree = "none"\nstrategy = "flood"\n'
+
+
+@pytest.mark.parametrize(("tail", "told"), [
+    (FLOOD + WANT + ROW.format("hosts = [0]\nevery = 0.004"), "from 10.2 s on, the workload exceeds that by 2,489 "),
+    (FLOOD + WANT + ROW.format("hosts = [0]\nat = 20\nburst = 800\ngap = 0.001"), "from 20.6 s on"),
+    (FLOOD + "[workload]\npublish_interval = 0.008", "the workload exceeds that by"),
+    (FLOOD + WANT + ROW.format("every = 0.001\nburst = 2\ngap = 0"), "the workload has 6,000 a second on average"),
+    (FLOOD + WANT + ROW.format("hosts = [0]\nevery = 0.005"), None),
+    (FLOOD + WANT + ROW.format("every = 0.012"), None),  # 250 a second, but a third are a node's own
+    (FLOOD + WANT + ROW.format("hosts = [0]\nevery = 0.006\nuntil = 30")
+     + ROW.format("hosts = [1]\nevery = 0.006\nat = 30"), None),
+    (WANT + ROW.format("hosts = [0]\nevery = 0.004"), None),
+], ids=range(8))  # fmt: skip
+def test_a_workload_beyond_the_rate_of_flooding_is_told(tmp_path, tail, told):
+    found = [note for note in notes(tmp_path, tail) if note.startswith("node.strategy: a flooding node repeats")]
+    assert [told in note for note in found] == [True] * bool(told), found
+
+
 def test_nothing_is_told_of_links_between_hosts_in_range(tmp_path):
     assert notes(tmp_path, NEAR_LINK, mobility=FAR) == []
 
