@@ -186,10 +186,15 @@ def _worst(times: list[float]) -> float:
     return math.nan if any(map(math.isnan, times)) else max(times, default=math.nan)
 
 
+def _when(one: Episode) -> str:
+    first, last = f"{one.first:.1f}", f"{one.last:.1f}"
+    return f"at {last} s" if first == last else f"from {first} to {last} s (times count from the last injection)"
+
+
 def notes(scenario: Mapping[str, Any], corrupted: pd.DataFrame, judged: Sequence[Episode]) -> list[str]:
     """A line for each episode, and one for the faults that never struck."""
     said = [
-        f"{one.name} at {one.first:.1f} s: {one.verdict}: {one.says}"
+        f"{one.name} {_when(one)}: {one.verdict}: {one.says}"
         + ("; deliveries were not judged outside run.window" if one.tables >= 0 and math.isnan(one.deliveries) else "")
         for one in judged[:MOST_NOTES]
     ]

@@ -298,3 +298,10 @@ def test_a_note_says_that_damage_to_the_colored_tree_itself_is_not_seen(tree, wh
     episode = healing.Episode("faults[0]", [what], 1, 1, 8.0, 8.0)
     notes = healing.notes({"node": {"tree": tree}}, pd.DataFrame({"fault": [0]}), [episode])
     assert any("colors and pointers are not recorded" in note for note in notes) == noted
+
+
+@pytest.mark.parametrize("last, when", [(25.02, "at 25.0 s"), (26.0, "from 25.0 to 26.0 s")])
+def test_a_note_names_the_injection_that_its_times_count_from(last, when):
+    episode = healing.Episode("faults[0]", ["tables"], 1, 1, 25.0, last, healing.HEALED, "right after 9.8 s")
+    [note] = healing.notes({}, pd.DataFrame({"fault": [0]}), [episode])
+    assert note.startswith(f"faults[0] {when}") and ("from the last injection" in note) == (last == 26.0)
