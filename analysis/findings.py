@@ -63,6 +63,7 @@ from analysis.fragments import Forest, Standings
 from analysis.ingest import Ingest
 from analysis.judge import Known
 from analysis.local import Context
+from analysis.losses import WITHOUT_RADIO
 from analysis.run import Run, some, with_end
 from mobility.stages import stage
 
@@ -327,6 +328,8 @@ def _notes(whole: Findings) -> list[str]:
         notes.append(_withheld(whole.run, int(counted["withheld"]), int(counted["delivered"])))
     if whole.run.radio_known and counted["impossible"]:
         notes.append(remarks.beyond_bound(int(counted["impossible"])))
+    if not whole.run.radio_known and (unsure := sorted(WITHOUT_RADIO.keys() & set(whole.parts.reasons["reason"]))):
+        notes.append(remarks.out_of_range(unsure))
     return notes
 
 

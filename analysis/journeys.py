@@ -25,7 +25,7 @@ import pyarrow.parquet as pq
 from analysis import roaming
 from analysis.findings import Findings
 from analysis.fragments import Forest
-from analysis.losses import REASONS
+from analysis.losses import REASONS, WITHOUT_RADIO
 
 MAX_LOSSES = 3_000
 MAX_EVENTS = 3_000
@@ -69,8 +69,9 @@ def journeys(whole: Findings) -> dict[str, Any]:
         ]
         for r, way in zip(lost.itertuples(), ways, strict=True)
     ]
+    meanings = REASONS if whole.run.radio_known else REASONS | WITHOUT_RADIO
     return {
-        "reasons": [[name.replace("_", " "), REASONS.get(name, ""), int(count)] for name, count in reasons.items()],
+        "reasons": [[name.replace("_", " "), meanings.get(name, ""), int(count)] for name, count in reasons.items()],
         "details": list(details),
         "lost": total,
         "published": published,

@@ -40,6 +40,12 @@ REASONS = {  # what each says; docs/analysis.md has the rules
     "rejected": "a host on the way found no valid signature, and dropped it",
     "unknown": "the records do not show the cause",
 }
+# What these say instead where no record tells which radio links existed. Each may only mean "out of range".
+WITHOUT_RADIO = {
+    "seeking": "the tree was split, and a fragment was looking for a new parent, perhaps with none in range",
+    "unmerged": "the two were in different trees, perhaps out of range of each other",
+    "radio": "sent and not received, perhaps with no host in range",
+}
 # The node's word when it gives an event up on its way over a link, in `event_dropped`.
 DROPS = {
     "overflow": ("overflow", "a queue on the way was full"),

@@ -20,6 +20,13 @@ def beyond_bound(deliveries: int) -> str:
     )
 
 
+def out_of_range(reasons: list[str]) -> str:
+    return (
+        f"a loss that counts as {' or '.join(f'`{reason}`' for reason in reasons)} may only mean that hosts were out "
+        "of range: no record tells which radio links existed"
+    )
+
+
 def published_twice(events: int) -> str:
     return (
         f"{events:,} events were published more than once under one name, as by two hosts with one id or in "

@@ -113,3 +113,18 @@ def test_the_sentences_on_the_tree_say_what_was_counted(study, tmp_path):
     text = page(study(log.write(tmp_path / "run")))
     assert "In 40 samples spread evenly over the run" in text and "– elections" not in text
     assert re.search(r"\d+ links opened\.", text)
+
+
+@pytest.mark.parametrize("world", ["field", "sim"])
+@pytest.mark.parametrize("node, reason", [({}, "unmerged"), ({"tree": "none", "strategy": "flood"}, "radio")])
+def test_losses_of_a_walk_may_mean_that_hosts_were_out_of_range(study, tmp_path, world, node, reason):
+    log = network(6, 60.0, 4, radius=200.0, side=400.0, kinds=3, loss=0.1, deadline=5.0, world=world)
+    log.scenario["node"] = log.scenario.get("node", {}) | node
+    if world == "field":
+        log.movement, log.lines[-1] = None, []
+        log.scenario.pop("mobility")
+        clocks = [{"node": i, "by": "neighbors", "wrong": 0.0004} for i in range(6)]
+        log.manifest |= {"nodes": list(range(6)), "left_out": [], "clocks": clocks}
+    text = page(study(log.write(tmp_path / "run")))
+    assert bool(re.search(f"`{reason}`[^<]* may only mean that hosts were out of range", text)) == (world == "field")
+    assert world != "field" or "a radio path connected the two" not in text
