@@ -36,6 +36,7 @@ from node.shell.thinning import PRECIOUS
 LONGEST_LINE = 1 << 20  # bytes
 PAUSE = 3600.0  # s between two records of a life at most: it looks at its clock each minute
 HOLE = 3.0  # intervals of its reports on traffic without any record: some are missing
+CLOCK = 60.0  # s between two records of its clock, if it writes any
 ON_TIME = 0.05  # of such an interval: a report that is late by less keeps the rhythm
 FEW = 10  # records that such a pause cuts off from all others at an end of their life, and that are not believed
 MOST_MISSING = 1000  # pieces in a row that are counted: a copy may be named by its date, as 0.jsonl.20240501
@@ -256,6 +257,7 @@ class Life:
     late: bool = False  # its first records are gone, so that a pause behind its start means nothing
     standing: dict[tuple[object, ...], float] = field(default_factory=dict)  # what has begun and not ended -> when
     moved: Record | None = None  # its latest on attaching to a broker, or leaving one
+    stays: list[float] = field(default_factory=list)  # when it attached to a broker and when it left, by turns
     unpaired: Counter[str] = field(default_factory=Counter)  # kinds of PAIRED -> how many lack a beginning or an end
     inconsistent: Counter[str] = field(default_factory=Counter)  # kinds of records whose fields contradict each other
     mistimed: Counter[str] = field(default_factory=Counter)  # kinds of TIMED -> how many have other `seconds`
@@ -294,12 +296,21 @@ class Life:
     def _move(self, record: Record, attached: bool) -> None:
         """Hold a device's record against the one before: they name one broker and turn, or tell the time between."""
         kind, before, self.moved = record["kind"], self.moved, record
+        if len(self.stays) % 2 == (kind == "moved_out"):
+            self.stays.append(record["t"])
         if before is None:
             return
         if kind != "moved_in":
             self.unpaired.update([kind] * (attached and any(record[one] != before[one] for one in ("broker", "turn"))))
         elif not attached and (record["away"] is None or abs(record["t"] - before["t"] - record["away"]) > ROUNDING):
             self.mistimed[kind] += 1
+
+    def may_be_silent(self, begin: float, end: float) -> bool:
+        """Whether it may have had nothing to record between these times (s). A host that neither sends beacons nor is
+        attached to a broker has no traffic while it is out of range."""
+        if any(self.beacons) or bisect_right(self.stays, begin) % 2:
+            return False
+        return "clock" not in self.made or end - begin <= CLOCK + 1.0
 
     @property
     def mispaired(self) -> Counter[str]:
@@ -420,8 +431,8 @@ class Survey:
         every = rhythm([life])
         if every == math.inf and times and any(life.beacons):  # without beacons it may have nothing to report
             every = max(usual, median_low(b - a for a, b in pairwise([times[0], *life.reports])))
-        most = HOLE * every + 1.0
-        return [(a, b) for a, b in pairwise(times) if b - a > most]
+        gaps = ((a, b) for a, b in pairwise(times) if b - a > HOLE * every + 1.0)
+        return [(a, b) for a, b in gaps if not life.may_be_silent(a, b)]
 
     def skipped(self, life: Life, usual: float) -> list[tuple[float, float]]:
         """From when to when of a life's clock it lacks reports on traffic, outside its `pauses`. A stall delays a

@@ -469,9 +469,9 @@ def test_what_is_odd_in_the_records_of_a_node_is_said(tmp_path, change, told):
 def reports(life: list[dict]) -> list[dict]:
     """With a report on traffic each second."""
     node, end = life[0]["node"], int(life[-1]["t"])
-    heard = [{"type": "HELLO", "messages": 1, "bytes": 30, "filters": None}]
+    hello = [{"type": "HELLO", "messages": 2, "bytes": 60, "filters": None}]
     extra = [
-        record(k + 0.5, node, "traffic", sent=[], received=heard, dropped=[], datagrams_sent=0, datagrams_received=1)
+        record(k + 0.5, node, "traffic", sent=hello, received=hello, dropped=[], datagrams_sent=2, datagrams_received=2)
         for k in range(end)
     ]
     return sorted([*life, *extra], key=lambda r: r["t"])

@@ -139,6 +139,10 @@ def test_a_piece_that_lacks_its_last_lines_is_told(tmp_path, lost):
     (cards / "0.jsonl").rename(cards / "0.jsonl.1")
     write(cards, n0=[continued(life, 30.5, 2)[0], *after])
     told = ["1 line of node 0 left out: missing at the end of a piece, perhaps with others; copy it again"]
+    told.append(
+        "node 0: no report on traffic from 29.5 to 31.5 s: it stalled, or lines are missing and its traffic is "
+        "counted too low"
+    )
     assert collect([cards], tmp_path / "run", NodeConfig()).notes == told * bool(lost)
 
 
@@ -147,3 +151,31 @@ def test_a_copy_that_is_named_by_its_date_does_not_make_billions_of_missing_piec
     for number in (1, 202405011030):
         (cards / f"0.jsonl.{number}").touch()
     assert "missing among the pieces" in "".join(collect([cards], tmp_path / "run", NodeConfig()).notes)
+
+
+def beaconless(kind: str, *more: dict, gap: tuple[float, float] = (20.0, 40.0)) -> list[dict]:
+    """A life that sends and hears only this type of message, and nothing in the gap."""
+    rows = [{"type": kind, "messages": 1, "bytes": 30, "filters": None}]
+    fields = {"sent": rows, "received": rows, "dropped": [], "datagrams_sent": 1, "datagrams_received": 1}
+    told = [record(t, 0, "traffic", **fields) for t in range(1, int(gap[1]) + 20) if not gap[0] < t < gap[1]]
+    return sorted([*a_life(0, None)[:2], *told, *more], key=lambda r: r["t"])
+
+
+MOVED_IN = record(2, 0, "moved_in", broker=1, turn=1, holders=[], away=None)
+MOVED_OUT = record(20, 0, "moved_out", broker=1, turn=1, reason="silent", announced=False)
+
+
+@pytest.mark.parametrize(
+    ("life", "told"),
+    [
+        (beaconless("ATTACH", MOVED_IN, MOVED_OUT), False),  # a device has left its broker's range
+        (beaconless("ATTACH"), False),
+        (beaconless("FLOOD"), False),
+        ([r for r in beaconless("ATTACH", gap=(20.0, 220.0)) if r["kind"] != "clock"], False),  # as a RoamingClient
+        (beaconless("ATTACH", MOVED_IN), True),  # it would have heard its broker, or left it
+        (beaconless("ATTACH", MOVED_IN, MOVED_OUT | {"t": 41.0}), True),
+        (beaconless("FLOOD", gap=(20.0, 220.0)), True),  # it would have recorded its clock
+    ],
+)
+def test_a_host_without_beacons_has_nothing_to_report_out_of_range(tmp_path, life, told):
+    assert any("stalled" in note for note in notes(tmp_path, n0=life)) == told
