@@ -22,6 +22,7 @@ _NEAR = 1.0  # m: a shorter move is rounding or noise, however fast
 _ABSURD = 1e50  # m/s: computing contacts at far higher speeds overflows
 _RATE = 20  # steps from which on a host has a rate of its own
 _YEARS = 1e8  # s: if nothing happens for this long, the times are Unix times
+_IDLE = 0.1  # share of a trace before its first move that `time_zero = "first"` was probably meant to skip
 _BRIDGES = {
     "down": "the host is down",
     "line": "the host moves in a straight line",
@@ -294,10 +295,22 @@ def _without_idle_years(movement: Movement) -> Movement:
     return movement.replace(trajectories=ways)
 
 
+def _idle_beginning(movement: Movement) -> str | None:
+    """Words for a long time after 0 s in which nothing begins. ns-2 places its hosts at 0 s, however late they move."""
+    if movement.links is None:
+        at = min(map(_first_change, movement.trajectories))
+        return f"no host moves until {at:.15g} s" if _IDLE * movement.duration < at < np.inf else None
+    at = float(movement.links.up[movement.links.up > 0].min(initial=np.inf))
+    return f"the next contact begins at {at:.15g} s" if movement.duration / 2 < at < np.inf else None
+
+
 def _time_zero(movement: Movement, choice: str | None) -> Movement:
     """Times before 0 are a warm-up, and the first contact may take a while: neither is trouble by itself."""
     first = _first(movement)
     usual = first <= (0.0 if movement.links is None else movement.duration / 2) and movement.duration >= 0
+    if first == 0 and choice == "first" and (idle := _idle_beginning(movement)):
+        note = f'time_zero = "first" has no effect, because the first record is at 0 s, but {idle}'
+        return movement.replace(notes=(*movement.notes, note))
     if first == 0 or usual and choice != "first":
         return movement
     if choice == "first":

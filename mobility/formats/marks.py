@@ -32,6 +32,7 @@ DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 # what loggers, elevation models and tables write for no data: nines, and the ends of 16-bit integers
 NO_DATA = (-999, -999.25, -999.9, -999.99, -9999, -9999.9, -99999, -32767, -32768)
 _MARKS = (*NO_DATA, 9999, 9999.9, 9999.99, 99999, 99999.9, 999999, 32767, 65535)
+_ENDLESS = (*(mark for mark in _MARKS if mark > 0), *(10**n - 1 for n in range(7, 13)), 2**31 - 1, 2**32 - 1)
 _ALONE = 200.0  # m from all other values; a diver or a pilot passes through such a value
 
 
@@ -115,6 +116,20 @@ def _comes_and_goes(at: Sequence[np.ndarray], place: tuple[float, ...]) -> bool:
     if _is_no_data(place):
         return True
     return sum(int(there.sum()) for there in at) > 1 and not all(there.all() for there in at if there.any())
+
+
+def endless(times: np.ndarray, unit: float) -> Iterator[str]:
+    """A last time that is a mark of no data, after the longest wait of all.
+
+    times: s, distinct and in order. unit: of the file's times, in s.
+    """
+    if len(times) > 1 and (mark := round(times[-1] / unit, 2)) in _ENDLESS:
+        waits = np.diff(times)
+        if waits[-1] > waits[:-1].max(initial=0.0):
+            yield (
+                f"the last time, {mark:.15g}, may stand for an unknown end: it makes the trace last until "
+                f"{times[-1]:.15g} s, though all other times end at {times[-2]:.15g} s"
+            )
 
 
 def heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:

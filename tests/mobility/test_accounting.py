@@ -143,3 +143,53 @@ def test_what_gps_and_core_files_hold_besides_gets_one_note(tmp_path, name, plai
     usual = read(tmp_path, name, plain).notes
     assert not any("ignored" in note or "not read" in note for note in usual)
     assert [told in note for note in read(tmp_path, name, odd).notes if note not in usual] == [True]
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "options", "told"),
+    [
+        ("x.contacts", "0 1 0 5\n1 2 3 99999\n", {}, True),
+        ("x.contacts", "0 1 0 5000\n1 2 3000 2147483647\n", {"time_unit": "ms"}, True),
+        ("x.contacts", "0 1 0 30000\n0 2 29000 60000\n1 2 3 99999\n", {}, True),
+        ("x.linkdump", "0 1 0-5 7-65535\n", {}, True),
+        ("x.contacts", "0 1 0 5\n1 2 3 86400\n", {}, False),
+        ("x.contacts", "0 1 0 5000\n1 2 9900 9999\n", {}, False),  # 10,000 steps from 0
+        ("x.contacts", "# roamcast duration 99999\n0 1 0 5\n1 2 3 99999\n", {}, False),
+    ],
+)
+def test_a_mark_of_no_data_that_ends_a_contact_trace_is_noted(tmp_path, name, text, options, told):
+    assert ("may stand for an unknown end" in str(read(tmp_path, name, text, **options).notes)) == told
+
+
+PLACED = "$node_(0) set X_ 5\n$node_(0) set Y_ 6\n"
+LEG = '$ns_ at {} "$node_(0) setdest 50 9 1"\n'
+
+
+@pytest.mark.parametrize(
+    ("params", "told"),
+    [
+        ("set val(x) 60\nset val(y) 60\nset val(nn) 1\n", True),
+        ("set val(nn) 1\n", True),  # as `trace convert` begins it
+        ("set val(nn) 1\nset val(duration) 90\n", False),
+    ],
+)
+def test_ns_params_that_end_before_their_duration_are_noted(tmp_path, params, told):
+    (tmp_path / "x.ns_params").write_text(params)
+    assert ("may be truncated" in str(read(tmp_path, "x.tcl", PLACED + LEG.format(0)).notes)) == told
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "told"),
+    [
+        ("x.tcl", PLACED + LEG.format(1000), "no host moves until 1000 s"),
+        ("x.contacts", "0 1 0 5\n1 2 1700000000 1700000009\n", "the next contact begins at 1700000000 s"),
+        ("x.tcl", PLACED + LEG.format(1), None),
+        ("x.tcl", PLACED, None),
+        ("x.contacts", "0 1 0 5\n1 2 3 9\n", None),
+        ("x.contacts", "0 1 0 5\n", None),
+    ],
+)
+def test_time_zero_says_that_it_leaves_an_idle_beginning(tmp_path, name, text, told):
+    idle = [note for note in read(tmp_path, name, text, time_zero="first").notes if "has no effect" in note]
+    assert [told in note for note in idle] == [True] if told else not idle
+    assert "has no effect" not in str(read(tmp_path, name, text).notes)

@@ -134,7 +134,7 @@ def test_capitals_tell_apart_what_is_there_in_both(tmp_path):
     ("name", "text", "beside", "area"),
     [
         ("x.movements", "0 -500 1 20 3 3\n", "x.params", "x=100\nnn=1\n"),
-        ("x.tcl", FIRST.replace("5", "-500"), "x.ns_params", "set val(x) 100\nset val(nn) 1\n"),
+        ("x.tcl", FIRST.replace("5", "-500"), "x.ns_params", "set val(x) 100\nset val(duration) 9\n"),
         ("x.tcl", "# nodes: 1, max x: 100.0, max y: 100.0\n" + FIRST.replace("5", "-500"), None, ""),
     ],
 )

@@ -203,6 +203,8 @@ class Sightings:
             notes.append(f"records go on until {last:.15g} s, past the declared duration of {found.duration:.15g} s")
         if len(times := np.unique(down) if merges else np.union1d(up, down)):  # a slot's start is not in the file
             notes += marks.clock([Trajectory(times, np.zeros((len(times), 2)))])
+        if self.duration is None:
+            notes += marks.endless(times, self._unit)
         if len(up) >= _MANY and len(others) > 2 * (starts := len(np.unique(up))):
             found_here = f"{len(up)} contacts of {len(names)} hosts begin at only {starts} different times"
             notes.append(f"{found_here}; check that the columns are `{self._layout}`")

@@ -44,6 +44,8 @@ class Parameters:
                 f"{self.path.name} next to it is ignored, because it has no line `set val(duration) ..` or "
                 "`set val(nn) ..`"
             )
+        if self.nodes is not None and self.duration is None:  # generators write it last
+            told.append(f"{self.path.name} next to it has no line `set val(duration) ..`; it may be truncated")
         if self.other:
             told.append(
                 f"{self.other} next to it is ignored, because it is for a BonnMotion file; use "
