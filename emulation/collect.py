@@ -143,7 +143,7 @@ def _gather(sources: Sequence[Path], surveys: dict[NodeId, Survey]) -> _Gathered
         by, at = gathered.published.get(event, (name, claimed))
         if by != name and abs(claimed - at) <= ROUNDING:
             gathered.lives[name].followed[by].append((claimed, t))
-    gathered.sleeps = Sleeps(gathered.lives, gathered.jumps)
+    gathered.sleeps = Sleeps(gathered.lives, gathered.jumps, gathered.published.values())
     for name, life in gathered.lives.items():
         gathered.sleeps.mend(name, life)
     return gathered

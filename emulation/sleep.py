@@ -6,15 +6,19 @@ jumps when it is set. The datagrams of others tell the two apart: after a sleep,
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import combinations
 from statistics import median
 from typing import NamedTuple
 
-from emulation.alignment import DRIFT, MINUTE, Life, LifeId, delays
+from emulation.alignment import BORN, DRIFT, MINUTE, Life, LifeId, delays
 
 STEP = 2.0  # s by which a wall clock jumps ahead; less is correction
 NEAR = 5  # datagrams on each side of a jump that are compared
+MOST = 8  # further jumps between those datagrams that are tried as sleeps
+BOOTING = 180.0  # s of a machine's monotonic clock within which a node starts at boot
 
 
 class Jump(NamedTuple):
@@ -26,18 +30,32 @@ class Jump(NamedTuple):
 
 class Sleeps:
     """What the jumps of all lives were. `slept`: by life, in order. `unknown`: those of which no datagram tells,
-    except in the first minute of a life that has met nobody yet: that is a clock being set after booting."""
+    except where a life that has met nobody yet has just booted (`_is_boot`). `published`: who did, and when."""
 
-    def __init__(self, lives: Mapping[LifeId, Life], jumps: Mapping[LifeId, Sequence[Jump]]) -> None:
+    def __init__(
+        self,
+        lives: Mapping[LifeId, Life],
+        jumps: Mapping[LifeId, Sequence[Jump]],
+        published: Iterable[tuple[LifeId, float]] = (),
+    ) -> None:
         self.slept: dict[LifeId, list[Jump]] = defaultdict(list)
         self.unknown: dict[LifeId, list[Jump]] = defaultdict(list)
+        began = dict(sorted((one for one in published if one[0] in jumps), reverse=True))  # the first of each life
         for name, own in jumps.items():
-            offsets = [_offsets(name, other, lives, way) for other in lives if other != name for way in (True, False)]
+            offsets = [
+                (series, jumps.get(other, ()))
+                for other in lives
+                for way in (True, False)
+                if other != name and (series := _offsets(name, other, lives, way))
+            ]
             for jump in own:
-                found = {_was_sleep(jump, series) for series in offsets}
+                found = {_was_sleep(jump, series, own, its) for series, its in offsets}
+                has_met = any(series[0][0] < jump.at for series, _ in offsets)
                 if True in found:
                     self.slept[name].append(jump)
-                elif False not in found and (jump.at > MINUTE or any(one and one[0][0] < jump.at for one in offsets)):
+                elif False not in found and (
+                    has_met or not _is_boot(jump, lives[name], own, began.get(name, math.inf))
+                ):
                     self.unknown[name].append(jump)
 
     def time(self, name: LifeId, t: float) -> float:
@@ -65,12 +83,31 @@ def _offsets(name: LifeId, other: LifeId, lives: Mapping[LifeId, Life], sent: bo
     return sorted((t, -late) for t, late in delays(lives[other], other, lives[name], there=True))
 
 
-def _was_sleep(jump: Jump, offsets: Sequence[tuple[float, float]]) -> bool | None:
-    """True if the other clock gained the step, False if it gained nothing, else None."""
+def _is_boot(jump: Jump, life: Life, own: Sequence[Jump], published: float) -> bool:
+    """Whether a jump may pass as a clock that is set after booting. `published`: when the life first did (s). Had it
+    slept after that, those events would be counted against the hosts that it meets later."""
+    if jump.at > MINUTE or life.zero > BOOTING:
+        return False
+    was = life.walls[-1] + jump.at - sum(one.step for one in own if one.at >= jump.at)
+    return published >= jump.at or was < BORN
+
+
+def _was_sleep(
+    jump: Jump, offsets: Sequence[tuple[float, float]], own: Sequence[Jump], its: Sequence[Jump]
+) -> bool | None:
+    """True if only a sleep explains what the other clock gained, False if only a clock that was set does, else None.
+    Each further jump between the datagrams, `own` or `its`, may be a sleep too: two equal sleeps gain nothing."""
     before = [one for one in offsets if one[0] < jump.at][-NEAR:]
     after = [one for one in offsets if one[0] >= jump.at][:NEAR]
     if not before or not after:
         return None
     gained = median(offset for _, offset in after) - median(offset for _, offset in before)
+    first, last = before[(len(before) - 1) // 2], after[len(after) // 2]  # as far as the medians reach
+    steps = [one.step for one in own if one != jump and first[0] < one.at <= last[0]]
+    steps += [-one.step for one in its if sum(first) < one.at <= sum(last)]
+    if len(steps) > MOST:
+        return None
+    rests = [gained - sum(slept) for count in range(len(steps) + 1) for slept in combinations(steps, count)]
     slack = min(STEP + DRIFT * (after[-1][0] - before[0][0] + jump.step), jump.step / 2)
-    return True if abs(gained - jump.step) < slack else False if abs(gained) < slack else None
+    is_sleep, is_set = (any(abs(rest - step) < slack for rest in rests) for step in (jump.step, 0.0))
+    return None if is_sleep == is_set else is_sleep

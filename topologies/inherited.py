@@ -50,11 +50,38 @@ def inherited(layers: Sequence[tuple[Path, file.Tables]]) -> Inherited:
     notes: list[str] = []
     below: file.Tables = {}
     folder = layers[0][0].parent  # the paths of bases are absolute
+    direct: list[file.Tables] = []  # what the scenario would be if all layers above each one were a single file
     for at, (_, own) in reversed(list(enumerate(layers))):
-        if keys := {_key(note) for note in _of_layer(below, own, folder)}:  # a layer above may have settled them
-            notes += (note for note in _of_layer(below, file.whole(layers[: at + 1]), folder) if _key(note) in keys)
+        above = file.whole(layers[: at + 1])
+        # a layer above may have settled a note, or want what this one's model had no use for
+        keys = {_key(note) for note in _of_layer(below, own, folder)} | {f"{name}.model" for name in file.KINDS}
+        notes += (note for note in _of_layer(below, above, folder) if _key(note) in keys)
+        direct.append(file.on_top(below, above))
+        if _is_other_source(_table(below, "mobility"), _table(above, "mobility"), folder):
+            del direct[-1]["mobility"]
         below = file.on_top(below, own)
+    for name in file.KINDS:
+        notes += _dropped(name, [_table(tables, name) for tables in direct], _table(below, name))
     return Inherited(tuple(dict.fromkeys(notes)))
+
+
+def _is_other_source(old: file.Tables, new: file.Tables, folder: Path) -> bool:
+    """Whether another trace or model from outside replaces the one that the old keys describe."""
+    return any(key in old and key in new and _differ(key, old[key], new[key], folder) for key in ("trace", "name"))
+
+
+def _dropped(name: str, direct: Sequence[file.Tables], real: file.Tables) -> Iterator[str]:
+    """Keys that the last model would inherit, but for another model in between."""
+    given = {"model", *real}
+    for pair, halves in PAIRS.items():
+        if pair in real or given.issuperset(halves):
+            given |= {pair, *halves}
+    if lost := list(dict.fromkeys(key for table in direct for key in table if key not in given)):
+        one = len(lost) == 1
+        yield (
+            f"{name}.model: {', '.join(lost)} {'does' if one else 'do'} not reach this scenario from its base, because "
+            f"another model in between drops {'it' if one else 'them'}; repeat what you want to keep"
+        )
 
 
 def _key(note: str) -> str:

@@ -12,6 +12,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from itertools import combinations, groupby, pairwise
+from os.path import commonprefix
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -198,13 +199,20 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     yield from _strays(told, asked)
     yield from _gaps(told, asked)
     yield from _steps(told, asked)
+    yield from _pieces(signals, asked)
+
+
+def _pieces(signals: Mapping[int, list[dict[str, Any]]], asked: Asked) -> Iterator[str]:
+    """Notes on sniffers' captures that begin after another has ended. Of several such others, the one with the most
+    similar name is named, and of those the latest."""
     spans = sorted(
         (min(row["first"] for row in timed), max(row["last"] for row in timed), asked.captures[capture])
         for capture, rows in signals.items()
         if (timed := [row for row in rows if row["first"] is not None]) and asked.hosts[capture] is None
     )
-    for (_, end, early), (begin, _, late) in pairwise(spans):
-        if end < begin:
+    for begin, _, late in spans:
+        if ended := [(len(commonprefix([name, late])), end, name) for _, end, name in spans if end < begin]:
+            *_, early = max(ended)
             yield (
                 f"{early} ends before {late} begins: they count as two receivers, and of foreign frames only the "
                 "fuller one's count; if they are pieces of one capture, join them with `mergecap -a`"

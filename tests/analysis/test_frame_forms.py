@@ -216,6 +216,18 @@ def test_captures_that_follow_each_other_get_a_note_and_those_of_one_time_do_not
     assert not told(first, saved(tmp_path / "other.pcap", early[1:], 1))[2]
 
 
+@pytest.mark.parametrize("later", [0, 1])
+def test_the_pieces_of_two_sniffers_do_not_hide_each_other(tmp_path, later):
+    pieces = [
+        saved(tmp_path / f"{name}_{k}.pcap", [radiotap(1, hello(1, at + n)) for n in (1, 2, 3)], at)
+        for name, begin in (("north", 0), ("south", later))
+        for k, at in enumerate((begin, begin + 3))
+    ]
+    assert [note.partition(":")[0] for note in told(*pieces)[2]] == [
+        f"{name}_0 ends before {name}_1 begins" for name in ("north", "south")
+    ]
+
+
 @pytest.mark.parametrize("name", ["walk.pcap1", "walk.pcap.2", "other.pcapng.zst", "other.pcap.xz"])
 def test_a_folder_with_a_capture_that_would_be_skipped_is_refused(tmp_path, name):
     for one in ("walk.pcap", "notes.capitals", "walk.pcap.sha256"):

@@ -8,7 +8,9 @@ from collections.abc import Callable, Mapping
 import pytest
 
 from analysis.run import read
+from emulation.alignment import Life
 from emulation.collect import Collected, collect
+from emulation.sleep import Jump, Sleeps
 from node.config import NodeConfig
 from node.shell.thinning import thin
 from tests.system.test_collect import WALK, a_life, record, write, written
@@ -68,7 +70,13 @@ def test_a_pair_that_parts_is_followed_over_its_relay(tmp_path, drift):
 
 @pytest.mark.parametrize(
     "asleep",
-    [{1: [(300, 600)]}, {0: [(300, 330)]}, {0: [(120, 240), (600, 900)]}, {0: [(120, 240)], 1: [(600, 900)]}],
+    [
+        {1: [(300, 600)]},
+        {0: [(300, 330)]},
+        {0: [(120, 240), (600, 900)]},
+        {0: [(120, 240)], 1: [(600, 900)]},
+        {0: [(300, 600)], 1: [(390, 510)]},
+    ],
 )
 def test_the_times_of_a_host_that_slept_are_corrected(tmp_path, asleep):
     found = walk(tmp_path, 1200, [1, 1], asleep=asleep)
@@ -86,6 +94,29 @@ def test_the_times_of_a_host_that_slept_are_corrected(tmp_path, asleep):
 def test_a_sleep_before_the_first_meeting_is_doubted(tmp_path):
     [note] = walk(tmp_path, 900, [1, 1], lambda a, b, t: t > 700, {1: [(120, 600)]}).notes
     assert note.startswith("node 1: its wall clock jumped ahead by 480.0 s at 600.0 s, and no datagram tells why")
+
+
+def test_a_sleep_in_the_first_minute_is_doubted_after_a_publication(tmp_path):
+    [note] = walk(tmp_path, 900, [1, 1], lambda a, b, t: t > 700, {0: [(40, 600)]}).notes
+    assert note.startswith("node 0: its wall clock jumped ahead by 560.0 s")
+
+
+def test_a_clock_that_is_set_from_1970_after_a_publication_is_no_sleep(tmp_path):
+    found = walk(tmp_path, 600, [1, 1], lambda a, b, t: t >= 100, set_by=lambda node, t: -WALK * (t < 30))
+    assert found.notes == []
+
+
+@pytest.mark.parametrize(("uptime", "doubted"), [(20.0, False), (3600.0, True)])
+def test_a_jump_in_the_first_minute_is_doubted_long_after_booting(uptime, doubted):
+    life = Life(walls=[WALK, WALK + 500], machine="a", zero=uptime)
+    assert bool(Sleeps({(0, 1): life}, {(0, 1): [Jump(40, 500)]}).unknown) == doubted
+
+
+def test_hosts_that_sleep_equally_long_do_not_vouch_for_each_other(tmp_path):
+    found = walk(tmp_path, 1200, [1] * 3, lambda a, b, t: b < 2 or t > 900, {0: [(300, 600)], 1: [(300, 600)]})
+    assert [note.partition(" by ")[0] for note in found.notes] == [
+        f"node {node}: its wall clock jumped ahead" for node in (0, 1)
+    ]
 
 
 @pytest.mark.parametrize(("at", "met"), [(300, 0), (30, 100)])

@@ -203,6 +203,37 @@ def test_a_note_ends_when_a_layer_above_settles_it(tmp_path, base, text, cure):
     assert not topologies.load(tmp_path / "top.toml", cure).inherited
 
 
+CARS, PARKED = PARK + "mobility.speed = [10, 20]", 'mobility.model = "static_grid"'
+BACK = {"mobility.model": "random_waypoint"}
+
+
+@pytest.mark.parametrize(
+    ("base", "text", "values", "told"),
+    [
+        (CARS, MANHATTAN, BACK, "mobility.model: speed does not reach"),
+        (CARS, PARKED, BACK, "mobility.model: speed does not reach"),
+        (CARS, PARKED, BACK | {"mobility.speed": [1, 2]}, None),
+        (CARS, PARKED, {"mobility.model": "manhattan_grid"}, "does not inherit speed; give meanSpeed"),
+        (CARS, PARKED, {"mobility.model": "manhattan_grid", "mobility.meanSpeed": 3}, None),
+        (CARS, PARKED, {"run.seed": 2}, None),
+        (CARS, 'mobility.model = "rpgm"', BACK, None),
+        (PARK + MANHATTAN + "mobility.xblocks = 3", PARKED, {"mobility.model": "manhattan_grid"}, "xblocks does not"),
+        (PARK + "radio.range = 50", LOG, {"radio.model": "unit_disk"}, "radio.model: range does not reach"),
+        (PARK + "radio.range = 50", LOG, {"radio.model": "unit_disk", "radio.range": 60}, None),
+    ],
+)
+def test_what_a_layer_in_between_has_dropped_is_told(tmp_path, base, text, values, told):
+    on(tmp_path, base, text)
+    found = topologies.load(tmp_path / "top.toml", values).inherited
+    assert [(told or "nothing") in note for note in found] == [True] * bool(told)
+
+
+@pytest.mark.parametrize(("trace", "notes"), [("a.csv", 1), ("b.csv", 0)])
+def test_only_the_same_trace_misses_the_keys_that_a_model_in_between_has_dropped(trace, notes):
+    tables = ({"trace": trace}, {"model": "static_grid"}, {"trace": "a.csv", "start": 9})
+    assert len(inherited([(Path("a"), {"mobility": table}) for table in tables]).notes) == notes
+
+
 def test_a_path_behind_a_symbolic_link_may_not_name_two_files(tmp_path):
     (far := tmp_path / "far").mkdir()
     on(far, PARK, "")
