@@ -188,3 +188,20 @@ def test_coarse_steps_of_gpsdat_get_a_note(tmp_path, seconds, gaps, noted):
     (tmp_path / "x").write_text("".join(rows))
     found = mobility.read(tmp_path / "x", gaps=gaps)
     assert found.duration == 2 * seconds and ("cut corners" in str(found.notes)) == noted
+
+
+@pytest.mark.parametrize(
+    ("lacks", "told"),
+    [
+        (lambda t, car: 20 <= t < 40, "(3 times, for up to 21 s)"),
+        (lambda t, car: (t + car) % 5 == 3, "(36 times, for up to 2 s)"),
+        (lambda t, car: t % 2, None),
+        (lambda t, car: not 10 * car <= t < 10 * car + 5, None),
+    ],
+    ids=["timesteps", "many rows", "longer step", "empty road"],
+)
+def test_missing_rows_of_gpsdat_get_a_note(tmp_path, lacks, told):
+    kept = ((t, car) for t in range(60) for car in range(3) if not lacks(t, car))
+    (tmp_path / "x").write_text("".join(f"v{c}\t1970-01-01 00:00:{t:02}\t{500 + t}\t{c}\t70\t9\n" for t, c in kept))
+    notes = mobility.read(tmp_path / "x").notes
+    assert [str(told) in note for note in notes if "leave out" in note] == [True] * bool(told)

@@ -9,13 +9,12 @@ import numpy as np
 
 from mobility.formats.format import Format, Match, Source
 from mobility.formats.samples import RECORDED, Samples
-from mobility.formats.simulators.common import coarse, usual_step
+from mobility.formats.simulators.common import SKIPPED, coarse, fixed_step, usual_step
 from mobility.formats.values import number
 from mobility.movement import Movement
 from mobility.textfile import NotUnderstood, TraceError, read_lines
 
 _ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+(?:[-+]\d\d:\d\d)?)\t(\S+)\t(\S+)\t\d+\t[-+.\deE]+")
-_FEW = 0.1  # share of the steps
 
 
 def _read(source: Source) -> Movement:
@@ -37,14 +36,14 @@ def _read(source: Source) -> Movement:
 
 
 def _left_out(movement: Movement) -> Iterator[str]:
-    """SUMO lists each vehicle at each timestep while it is on the road. Other writers have no common timesteps."""
+    """SUMO lists each vehicle at each timestep while it is on the road."""
     yield from coarse(usual_step(movement))
-    timesteps = np.unique(np.concatenate([way.times for way in movement.trajectories]))
-    skips = np.concatenate([np.diff(np.searchsorted(timesteps, way.times)) > 1 for way in movement.trajectories])
-    if 0 < skips.sum() < _FEW * len(skips):
+    steps = np.concatenate([np.diff(way.times) for way in movement.trajectories])
+    if len(steps) and len(skips := steps[steps > SKIPPED * fixed_step(steps)]):
         yield (
-            f"timesteps leave out vehicles that return ({skips.sum()} times): short of a gap, they stay up and move in "
-            'a straight line; set max_gap and gaps = "down" if they were off the road'
+            f"timesteps are missing or leave out vehicles that return ({len(skips)} times, for up to {skips.max():g} "
+            's): short of a gap, they stay up and move in a straight line; set max_gap and gaps = "down" if they were '
+            "off the road"
         )
 
 

@@ -23,7 +23,7 @@ from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
 FROM_0, FROM_1 = r"0|[1-9][0-9]{0,8}", r"[1-9][0-9]{0,8}"  # host names that are node numbers
 SHOWN = 8  # names in a note
 _MOST_LINE = 1 << 19
-_SKIPPED = 1.9  # shortest steps, from which on a step has skipped one
+SKIPPED = 1.9  # shortest steps, from which on a step has skipped one
 _INSTANT = 1e-4  # s; SUMO counts in ms
 _COARSE = 10.0  # s between timesteps, in which a car passes a block of houses
 
@@ -103,11 +103,11 @@ def left_out(movement: Movement, options: Options) -> Movement:
     whole = [own[own > 0][:-1] for own in steps]  # a last step may be shorter
     if options.max_gap or options.gaps == "line" or not any(map(len, whole)):
         return movement
-    step = float(np.quantile(np.concatenate(whole), 0.25, method="lower"))  # half of all may skip one
+    step = fixed_step(np.concatenate(whole))
     skips = [
         (way.times[leg], name, own[leg])
         for name, way, own in zip(movement.names, ways, steps)
-        for leg in np.flatnonzero(own > _SKIPPED * step)
+        for leg in np.flatnonzero(own > SKIPPED * step)
         if (way.points[leg] != way.points[leg + 1]).any() or not way.present(way.times[leg + 1])
     ]
     if not skips:
@@ -118,6 +118,11 @@ def left_out(movement: Movement, options: Options) -> Movement:
         f"{time:.15g} s): unless that counts as a gap, hosts stay up and move in a straight line meanwhile"
     )
     return movement.replace(notes=(*movement.notes, note))
+
+
+def fixed_step(steps: np.ndarray) -> float:
+    """The step (s) at which records were written, from the times between them. Half of all may skip one."""
+    return float(np.quantile(steps, 0.25, method="lower"))
 
 
 def usual_step(movement: Movement) -> float:
@@ -211,7 +216,7 @@ def collect(snapshots: Iterable[Snapshot], samples: Samples) -> tuple[float, flo
             samples.add(line, host, time, *point)
             seen[host] = time
         span, shortest = (first, time), min(shortest, time - previous or math.inf)
-    if longest[0] > _SKIPPED * shortest:
+    if longest[0] > SKIPPED * shortest:
         samples.notes.append(
             f"timesteps are missing, for up to {longest[0]:g} s (after {longest[1]:.15g} s): hosts that are there "
             "before and after move in a straight line meanwhile"
