@@ -33,6 +33,8 @@ DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 NO_DATA = (-999, -999.25, -999.9, -999.99, -9999, -9999.9, -99999, -32767, -32768)
 _MARKS = (*NO_DATA, 9999, 9999.9, 9999.99, 99999, 99999.9, 999999, 32767, 65535)
 _ENDLESS = (*(mark for mark in _MARKS if mark > 0), *(10**n - 1 for n in range(7, 13)), 2**31 - 1, 2**32 - 1)
+_NO_FIX = ((0.0, 0.0), (-1.0, -1.0))  # marks that are also likely places
+_LEAP = 2.0  # times as long and as fast as all other legs of its host
 _ALONE = 200.0  # m from all other values; a diver or a pilot passes through such a value
 
 
@@ -64,16 +66,18 @@ def places(trajectories: Sequence[Trajectory], cure: str = "") -> Iterator[str]:
     ways = [np.asfortranarray(t.points[:, :2]) for t in trajectories]  # by column, min and max are far faster
     low, high = (np.array([of(way, axis=0) for way in ways]) for of in (np.min, np.max))
     total = sum(map(len, ways))
-    for place in sorted(_corners(ways, low, high) - {(-1.0, -1.0)}):  # of which another note speaks
+    told = {(-1.0, -1.0)} if any(nowhere(trajectories)) else set()
+    for place in sorted(_corners(ways, low, high) - told):
         some = np.flatnonzero(((low <= place) & (place <= high)).all(axis=1)).tolist()
         at = {k: (ways[k] == place).all(axis=1) for k in some}
         count = sum(int(there.sum()) for there in at.values())
         rest = [way for k in some if len(way := ways[k][~at[k]])]
         others = np.concatenate([np.delete(low, some, axis=0), np.delete(high, some, axis=0), *rest])
-        if total - count >= _OTHERS and _beyond(np.array(place), others) and _comes_and_goes(list(at.values()), place):
+        where = _beyond(place, others) if total - count >= _OTHERS else None
+        if where and _comes_and_goes([(trajectories[k], there) for k, there in at.items()], place):
             yield (
                 f"{count} of {total} places are {place[0]:.15g}, {place[1]:.15g}, "
-                f"{'far from' if any(place) else 'below'} all others: they are read as places in m, not as absence "
+                f"{where} all others: they are read as places in m, not as absence "
                 "or a missing fix" + (f"; {cure}" if cure else ", which DisasterArea's dialect can express")
             )
             return
@@ -93,29 +97,40 @@ def _corners(ways: Sequence[np.ndarray], low: np.ndarray, high: np.ndarray) -> s
     }
 
 
-def _beyond(place: np.ndarray, others: np.ndarray) -> bool:
-    """Whether a place is farther from all others than these are from each other; for 0, 0 it is enough to be below
-    them, and for a mark of no data to be beyond them."""
+def _beyond(place: tuple[float, ...], others: np.ndarray) -> str | None:
+    """Words for a place that is farther from all others than these are from each other. For a mark it is enough to be
+    beyond them in both x and y."""
     low, high = others.min(axis=0), others.max(axis=0)
-    if not place.any():
-        return bool((low > 0).all())
-    if _is_no_data(place) and (np.maximum(low - place, place - high) > _ALONE).all():
-        return True
-    return bool(np.maximum(low - place, place - high).max() > (high - low).max() > 0)
+    out = np.maximum(low - place, place - high)
+    if place in _NO_FIX and (out > 0).all():
+        return "below" if (low > place).all() else "beyond"
+    far = _is_no_data(place) and (out > _ALONE).all() or out.max() > (high - low).max() > 0
+    return "far from" if far else None
 
 
 def _is_no_data(place: Sequence[float] | np.ndarray) -> bool:
     return bool(place[0] == place[1] and place[0] in _MARKS)
 
 
-def _comes_and_goes(at: Sequence[np.ndarray], place: tuple[float, ...]) -> bool:
-    """Whether a host comes to 0, 0 from another place; or, far away, whether the place is one of several times, and not
-    only of hosts that always stand there. `at`: for each way, which of its places it is."""
-    if not any(place):
-        return any((there[1:] & ~there[:-1]).any() for there in at)
+def _comes_and_goes(at: Sequence[tuple[Trajectory, np.ndarray]], place: tuple[float, ...]) -> bool:
+    """Whether a host comes to 0, 0 or -1, -1 from another place, or leaps from there; or, far away, whether the place
+    is one of several times, and not only of hosts that always stand there. `at`: ways, and which of their places it is.
+    """
+    if place in _NO_FIX:
+        return any((there[1:] & ~there[:-1]).any() or _leaps_off(way, int(there.sum())) for way, there in at)
     if _is_no_data(place):
         return True
-    return sum(int(there.sum()) for there in at) > 1 and not all(there.all() for there in at if there.any())
+    return sum(int(there.sum()) for _, there in at) > 1 and not all(there.all() for _, there in at if there.any())
+
+
+def _leaps_off(way: Trajectory, waits: int) -> bool:
+    """Whether a host leaves its first `waits` places as it never moves again: they came before its first fix."""
+    if not 0 < waits < len(way.times):
+        return False
+    took, far = np.diff(way.times[waits - 1 :]), np.hypot(*np.diff(way.points[waits - 1 :, :2], axis=0).T)
+    if waits < _SEVERAL and np.count_nonzero(far[1:]) < _ENOUGH:  # a few waypoints, written by hand
+        return False
+    return bool(((far[0] >= _LEAP * far[1:]) & (far[0] * took[1:] >= _LEAP * far[1:] * took[0])).all())
 
 
 def endless(times: np.ndarray, unit: float) -> Iterator[str]:

@@ -61,6 +61,38 @@ def test_places_of_hosts_are_not_taken_for_none(tmp_path, place, at):
     assert not any("all others" in note for note in _notes(tmp_path, _text(walks)))
 
 
+def _strolls() -> list[np.ndarray]:
+    """(21, 3): t, x, y within 100 to 400 m, 30 s apart, at about 0.5 m/s."""
+    k = np.arange(21.0)
+    return [np.column_stack((30 * k, 100 + 10 * k + 30 * host, 100 + 11 * k + 7 * host)) for host in range(4)]
+
+
+@pytest.mark.parametrize(("count", "stands"), [(1, False), (10, False), (10, True)])
+def test_zeros_before_the_first_fix_are_told(tmp_path, count, stands):
+    walks = _strolls()
+    if stands:
+        walks[2][:, 1:] = 200
+    walks[2][:count, 1:] = 0
+    assert f"{count} of 84 places are 0, 0, below all others" in str(_notes(tmp_path, _text(walks)))
+
+
+@pytest.mark.parametrize("wait", [0, 1, 10])
+def test_a_host_may_wait_at_the_origin_and_walk_off(tmp_path, wait):
+    walks = _strolls()
+    walks[2][:, 1:] = 12 * np.maximum(np.arange(21) - wait, 0)[:, None]
+    assert not _notes(tmp_path, _text(walks))
+
+
+@pytest.mark.parametrize("mark", [0, -1])
+@pytest.mark.parametrize("at", [[8], [8, 9, 10], [0, 1, 2]])
+@pytest.mark.parametrize("shift", [(0, 0), (600, -900), (0, -450), (-450, -450), (600, -200)])
+def test_marks_are_told_once_on_any_side_of_the_area(tmp_path, mark, at, shift):
+    walks = [walk + (0, *shift) for walk in _strolls()]
+    assert not _notes(tmp_path, _text(walks))
+    walks[2][at, 1:] = mark
+    assert sum(f"{mark}, {mark}" in note for note in _notes(tmp_path, _text(walks))) == 1
+
+
 def test_a_corner_that_others_touch_is_a_place(tmp_path):
     walks = _walks()
     walks[1][3, 1:] = 0
