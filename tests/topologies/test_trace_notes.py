@@ -259,6 +259,51 @@ def test_the_leap_after_a_frozen_fix_is_told(tmp_path):
     assert "host 1 at 59 s, 80 m in 1 s" in note
 
 
+@pytest.mark.parametrize("speed", [0, 1])
+@pytest.mark.parametrize(
+    ("wrong", "start", "duration", "told"),
+    [
+        ([200], 0, 600, "(2, the first: host 1 at 190 s"),
+        ([200, 210, 220, 230], 0, 600, "(2, the first: host 1 at 190 s"),
+        ([0], 0, 600, "(1, the first: host 1 at 0 s"),
+        ([10], 0, 600, "(2, the first: host 1 at 0 s"),
+        ([600], 0, 600, "(1, the first: host 1 at 590 s"),
+        ([200], 175, 60, "(2, the first: host 1 at 15 s"),
+        ([200], 205, 60, "(1, the first: host 1 at 0 s"),
+        ([200], 210, 60, None),
+        ([200], 0, 190, None),
+        ([], 0, 600, None),
+    ],
+)
+def test_wrong_fixes_are_told_at_rest_and_at_the_ends(tmp_path, speed, wrong, start, duration, told):
+    places = ((t, h, 5 + speed * t if h else t, h * 900 * (t in wrong)) for t in range(0, 601, 10) for h in (0, 1))
+    others = "".join(f"{t},{h},{t},{9 * h}\n" for t in range(0, 601, 10) for h in range(2, 40))
+    text = "time_s,node,x_m,y_m\n" + "".join("{},{},{},{}\n".format(*row) for row in places) + others
+    found = _told(tmp_path, "x.csv", text, f"start = {start}", duration=duration)
+    assert [str(told) in note for note in found if "position errors" in note] == [True] * bool(told)
+
+
+def test_a_dash_between_two_pauses_of_a_model_is_no_wrong_fix(tmp_path):
+    legs = [(40, 50), (15, 0)] * 5 + [(9, 200), (9, 0)] + [(30, 50), (4, 0)] * 5  # s and m
+    way = " ".join(f"{sum(s for s, _ in legs[:k])} {sum(m for _, m in legs[:k])} 5" for k in range(len(legs) + 1))
+    assert "position errors" not in str(_told(tmp_path, "x.movements", f"{way}\n0 9 9 460 700 9\n", duration=460))
+
+
+@pytest.mark.parametrize("off", [0, 300])
+def test_a_wrong_first_fix_after_an_absence_is_told(tmp_path, off):
+    times = [(t, h) for t in range(0, 601, 10) for h in (0, 1) if not (h and 200 < t < 400)]
+    rows = (f"{t},{h},{t},{5 + 30 * h + off * h * (t == 400)}\n" for t, h in times)
+    found = _told(tmp_path, "x.csv", "time_s,node,x_m,y_m\n" + "".join(rows), 'gaps = "down"', duration=600)
+    assert any("position errors (1, the first: host 1 at 400 s" in note for note in found) == bool(off)
+
+
+@pytest.mark.parametrize(("x", "told"), [(0, True), (0.003, True), (2, False)])
+def test_own_origins_are_told_despite_a_height_or_noise(tmp_path, x, told):
+    rows = f"0,a,0,0,0.15\n0,b,{x},0,0.2\n120,a,100,9,0.15\n120,b,20,80,0.2\n"
+    found = _told(tmp_path, "x.csv", "time_s,node,x_m,y_m,z_m\n" + rows)
+    assert any("all hosts begin at 0, 0" in note for note in found) == told
+
+
 @pytest.mark.parametrize("second", [0, 40])
 def test_hosts_that_all_begin_at_the_origin_are_told(tmp_path, second):
     found = _told(tmp_path, "x.movements", f"0 0 0 120 100 9\n0 {second} 0 120 20 80\n")

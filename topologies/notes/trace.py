@@ -11,6 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from mobility import Movement, TraceError, Trajectory, tail
+from mobility.formats.sampling import present_at
 from mobility.geo import Origin, axes_doubt
 from mobility.statistics import twins
 from mobility.wholefile import fingerprint
@@ -27,6 +28,8 @@ SPIKE_SPEED, SPIKE_WAY = 20.0, 50.0  # m/s and m, at least, of a move to a wrong
 SPIKE_TIMES, SPIKE_FIXES = 10.0, 5  # ... which is so many times as fast as the move before; wrong fixes in a row
 SPIKE_SHARE = 0.1  # of a host's moves that may be so fast; with more it is a vehicle
 SPIKE_LEAP = 10.0  # s that such a move without a way back takes at most; a longer one may be a short ride
+SPIKE_EVEN = 4  # of so many legs on either side, so many in all last as long as that move, if a logger wrote them
+AT_ORIGIN = 0.1  # m along x and y that a device may have drifted before its first record
 BRIEF, CONTACTS_ENOUGH = 1.0, 20  # s that the median of at least so many contacts should last
 FAR_APART, FAR_TIMES = 10_000.0, 10.0  # m between two groups of hosts, and times as far as either reaches
 COUNTRY = 12.0  # degrees from end to end
@@ -63,7 +66,7 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     yield from (f"mobility.trace: {note}" for note in tail.notes(whole, start, start + scenario.run.duration))
     yield from _two_clocks(scenario, start)
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
-    yield from (f"mobility.trace: {note}" for note in _ways(moved))
+    yield from (f"mobility.trace: {note}" for note in _ways(moved, whole, start))
     yield from (f"mobility.trace: {note}" for note in (*_twins(whole, moved), *_own_origins(whole), *_two_sites(whole)))
 
 
@@ -97,7 +100,7 @@ def _modelled(scenario: Scenario) -> Iterator[str]:
         )
     if not scenario.run.is_short:
         yield from _times(whole, 0.0, scenario.run.duration)
-    yield from (*_ways(moved), *_twins(whole, moved))
+    yield from (*_ways(moved, whole, 0.0), *_twins(whole, moved))
 
 
 def _twins(whole: Movement, moved: Movement) -> Iterator[str]:
@@ -241,8 +244,8 @@ def _at_the_start(names: list[str], whole: Movement, start: float) -> Iterator[s
         )
 
 
-def _ways(moved: Movement) -> Iterator[str]:
-    """What the hosts do in the run; times of the run."""
+def _ways(moved: Movement, whole: Movement, start: float) -> Iterator[str]:
+    """What the hosts do in the run, which begins at `start` (s) of the whole movement; times of the run."""
     absent = [name for name, t in zip(moved.names, moved.trajectories) if not t.always_present]
     if absent:
         yield (
@@ -281,45 +284,70 @@ def _ways(moved: Movement) -> Iterator[str]:
             f"in m, not {'cm' if typical > FAST else 'km'}"
         )
     else:
-        yield from _spikes(moved, legs, speeds)
+        yield from _spikes(whole.first(len(moved), moved.names), start, start + moved.duration)
     low = np.min([t.points.min(axis=0)[:2] for t in moved.trajectories], axis=0)
     high = np.max([t.points.max(axis=0)[:2] for t in moved.trajectories], axis=0)
     yield from within(low, high)
 
 
-def _spikes(moved: Movement, legs: _Legs, speeds: np.ndarray) -> Iterator[str]:
-    """Moves that are slower than a teleport, but do not fit those around them: to a fix by a cell tower and back, or
-    the one leap after a cold start or a frozen fix."""
-    fast = np.flatnonzero((speeds >= SPIKE_SPEED) & (legs.way >= SPIKE_WAY))
-    own, quick = (np.bincount(hosts, minlength=len(moved)) for hosts in (legs.host, legs.host[fast]))
-    fast = fast[(quick <= SPIKE_SHARE * own)[legs.host[fast]] & (fast > 0) & (fast < len(speeds) - 1)]
+def _spikes(whole: Movement, start: float, end: float) -> Iterator[str]:
+    """Moves from `start` to `end` (s) that look like position errors. They are judged in the whole trace, because the
+    run's part of it has merged the fixes of a rest, and cut the legs at its ends."""
+    legs = _legs(whole)
+    present = np.concatenate([present_at(way, (way.times[:-1] + way.times[1:]) / 2) for way in whole.trajectories])
+    stretch = (legs.host + np.cumsum(~present))[present]
+    legs = _Legs(*(column[present] for column in legs))
+    speeds = np.divide(legs.way, legs.took, out=np.zeros_like(legs.way), where=legs.took > 0)
+    fast = (speeds >= SPIKE_SPEED) & (legs.way >= SPIKE_WAY)
+    in_run = (legs.begin < end) & (legs.begin + legs.took > start)
+
+    def seldom(among: np.ndarray) -> np.ndarray:
+        own, quick = (np.bincount(legs.host[some], minlength=len(whole)) for some in (among, among & fast))
+        return np.asarray(quick <= SPIKE_SHARE * own)[legs.host]
+
+    spikes = _misfits(legs, speeds, stretch, np.flatnonzero(fast & (seldom(in_run) | seldom(np.ones_like(fast)))))
+    if len(spikes := spikes[in_run[spikes]]):
+        first = spikes[legs.begin[spikes].argmin()]
+        yield (
+            f"sudden moves look like position errors ({len(spikes):,}, the first: host {whole.names[legs.host[first]]} "
+            f"at {max(legs.begin[first] - start, 0):.6g} s, {legs.way[first]:,.0f} m in {legs.took[first]:.3g} s), but "
+            "hosts follow them; remove the wrong records, or set max_speed and teleports"
+        )
+
+
+def _misfits(legs: _Legs, speeds: np.ndarray, stretch: np.ndarray, fast: np.ndarray) -> np.ndarray:
+    """Those of the `fast` legs that do not fit the legs around them: to a fix by a cell tower and back, or the one leap
+    after a cold start or a frozen fix. stretch: for each leg, a number that changes with the host and after an absence.
+    """
+    padded = np.append(stretch, [-1] * SPIKE_EVEN)  # for the legs before the first and after the last
+    near = fast + np.delete(np.arange(-SPIKE_EVEN, SPIKE_EVEN + 1), SPIKE_EVEN)[:, None]
+    even = (padded[near] == stretch[fast]) & np.isclose(legs.took.take(near, mode="clip"), legs.took[fast], rtol=0.2)
+    fast = fast[even.sum(axis=0) >= SPIKE_EVEN]
 
     def sudden(first: np.ndarray, last: np.ndarray) -> np.ndarray:
-        before = np.where(legs.way[first - 1] > 0, first - 1, first)  # a rest is one leg, however many fixes it has
+        opens, closes = padded[first - 1] != stretch[first], padded[last + 1] != stretch[last]
+        before = np.where(opens, last + 1, first - 1) % len(stretch)  # at an end, the other side must do for both
+        after = np.where(closes, before, last + 1)
+        usual = np.where(legs.way[before] > 0, before, first)  # a file may have a rest as one leg
         return np.asarray(
-            (legs.host[first - 1] == legs.host[last + 1])
-            & np.isclose(legs.took[[first, last, last + 1]], legs.took[before], rtol=0.2).all(axis=0)  # of a logger
-            & (speeds[first] > SPIKE_TIMES * speeds[first - 1])
-            & (speeds[last] > SPIKE_TIMES * speeds[last + 1])
+            (stretch[first] == stretch[last])
+            & ~(opens & closes)
+            & np.isclose(legs.took[[first, last, after]], legs.took[usual], rtol=0.2).all(axis=0)  # of a logger
+            & (speeds[first] > SPIKE_TIMES * speeds[before])
+            & (speeds[last] > SPIKE_TIMES * speeds[after])
         )
 
     there, back = fast[:-1], fast[1:]
     undone = np.linalg.norm(legs.step[there] + legs.step[back], axis=1) < legs.way[there] / 2
     returns = sudden(there, back) & undone & (back - there <= SPIKE_FIXES)
     leaps = fast[sudden(fast, fast) & (legs.took[fast] <= SPIKE_LEAP)]
-    if len(spikes := np.unique(np.concatenate((there[returns], back[returns], leaps)))):
-        first = spikes[legs.begin[spikes].argmin()]
-        yield (
-            f"sudden moves look like position errors ({len(spikes):,}, the first: host {moved.names[legs.host[first]]} "
-            f"at {legs.begin[first]:.6g} s, {legs.way[first]:,.0f} m in {legs.took[first]:.3g} s), but hosts follow "
-            "them; remove the wrong records, or set max_speed and teleports"
-        )
+    return np.asarray(np.union1d(leaps, (there[returns], back[returns])))
 
 
 def _own_origins(whole: Movement) -> Iterator[str]:
-    """Devices that measure from where they were switched on, as robots do."""
-    if len(whole.trajectories) > 1 and not any(way.points[0].any() for way in whole.trajectories):
-        if sum(bool(way.points.any()) for way in whole.trajectories) > 1:
+    """Devices that measure from where they were switched on, as robots do. Their heights may count from the floor."""
+    if all(np.abs(way.points[0, :2]).max() <= AT_ORIGIN for way in whole.trajectories):
+        if sum(np.abs(way.points[:, :2]).max() > AT_ORIGIN for way in whole.trajectories) > 1:
             yield "all hosts begin at 0, 0; if each measures from its own start, add that place to its positions"
 
 
