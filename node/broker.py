@@ -43,6 +43,7 @@ from node.roaming.sessions import Sessions
 from node.routes import Route
 from node.routing.advertised import AdvertisedForwarding
 from node.routing.duplicates import SeenEvents
+from node.routing.retelling import Retelling
 from node.routing.strategy import Strategy, Surroundings
 from node.routing.table import SubscriptionTable
 from node.schema.config import keys as config_keys
@@ -108,7 +109,7 @@ class Broker:
         )
         gate = Gate(self.links) if "exchanges" in supplied(asdict(config)) else None
         around = Surroundings(self.station, gate or self.links, self.tree, self, table, seen, self.recovery)
-        self.routing = strategy(around._replace(neighbors=self.neighbors, intake=intake))
+        self.routing = strategy(around._replace(neighbors=self.neighbors, intake=intake, retelling=Retelling(env)))
         self.exchange = None if gate is None else self._exchange(gate)
         self.reconciler = self._reconciler()
         self.qualities = Qualities(self.station, self.neighbors, self.links)

@@ -67,7 +67,7 @@ class AdvertisedForwarding(SubscriptionForwarding):
         for wanted in self.table.distinct():
             yield overlap_cost(wanted, offered)
             if overlaps(wanted, offered):
-                yield from jobs.offer(wanted, since, offered=True)
+                yield from jobs.offer_again(wanted, since, offered=True)
         if since is not None:
             for told in list(state.filters.values()):
                 yield overlap_cost(told, offered)

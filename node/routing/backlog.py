@@ -18,6 +18,7 @@ STEPS = 4000  # per instant; a step takes about a microsecond
 PAUSE = 0.01  # s from one slice to the next
 LARGE = 8192  # bytes of a link's filters; a larger snapshot gets an input of its own
 RELEASED = 128  # events that have waited, per input
+WAIT = -1  # in place of a step's cost: the job cannot go on before a later slice
 
 Job = Iterator[int]
 
@@ -44,12 +45,14 @@ class Budget:
         self._left = 0
 
     def run(self, job: Job) -> bool:
-        """Advance the job until it ends (True) or the budget does (False)."""
+        """Advance the job until it ends (True), or it waits or the budget ends (False)."""
         self._renew()
         while self._left > 0:
             steps = next(job, None)
             if steps is None:
                 return True
+            if steps == WAIT:
+                break
             self._left -= steps
         return False
 

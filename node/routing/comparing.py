@@ -13,6 +13,7 @@ from node.filters import Filter, cost, covers
 from node.ids import LinkId
 from node.routing.backlog import Budget, Job
 from node.routing.holding import Holding
+from node.routing.retelling import Rate
 from node.routing.table import FilterHash, SubscriptionTable
 from node.routing.told import Told
 
@@ -24,6 +25,7 @@ class Forwarding(Protocol):
 
     table: SubscriptionTable
     holding: Holding
+    retold: Rate
     links: dict[LinkId, Told]
     audience: dict[LinkId, Told]  # those of them that changes are told to
 
@@ -66,9 +68,17 @@ class Comparing:
             state.withdraw(told.hash)
         return True
 
+    def offer_again(self, wanted: Filter, since: float | None, offered: bool = False) -> Job:
+        """Like `offer`, for a filter that has not just come. Nobody has paid for it, so it has a rate."""
+        untold = wanted.hash not in self._state.filters
+        if untold and self._is_due(wanted):
+            yield from self._routing.retold.waiting()
+        if (yield from self.offer(wanted, since, offered)) and wanted.hash in self._state.filters:
+            self._routing.retold.charge(len(wanted.key))
+
     def offer_all(self) -> Job:
         for wanted in self._routing.table.remaining():
-            yield from self.offer(wanted, self._state.missed_since)
+            yield from self.offer_again(wanted, self._state.missed_since)
 
     def follow(self) -> Job:
         """Make up for changes of the table that have passed the link over (crowd.py)."""
@@ -98,7 +108,7 @@ class Comparing:
             for wanted in candidates:
                 yield cost(gone, wanted)
                 if wanted.hash != key and dominates(gone, wanted):
-                    yield from self.offer(wanted, None)
+                    yield from self.offer_again(wanted, None)
         if key in state.filters or key in state.excess:
             state.withdraw(key)
 

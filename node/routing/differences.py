@@ -5,14 +5,37 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 
 from node import wire
+from node.environment import Runtime
 from node.filters import Filter
 from node.ids import LinkId
 from node.routing.table import FilterHash, parts
 from node.routing.told import Told
+from node.seams import Channels
 
 MAX_UNSUB = 56  # hashes in one UNSUB, which then fits a datagram
 
 Keys = tuple[FilterHash, ...]
+
+
+def send_differences(
+    env: Runtime,
+    channels: Channels,
+    unsent: Mapping[LinkId, Told],
+    since_of: Callable[[float | None], int | None],
+    rider: LinkId | None,
+) -> list[LinkId]:
+    """Send the `differences`, and count them in each link's pace. Returns the links that the `rider` went over."""
+    before, ridden = {link: channels.sent_position(link) for link in unsent}, []
+    for links, message in differences(unsent, since_of, rider):
+        channels.send(links, message)
+        if type(message) is wire.SubFlush:
+            ridden += links
+    for link, state in unsent.items():
+        state.position = channels.sent_position(link)
+        state.pace.sent(range(before[link], state.position), env.now())
+        if state.is_behind():
+            state.pace.report(link, env)
+    return ridden
 
 
 def differences(

@@ -28,7 +28,7 @@ from node.reconcile import EVERYTHING, Everything
 from node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Spent, Unlimited
 from node.routing.comparing import Comparing, Question
 from node.routing.crowd import Crowd
-from node.routing.differences import differences
+from node.routing.differences import send_differences
 from node.routing.discarding import take_apart
 from node.routing.holding import Holding
 from node.routing.leftovers import Leftovers
@@ -86,7 +86,9 @@ class SubscriptionForwarding(Replaying):
         }
 
     def _new_told(self, missed_since: float | None) -> Told:
-        return MergedTold(missed_since, self.budget) if self._merging else Told(missed_since, self._covering)
+        if self._merging:
+            return MergedTold(missed_since, self.budget, self.retold)
+        return Told(missed_since, self._covering)
 
     # ---- links come and go: what reconcilers ask ------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
@@ -106,12 +108,10 @@ class SubscriptionForwarding(Replaying):
         self.flush()
 
     def _tell_all(self, link: LinkId, state: Told) -> None:
-        if self._compares or self._slices_links and (len(self.table) > MANY_TO_TELL or are_long(self.table)):
+        if self._compares:
             self._offer_all(link, state)
         else:
-            for key, wanted in self.table:
-                if self.is_wanted(link, key):
-                    self.more_wanted(link, state, key, wanted, state.missed_since)
+            self._tell_wanted(link, state, [key for key, _ in self.table])
         self.flush()
 
     def _offer_all(self, link: LinkId, state: Told) -> None:
@@ -167,12 +167,14 @@ class SubscriptionForwarding(Replaying):
 
     def _tell_wanted(self, link: LinkId, state: Told, keys: Sequence[FilterHash]) -> None:
         """Tell the link those of these filters that it needs. If they are many, treat it like a new link."""
-        if self._slices_links and (len(keys) > MANY_TO_TELL or are_long(self.table, keys)):
+        if self._slices_links and (len(keys) > MANY_TO_TELL or are_long(self.table, keys) or self.retold.refuses()):
             self._offer_all(link, state)
             return
+        before = state.bytes
         for key in keys:
             if self.is_wanted(link, key):
                 self.more_wanted(link, state, key, self.table.filter(key), state.missed_since)
+        self.retold.charge(max(state.bytes - before, 0))
 
     def holds_back(self, link: LinkId) -> bool:
         return bool(self.holding.back.get(link))
@@ -259,6 +261,14 @@ class SubscriptionForwarding(Replaying):
         """All filters told over the link, whole, whatever the far end holds; `asked` for, not too often."""
         if link in self.links:
             (self._resync.asked if asked else self._resync.send)(link)
+
+    def begin_anew(self, link: LinkId) -> None:
+        """Withdraw all that the link was told, and tell it again under the umbrella."""
+        state = self.links[link]
+        state.shut_down(self._env.now(), state.missed_since if self.holds_back(link) else None)
+        state.shut = False
+        self._offer_all(link, state)
+        self.flush()
 
     def is_fenced(self, link: LinkId) -> bool:
         """Whether the far end does not know yet what was assumed of it."""
@@ -581,20 +591,8 @@ class SubscriptionForwarding(Replaying):
             else:
                 state.shut_down(self._env.now(), state.missed_since if self.holds_back(link) else None)
         if self.unsent:
-            self._send_unsent()
+            sent, self.unsent = self.unsent, {}
+            self._ridden.update(send_differences(self._env, self._channels, sent, self._ago, self._rider))
+            self._behind |= {link: state for link, state in sent.items() if state.is_behind()}
         if self._slicing is None and (self._behind or self._removals or self.table.leaving or self._leftovers.due):
             self._slicing = self._env.call_later(PAUSE, self._slice)
-
-    def _send_unsent(self) -> None:
-        sent, self.unsent = self.unsent, {}
-        before = {link: self._channels.sent_position(link) for link in sent}
-        for links, message in differences(sent, self._ago, self._rider):
-            self._channels.send(links, message)
-            if type(message) is wire.SubFlush:
-                self._ridden.update(links)
-        for link, state in sent.items():
-            state.position = self._channels.sent_position(link)
-            state.pace.sent(range(before[link], state.position), self._env.now())
-            if state.is_behind():
-                state.pace.report(link, self._env)
-                self._behind[link] = state

@@ -106,7 +106,7 @@ class Leased(Replaying):
         covering = self._config.forwarding in ("covering", "merging")
         renewals = CoveringRenewals(*common, self._config, self._budget) if covering else Renewals(*common)
         self.renewals[link] = renewals
-        renewals.open([key for key, _ in self.table])
+        renewals.open([key for key, _ in self.table], self.retold)
         if self._config.hierarchical:  # a parent gets all events without asking
             self.replay(link, [EVERYTHING], told.missed_since)
 
@@ -284,6 +284,8 @@ class Leased(Replaying):
         if told.again or told.to_sub:
             filters, since = told.take_subscriptions()
             messages += [wire.Sub(part, self._ago(since)) for part in parts(filters.values())]
+            if told.sheltered and told.backlog and self._config.forwarding == "merging":  # each slice draws mergers
+                self.retold.charge(sum([len(one.key) for one in filters.values()]))
         if told.to_unsub:
             gone, told.to_unsub = tuple(told.to_unsub), {}
             messages += withdrawals(gone)

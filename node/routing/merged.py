@@ -12,18 +12,23 @@ from collections.abc import Mapping
 from node.filters import Filter
 from node.filters.merging import Group, Known, merging
 from node.routing.backlog import Budget, Job
+from node.routing.retelling import Rate
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from node.routing.told import UMBRELLA, Told
+
+
+def _size(filters: Mapping[FilterHash, Filter]) -> int:
+    return sum([len(one.key) for one in filters.values()])
 
 
 class MergedTold(Told):
     """`filters` are the constituents. Messages and the digest are about their mergers."""
 
-    __slots__ = ("_budget", "_job", "_known", "_late", "_merged", "_mergers", "_stale")
+    __slots__ = ("_budget", "_job", "_known", "_late", "_merged", "_mergers", "_retold", "_stale")
 
-    def __init__(self, missed_since: float | None, budget: Budget) -> None:
+    def __init__(self, missed_since: float | None, budget: Budget, retold: Rate) -> None:
         super().__init__(missed_since, covering=True)
-        self._budget = budget
+        self._budget, self._retold = budget, retold
         self._mergers: dict[FilterHash, Filter] = {}  # what the far end holds
         self._job: Job | None = None
         self._merged: dict[Filter, Group] = {}  # its result
@@ -60,6 +65,8 @@ class MergedTold(Told):
                 for merger, group in merged.items()
                 if merger.hash not in self._mergers or since is not None and any(one.hash in changed for one in group)
             }
+        if self.backlog:  # a job that tells filters in slices draws their mergers each time
+            self._retold.charge(max(_size(due) - _size(changed), 0))
         return self._sent(due), since
 
     def _sent(self, due: dict[FilterHash, Filter]) -> dict[FilterHash, Filter]:

@@ -22,8 +22,9 @@ from node.filters.language import MAX_CHOICES
 from node.ids import LinkId
 from node.routing.backlog import Budget, Job, sending
 from node.routing.leases import Leases
+from node.routing.retelling import Rate
 from node.routing.summary import Summary
-from node.routing.table import FilterHash
+from node.routing.table import MAX_TOLD_BYTES, FilterHash
 from node.routing.told import UMBRELLA, Told
 
 LATE = 0.25  # s that a link may lag behind with mere renewals before the umbrella stands in
@@ -44,11 +45,11 @@ class Renewals:
         self.due: OrderedDict[FilterHash, bool] = OrderedDict()  # ids that were put off -> whether one was renewed
         self._lagging: float | None = None  # s; since when
 
-    def open(self, keys: Iterable[FilterHash]) -> None:
+    def open(self, keys: Iterable[FilterHash], rate: Rate) -> None:
         """Tell a new link these ids, if they are wanted, and ask for the events that it may have missed."""
         told = self._told
         self._opening = True
-        told.backlog.add("open", self._telling(keys), self._upkeep)
+        told.backlog.add("open", self._telling(keys, rate), self._upkeep)
         self.settle(())
         if self._opening or told.excess:
             self._shelter(told.missed_since)
@@ -56,11 +57,16 @@ class Renewals:
             for key in told.filters:
                 told.ask(key, told.missed_since)
 
-    def _telling(self, keys: Iterable[FilterHash]) -> Job:
+    def _telling(self, keys: Iterable[FilterHash], rate: Rate) -> Job:
+        left = MAX_TOLD_BYTES  # no link is told more
         for key in keys:
+            if left > 0 and self._leases.wanted(self._link, key) is not None:
+                yield from rate.waiting()
             wanted = self._leases.wanted(self._link, key)
             if wanted is not None:
                 self._enter(wanted)
+                rate.charge(len(wanted.key) if left > 0 else 0)
+                left -= len(wanted.key)
             yield 1 if wanted is None else 2 * sending(wanted)
         self._opening = False
 

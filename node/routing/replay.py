@@ -3,7 +3,7 @@ has come.
 
 After a long break that is more than a channel should have to carry at once, beside what is published now. What waits is
 in the memory of recent events (recent.py), and no longer than there: what that has forgotten meanwhile is given up, on
-record.
+record. All links share one rate (retelling.py); beyond it they take turns, a portion each.
 
 The search for these events runs in slices (backlog.py). Requests that come meanwhile share the next search.
 """
@@ -22,6 +22,7 @@ from node.routing.backlog import PAUSE as SLICE_PAUSE
 from node.routing.backlog import STEPS, Budget, Job
 from node.routing.effort import Effort
 from node.routing.recent import Passed, Recent
+from node.routing.retelling import Rate
 from node.routing.table import MAX_FILTERS_PER_LINK
 from node.seams import AcknowledgedChannels
 
@@ -49,12 +50,19 @@ class Replay:
     """Of one broker. `forward(link, passed)` sends."""
 
     def __init__(
-        self, env: Runtime, channels: AcknowledgedChannels, recent: Recent, forward: Callable[[LinkId, Passed], object]
+        self,
+        env: Runtime,
+        channels: AcknowledgedChannels,
+        recent: Recent,
+        forward: Callable[[LinkId, Passed], object],
+        rate: Rate,
     ) -> None:
         self._env = env
         self._channels = channels
         self._recent = recent
         self._forward = forward
+        self._rate = rate
+        self._line: dict[LinkId, None] = {}  # the links that wait for the rate, in turn
         self._links: dict[LinkId, _Link] = {}
         self._budget = Budget(env)
         self._effort = Effort(env, "steps of matching an event for replay, which is replayed instead")
@@ -100,6 +108,7 @@ class Replay:
     def forget(self, link: LinkId) -> None:
         """The link is closed: what waited has not gone over it, and whatever takes its place asks for it."""
         self._searches.pop(link, None)
+        self._line.pop(link, None)
         self._recent.forget_link(link)
         state = self._links.pop(link, None)
         if state is not None and state.timer is not None:
@@ -115,10 +124,12 @@ class Replay:
         kept = [one for one in state.waiting if one.kept]
         given_up, state.waiting = len(state.waiting) - len(kept), deque(kept)
         portion = []
-        while state.waiting and self._has_room(state, state.waiting[0]):
+        may = self._has_turn(link, bool(state.waiting) and self._has_room(state, state.waiting[0]))
+        while may and state.waiting and self._has_room(state, state.waiting[0]):
             one = state.waiting.popleft()
             state.events, state.bytes = state.events + 1, state.bytes + one.size
             portion.append(one)
+            self._rate.charge(one.size)
         self._record(link, portion, given_up)
         for one in portion:
             self._forward(link, one)
@@ -126,6 +137,14 @@ class Replay:
             state.position = self._channels.sent_position(link)
         if state.waiting:
             state.timer = self._env.call_later(PAUSE, lambda: self._portion(link, state))
+
+    def _has_turn(self, link: LinkId, ready: bool) -> bool:
+        """Whether the link may send a portion now. If not, it waits in line for as long as it is `ready` to."""
+        if ready and (self._rate.refuses() or next(iter(self._line), link) != link):
+            self._line[link] = None
+            return False
+        self._line.pop(link, None)
+        return ready
 
     @staticmethod
     def _has_room(state: _Link, one: Passed) -> bool:

@@ -10,6 +10,7 @@ from node.ids import LinkId
 from node.memory import Once
 from node.routing.recent import Recent
 from node.routing.replay import Replay
+from node.routing.retelling import Retelling
 from node.routing.room import Room
 from node.routing.strategy import Strategy, Surroundings
 
@@ -27,6 +28,8 @@ class Replaying(Strategy):
         super().__init__(around)
         self._window = window
         self.room = Room(self._env, around.station.config, self.table, around.slices_links)
+        retelling = around.retelling or Retelling(self._env, around.slices_links)
+        self.retold = retelling.filters
         self._begun = -math.inf  # s; nothing was missed before
         self._repairs: Once[LinkId] = Once(MAX_REPAIRS)  # links that take the place of a lost one
         self._replay: Replay | None = None
@@ -37,6 +40,7 @@ class Replaying(Strategy):
                 around.channels,
                 self._recent,
                 lambda link, one: self._forward(one.event, None, [link], one.born),
+                retelling.events,
             )
 
     def start(self) -> None:

@@ -18,6 +18,8 @@ from typing import Protocol
 from node import wire
 from node.filters import Filter, weight
 from node.ids import LinkId, NodeId
+from node.routing.pace import LONG
+from node.routing.retelling import Rate
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, SubscriptionTable, parts
 from node.routing.told import UMBRELLA, Told
 from node.seams import Channels, Digest, Host
@@ -57,9 +59,12 @@ class _Link:
 class Telling(Protocol):
     """The table's owner."""
 
+    retold: Rate
+
     @property
     def links(self) -> Mapping[LinkId, Told]: ...
     def is_fenced(self, link: LinkId) -> bool: ...
+    def begin_anew(self, link: LinkId) -> None: ...
     def admit(self, link: LinkId, filters: Iterable[Filter], spare: int) -> int: ...
     def replace(self, link: LinkId, filters: Sequence[Filter], admitted: Iterable[FilterHash]) -> tuple[int, int]: ...
 
@@ -150,8 +155,11 @@ class Resync:
         self.send(link)
 
     def send(self, link: LinkId) -> None:
-        """Tell a link all that it was told, in parts."""
+        """Tell a link all that it was told, in parts. Beyond the rate, that is only the umbrella."""
         told = self._routing.links[link]
+        if told.bytes > LONG and self._routing.retold.refuses():
+            self._routing.begin_anew(link)
+        self._routing.retold.charge(told.bytes)
         sent = told.as_sent()
         # Only what REC assumes can exceed the limit. Then the oldest stay, whatever their hashes.
         filters = [sent[key] for key in sorted(list(sent)[:MAX_FILTERS_PER_LINK])]

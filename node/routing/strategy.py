@@ -21,6 +21,7 @@ from node.routing.damage import Damage, Entries
 from node.routing.duplicates import SeenEvents
 from node.routing.effort import Effort
 from node.routing.recent import Recent
+from node.routing.retelling import Retelling
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, SubscriptionTable
 from node.routing.told import Told
 from node.seams import AcknowledgedChannels, Delivery, Digest, HopMessages, LinkMessages, Neighborhood, Rooted, Sender
@@ -44,6 +45,7 @@ class Surroundings(NamedTuple):
     # the papers' dispatchers handle a new or lost link in one step, however many filters it has
     slices_links: bool = True
     intake: Intake | None = None  # in a world with devices
+    retelling: Retelling | None = None  # for all tables of a broker; None: each has its own
 
 
 class Strategy:

@@ -29,9 +29,9 @@ UMBRELLA = Filter()
 AT_ONCE = MAX_TOLD_BYTES // 4  # bytes of filters; up to four tables share the queue of one link
 
 
-def are_long(table: SubscriptionTable, keys: Collection[FilterHash] | None = None) -> bool:
-    """Whether the table's filters, or those with these hashes, must keep the pace of a link (pace.py)."""
-    filters = table.distinct() if keys is None else [table.filter(key) for key in keys if table.hops_of(key)]
+def are_long(table: SubscriptionTable, keys: Collection[FilterHash]) -> bool:
+    """Whether the table's filters with these hashes must keep the pace of a link (pace.py)."""
+    filters = [table.filter(key) for key in keys if table.hops_of(key)]
     return sum([len(one.key) for one in filters]) > AT_ONCE
 
 

@@ -66,7 +66,7 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("a refresh brings a withdrawn filter back", "self._refreshing.forget(client, key)", "pass"),
         ("a renewal goes back", "() if link in hops else renewed", "renewed"),
         ("a lost link's entries stay", "self.leases.end(link, self.table.filters_of(link))", "pass"),
-        ("a new link waits for renewals", "renewals.open([key for key, _ in self.table])", "renewals.open([])"),
+        ("a new link waits for renewals", "open([key for key, _ in self.table], ", "open([], "),
         ("a new parent gets no replay", "self.replay(link, [EVERYTHING], told.missed_since)", "pass"),
         ("events do not go up", "elif self._config.hierarchical:", "elif False:"),
         ("a link holds any number of leases", "if not excess:", "if True:"),

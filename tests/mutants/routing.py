@@ -47,11 +47,10 @@ MUTANTS = [
         "what a withdrawn filter stood for is not told",
     ),
     _in(
-        "forwarding",
+        "differences",
         "UNSUB before SUB",
-        "sent, self.unsent = self.unsent, {}\n",
-        "sent, self.unsent = self.unsent, {}\n        for keys, links in unsubs.items():\n"
-        "            self._channels.send(links, wire.Unsub(keys))\n        unsubs = {}\n",
+        "in differences(unsent, since_of, rider):",
+        "in sorted(differences(unsent, since_of, rider), key=lambda one: type(one[1]) is not wire.Unsub):",
         "there is a gap between the withdrawal of a filter and what takes its place",
     ),
     _in(
