@@ -264,6 +264,7 @@ class _Gathered:
         self.jumps: dict[LifeId, list[Jump]] = {}
         self.sleeps = Sleeps({}, {})
         self.heard: dict[LifeId, set[LifeId]] = {}  # life -> those that it was a neighbor of, or had datagrams of
+        self.met: dict[LifeId, set[NodeId]] = {}  # life -> its devices or brokers, in any life of theirs
 
     def take(self, found: Survey) -> None:
         """The lives of one node but for those that are mixed."""
@@ -296,6 +297,12 @@ class _Gathered:
                 self.heard.setdefault(name, set()).add((record["other"], record["epoch"]))
             case "neighbor_up":
                 self.heard.setdefault(name, set()).add((record["neighbor"], record["epoch"]))
+            case "session_opened":
+                self.heard.setdefault(name, set()).add((record["device"], record["epoch"]))
+            case "session_away" | "session_closed" | "buffer_dropped":
+                self.met.setdefault(name, set()).add(record["device"])
+            case "moved_in" | "let_in" | "moved_out":
+                self.met.setdefault(name, set()).add(record["broker"])
             case "published":
                 self.published[record["event"]] = name, t
             case "delivered":
@@ -453,12 +460,15 @@ def _forgotten(gathered: _Gathered, surveys: dict[NodeId, Survey], clocks: dict[
     for name in clocks:
         for other in gathered.heard.get(name, set()) - known:
             by.setdefault(other, set()).add(name[0])
+        for node in gathered.met.get(name, set()) - surveys.keys():
+            by.setdefault((node, 0), set()).add(name[0])  # the life is not named if the node has no file
     for node in sorted({node for node, _ in by}):
         lives = sorted(life for life in by if life[0] == node)
         what = f"node {node}" if node not in surveys else several(lives)
+        cure = "give its file, too" if node <= MOST_ID else f"next time give it an id up to {MOST_ID} and a record file"
         yield (
             f"{what}: heard by {of_nodes(sorted(set().union(*(by[life] for life in lives))))}, but its records were "
-            "not given: its publications and deliveries are missing; give its file, too"
+            f"not given: its publications and deliveries are missing; {cure}"
         )
 
 

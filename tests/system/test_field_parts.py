@@ -179,3 +179,21 @@ MOVED_OUT = record(20, 0, "moved_out", broker=1, turn=1, reason="silent", announ
 )
 def test_a_host_without_beacons_has_nothing_to_report_out_of_range(tmp_path, life, told):
     assert any("stalled" in note for note in notes(tmp_path, n0=life)) == told
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "cure"),
+    [
+        ("session_opened", {"device": 7, "epoch": 100, "turn": 1, "resumed": False, "holders": []}, "give its file"),
+        ("session_away", {"device": 7, "reason": "channel", "events": 3}, "give its file"),
+        ("moved_in", {"broker": 7, "turn": 1, "holders": [], "away": None}, "give its file"),
+        ("session_away", {"device": 70_000, "reason": "channel", "events": 3}, "give it an id up to 9999"),
+    ],
+)
+def test_a_roaming_device_or_its_broker_without_a_file_is_named(tmp_path, kind, fields, cure):
+    life = sorted([*reports(a_life(0, 1)), record(1.5, 0, kind, **fields)], key=lambda r: r["t"])
+    both = {"n0": life, "n1": reports(a_life(1, 0))}
+    [note] = notes(tmp_path / "a", **both)
+    assert "heard by node 0, but its records were not given" in note and cure in note
+    if 7 in fields.values():
+        assert not notes(tmp_path / "b", **both, n7=reports(a_life(7, None)))
