@@ -150,3 +150,19 @@ def test_a_stray_quote_passes_only_after_a_closing_one(tmp_path):
 def test_a_comment_that_is_glued_to_a_command_gets_the_note(tmp_path, line):
     (tmp_path / "x.tcl").write_text(f"$node_(0) set X_ 1\n$node_(0) set Y_ 1\n{line}\n")
     assert any('line 3): comment "in ' in note for note in mobility.read(tmp_path / "x.tcl").notes)
+
+
+@pytest.mark.parametrize("step", [0.1, 1, 5])
+@pytest.mark.parametrize("lost", [range(0), range(10), range(20, 30)])
+def test_steps_that_all_cars_of_sumo_lack_are_told(tmp_path, step, lost):
+    lives = {0: (0, 40), 1: (15, 35), 2: (60, 80)}  # in steps; the road is empty for a while
+    script, activity = "", ""
+    for car, (first, last) in lives.items():
+        script += f"$node_({car}) set X_ {first}\n$node_({car}) set Y_ 5\n"
+        for k in sorted(set(range(first, last)) - set(lost)):
+            script += f'$ns_ at {k * step:g} "$node_({car}) setdest {k} 5 200"\n'
+        for k, verb in ((first, "start"), (last, "stop")):
+            activity += f'$ns_ at {k * step:g} "$g({car}) {verb}"; # SUMO-ID: v{car}\n'
+    (tmp_path / "x.ns2mobility.tcl").write_text(script)
+    (tmp_path / "x.ns2activity.tcl").write_text(activity)
+    assert ("without a setdest" in str(mobility.read(tmp_path / "x.ns2mobility.tcl").notes)) == bool(lost)

@@ -303,7 +303,7 @@ def _spikes(whole: Movement, start: float, end: float) -> Iterator[str]:
 
     def seldom(among: np.ndarray) -> np.ndarray:
         own, quick = (np.bincount(legs.host[some], minlength=len(whole)) for some in (among, among & fast))
-        return np.asarray(quick <= SPIKE_SHARE * own)[legs.host]
+        return np.asarray((quick <= SPIKE_SHARE * own)[legs.host])
 
     spikes = _misfits(legs, speeds, stretch, np.flatnonzero(fast & (seldom(in_run) | seldom(np.ones_like(fast)))))
     if len(spikes := spikes[in_run[spikes]]):
@@ -341,7 +341,7 @@ def _misfits(legs: _Legs, speeds: np.ndarray, stretch: np.ndarray, fast: np.ndar
     undone = np.linalg.norm(legs.step[there] + legs.step[back], axis=1) < legs.way[there] / 2
     returns = sudden(there, back) & undone & (back - there <= SPIKE_FIXES)
     leaps = fast[sudden(fast, fast) & (legs.took[fast] <= SPIKE_LEAP)]
-    return np.asarray(np.union1d(leaps, (there[returns], back[returns])))
+    return np.unique(np.concatenate((there[returns], back[returns], leaps)))
 
 
 def _own_origins(whole: Movement) -> Iterator[str]:

@@ -10,6 +10,7 @@ import numpy as np
 
 from mobility.formats import marks
 from mobility.formats.ns2.legs import LINE, TIME, X, Y
+from mobility.formats.simulators.common import fixed_step
 from mobility.trajectory import Trajectory
 
 _FEW = 3  # legs, from which on something is said of all of them
@@ -70,11 +71,19 @@ def leaving(legs: Sequence[np.ndarray]) -> bool:
 def idle(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple[float, float]]]) -> Iterator[str]:
     """Cars that SUMO's activity file has present without legs, although SUMO writes one at each of their steps."""
     times = np.unique(np.concatenate([of[:, TIME] for of in legs.values()]))
-    found = [
-        name
-        for name, of in legs.items()
-        if np.diff(np.searchsorted(times, lives[name])).sum() - len(np.unique(of[:, TIME])) >= _FEW
-    ]
+    own = {name: np.unique(of[:, TIME]) for name, of in legs.items()}
+    steps = np.concatenate([np.diff(of) for of in own.values()])
+    step = fixed_step(steps) if len(steps) and len(times) >= _STEPS else None
+
+    def due(name: str) -> int:
+        """The steps of a car's life: those at which any car has a leg, or more if the file lacks whole steps."""
+        seen = int(np.diff(np.searchsorted(times, lives[name])).sum())
+        if step is None:
+            return seen
+        lasts = float(np.diff(np.clip(lives[name], min(0.0, times[0]), times[-1] + step)).sum())
+        return max(seen, round(lasts / step))
+
+    found = [name for name in legs if due(name) - len(own[name]) >= _FEW]
     if found:
         yield (
             f"hosts are present for steps without a setdest ({len(found)}, the first: host {found[0]}), and stand "
