@@ -208,7 +208,7 @@ class Sightings:
         if len(up) >= _MANY and len(others) > 2 * (starts := len(np.unique(up))):
             found_here = f"{len(up)} contacts of {len(names)} hosts begin at only {starts} different times"
             notes.append(f"{found_here}; check that the columns are `{self._layout}`")
-        notes += [*_joined(table)] or _joined_by_host(table)
+        notes += [*_joined(table)] or [*_joined_by_host(table)] or _hosts_start_over(table, list(self._ids))
         if others:
             notes.append(f"hosts known only from their contacts ({len(others)}) are up throughout")
         ways = [self._declared.get(name, way) for name, way in zip(names, found.trajectories)]
@@ -277,21 +277,29 @@ def _overlapping(links: np.recarray) -> int:
 def _joined(table: np.ndarray) -> Iterator[str]:
     """Lines in order of time that start over and cover a time again. table: (k, 5), as `Sightings.add` fills it.
 
-    A file in order of hosts or pairs starts over too, but has each pair in only one of its parts.
+    A file in order of hosts or pairs starts over too, but has each pair in only one of its parts, and most of its
+    lines share a host with the next.
     """
     times = min(table.T[2:4], key=lambda column: np.count_nonzero(np.diff(column) < 0))
     starts = np.flatnonzero(np.diff(times) < 0) + 1
     if not 0 < len(starts) < len(times) / _MANY:
         return
-    parts = np.split(np.column_stack((table[:, 0] * MOST_NODES + table[:, 1], times, table[:, 4])), starts)
+    parts = np.split(np.column_stack((table[:, 0] * MOST_NODES + table[:, 1], times, table[:, [4, 0, 1]])), starts)
     for before, part in pairwise(parts):
         amid = (((a[0, 1] < b[:, 1]) & (b[:, 1] < a[-1, 1])).sum() for a, b in ((before, part), (part, before)))
-        if min(amid) >= _AGAIN and np.isin(part[:, 0], before[:, 0]).any():
+        if min(amid) >= _AGAIN and (
+            np.isin(part[:, 0], before[:, 0]).any() or _mingled(before[:, 3:]) and _mingled(part[:, 3:])
+        ):
             yield (
                 f"the times start over in line {part[0, 2]:.0f}, from {before[-1, 1]:.15g} to {part[0, 1]:.15g} s: "
                 "if several recordings were joined, they are played at once"
             )
             return
+
+
+def _mingled(pairs: np.ndarray) -> bool:
+    """Whether most of these pairs (k, 2) share no host with the next."""
+    return bool((pairs[1:, :, None] == pairs[:-1, None, :]).any(axis=(1, 2)).mean() < 0.5)
 
 
 def _joined_by_host(table: np.ndarray) -> Iterator[str]:
@@ -309,6 +317,29 @@ def _joined_by_host(table: np.ndarray) -> Iterator[str]:
             f"pairs are listed again for the same time ({len(again)}, the first: line {again.min():.0f}): if several "
             "recordings were joined, they are played at once"
         )
+
+
+def _hosts_start_over(table: np.ndarray, names: list[str]) -> Iterator[str]:
+    """Likewise where pairs seldom meet twice: a sorted column of hosts starts over, with the same hosts and times."""
+    if len(table) <= _MANY:
+        return
+    ranks = [np.argsort(sorted(range(len(names)), key=keys.__getitem__)) for keys in (names, [*map(natural, names)])]
+    columns = table[:, :2].T.astype(int)
+    if any(np.count_nonzero(np.diff(hosts)) < len(np.unique(hosts)) for hosts in columns):  # one block for each host
+        return
+    starts = min((np.flatnonzero(np.diff(rank[hosts]) < 0) + 1 for rank in ranks for hosts in columns), key=len)
+    if len(starts) >= len(table) / _MANY:
+        return
+    for before, part in pairwise(np.split(table, starts)):
+        shared = [len(np.intersect1d(before[:, k], part[:, k])) for k in (0, 1)]
+        both = ((before, part), (part, before))
+        amid = [((a[:, k].min() < b[:, k]) & (b[:, k] < a[:, k].max())).sum() for a, b in both for k in (2, 3)]
+        if min(shared + amid) >= _AGAIN:
+            yield (
+                f"the hosts start over in line {part[0, 4]:.0f}, and cover the same time again: if several recordings "
+                "were joined, they are played at once"
+            )
+            return
 
 
 def _divided(text: str, words: list[str]) -> bool:
