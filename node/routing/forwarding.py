@@ -506,7 +506,7 @@ class SubscriptionForwarding(Replaying):
         """The filter became wanted on the link."""
         if self.holding.back and self.is_held(link, key):
             return
-        if not self._needs_job(state, key):
+        if not self._needs_job(link, state, key):
             if key not in state.filters:
                 self.tell(link, state, wanted, since)
         elif key not in state.filters or state.backlog:  # a job may be about to withdraw it
@@ -535,7 +535,7 @@ class SubscriptionForwarding(Replaying):
     def less_wanted(self, link: LinkId, state: Told, key: FilterHash) -> None:
         """The filter is no longer wanted on the link."""
         self.holding.no_more_wanted(link, key)
-        if self._needs_job(state, key):
+        if self._needs_job(link, state, key):
             if key in state.filters or key in state.excess:
                 self._begin(link, state, key, Comparing(self, link, state).review(key))
             else:
@@ -545,8 +545,8 @@ class SubscriptionForwarding(Replaying):
             self.unsent[link] = state
 
     # ---- work in slices -------------------------------------------------------------------------------
-    def _needs_job(self, state: Told, key: FilterHash) -> bool:
-        return self._compares or key in state.backlog or self._slices_links and state.pace.is_used_up(self._env.now())
+    def _needs_job(self, link: LinkId, state: Told, key: FilterHash) -> bool:
+        return self._compares or key in state.backlog or self._slices_links and self._must_wait(link, state)
 
     def _begin(
         self, link: LinkId, state: Told, subject: Hashable, job: Job, urgent: bool = False, since: float | None = None
@@ -570,8 +570,10 @@ class SubscriptionForwarding(Replaying):
         Comparing(self, link, state).catch_up(self._budget_of(link, state))
 
     def _budget_of(self, link: LinkId, state: Told) -> Budget:
-        waits = state.pace.must_wait(self._channels.acknowledged_position(link), self._env.now())
-        return Spent(self._env) if waits else self.budget
+        return Spent(self._env) if self._must_wait(link, state) else self.budget
+
+    def _must_wait(self, link: LinkId, state: Told) -> bool:
+        return state.pace.must_wait(self._channels.acknowledged_position(link), self._env.now())
 
     def discard(self) -> None:
         """The table is no longer in use: drop its unfinished work, and free it."""

@@ -5,8 +5,8 @@ tell all of it again. The sender's allowance counts only the two. So jobs wait w
 sent, or while they would use up the broker's own allowance at the far end. The umbrella stands in meanwhile.
 
 Changes without comparisons can use up that allowance, too: a SNAPSHOT causes a SUB and an UNSUB, and the changes of
-several neighbors add up. From then on they also become jobs, and leave in batches. The tables of the wrapper, and
-those of the colors, share the pace of a link.
+several neighbors add up. Long filters can fill the channel even sooner. From then on changes also become jobs, and
+leave in batches. The tables of the wrapper, and those of the colors, share the pace of a link.
 """
 
 from __future__ import annotations

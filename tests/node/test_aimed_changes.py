@@ -7,6 +7,7 @@ from functools import partial
 import pytest
 
 from node import allowance, wire
+from node.allowance import FILTERS
 from node.filters import parse
 from node.routing import pace
 from tests.node.test_aimed import grown, say
@@ -124,3 +125,24 @@ def test_leases_and_several_tables_keep_one_pace(config):
     assert not world.of_kind("link_lost") and not world.of_kind("refused", 0)
     told = world.brokers[0].routing.snapshot()[next(iter(world.brokers[0].routing.links))]
     assert len(told) == 16 and parse("*").hash not in told
+
+
+@pytest.mark.parametrize("config", [{}, {"forwarding": "simple"}, {"forwarding": "covering"}], ids=str)
+def test_long_filters_that_come_and_go_do_not_overflow_a_link(monkeypatch, config):
+    """The allowance counts messages, and lets far more bytes through at once than a channel holds."""
+    for module in (allowance, pace):
+        monkeypatch.setattr(module, "FILTERS", FILTERS)
+    world, got = grown((0, 1), **config), []
+    long = parse(" and ".join(f'a{number} = "{"z" * 1000}"' for number in range(4)))
+    for node in (0, 1):
+        world.brokers[node].attach("c", got.append)
+    for _ in range(150):
+        for change in (world.brokers[0].subscribe, world.brokers[0].unsubscribe):
+            change("c", long)
+            world.run(1e-5)  # a program's requests are separate inputs
+    world.brokers[0].subscribe("c", "x exists")
+    world.run(1)
+    world.brokers[1].publish("c", {"x": 1})
+    world.run(1)
+    assert not world.of_kind("link_lost") and len(got) == 1
+    assert [str(one) for _, one in world.brokers[1].routing.table] == ["x exists"]
