@@ -205,3 +205,10 @@ def test_missing_rows_of_gpsdat_get_a_note(tmp_path, lacks, told):
     (tmp_path / "x").write_text("".join(f"v{c}\t1970-01-01 00:00:{t:02}\t{500 + t}\t{c}\t70\t9\n" for t, c in kept))
     notes = mobility.read(tmp_path / "x").notes
     assert [str(told) in note for note in notes if "leave out" in note] == [True] * bool(told)
+
+
+@pytest.mark.parametrize(("last", "told"), [(160, True), (180, True), (299, False), (300, False)])
+def test_a_long_pause_does_not_hide_that_a_file_ends_early(tmp_path, last, told):
+    rows = (f"{t} {h} {t * h} 5\n" for t in range(last + 1) for h in (0, 1) if h or not 10 < t < 160)
+    (tmp_path / "x.one").write_text("0 300 0 300 0 300\n" + "".join(rows))
+    assert ("may be truncated" in str(mobility.read(tmp_path / "x.one").notes)) == told

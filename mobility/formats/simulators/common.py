@@ -73,7 +73,8 @@ def ignored(what: str, names: Collection[str]) -> list[str]:
 def until(movement: Movement, end: float) -> Movement:
     """Apply the end (s) that a header declares. Samples may stop a step short of it; other differences get a note."""
     last, notes = movement.duration, list(movement.notes)
-    step = max(float(np.diff(way.times).max(initial=0)) for way in movement.trajectories)
+    steps = np.concatenate([np.diff(way.times) for way in movement.trajectories])
+    step = float(steps[steps < SKIPPED * usual_step(movement)].max(initial=0))  # a pause or a gap is no step
     if last > end + 1e-6:
         notes.append(f"the header ends at {end:.15g} s, but the trace lasts until its last sample at {last:.15g} s")
     elif last + step < end - 1e-6:
