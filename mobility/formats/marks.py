@@ -210,9 +210,10 @@ def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     dated = times[0] >= _DATED
     short = 100 <= times[0] and times[-1] < 2400 and not (times % 1).any()  # 0905, which takes more evidence
     short = short and len(times) >= 2 * _READINGS and len(np.unique(minutes)) >= _SEVERAL
+    early = times[-1] < 10_000 and len(np.unique(minutes)) >= _SEVERAL and _ticks(times)  # so does the first hour
     if (
         len(times) < _READINGS
-        or not (dated or short or times[0] >= 0 and 10_000 <= times[-1] < 240_000)
+        or not (dated or short or times[0] >= 0 and (early or 10_000 <= times[-1] < 240_000))
         or minutes[0] == minutes[-1]
         or not ((seconds < 60) & (minutes % 100 < 60)).all()
         or (len(np.unique(np.floor(seconds))) < _SECONDS and not _ticks(times))

@@ -311,3 +311,12 @@ def test_a_path_along_the_axes_is_not_taken_for_a_rounded_one(tmp_path, places):
 def test_radians_are_told(tmp_path, lat, lon, told):
     (tmp_path / "x.csv").write_text(f"time_s,lat,lon\n0,{lat},{lon}\n10,{lat + 1e-5},{lon}\n")
     assert any("if they are radians" in note for note in mobility.read(tmp_path / "x.csv").notes) == told
+
+
+@pytest.mark.parametrize("begin", [0, 1800])
+@pytest.mark.parametrize("step", [1, 7, 30])
+@pytest.mark.parametrize("minute", [60, 100])
+def test_times_of_a_clock_are_told_in_its_first_hour(tmp_path, begin, step, minute):
+    rows = (f"{t // 60 * minute + t % 60:06},a,{t},5\n" for t in range(begin, begin + 601, step))
+    (tmp_path / "x.csv").write_text("time,node,x,y\n" + "".join(rows))
+    assert ("clock times" in str(mobility.read(tmp_path / "x.csv").notes)) == (minute == 100)
