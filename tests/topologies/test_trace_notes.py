@@ -328,3 +328,17 @@ def test_groups_with_different_origins_are_told(tmp_path, x, y, told):
     starts = [(0, 0), (x, y), (0, 20), (x, y + 20), (0, 40)]
     text = "#2D\n" + "".join(f"0 {a} {b} 60 {a + 60} {b}\n" for a, b in starts)
     assert any("3 hosts and 2 others stay at least" in note for note in _told(tmp_path, "x.movements", text)) == told
+
+
+@pytest.mark.parametrize(
+    ("km", "told"),
+    [
+        ([0, 0, 0, 30, 30, 30, 60, 60], True),
+        ([0, 0, 30, 30, 60], True),
+        ([0, 0, 0, 0, 30], False),
+        ([0, 0, 5, 5, 9, 9], False),
+    ],
+)
+def test_several_far_groups_are_told(tmp_path, km, told):
+    text = "".join(f"0 {1000 * x + 5} {9 * k} 120 {1000 * x + 100} {9 * k}\n" for k, x in enumerate(km))
+    assert ("stay at least 30 km apart" in str(_told(tmp_path, "x.movements", text))) == told

@@ -32,6 +32,7 @@ SPIKE_EVEN = 4  # of so many legs on either side, so many in all last as long as
 AT_ORIGIN = 0.1  # m along x and y that a device may have drifted before its first record
 BRIEF, CONTACTS_ENOUGH = 1.0, 20  # s that the median of at least so many contacts should last
 FAR_APART, FAR_TIMES = 10_000.0, 10.0  # m between two groups of hosts, and times as far as either reaches
+FAR_GAPS = 100  # between such groups that are looked at
 COUNTRY = 12.0  # degrees from end to end
 SMALLEST = 1.0  # m; all the way of all hosts within less is more likely degrees
 SMALL = 10.0  # m; within less it is a room, or more likely kilometers
@@ -359,14 +360,30 @@ def _two_sites(whole: Movement) -> Iterator[str]:
     for axis in (0, 1):
         order = np.argsort(lows[:, axis])
         low, high = lows[order, axis], np.maximum.accumulate(highs[order, axis])
-        k = 2 + int(np.argmax(low[2:-1] - high[1:-2]))  # the first host beyond the widest gap
-        if (gap := low[k] - high[k - 1]) > max(FAR_APART, FAR_TIMES * max(high[k - 1] - low[0], high[-1] - low[k])):
+        if k := _far_group(low, high):
+            gap = low[k] - high[k - 1]
             yield (
                 f"{k} hosts and {len(whole) - k} others stay at least {gap / 1000:,.0f} km apart (such as "
                 f"{whole.names[order[0]]} and {whole.names[order[k]]}); check that all have the same origin, UTM zone "
                 "and order of x and y"
             )
             return
+
+
+def _far_group(low: np.ndarray, high: np.ndarray) -> int | None:
+    """The first host of the second group, if the widest gaps part hosts into groups that are small beside them.
+
+    low: m along one axis, where each host's way begins, in order. high: how far it and all before it reach.
+    """
+    gaps = low[1:] - high[:-1]
+    widest = np.argsort(-gaps)[:FAR_GAPS]
+    for count, gap in enumerate(gaps[widest], 1):
+        firsts = np.append(0, np.sort(widest[:count]) + 1)
+        ends = np.append(firsts[1:], len(low))
+        groups = firsts[ends - firsts > 1]
+        if len(groups) > 1 and gap > max(FAR_APART, FAR_TIMES * (high[ends - 1] - low[firsts]).max()):
+            return int(groups[1])
+    return None
 
 
 def _typical(speeds: np.ndarray, way: np.ndarray) -> float:
