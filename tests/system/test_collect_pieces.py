@@ -143,7 +143,13 @@ NO_HOP = record(3.5, 0, "delivered", client="a", event="7.1.1", hops=0, publishe
 )
 def test_records_that_no_node_writes_are_named(tmp_path, more, told):
     said, _ = collected(tmp_path, {"": with_records(LIFE, *more)})
-    assert told in said and bool(said) == bool(told)
+    if told:
+        assert told in said
+    else:  # sound records; only their brokers and devices are named, because these have no file here
+        absent = sorted({one[key] for one in more for key in ("broker", "device") if key in one})
+        assert [note.partition(", but its records were not given")[0] for note in said.splitlines()] == [
+            f"node {node}: heard by node 0" for node in absent
+        ]
 
 
 def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
