@@ -2,8 +2,8 @@
 
 IEEE 802.11 in ad hoc mode, as far as a broker can tell the difference: a frame occupies the air
 around its sender for its airtime, a sender waits until the channel around it is idle and then
-backs off (distributed coordination function), broadcasts go out once at the base rate, unicasts
-at the data rate with acknowledgement and retries. Two frames
+backs off, counting idle slots only (distributed coordination function, clause 10.3.4.3). Broadcasts go
+out once at the base rate, unicasts at the data rate with acknowledgement and retries. Two frames
 that overlap at a receiver are both lost there: hidden terminals, and senders that begin within
 the slot in which they cannot sense each other yet. There is no capture effect.
 
@@ -14,6 +14,7 @@ reception, a capture of what radios sent and received, `tried` of each try, `don
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -27,6 +28,8 @@ from emulation.scheduler import Scheduler
 from mobility import Movement
 from node.schema.air import DIFS, OVERHEAD_BYTES, SLOT
 from topologies.radio import LogDistanceRadio, UnitDiskRadio
+
+ROUNDING = 1e-8  # s: sums of slots that differ by less are the same instant, in runs of up to 100 days
 
 
 class Capture(Protocol):
@@ -79,17 +82,29 @@ Done = Callable[[Frame], None]  # the sender's radio has no more to do with the 
 class _Radio:
     """The transmitter of one host: the frame in hand, those waiting, and the back-off's state."""
 
-    __slots__ = ("count_from", "fires", "frame", "host", "leaving", "life", "on", "waiting")
+    __slots__ = ("count_from", "frame", "host", "leaving", "life", "on", "slots", "waiting")
 
     def __init__(self, host: int) -> None:
         self.host = host
         self.frame: Frame | None = None
         self.waiting: deque[Frame] = deque()
-        self.count_from = 0.0  # s, when the back-off began to count
-        self.fires = 0.0  # s, when it ends
+        self.slots = 0  # of the back-off that are left
+        self.count_from = 0.0  # s, when they begin to count
         self.on = True
         self.leaving = False  # goes off when what is queued has been sent
         self.life = 0  # grows when the radio goes off: actions of a former life do nothing
+
+    @property
+    def fires(self) -> float:
+        """When the back-off runs out, in s, if the channel stays idle."""
+        return self.count_from + self.slots * SLOT
+
+    def freeze(self, transmission: Transmission) -> None:
+        """Stop the back-off while a frame that begins now is on the air, unless it runs out before that is sensed."""
+        if self.fires < transmission.start + SLOT - ROUNDING:
+            return
+        self.slots -= max(0, math.ceil((transmission.start - self.count_from - ROUNDING) / SLOT))
+        self.count_from = max(self.count_from, transmission.end + DIFS)
 
 
 class Medium:
@@ -140,6 +155,8 @@ class Medium:
         self._keys = [chance.key(seed, "radio", host) for host in range(count)]
         silence = Transmission(Frame(-1, None, b""), -1.0, -1.0, ())
         self._on_air = [silence] * count  # what ends last of all that each host hears or sends
+        self._busy_since = [-1.0] * count  # s, when each host's channel last ceased to be idle for DIFS
+        self._backing_off: set[int] = set()
         self._radios = [_Radio(host) for host in range(count)]
         self.counts = dict.fromkeys(COUNTS, 0)
         self.receptions = 0  # in the whole run
@@ -194,6 +211,7 @@ class Medium:
         radio.life += 1
         radio.frame = None
         radio.waiting.clear()
+        self._backing_off.discard(host)
         self.neighborhood.down(host)
         if self._done is not None:
             for frame in lost:
@@ -235,44 +253,33 @@ class Medium:
         """Send at once when the channel has been idle for DIFS and the frame does not defer, else back off."""
         radio.frame = frame
         now = self._now()
-        idle_from = self._busy_until(radio.host, now) + DIFS
-        if frame.defers:
-            self._back_off(radio, frame, max(now, idle_from))
-        elif now >= idle_from:
-            self._send(radio, frame, now)
+        if frame.defers or self._senses(radio.host, now):
+            self._back_off(radio, frame)
         else:
-            self._back_off(radio, frame, idle_from)
+            self._send(radio, frame, now)
 
-    def _back_off(self, radio: _Radio, frame: Frame, count_from: float) -> None:
-        draw = chance.uniform(self._keys[radio.host], int(count_from * 1e9))
-        slots = int(draw * (backoff_window(frame.tries) + 1))
-        radio.count_from = count_from
-        self._wake(radio, frame, count_from + slots * SLOT)
+    def _senses(self, host: int, now: float) -> bool:
+        """Whether `host` has sensed a frame within the last DIFS; it takes a slot to sense that one has begun."""
+        return self._busy_since[host] + SLOT - ROUNDING <= now < self._on_air[host].end + DIFS - ROUNDING
 
-    def _wake(self, radio: _Radio, frame: Frame, time: float) -> None:
-        radio.fires = time
-        self._call_at(time, partial(self._attempt, radio, frame, radio.life))
+    def _back_off(self, radio: _Radio, frame: Frame) -> None:
+        """Draw a number of slots, which count once the channel has been idle for DIFS."""
+        radio.count_from = max(self._now(), self._on_air[radio.host].end + DIFS)
+        draw = chance.uniform(self._keys[radio.host], int(radio.count_from * 1e9))
+        radio.slots = int(draw * (backoff_window(frame.tries) + 1))
+        self._backing_off.add(radio.host)
+        self._call_at(radio.fires, partial(self._attempt, radio, frame, radio.life))
 
     def _attempt(self, radio: _Radio, frame: Frame, life: int) -> None:
-        """The back-off has run out: send, or count on when the channel is idle again."""
+        """Send if the back-off has run out; wait on if frames have stopped it since."""
         if radio.life != life:
             return  # it was switched off in between, and its frame is gone
         now = self._now()
-        idle_from = self._busy_until(radio.host, now) + DIFS
-        if now >= idle_from - 1e-12:
-            self._send(radio, frame, now)
+        if radio.fires > now + ROUNDING:
+            self._call_at(radio.fires, partial(self._attempt, radio, frame, life))
             return
-        began = max(self._on_air[radio.host].start, radio.count_from)
-        left = max(radio.fires - began, 0.0)
-        radio.count_from = idle_from
-        self._wake(radio, frame, idle_from + left)
-
-    def _busy_until(self, host: int, now: float) -> float:
-        """Until when `host` senses the channel busy; what began within the last slot is not sensed."""
-        heard = self._on_air[host]
-        if heard.start > now - SLOT and heard.frame.sender != host:
-            return now - DIFS
-        return heard.end
+        self._backing_off.remove(radio.host)
+        self._send(radio, frame, now)
 
     # ---- on the air ----------------------------------------------------------------------------
     def _send(self, radio: _Radio, frame: Frame, now: float) -> None:
@@ -299,12 +306,7 @@ class Medium:
         transmission = Transmission(frame, now, end, receivers)
         self._occupy(host, transmission, now)
         if self._shared:
-            on_air = self._on_air
-            for receiver in receivers:  # the most frequent lines of a run
-                if on_air[receiver].end > now:
-                    self._occupy(receiver, transmission, now)
-                else:
-                    on_air[receiver] = transmission
+            self._spread(transmission, now)
         self._call_at(
             now + airtime,
             partial(self._broadcast_ends, radio, radio.life, transmission)
@@ -312,9 +314,24 @@ class Medium:
             else partial(self._unicast_ends, radio, radio.life, transmission, to),
         )
 
+    def _spread(self, transmission: Transmission, now: float) -> None:
+        """Occupy the channel of all hosts in range, and stop their back-offs."""
+        on_air, busy_since, lately = self._on_air, self._busy_since, now - DIFS + ROUNDING
+        for receiver in transmission.receivers:  # the most frequent lines of a run: _occupy for an idle channel
+            if on_air[receiver].end > lately:
+                self._occupy(receiver, transmission, now)
+            else:
+                on_air[receiver] = transmission
+                busy_since[receiver] = now
+        if self._backing_off:
+            for host in self._backing_off.intersection(transmission.receivers):
+                self._radios[host].freeze(transmission)
+
     def _occupy(self, host: int, transmission: Transmission, now: float) -> None:
         heard = self._on_air[host]
-        if heard.end > now:
+        if heard.end <= now - DIFS + ROUNDING:
+            self._busy_since[host] = now
+        elif heard.end > now:
             heard.spoil(host)
             transmission.spoil(host)
             if heard.end > transmission.end:
@@ -348,7 +365,7 @@ class Medium:
             self.counts["gave_up"] += not frame.acknowledged
             self._next(radio)
         else:
-            self._back_off(radio, frame, self._on_air[frame.sender].end + DIFS)
+            self._back_off(radio, frame)
         if self._tried is not None:
             self._tried(transmission, (to,) if arrived else ())
         if done and self._done is not None:
@@ -362,7 +379,7 @@ class Medium:
         radio.frame = None
         if radio.waiting:
             radio.frame = radio.waiting.popleft()
-            self._back_off(radio, radio.frame, self._on_air[radio.host].end + DIFS)
+            self._back_off(radio, radio.frame)
         elif radio.leaving:
             self.host_down(radio.host)
 
