@@ -301,16 +301,30 @@ class Port:
         return timer
 
     async def hear(self, broker: Broker | Device) -> None:
-        """Hand the broker, or the device, what the radio hears."""
+        """Hand the broker, or the device, what the radio hears. If an input makes a turn long, the timers get as
+        long: they send all ACKs and beacons."""
         while True:
             await self.radio.wait()
-            if not await self._in_turn(lambda: self.radio.read(self, broker)):
+            read, took = await self._in_turn(lambda: self._read(broker))
+            until = trio.current_time() + took - TURN
+            while self._due() <= trio.current_time() < until:
+                await trio.lowlevel.checkpoint()
+            if not read:
                 await trio.sleep(0.01)
+
+    def _read(self, broker: Broker | Device) -> tuple[bool, float]:
+        """One turn of the radio: whether it could read, and the seconds that it took."""
+        began = trio.current_time()
+        return self.radio.read(self, broker), trio.current_time() - began
+
+    def _due(self) -> float:
+        """When the next timer is due, by trio's clock."""
+        return self._heap[0][0] - self._offset if self._heap else float("inf")
 
     async def run_timers(self) -> None:
         """Run timers when they are due. One that is set earlier only moves the deadline and wakes up nobody."""
         while True:
-            due = self._heap[0][0] - self._offset if self._heap else float("inf")
+            due = self._due()
             if due > trio.current_time():
                 with trio.CancelScope(deadline=due) as self._waiting:
                     await trio.sleep_forever()

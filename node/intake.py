@@ -29,7 +29,7 @@ class Intake:
         self.spend(DELIVERY)
 
     def queued(self, links: int) -> None:
-        """An event went into the queues of so many links."""
+        """An event went into the queues of so many links, or was dropped for them."""
         if links > FEW_LINKS:
             self.spend(LINK * links)
 

@@ -45,6 +45,8 @@ ACK = 27  # bytes at most of an ACK
 ADDRESSEES = 16  # of one DATA
 # What nobody may count on: it is dropped where the queue is full, and without retransmission sent once only.
 LOOSE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
+# These cost the intake what they cause. Any other message may visit all links, so it costs as if it did.
+PACED_BY_EFFECT = LOOSE | {wire.Publish}
 CONTROL_RESERVE = 98304  # bytes of queue beyond `channel_queue` that events may not use; a full link's hashes fit
 ALL_QUEUED = 48 << 20  # bytes of memory for the queues of all channels, or 192 times a larger `channel_queue`
 STUCK = 16  # links on which one message may be dropped; further ones end, because each drop costs records
@@ -457,6 +459,8 @@ class Links:
                     continue
             if type(inner) in CHARGED:
                 self._charge(channel, inner)
+            if type(inner) not in PACED_BY_EFFECT:
+                self.intake.changed(len(self._links))
             self._notices.link_message(channel.link, inner)
             if channel.closed:
                 return
@@ -505,7 +509,6 @@ class Links:
         """Others are told because of this message; what follows it may have to wait."""
         allowance = self._allowance(channel)
         allowance.charge(message, self._env.now())
-        self.intake.changed(len(self._links))
         self._pause(channel, allowance)
 
     def _allowance(self, channel: Channel) -> Allowance:

@@ -83,7 +83,7 @@ class ColoredRouting(Strategy):
         self._tree = cast(Colored, around.tree)  # config.toml refuses any other tree
         self._empty = partial(Table, around, replace(config, replay_window=0.0), Budget(self._env))
         self.old, self.current, self.new = self._empty(), self._empty(), self._empty()
-        self._turn, self._intake = 0, around.intake
+        self._turn = 0
         self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
         self._early: list[tuple[LinkId, wire.ForTable]] = []
         self._due: deque[tuple[LinkId, wire.ForTable]] = deque()  # those whose RECOLOR has come, and what follows them

@@ -60,6 +60,7 @@ class Strategy:
         self._recovery = around.recovery
         self._seen = around.seen
         self._quiet = around.quiet
+        self._intake = around.intake
         # No signature covers the count, so a member could end a true event's way with a copy that arrives first.
         self._hop_limit = MAX_HOPS + 1 if around.station.config.signatures else MAX_HOPS
         self._recent: Recent | None = None  # where links may ask for what they missed
@@ -234,6 +235,8 @@ class Strategy:
         if event.hops >= self._hop_limit:
             for link in links:
                 record("event_dropped", **named(event), link=str(link), reason="hops")
+            if self._intake is not None:
+                self._intake.queued(len(links))
             return
         if not self._quiet:
             record(

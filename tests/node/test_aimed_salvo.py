@@ -8,6 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from node import allowance, wire
+from node.filters import parse
 from node.ids import LinkId, Peer
 from node.roaming import handoff, identity
 from node.roaming.sealing import Sealer, Secrets
@@ -83,6 +84,37 @@ def test_timers_wait_for_one_id_of_a_crowd_and_not_for_all(salvo: Callable[[Intr
     world.run(2.0 + len(CROWD) * WORK)
     assert len(world.of_kind(kind)) >= len(CROWD) // 2  # the others have fallen silent meanwhile
     assert WORK / 2 < world.latest <= 2 * WORK + 1e-6
+
+
+SALVOS: dict[str, tuple[dict, Callable[[int, int], wire.Message]]] = {  # settings; a message by its number and sender
+    "events at the hop limit": ({}, lambda n, me: wire.Event(7, 1, n, 0.0, 255, {"z": 0}, b"")),
+    "late ones": ({}, lambda n, me: wire.Late(0, wire.Event(7, 1, n, 0.0, 255, {"z": 0}, b""))),
+    "STOP": ({}, lambda n, me: wire.Stop(9, 1, 1, n, (), b"", (), (me,), ())),
+    "HANDED": ({}, lambda n, me: wire.Handed(9, n, "", 0, True, (), b"", (me, 0, 199))),
+    "COST_BROADCAST": ({"optimize": "mst"}, lambda n, me: wire.CostBroadcast((me,), (1.0,), (), b"")),
+    "ZONE": ({"optimize": "associativity"}, lambda n, me: wire.Zone(())),
+    "DREQ": ({"optimize": "associativity"}, lambda n, me: wire.Dreq(n, (me,), (), (), 0.0, False)),
+    "NREP": ({"optimize": "associativity"}, lambda n, me: wire.Nrep(1, 1, True)),
+}
+
+
+@pytest.mark.parametrize("name", SALVOS)
+def test_one_input_handles_few_messages_that_visit_a_crowd_of_links_and_the_rest_follow(name, monkeypatch):
+    settings, message = SALVOS[name]
+    world = RadioWorld(1, **settings)
+    world.run(1.0)
+    intruder, links, handled = Intruder(world, 0), [], []
+    for child in range(100, 200):
+        intruder.meet(child)
+        links.append(intruder.join(child))
+        intruder.tell(links[-1], wire.Sub((parse("z exists"),), None))
+    world.run(0.05)
+    handle = intruder.broker.link_message
+    monkeypatch.setattr(intruder.broker, "link_message", lambda *what: (handled.append(what), handle(*what)))
+    intruder.tell(links[0], *[message(number, 100) for number in range(24)])
+    assert 0 < len(handled) <= 11
+    world.run(0.1)
+    assert len(handled) == 24
 
 
 def test_all_neighbors_together_have_few_signatures_of_devices_checked():

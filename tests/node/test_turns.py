@@ -77,6 +77,36 @@ def test_a_program_is_answered_after_each_costly_input_and_timers_alternate_with
     assert max(len(list(run)) for _, run in itertools.groupby(costly.kinds)) == 1
 
 
+def test_after_a_long_input_the_timers_get_as_long():
+    clock, kinds = trio.testing.MockClock(), []
+
+    def handle(kind: str, turns: float) -> bool:
+        kinds.append(kind)
+        clock.jump(turns * TURN)
+        return False
+
+    async def run(radio: Radio) -> None:
+        port = Port(Settings(1), radio, 1)
+        port.tick()
+        for _ in range(3):
+            radio._socket.sendto(b"x", ("127.0.0.1", radio._socket.getsockname()[1]))
+        for _ in range(100):
+            port.call_later(TURN, lambda: handle("timer", 1.01))
+        broker = SimpleNamespace(linked=list, datagram_received=lambda *_: handle("datagram", 19.5))
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(port.run_timers)
+            nursery.start_soon(port.hear, broker)
+            await trio.testing.wait_all_tasks_blocked()
+            nursery.cancel_scope.cancel()
+
+    radio = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=0))
+    try:
+        trio.run(run, radio, clock=clock)
+    finally:
+        radio.close()
+    assert [len(list(same)) for _, same in itertools.groupby(kinds)] == [1, 19, 1, 19, 1, 62]
+
+
 def test_the_echoes_of_a_long_burst_do_not_pass_for_a_twin():
     radio = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))
     try:
