@@ -1,7 +1,8 @@
 """How long frames take on the air, from their sizes and rates.
 
-Where a capture tells the rate, the table of frames has the time (modulation.py). For other frames it is that of
-IEEE 802.11-2020, clause 17 (OFDM), as in emulation/airtime.py; with HT's preamble at a rate that OFDM does not have.
+Where a capture tells the rate, the table of frames has the time (modulation.py). Other frames are timed by
+IEEE 802.11-2020: as DSSS with the long preamble or as OFDM at their rates, and as HT at any other. The emulated medium
+(emulation/airtime.py) times every rate as OFDM.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from node.schema.air import AROUND, HT_PREAMBLE, OFDM, PREAMBLE, SERVICE_AND_TAIL, SYMBOL
+from node.schema.air import AROUND, DSSS, DSSS_PREAMBLE, HT_PREAMBLE, OFDM, PREAMBLE, SERVICE_AND_TAIL, SYMBOL
 
 BASE_RATE, DATA_RATE = 6e6, 24e6  # bit/s, of broadcasts and unicasts where neither the capture nor a scenario tells
 
@@ -22,14 +23,18 @@ def to_all(frames: pa.RecordBatch) -> np.ndarray:
     return found
 
 
-def airtimes(frames: pa.RecordBatch, rates: tuple[float, float]) -> np.ndarray:
-    """s of each frame. `rates` (bit/s): of broadcasts and of unicasts, for frames whose capture tells none."""
+def airtimes(frames: pa.RecordBatch, rates: tuple[float, float], medium: bool = False) -> np.ndarray:
+    """s of each frame. `rates` (bit/s): of broadcasts and of unicasts, for frames whose capture tells none. `medium`:
+    they went through the emulated medium."""
     wired = pc.subtract(frames["length"], pc.fill_null(frames["trailer"], 0))
     size = _numbers(pc.coalesce(frames["air"], pc.add(wired, AROUND)))
     told, rate = _numbers(frames["airtime"]), np.where(to_all(frames), *rates)
     symbols = np.ceil((SERVICE_AND_TAIL + 8 * size) / (rate * SYMBOL) - 1e-9)
-    preamble = np.where(np.isin(rate, OFDM), PREAMBLE, HT_PREAMBLE)
-    return np.where(np.isnan(told), preamble + symbols * SYMBOL, told)
+    return np.select(
+        [~np.isnan(told), medium | np.isin(rate, OFDM), np.isin(rate, DSSS)],
+        [told, PREAMBLE + symbols * SYMBOL, DSSS_PREAMBLE + 8 * size / rate],
+        HT_PREAMBLE + symbols * SYMBOL,
+    )
 
 
 def _numbers(column: pa.Array) -> np.ndarray:

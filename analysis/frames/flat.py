@@ -44,6 +44,7 @@ COLUMNS = (
     "failed",
     "station",
     "target",
+    "cell",
     "sender",
     "epoch",
     "counter",
@@ -121,7 +122,8 @@ SUMS = {
             ("frames", _WHOLE),
         ]
     ),
-    "stations": pa.schema([("sender", _WHOLE), ("station", _TEXT), ("frames", _WHOLE)]),  # relays are left out
+    # relays are left out
+    "stations": pa.schema([("sender", _WHOLE), ("station", _TEXT), ("cell", _TEXT), ("frames", _WHOLE)]),
     "others": _OTHERS,
     # the part of "others" that a host's radio reports as sent by itself
     "others_sent": _OTHERS,
@@ -161,12 +163,13 @@ class Asked(NamedTuple):
     of_hosts: bool  # the captures are a run's: what a radio sent itself is no reception
     rates: tuple[float, float]  # bit/s, of broadcasts and unicasts, where a capture tells none
     began: int  # ns since 1970
+    medium: bool = False  # the frames went through the emulated medium
 
 
 def flat(frames: pa.RecordBatch, capture: int, first: int, asked: Asked) -> Iterator[tuple[str, pa.Table]]:
     """What a batch of one capture tells. `first`: the number of its first frame."""
     good = frames.filter(pc.is_null(frames["malformed"]))
-    air = airtimes(good, asked.rates)
+    air = airtimes(good, asked.rates, asked.medium)
     theirs = pc.is_valid(good["sender"])
     yield (
         "counts",
@@ -289,7 +292,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
         "counts": ([], "sum"),
         "malformed": (["capture", "what"], "sum"),
         "kinds": (["capture", "interface", "kind", "frequency", "ours"], "sum"),
-        "stations": (["sender", "station"], "sum"),
+        "stations": (["sender", "station", "cell"], "sum"),
         "others": (["capture", "type"], "sum"),
         "others_sent": (["capture", "type"], "sum"),
         "signals": (["capture", "sender", "signal"], "sum"),
@@ -387,8 +390,8 @@ def _ours(
     )
     yield "signals", _signals(frames.filter(pa.array(heard)), capture)
     direct = frames.filter(pc.equal(frames["kind"], "data"))
-    stations = _table(SUMS["stations"], sender=direct["sender"], station=direct["station"], frames=[1] * len(direct))
-    yield "stations", added("stations", stations)
+    stations = {name: direct[name] for name in ("sender", "station", "cell")}
+    yield "stations", added("stations", _table(SUMS["stations"], **stations, frames=[1] * len(direct)))
     yield from _beacons(found, numbers, sender)
     yield from _addressed(found, numbers, sender)
 

@@ -101,6 +101,7 @@ class Layers:
     failed: bool | None = None  # the capturing radio got no acknowledgement for a frame of its own
     station: str | None = None  # who put it on the air, as an Ethernet address
     target: str | None = None
+    cell: str | None = None  # the BSSID of an ad hoc data frame
     source: str | None = None  # IP addresses
     destination: str | None = None
     ports: tuple[int, int] | None = None
@@ -292,6 +293,7 @@ def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -
         found.kind = MANAGEMENT.get(subtype, "802.11 management") if form == 0 else "802.11 extension"
         return
     found.kind = "data"
+    found.cell = None if flags & 3 else _mac(data[16:22])  # section 9.3.2.1
     if subtype & 4:  # without data
         return
     head = 24 + (6 if flags & 3 == 3 else 0) + (2 if subtype & 8 else 0)

@@ -182,7 +182,8 @@ def asked(run: Run, rates: tuple[float, float] = (BASE_RATE, DATA_RATE)) -> Aske
     names = sorted(
         {unquote(folder.name.partition("=")[2]) for folder in (run.tables / stored.FRAMES).glob("capture=*")}
     )
-    return Asked(tuple(names), tuple(map(_host, names)), True, rates, round(1e9 * (run.began or 0.0)))
+    began, medium = round(1e9 * (run.began or 0.0)), run.world in ("sim", "netns", "hwsim")
+    return Asked(tuple(names), tuple(map(_host, names)), True, rates, began, medium)
 
 
 def _host(capture: str) -> int | None:

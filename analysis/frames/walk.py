@@ -187,12 +187,7 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"{name} lacks frames or parts of them ({', '.join(unseen)}, under Malformed): these have no airtime, "
                 "and may count as lost although they were received"
             )
-    for sender, radios in sorted(Counter(told["stations"]["sender"].to_pylist()).items()):
-        if radios > 1:
-            yield (
-                f"the datagrams of node {sender} came from {radios} addresses: they count as one node's, but two "
-                "devices may share this id"
-            )
+    yield from _radios(told)
     yield from _left_out(told, asked)
     yield from _misfits(told, asked)
     yield from _pauses(told, asked)
@@ -200,6 +195,30 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     yield from _gaps(told, asked)
     yield from _steps(told, asked)
     yield from _pieces(signals, asked)
+
+
+def _radios(told: Mapping[str, pa.Table]) -> Iterator[str]:
+    """Notes on nodes with several addresses, and on a network of several ad hoc cells."""
+    for sender, radios in _sets(told, "sender", "station").items():
+        if len(radios) > 1:
+            yield (
+                f"the datagrams of node {sender} came from {len(radios)} addresses: they count as one node's, but two "
+                "devices may share this id"
+            )
+    if len(cells := _sets(told, "cell", "sender")) > 1:
+        named = some([f"{cell} ({some(sorted(nodes))})" for cell, nodes in cells.items()])
+        yield (
+            f"the nodes sent in {len(cells)} ad hoc cells, {named}: they hear each other only while they share one, "
+            "so pairs that never did are left out of the hidden terminals; see the traps in docs/field.md"
+        )
+
+
+def _sets(told: Mapping[str, pa.Table], by: str, what: str) -> dict[Any, set[Any]]:
+    """The values of one column of `stations` for each value of another, in the order of these."""
+    found = defaultdict[Any, set[Any]](set)
+    for row in told["stations"].select([by, what]).drop_null().sort_by(by).to_pylist():
+        found[row[by]].add(row[what])
+    return dict(found)
 
 
 def _pieces(signals: Mapping[int, list[dict[str, Any]]], asked: Asked) -> Iterator[str]:
@@ -399,7 +418,8 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
             # roaming clients send only to their brokers, so two of them hear nothing of each other at any distance
             if {a, b} & beaconing and (str(a), b) not in links and (str(b), a) not in links:
                 shared[a, b].append(receiver)
-    pairs = sorted(shared)
+    cells = _sets(told, "sender", "cell")  # a radio drops the frames of other cells, however well it senses them
+    pairs = sorted((a, b) for a, b in shared if a not in cells or b not in cells or cells[a] & cells[b])
     return pa.table(
         [
             pa.array([a for a, _ in pairs], pa.int64()),

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import dataclasses
 import gzip
 import struct
 import zlib
 from functools import partial
+from pathlib import Path
 
 import pytest
 
+import topologies
+from analysis import run as runs
 from analysis import signals
 from analysis.frames import air, capture, show, table
 from analysis.local import Local
 from cli import dissecttext
+from emulation import records, runner
 from emulation.capture import ethernet_frame
 from tests.analysis.captures import (
     SECOND,
@@ -28,6 +33,7 @@ from tests.analysis.captures import (
     radiotap,
 )
 
+CHAIN = Path(topologies.__file__).with_name("chain-5.toml")
 PLAIN, WIRED = ieee802_11(1, hello(1, 1)), ethernet(1, hello(1, 1))
 QOS, BODY = b"\x88" + PLAIN[1:24], PLAIN[24:]
 SEQUENCED = PLAIN + zlib.crc32(PLAIN).to_bytes(4, "little")
@@ -389,3 +395,22 @@ def test_a_wrong_stamp_on_the_first_or_last_frame_gets_a_note(tmp_path, first, l
 def test_a_frame_that_a_crash_has_filled_with_zeros_is_malformed(tmp_path, frame, link, kept):
     found = frames(tmp_path, pcap([frame, frame[:kept].ljust(len(frame), b"\0")], link))["malformed"].to_pylist()
     assert found[0] is None and "only zeros" in found[1]
+
+
+@pytest.mark.parametrize("rate", [1e6, 2e6, 5.5e6, 11e6, 6e6, 54e6])
+def test_a_frame_without_a_rate_takes_as_long_as_one_that_tells_it(tmp_path, rate):
+    told = frames(tmp_path, pcap([radiotap(1, hello(1, 1), rate=int(rate / 5e5))], 127))["airtime"].to_pylist()
+    assert air.airtimes(frames(tmp_path, pcap([WIRED])), (rate, rate)) == pytest.approx(told)
+
+
+@pytest.mark.parametrize("rate", [5.5e6, 11e6, 6e6, 65e6])
+@pytest.mark.parametrize("world", ["sim", "netns"])
+def test_frames_of_the_medium_take_the_time_that_it_gave_them(tmp_path, world, rate):
+    path = tmp_path / "run"
+    values = {"run.duration": 16, "run.window": [5, 15], "radio.base_rate": rate, "radio.data_rate": rate}
+    run = runs.read(runner.run(topologies.load(CHAIN, values), path, lambda *_: None))
+    tables, *_ = show.of_run(Local(), dataclasses.replace(run, world=world), (rate, rate), None)
+    reports = [one for one in records.read(path / "world.jsonl") if one["kind"] == "radio_traffic"]
+    assert not any(one["retries"] for one in reports)  # an Ethernet capture lacks them
+    spent = sum(one["airtime"] for one in reports)
+    assert sum(tables["airtime"]["airtime"].to_pylist()) == pytest.approx(spent, rel=1e-3)

@@ -185,3 +185,37 @@ def test_a_bit_that_flipped_in_an_ethernet_capture_is_found_too(tmp_path, ip, st
     frame[-len(HELLO) + 7] ^= 16 * (state == "damaged")  # in the sender's id
     found = told(tmp_path, made.pcap([bytes(frame)]))
     assert found["malformed"]["example"].to_pylist() == ["udp: its checksum is wrong"] * (state == "damaged")
+
+
+def in_cells(cells: dict[int, tuple[bytes, ...]], heard: dict[int, tuple[int, ...]]) -> bytes:
+    """Beacons of nodes, each in these ad hoc cells one after the other."""
+    frames = [
+        made.radiotap(node, made.hello(node, k + 1, heard[node])).replace(b"\2romcx", cell)
+        for node, own in cells.items()
+        for k, cell in enumerate(own)
+    ]
+    return made.pcap(frames, 127)
+
+
+A, B = b"\2romcx", b"\2other"
+
+
+@pytest.mark.parametrize(
+    ("fourth", "hidden", "note"),
+    [
+        ((A,), [(0, 2), (0, 3), (1, 3), (2, 3)], ""),
+        ((B,), [(0, 2)], "2 ad hoc cells, 02:6f:74:68:65:72 (3), 02:72:6f:6d:63:78 (0, 1, 2):"),
+        ((B, A), [(0, 2), (0, 3), (1, 3), (2, 3)], "02:6f:74:68:65:72 (3), 02:72:6f:6d:63:78 (0, 1, 2, 3):"),
+    ],
+    ids=["one cell", "apart", "merged"],
+)
+def test_nodes_in_different_cells_are_no_hidden_terminals(tmp_path, fourth, hidden, note):
+    found = told(tmp_path, in_cells({0: (A,), 1: (A,), 2: (A,), 3: fourth}, {0: (1,), 1: (0, 2), 2: (1,), 3: ()}))
+    assert [(row["a"], row["b"]) for row in walk.walk(found, ASKED).hidden.to_pylist()] == hidden
+    notes = list(walk.doubts(found, ASKED))
+    assert note in "".join(notes) and len(notes) == bool(note)
+
+
+def test_the_third_address_names_a_cell_only_without_an_access_point(tmp_path):
+    to_access_point = [AIR[:16] + b"\x01" + AIR[17:31] + made.mac(to) + AIR[37:] for to in (2, 3)]
+    assert not list(walk.doubts(told(tmp_path, made.pcap(to_access_point, 127)), ASKED))
