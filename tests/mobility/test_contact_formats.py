@@ -114,3 +114,10 @@ def test_merged_contacts_cover_the_same_instants_once():
     for t in np.arange(0, 100, 0.5):
         wanted = {(min(i, j), max(i, j)) for i, j, up, down in given if up <= t <= down}
         assert [row[:2] for row in trace.contacts(1, t, t).tolist()] == sorted(wanted)
+
+
+@pytest.mark.parametrize(("format", "line"), [("contacts", "{} {} 1 2\n"), ("conn", "1 CONN {} {} up\n")])
+@pytest.mark.parametrize(("declared", "names"), [("z", "abz"), ("zb", "abz"), ("zy", "abyz"), ("zab", "zab")])
+def test_declarations_set_the_order_of_hosts_only_if_they_name_all(tmp_path, format, line, declared, names):
+    text = "".join(f"# roamcast host {name}\n" for name in declared) + line.format("a", "b") + line.format("b", "z")
+    assert read(tmp_path, text, format).names == list(names)

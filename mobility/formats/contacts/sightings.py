@@ -181,8 +181,9 @@ class Sightings:
         """The trace. `merges`: records that touch are normal in this format, and need no note."""
         if not self._contacts and not (self._declared and self.duration is not None):
             raise NotUnderstood(self._path, None, f"found no contact; expected lines of `{self._layout}`")
-        others = sorted(self._ids.keys() - self._declared.keys(), key=natural)
-        names = in_order([*self._declared, *others])
+        others = self._ids.keys() - self._declared.keys()
+        # a written file declares all its hosts, which keeps their order
+        names = in_order(sorted(self._ids, key=natural) if others else list(self._declared))
         rank = np.argsort([self._ids[name] for name in names])
         table = np.frombuffer(self._contacts).reshape(-1, 5)
         self._check_presence(table)
