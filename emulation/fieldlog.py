@@ -24,6 +24,7 @@ from typing import NamedTuple
 from emulation.fieldrecord import Record as Record
 from emulation.fieldrecord import contradicts_itself
 from node import schema
+from node.control import PROGRAM
 from node.ids import NodeId
 from node.schema import words
 from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
@@ -69,6 +70,7 @@ TURNS: dict[str, tuple[str, ...]] = {
 }
 TIMED = ("repair_ended", "let_in", "exchange_ended")  # their `seconds` are the time since that beginning ...
 ROUNDING = 0.001  # ... but for so many s
+AFTER_LOSS = ("repair_started", "unsubscriptions_deferred")  # their `rid` is a link that has ended
 _IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last records of a piece
 
 LifeId = tuple[int, int]
@@ -293,6 +295,21 @@ class Life:
         elif kind != "let_in":
             self.standing.pop(key, None)
 
+    def miss_ends(self, record: Record) -> None:
+        """Count what still stands, though it ends before such a record. Before an orderly stop, a device leaves its
+        broker and the programs at the control socket leave their node; other clients stay."""
+        if record["kind"] in AFTER_LOSS:
+            self._miss("link_lost", ("link_gained", record["rid"]))
+        elif record["kind"] == "node_stopped" and record["epoch"] == self.name[1]:
+            self._miss("moved_out", ("moved_in",))
+            for key in list(self.standing):
+                if key[0] in ("subscribed", "advertised") and str(key[1]).startswith(PROGRAM):
+                    self._miss(f"un{key[0]}", key)
+
+    def _miss(self, end: str, key: tuple[object, ...]) -> None:
+        if self.standing.pop(key, None) is not None:
+            self.unpaired[end] += 1
+
     def _move(self, record: Record, attached: bool) -> None:
         """Hold a device's record against the one before: they name one broker and turn, or tell the time between."""
         kind, before, self.moved = record["kind"], self.moved, record
@@ -388,6 +405,7 @@ class Survey:
         life.times.append(record["t"])
         life.take(record)
         life.pair(record)
+        life.miss_ends(record)
         life.words.update(words.unknown(record))
         if kind == "delivered":
             life.hops[record["hops"], record["recovered"]] += 1

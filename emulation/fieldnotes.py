@@ -63,8 +63,9 @@ def _damage_notes(node: NodeId, found: Survey, lives: list[Life]) -> Iterator[st
         return
     if unpaired := sum((life.mispaired for life in lives), Counter[str]()):
         yield (
-            f"node {node}: records end what has not begun, or begin it twice ({_kinds(unpaired)}): lines are missing "
-            "or repeated, so the times of its subscriptions, links, repairs, exchanges or moves may be wrong"
+            f"node {node}: records end what has not begun, begin it twice or lack its end ({_kinds(unpaired)}): lines "
+            "are missing or repeated, so the times of its subscriptions, links, repairs, exchanges or moves may be "
+            "wrong"
         )
     plain = (life for life in lives if not (life.thinned or life.late or life.made & {"session_opened", "moved_in"}))
     if hopless := sum(life.hopless for life in plain):

@@ -41,6 +41,7 @@ from node.shell.radio import TURN
 from node.shell.ration import FRAME, Ration
 from node.signatures import SIGNATURE_BYTES
 
+PROGRAM = "local-"  # and a number: the name of a connected program as a client
 MAX_CONNECTIONS = 128
 MAX_OF_ONE = 64  # connections of one process, so that one that leaks them shuts nobody out
 MAX_WAITING = 1 << 20  # bytes that wait for one slow reader; events past that are dropped and counted
@@ -177,7 +178,7 @@ class Control:
     async def _serve_one(self, stream: trio.SocketStream, program: int) -> None:
         self._names += 1
         try:
-            await _Connection(f"local-{self._names}", stream, self).serve()
+            await _Connection(f"{PROGRAM}{self._names}", stream, self).serve()
         except _GONE:
             pass
         finally:

@@ -14,7 +14,7 @@ from emulation.collect import CollectError, collect
 from node import schema
 from node.config import NodeConfig
 from node.schema.config import shared
-from tests.system.test_collect import WALK, a_life, record, write
+from tests.system.test_collect import HASH, WALK, WANTED, a_life, record, write
 
 
 def notes(tmp_path, **lives) -> str:
@@ -202,3 +202,39 @@ def test_a_report_that_is_missing_just_before_the_end_is_named(tmp_path, last, t
     life = [*reporting(0, [*range(1, 28), *last]), record(29.9, 0, "node_stopped", epoch=100)]
     life[2]["sent"][0]["messages"] = 2
     assert (f"no report on traffic from {last[-1 - (29.9 in last)]}.0" in notes(tmp_path, n0=life)) == told
+
+
+LINK = "0-1.00000001"
+FILTER = {"filter": 'kind = "walk"', "hash": HASH}
+STOP = "node_stopped", {"epoch": 100}
+GAINED = "link_gained", {"link": LINK, "neighbor": 1}
+LOST = "link_lost", {"link": LINK, "neighbor": 1, "reason": "silent"}
+ENDED = {  # a beginning, its end, and a record that cannot come before the end
+    "subscription": [
+        ("subscribed", {"client": "local-1", "constraints": WANTED, **FILTER}),
+        ("unsubscribed", {"client": "local-1", "hash": HASH}),
+        STOP,
+    ],
+    "advertisement": [
+        ("advertised", {"client": "local-1", **FILTER}),
+        ("unadvertised", {"client": "local-1", "hash": HASH}),
+        STOP,
+    ],
+    "attachment": [
+        ("moved_in", {"broker": 1, "turn": 1, "holders": [], "away": None}),
+        ("moved_out", {"broker": 1, "turn": 1, "reason": "stopped", "announced": True}),
+        STOP,
+    ],
+    "link of a child": [GAINED, LOST, ("repair_started", {"rid": LINK, "cause": "repair"})],
+    "link of a parent": [GAINED, LOST, ("unsubscriptions_deferred", {"rid": LINK, "filters": 1})],
+}
+
+
+@pytest.mark.parametrize("whole", [True, False])
+@pytest.mark.parametrize("what", ENDED)
+def test_an_end_that_a_later_record_shows_to_be_missing_is_named(tmp_path, what, whole):
+    """The subscription of `a_life` stands to the last, as that of a roaming client does."""
+    lines = [record(t, 0, kind, **fields) for t, (kind, fields) in enumerate(ENDED[what], 3) if whole or t != 4]
+    said = notes(tmp_path, n0=[*a_life(0, None, until=2)[:5], *lines])
+    assert "left out" not in said and ("lines are missing" in said) != whole
+    assert whole or f"({ENDED[what][1][0]} 1)" in said

@@ -80,6 +80,7 @@ OFFERED = record(2.5, 0, "advertised", client="a", filter='kind = "walk"', hash=
 MOVED_IN = record(2.5, 0, "moved_in", broker=1, turn=1, holders=[], away=None)
 LET_IN = record(2.75, 0, "let_in", broker=1, turn=1, seconds=0.25, waited=False)
 MOVED_OUT = record(3.5, 0, "moved_out", broker=1, turn=1, reason="silent", announced=False)
+OUT_AGAIN = MOVED_OUT | {"t": 5.75, "turn": 2}
 FORWARDED = record(2.5, 0, "forwarded", event="0.100.2", to=["0-1.0000000a"], **{"from": None})
 OPENED = record(2.5, 0, "session_opened", device=7, epoch=1, turn=1, resumed=False, holders=[])
 RESUMED = OPENED | {"t": 3.5, "turn": 2, "resumed": True}
@@ -103,7 +104,7 @@ NO_HOP = record(3.5, 0, "delivered", client="a", event="7.1.1", hops=0, publishe
         ([ENDED], "(repair_ended 1)"),
         ([BEGUN, BEGUN | {"t": 5.5}], "(repair_started 1)"),
         ([ENDED, record(5.5, 0, "records_thinned", records=1)], ""),
-        ([OFFERED, MOVED_IN, LET_IN, OPENED, OPENED | {"device": 8}, RESUMED, CLOSED, LOCKED, UNLOCKED], ""),
+        ([OFFERED, MOVED_IN, LET_IN, OPENED, OPENED | {"device": 8}, RESUMED, CLOSED, LOCKED, UNLOCKED, MOVED_OUT], ""),
         ([STATE[2] | {"t": 2.5, "client": "b", "hash": HASH[:-1] + "3"}], "contradict themselves (subscribed 1)"),
         ([OFFERED | {"hash": HASH[:16]}], ""),  # before version 5 of the wire
         ([OFFERED | {"hash": HASH[:18]}], "contradict themselves (advertised 1)"),
@@ -124,10 +125,10 @@ NO_HOP = record(3.5, 0, "delivered", client="a", event="7.1.1", hops=0, publishe
         ([FORWARDED | {"from": "10-20.0000000a"}], "contradict themselves (forwarded 1)"),
         ([GAINED | {"neighbor": 2}], "contradict themselves (link_gained 1)"),
         ([record(2.5, 0, "tree_state", leader=1, depth=1, parent=0, seeking=False)], "(tree_state 1)"),
-        ([MOVED_IN, LET_IN, MOVED_OUT, MOVED_IN | {"t": 5.5, "turn": 2, "away": 2.0}], ""),
+        ([MOVED_IN, LET_IN, MOVED_OUT, MOVED_IN | {"t": 5.5, "turn": 2, "away": 2.0}, OUT_AGAIN], ""),
         ([MOVED_IN, MOVED_OUT, MOVED_IN | {"t": 5.5, "turn": 2, "away": 7.0}], "their beginning (moved_in 1)"),
         ([MOVED_IN, MOVED_OUT | {"broker": 3}], "(moved_out 1)"),
-        ([MOVED_IN, LET_IN | {"turn": 3}], "(let_in 1)"),
+        ([MOVED_IN, LET_IN | {"turn": 3}, MOVED_OUT | {"turn": 3}], "(let_in 1)"),
         ([LET_IN], "(let_in 1)"),
         ([CLOSED], "(session_closed 1)"),
         ([RESUMED, CLOSED], "(session_opened 1)"),

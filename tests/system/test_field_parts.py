@@ -191,7 +191,8 @@ def test_a_host_without_beacons_has_nothing_to_report_out_of_range(tmp_path, lif
     ],
 )
 def test_a_roaming_device_or_its_broker_without_a_file_is_named(tmp_path, kind, fields, cure):
-    life = sorted([*reports(a_life(0, 1)), record(1.5, 0, kind, **fields)], key=lambda r: r["t"])
+    left = [record(2.5, 0, "moved_out", broker=7, turn=1, reason="silent", announced=False)] * (kind == "moved_in")
+    life = sorted([*reports(a_life(0, 1)), record(1.5, 0, kind, **fields), *left], key=lambda r: r["t"])
     both = {"n0": life, "n1": reports(a_life(1, 0))}
     [note] = notes(tmp_path / "a", **both)
     assert "heard by node 0, but its records were not given" in note and cure in note
