@@ -121,3 +121,32 @@ def test_merged_contacts_cover_the_same_instants_once():
 def test_declarations_set_the_order_of_hosts_only_if_they_name_all(tmp_path, format, line, declared, names):
     text = "".join(f"# roamcast host {name}\n" for name in declared) + line.format("a", "b") + line.format("b", "z")
     assert read(tmp_path, text, format).names == list(names)
+
+
+def in_order_but(line: str, place: int, time: int) -> str:
+    """A hundred lines 20 s apart from 1000 s on, one of them with another time."""
+    times = [time if k == place else 1000 + 20 * k for k in range(100)]
+    return "".join(line.format(t=t, end=t + 5, b=1 + k % 7) for k, t in enumerate(times))
+
+
+@pytest.mark.parametrize(("format", "line"), [("sociopatterns", "{t} 0 {b}\n"), ("contacts", "0 {b} {t} {end}\n")])
+@pytest.mark.parametrize(
+    ("place", "time", "noted"),
+    [
+        *((place, 161660, True) for place in (0, 50, 98)),
+        *((place, 640, True) for place in (1, 50, 99)),
+        (50, 2000, False),
+        (50, 1940, False),  # a logger may write a line a little late
+    ],
+)
+def test_a_time_far_out_of_the_order_that_all_others_keep_gets_a_note(tmp_path, format, line, place, time, noted):
+    notes = str(read(tmp_path, in_order_but(line, place, time), format).notes)
+    assert ("out of the order" in notes) == (f"(1, the first: line {place + 1})" in notes) == noted
+
+
+def test_a_time_between_the_slots_gets_a_note_but_a_new_day_with_other_slots_none(tmp_path):
+    def notes(text: str) -> str:
+        return str(read(tmp_path, text, "sociopatterns").notes)
+
+    assert "all others keep (1, the first: 2007 s)" in notes(in_order_but("{t} 0 {b}\n", 50, 2007))
+    assert "all others keep" not in notes("".join(f"{20 * k + 7 * (k > 50)} 0 {1 + k % 7}\n" for k in range(1, 99)))

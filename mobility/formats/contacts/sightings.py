@@ -177,8 +177,8 @@ class Sightings:
             self._contacts.extend((a, b, up, down, self.line))
             self._limit(len(self._contacts) // 5)
 
-    def movement(self, merges: bool = False) -> Movement:
-        """The trace. `merges`: records that touch are normal in this format, and need no note."""
+    def movement(self, slot: float = 0.0) -> Movement:
+        """The trace. `slot`: s that each record lasts, in a format where records that touch are normal."""
         if not self._contacts and not (self._declared and self.duration is not None):
             raise NotUnderstood(self._path, None, f"found no contact; expected lines of `{self._layout}`")
         others = self._ids.keys() - self._declared.keys()
@@ -194,15 +194,16 @@ class Sightings:
         found = Movement.of_contacts(names, links, last if self.duration is None else self.duration, lasts=lasts)
         assert found.links is not None
         notes = self.notes + [f"{what} ({n}, the first: line {self._firsts[what]})" for what, n in self._counts.items()]
-        if len(found.links) < len(links) and not merges:
+        if len(found.links) < len(links) and not slot:
             notes.append(f"contacts of a pair that overlap or touch are merged: {len(links)} become {len(found.links)}")
-        if merges and (slots := _overlapping(links)):
+        notes += _off_slots(down, slot) if slot else ()
+        if slot and (slots := _overlapping(links)):
             notes.append(f"slots of a pair overlap ({slots}): the times may be damaged, or the slots shorter; see step")
         if instants := int((found.links.up == found.links.down).sum()):
             notes.append(f"contacts of zero length carry no frame ({instants} of {len(found.links)})")
         if last > found.duration:
             notes.append(f"records go on until {last:.15g} s, past the declared duration of {found.duration:.15g} s")
-        if len(times := np.unique(down) if merges else np.union1d(up, down)):  # a slot's start is not in the file
+        if len(times := np.unique(down) if slot else np.union1d(up, down)):  # a slot's start is not in the file
             notes += marks.clock([Trajectory(times, np.zeros((len(times), 2)))])
         if self.duration is None:
             notes += marks.endless(times, self._unit)
@@ -210,6 +211,7 @@ class Sightings:
             found_here = f"{len(up)} contacts of {len(names)} hosts begin at only {starts} different times"
             notes.append(f"{found_here}; check that the columns are `{self._layout}`")
         notes += [*_joined(table)] or [*_joined_by_host(table)] or _hosts_start_over(table, list(self._ids))
+        notes += _strays(table)
         if others:
             notes.append(f"hosts known only from their contacts ({len(others)}) are up throughout")
         ways = [self._declared.get(name, way) for name, way in zip(names, found.trajectories)]
@@ -275,13 +277,47 @@ def _overlapping(links: np.recarray) -> int:
     return int((same & (up[:-1] < up[1:]) & (up[1:] < down[:-1] - _ROUNDING)).sum())
 
 
+def _leading(table: np.ndarray) -> np.ndarray:
+    """The starts or the ends of the contacts, whichever are more nearly in order."""
+    times: np.ndarray = min(table.T[2:4], key=lambda column: np.count_nonzero(np.diff(column) < 0))
+    return times
+
+
+def _strays(table: np.ndarray) -> Iterator[str]:
+    """Single lines whose time is far from its place, among lines in order of time. table: as for `_joined`."""
+    times = _leading(table)
+    falls = np.flatnonzero(np.diff(times) < 0)
+    if not 0 < len(falls) < len(times) / _MANY:
+        return
+    padded = np.concatenate(([-np.inf], times, [np.inf]))
+    high, low = padded[falls] <= times[falls + 1], times[falls] <= padded[falls + 3]  # in order without this line
+    ahead = high & (times[falls] > times.take(falls + _MANY, mode="clip"))
+    behind = low & (times[falls + 1] < times.take(falls + 1 - _MANY, mode="clip"))
+    if (high | low).all() and len(lines := table[np.where(ahead, falls, falls + 1)[ahead | behind], 4]):
+        yield (
+            f"times are far out of the order that all others keep ({len(lines)}, the first: line {lines[0]:.0f}): "
+            "they may be damaged, and count as written"
+        )
+
+
+def _off_slots(ends: np.ndarray, slot: float) -> Iterator[str]:
+    """Single times (s) that are no whole number of slots from the times around them, where nearly all are."""
+    times = np.unique(ends)
+    off = np.abs((np.diff(times) + slot / 2) % slot - slot / 2) > _ROUNDING
+    if len(odd := times[1:-1][off[:-1] & off[1:]]) and off.sum() < len(times) / _MANY:
+        yield (
+            f"times are off the slots of {slot:g} s that nearly all others keep ({len(odd)}, the first: "
+            f"{odd[0]:.15g} s): they may be damaged, and count as written"
+        )
+
+
 def _joined(table: np.ndarray) -> Iterator[str]:
     """Lines in order of time that start over and cover a time again. table: (k, 5), as `Sightings.add` fills it.
 
     A file in order of hosts or pairs starts over too, but has each pair in only one of its parts, and most of its
     lines share a host with the next.
     """
-    times = min(table.T[2:4], key=lambda column: np.count_nonzero(np.diff(column) < 0))
+    times = _leading(table)
     starts = np.flatnonzero(np.diff(times) < 0) + 1
     if not 0 < len(starts) < len(times) / _MANY:
         return

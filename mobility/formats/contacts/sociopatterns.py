@@ -40,7 +40,7 @@ def _read(source: Source) -> Movement:
         end = found.time(words[0])
         # rounded, so that consecutive slots of 0.1 s touch
         found.add(found.host(words[1]), found.host(words[2]), round(end - slot, 6), round(end, 6))
-    movement = found.movement(merges=True)
+    movement = found.movement(slot=slot)
     return movement.replace(notes=(*movement.notes, *misnamed(movement)))
 
 
