@@ -6,6 +6,9 @@ sends LACK for a gap that nobody fills: an ACK cannot say that, because a channe
 
 The link may end before an objection gets through. So after a sign of forgery the neighbor is suspect for a while, and
 what was acknowledged on a link that ends meanwhile does not count as delivered.
+
+Anyone can raise doubts on hundreds of links at all brokers of a cell. So these broadcasts have one rate, and beyond it
+they share datagrams. None is left out, or a crowd could hide a forgery.
 """
 
 from __future__ import annotations
@@ -13,8 +16,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from functools import partial
+from itertools import islice
 
 from node import wire
+from node.bucket import Bucket
 from node.channel import MOST_TRIES, Channel
 from node.ids import NodeId
 from node.memory import Memory
@@ -23,6 +28,11 @@ from node.seams import Radio
 CLAIMS = 10  # sent after the latest doubt, one per beacon interval
 AFTER_PROOF = 120  # beacon intervals for which a neighbor stays suspect; a mere doubt lasts as long as its CLAIMs
 SUSPECTS = 512  # as many as there can be neighbors and devices
+CHECKS = 8, 8  # datagrams with CLAIMs and LACKs, at once and per second
+TOGETHER = 32  # CLAIMs and LACKs in one datagram
+MOST_WAITING = 3 * SUSPECTS  # more than all open channels can have
+
+Check = type[wire.Claim] | type[wire.Lack]
 
 
 class Forgeries:
@@ -31,6 +41,8 @@ class Forgeries:
         self._station, self._env, self._config = station, station.env, station.config
         self._fail = fail
         self._suspects: Memory[NodeId, float] = Memory(SUSPECTS)  # until when, s
+        self._checks = Bucket(*CHECKS, self._env.now())
+        self._waiting: dict[tuple[Channel, Check], None] = {}  # the oldest first
 
     def is_suspect(self, node: NodeId) -> bool:
         """Whether acknowledgements in this neighbor's name may be forged."""
@@ -48,6 +60,26 @@ class Forgeries:
         self._env.record("acknowledgement_forged", link=str(channel.link), neighbor=channel.far)
         self._fail(channel, "forged")
 
+    def _broadcast(self, channel: Channel, kind: Check) -> None:
+        first = not self._waiting
+        if len(self._waiting) >= MOST_WAITING:  # links may come and go faster than their turns
+            self._waiting = {key: None for key in self._waiting if not key[0].closed}
+        self._waiting[channel, kind] = None
+        if first:
+            self._take_turn()
+
+    def _take_turn(self) -> None:
+        """The numbers are read only now: a LACK for what has come meanwhile would pass for proof of a forgery."""
+        if self._checks.take(1, self._env.now()):
+            turn = list(islice(self._waiting, TOGETHER))
+            for key in turn:
+                del self._waiting[key]
+            self._station.broadcast(
+                *[kind(c.far, c.link.nonce, c.floor if kind is wire.Claim else c.expected) for c, kind in turn]
+            )
+        if self._waiting:
+            self._env.call_later(1 / CHECKS[1], self._take_turn)
+
     # ---- the sender -------------------------------------------------------------------------
     def doubt(self, channel: Channel) -> None:
         """Somebody else may be sending in the far end's name: have it check what was acknowledged."""
@@ -60,13 +92,13 @@ class Forgeries:
         channel.claim_timer = None
         if channel.claims and not channel.closed:
             channel.claims -= 1
-            self._station.broadcast(wire.Claim(channel.far, channel.link.nonce, channel.floor))
+            self._broadcast(channel, wire.Claim)
             channel.claim_timer = self._env.call_later(self._config.hello_interval, partial(self._send_claim, channel))
 
     # ---- the receiver -----------------------------------------------------------------------
     def object_to_claim(self, channel: Channel) -> None:
         """A CLAIM is wrong. The link ends here, too, but only after the next one, in case this answer gets lost."""
-        self._station.broadcast(wire.Lack(channel.far, channel.link.nonce, channel.expected))
+        self._broadcast(channel, wire.Lack)
         if not channel.objected:
             channel.objected = True
             self._suspect(channel.far, AFTER_PROOF)  # forged one way, so perhaps both
@@ -83,5 +115,5 @@ class Forgeries:
         if channel.closed:
             return
         if channel.has_gap and channel.expected == expected:
-            self._station.broadcast(wire.Lack(channel.far, channel.link.nonce, expected))
+            self._broadcast(channel, wire.Lack)
         self.watch_gap(channel)

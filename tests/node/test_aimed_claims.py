@@ -1,0 +1,48 @@
+"""A crowd of children makes a broker check all their links for forged acknowledgements, which takes broadcasts."""
+
+from __future__ import annotations
+
+import pytest
+
+from node import forgery, wire
+from node.ids import LinkId
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld
+
+CROWD, SECONDS = range(100, 200), 1.0
+
+
+def crowded() -> tuple[RadioWorld, Intruder, list[LinkId], list[tuple[wire.Message, ...]]]:
+    """The last is filled with the messages of each broadcast."""
+    world = RadioWorld(1)
+    world.run(1.0)
+    intruder, links, sent = Intruder(world, 0), [], []
+    for name in CROWD:
+        intruder.meet(name)
+        links.append(intruder.join(name))
+    world.envs[0].broadcast = lambda datagram: sent.append(wire.decode(datagram).messages)
+    return world, intruder, links, sent
+
+
+@pytest.mark.parametrize("kind", [wire.Claim, wire.Lack])
+def test_checks_take_few_datagrams_and_every_link_gets_its_own(kind):
+    world, intruder, links, sent = crowded()
+    for name, link in zip(CROWD, links, strict=True):
+        if kind is wire.Claim:
+            intruder.broker.links.doubt(name)
+        else:
+            intruder.say(name, wire.Claim(0, link.nonce, 1000))
+    world.run(SECONDS)
+    checks = [messages for messages in sent if type(messages[0]) is kind]
+    assert len(checks) <= forgery.CHECKS[0] + forgery.CHECKS[1] * SECONDS
+    assert {check.to for messages in checks for check in messages} == set(CROWD)
+
+
+def test_a_lack_that_has_waited_does_not_name_what_has_come_meanwhile():
+    world, intruder, links, sent = crowded()
+    for name, link in zip(CROWD, links, strict=True):
+        intruder.say(name, wire.Claim(0, link.nonce, 1))
+    intruder.tell(links[-1], wire.Event(7, 1, 1, 0.0, 0, {}, b""))
+    world.run(SECONDS)
+    lacks = [one for messages in sent for one in messages if type(one) is wire.Lack and one.to == CROWD[-1]]
+    assert [lack.expected for lack in lacks] == [1]
