@@ -150,3 +150,11 @@ def test_a_time_between_the_slots_gets_a_note_but_a_new_day_with_other_slots_non
 
     assert "all others keep (1, the first: 2007 s)" in notes(in_order_but("{t} 0 {b}\n", 50, 2007))
     assert "all others keep" not in notes("".join(f"{20 * k + 7 * (k > 50)} 0 {1 + k % 7}\n" for k in range(1, 99)))
+
+
+@pytest.mark.parametrize(
+    ("pairs", "line"), [("0 5,1 3,1 40,2 9,10 11", 0), ("0 5,11 3", 2), ("0 5,11 30,1 40", 3), ("0 5,1 30,1 4", 3)]
+)
+def test_a_pair_out_of_the_order_of_a_link_dump_gets_a_note(tmp_path, pairs, line):
+    notes = str(read(tmp_path, "".join(f"{pair} 1.0-2.0\n" for pair in pairs.split(",")), "linkdump").notes)
+    assert ("rising order" in notes) == (f"(1, the first: line {line})" in notes) == bool(line)

@@ -22,6 +22,7 @@ from mobility.formats.contacts.sightings import (
 from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
 from mobility.formats.values import is_number
 from mobility.movement import Movement
+from mobility.textfile import natural
 
 _TIME = r"-?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 _SPAN = re.compile(f"({_TIME})-({_TIME})")  # Java writes small times as 1.5E-4
@@ -85,15 +86,20 @@ def _miscounted(table: np.ndarray) -> Iterator[str]:
 
 def _read_linkdump(source: Source) -> Movement:
     found = Sightings(source, "HOST HOST UP-DOWN UP-DOWN ...")
-    pairs = set[frozenset[str]]()
+    pairs, before = set[frozenset[str]](), [natural("")]
     for words in found.rows():
         if words[0][:1].isalpha() and (not pairs or words[0] in ("LinkDump", "Runtime:")):
             found.note("BonnMotion's messages are skipped")
             continue
-        if (pair := frozenset(words[:2])) in pairs:
+        pair, hosts = frozenset(words[:2]), [*map(natural, words[:2])]
+        numbered = all(re.fullmatch("[0-9]+", name) for name in pair)
+        if pair in pairs:
             found.note("a pair has a second line, as when the dumps of several runs are joined; all are used")
+        elif numbered and (hosts < before or hosts[0] > hosts[-1]):
+            found.note("BonnMotion lists hosts and pairs in rising order, so those that break it may be damaged")
         pairs.add(pair)
-        if not all(re.fullmatch("[0-9]+", name) for name in pair):
+        before = hosts if numbered else before
+        if not numbered:
             found.note("BonnMotion numbers its hosts, so lines with other names may be damaged; they are read as hosts")
         down = -np.inf
         for word in words[2:] or [""]:
