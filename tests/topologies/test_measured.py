@@ -93,6 +93,7 @@ def test_events_that_pass_by_what_is_measured_are_told(tmp_path, window, every, 
         ),
         ("area = [300, 200]", "range = 1500", ""),
         ("positions = [[0, 0], [30, 0], [30, 40]]", "range = 200", ""),
+        ("positions = [[0, 0, 0], [10, 0, 0], [0, 0, 200]]", "range = 150", ""),
         ('trace = "w.movements"', "range = 200", ""),
     ],
 )

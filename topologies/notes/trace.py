@@ -404,11 +404,11 @@ def within(low: np.ndarray, high: np.ndarray) -> Iterator[str]:
         yield f"all hosts stay within {size:.3g} m; expected places in m, not km"
 
 
-def extent(movement: Movement) -> tuple[float, float]:
-    """m: how far all places of a movement reach in x and y."""
-    low = np.min([t.points.min(axis=0)[:2] for t in movement.trajectories], axis=0)
-    high = np.max([t.points.max(axis=0)[:2] for t in movement.trajectories], axis=0)
-    return float(high[0] - low[0]), float(high[1] - low[1])
+def extent(movement: Movement) -> tuple[float, ...]:
+    """m: how far all places of a movement reach along each axis, heights included."""
+    low = np.min([t.points.min(axis=0) for t in movement.trajectories], axis=0)
+    high = np.max([t.points.max(axis=0) for t in movement.trajectories], axis=0)
+    return tuple((high - low).tolist())
 
 
 def may_be_degrees(low: np.ndarray, high: np.ndarray) -> bool:
