@@ -297,9 +297,13 @@ class Life:
 
     def miss_ends(self, record: Record) -> None:
         """Count what still stands, though it ends before such a record. Before an orderly stop, a device leaves its
-        broker and the programs at the control socket leave their node; other clients stay."""
+        broker and the programs at the control socket leave their node; other clients stay. Only a node without a
+        parent repairs or merges."""
         if record["kind"] in AFTER_LOSS:
             self._miss("link_lost", ("link_gained", record["rid"]))
+        elif record["kind"] == "tree_state" and record["parent"] is not None:
+            for cause in ("repair", "merge"):
+                self._miss("repair_ended", ("repair_started", cause))
         elif record["kind"] == "node_stopped" and record["epoch"] == self.name[1]:
             self._miss("moved_out", ("moved_in",))
             for key in list(self.standing):

@@ -123,7 +123,9 @@ SUMS = {
         ]
     ),
     # relays are left out
-    "stations": pa.schema([("sender", _WHOLE), ("station", _TEXT), ("cell", _TEXT), ("frames", _WHOLE)]),
+    "stations": pa.schema(
+        [("sender", _WHOLE), ("station", _TEXT), ("cell", _TEXT), ("authenticated", _FLAG), ("frames", _WHOLE)]
+    ),
     "others": _OTHERS,
     # the part of "others" that a host's radio reports as sent by itself
     "others_sent": _OTHERS,
@@ -292,7 +294,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
         "counts": ([], "sum"),
         "malformed": (["capture", "what"], "sum"),
         "kinds": (["capture", "interface", "kind", "frequency", "ours"], "sum"),
-        "stations": (["sender", "station", "cell"], "sum"),
+        "stations": (["sender", "station", "cell", "authenticated"], "sum"),
         "others": (["capture", "type"], "sum"),
         "others_sent": (["capture", "type"], "sum"),
         "signals": (["capture", "sender", "signal"], "sum"),
@@ -390,7 +392,7 @@ def _ours(
     )
     yield "signals", _signals(frames.filter(pa.array(heard)), capture)
     direct = frames.filter(pc.equal(frames["kind"], "data"))
-    stations = {name: direct[name] for name in ("sender", "station", "cell")}
+    stations = {name: direct[name] for name in ("sender", "station", "cell", "authenticated")}
     yield "stations", added("stations", _table(SUMS["stations"], **stations, frames=[1] * len(direct)))
     yield from _beacons(found, numbers, sender)
     yield from _addressed(found, numbers, sender)

@@ -153,6 +153,7 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
     rates, known = (BASE_RATE, DATA_RATE), False
     if run is not None:
         rates, known = _rates(run.scenario)
+        known &= run.world != "field"  # there, they are what the nodes assume of their radios, maybe by default
     tables, counts, merged = (
         of_captures(context, captures, rates, out) if run is None else of_run(context, run, rates, out)
     )

@@ -198,7 +198,7 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
 
 
 def _radios(told: Mapping[str, pa.Table]) -> Iterator[str]:
-    """Notes on nodes with several addresses, and on a network of several ad hoc cells."""
+    """Notes on nodes with several addresses, and on groups of nodes that ignore each other."""
     for sender, radios in _sets(told, "sender", "station").items():
         if len(radios) > 1:
             yield (
@@ -210,6 +210,12 @@ def _radios(told: Mapping[str, pa.Table]) -> Iterator[str]:
         yield (
             f"the nodes sent in {len(cells)} ad hoc cells, {named}: they hear each other only while they share one, "
             "so pairs that never did are left out of the hidden terminals; see the traps in docs/field.md"
+        )
+    if len(keyed := _sets(told, "authenticated", "sender")) > 1:
+        yield (
+            f"some nodes sent with a group key ({some(sorted(keyed[True]))}) and some without "
+            f"({some(sorted(keyed[False]))}): they drop each other's datagrams, so such pairs are left out of the "
+            "hidden terminals; give all nodes the same key"
         )
 
 
@@ -418,8 +424,10 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
             # roaming clients send only to their brokers, so two of them hear nothing of each other at any distance
             if {a, b} & beaconing and (str(a), b) not in links and (str(b), a) not in links:
                 shared[a, b].append(receiver)
-    cells = _sets(told, "sender", "cell")  # a radio drops the frames of other cells, however well it senses them
-    pairs = sorted((a, b) for a, b in shared if a not in cells or b not in cells or cells[a] & cells[b])
+    pairs = sorted(shared)
+    for what in ("cell", "authenticated"):  # nodes that differ in these drop each other's frames at any distance
+        of = _sets(told, "sender", what)
+        pairs = [(a, b) for a, b in pairs if a not in of or b not in of or of[a] & of[b]]
     return pa.table(
         [
             pa.array([a for a, _ in pairs], pa.int64()),

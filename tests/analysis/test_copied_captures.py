@@ -88,3 +88,10 @@ def test_an_answer_that_a_host_overhears_has_not_reached_it(tmp_path, to):
     run = field(tmp_path, "0.pcap", made.pcap([sent_by(0), frame], 127))
     [event] = show.of_run(Local(), run, (6e6, 24e6), None)[0]["events"].to_pylist()
     assert event["reached"] == (None if to == 2 else [0])
+
+
+def test_the_rates_of_field_nodes_are_not_taken_for_those_of_their_radios(tmp_path):
+    run = field(tmp_path, "walk.pcap", made.pcap([made.ethernet(1, made.hello(1, 1))]))
+    run.scenario["node"] |= {"base_rate": 6e6, "data_rate": 24e6}  # `collect` writes the defaults too
+    [said] = (text for text in show.texts(Local(), run, (), None) if "have no rate" in text)
+    assert said.startswith("note: ") and "a guess" in said

@@ -18,6 +18,7 @@ from analysis.local import Local
 from node import schema, traffic, wire
 from node.ids import Peer
 from tests.analysis import captures as made
+from tests.node.sealed import SEAL
 
 ASKED = Asked(("a",), (None,), False, (6e6, 24e6), 0)
 HELLO = made.hello(1, 1)
@@ -219,3 +220,15 @@ def test_nodes_in_different_cells_are_no_hidden_terminals(tmp_path, fourth, hidd
 def test_the_third_address_names_a_cell_only_without_an_access_point(tmp_path):
     to_access_point = [AIR[:16] + b"\x01" + AIR[17:31] + made.mac(to) + AIR[37:] for to in (2, 3)]
     assert not list(walk.doubts(told(tmp_path, made.pcap(to_access_point, 127)), ASKED))
+
+
+@pytest.mark.parametrize(("keyed", "hidden"), [((), 3), ((0, 1, 2), 3), ((2,), 1)])
+def test_nodes_with_and_without_a_key_are_no_hidden_terminals(tmp_path, keyed, hidden):
+    plain = [made.hello(k, 1) for k in range(3)]
+    sent = [
+        wire.encode(Peer(k, 1), 1, wire.decode(plain[k]).messages, SEAL) if k in keyed else plain[k] for k in range(3)
+    ]
+    found = told(tmp_path, made.pcap([made.radiotap(k, one) for k, one in enumerate(sent)], 127))
+    assert len(walk.walk(found, ASKED).hidden) == hidden
+    notes = "".join(walk.doubts(found, ASKED))
+    assert ("some nodes sent with a group key (2) and some without (0, 1)" in notes) == bool(notes) == (hidden == 1)

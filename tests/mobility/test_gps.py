@@ -300,3 +300,25 @@ def test_writers_state_or_refuse_what_they_cannot_keep(tmp_path):
         with pytest.raises(TraceError, match=told):
             lost("ab", "refused", **options)
     assert not (tmp_path / "refused").exists()
+
+
+@pytest.mark.parametrize(("fix", "highest"), [("3d", 900), ("2d", 30)])
+@pytest.mark.parametrize("format", ["gpx", "geojson"])
+def test_the_height_of_a_2d_fix_is_unknown(read, format, fix, highest):
+    whole, point, between = {
+        "gpx": (
+            "<gpx><trk><trkseg>%s</trkseg></trk></gpx>",
+            '<trkpt lat="50" lon="7"><ele>%d</ele><time>%d</time><fix>%s</fix></trkpt>',
+            "",
+        ),
+        "geojson": (
+            '{"type": "FeatureCollection", "features": [%s]}',
+            '{"type": "Feature", "geometry": {"type": "Point", "coordinates": [7, 50, %d]}, '
+            '"properties": {"time": %d, "fix": "%s"}}',
+            ",",
+        ),
+    }[format]
+    points = [(10, 0, "3d"), (900, 30, fix), (30, 60, "3d")]
+    movement = read(whole % between.join(point % one for one in points), format=format, dimensions=3)
+    assert np.ptp(movement.trajectories[0].points[:, 2]) == pytest.approx(highest - 10)
+    assert noted(movement, "heights of 2D fixes") == (fix == "2d")

@@ -225,6 +225,14 @@ ENDED = {  # a beginning, its end, and a record that cannot come before the end
         ("moved_out", {"broker": 1, "turn": 1, "reason": "stopped", "announced": True}),
         STOP,
     ],
+    **{
+        cause: [
+            ("repair_started", {"rid": None, "cause": cause}),
+            ("repair_ended", {"rid": None, "cause": cause, "outcome": "joined", "attempts": 1, "seconds": 1.0}),
+            ("tree_state", {"leader": 0, "depth": 0, "parent": 1, "seeking": True}),
+        ]
+        for cause in ("repair", "merge")
+    },
     "link of a child": [GAINED, LOST, ("repair_started", {"rid": LINK, "cause": "repair"})],
     "link of a parent": [GAINED, LOST, ("unsubscriptions_deferred", {"rid": LINK, "filters": 1})],
 }

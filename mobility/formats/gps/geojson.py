@@ -105,11 +105,12 @@ def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> Non
         case {"type": "Point", "coordinates": place} if (time := _take(properties, "time", "timestamp")) != "":
             if not name:
                 reading.count(0, "points without the property node, host, name or id all belong to one host")
-            if not reading.accepts_fix(0, str(_take(properties, "fix"))):
+            if not reading.accepts_fix(0, fix := str(_take(properties, "fix"))):
                 return
             if name not in points:
                 points[name] = reading.track(0, "series of points", 1, name)
-            _line(reading, points[name], [place], [time])
+            flat = isinstance(place, list) and len(place) == 3 and not reading.accepts_height(0, fix)
+            _line(reading, points[name], [place[:2] if flat else place], [time])
             boxes = filter(None, [_take(holder, "bbox") for holder in (feature, geometry)])
             if not all(within_bounds(box, np.array([place], float)) for box in boxes):
                 reading.count(0, "points lie outside their own bbox, so one of the two is wrong")

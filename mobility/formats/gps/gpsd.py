@@ -12,7 +12,7 @@ from typing import Any
 
 from mobility.formats.format import Format, Head, Match
 from mobility.formats.gps import nmea
-from mobility.formats.gps.reading import TORN, UNMEASURED, Fix, Reading, read_logs
+from mobility.formats.gps.reading import FLAT_FIX, TORN, UNMEASURED, Fix, Reading, read_logs
 from mobility.formats.gps.writing import LOGS, Rows, write_logs
 from mobility.formats.samples import RECORDED
 from mobility.formats.values import is_number, iso, members
@@ -79,7 +79,7 @@ def _parse(reading: Reading) -> Iterator[Fix]:
             raise TraceError(reading.path, line, "found a second device; give a folder with a file for each receiver")
         heights = [key for key in _HEIGHTS if key in report]
         if heights and report.get("mode") == 2:
-            reading.count(line, "heights of 2D fixes are read as unknown")
+            reading.count(line, FLAT_FIX)
             heights = []
         if "altHAE" in heights and "altMSL" not in heights and report[heights[0]] == report["altHAE"]:
             reading.count(line, "heights above the ellipsoid stand in for missing heights above sea level")

@@ -81,6 +81,8 @@ def _point(reading: Reading, track: Track | None, point: Element, details: dict[
         return
     time = reading.time(details["time"].line, details["time"].text) if "time" in details else math.nan
     height = details["ele"].number() if "ele" in details else math.nan
+    if "ele" in details and "fix" in details and not reading.accepts_height(point.line, details["fix"].text):
+        height = math.nan
     reading.hold(track.fixes, (point.line, time, point.number("lon"), point.number("lat"), height))
 
 

@@ -20,6 +20,7 @@ from mobility.options import SECONDS
 from mobility.textfile import MOST_NODES, NotUnderstood, TraceError
 
 Fix = tuple[int, float, float, float, float]  # line, time, x or longitude, y or latitude, height; NaN if unknown
+FLAT_FIX = "heights of 2D fixes are read as unknown"
 JOINED = "breaks between segments are treated like any other time between two points"
 UNMEASURED = "positions marked as estimated, manual or simulated are used"
 TORN = "torn lines and other text are skipped"
@@ -113,6 +114,12 @@ class Reading:
         if fix.lower() not in ("", "none", "2d", "3d", "dgps", "pps"):
             self.unread.add(self.path, line, "fix", fix)
         return fix.lower() != "none" or self.accepts_void(line)
+
+    def accepts_height(self, line: int, fix: str) -> bool:
+        """Whether a height that comes with this kind of fix was measured."""
+        if flat := fix.lower() == "2d":
+            self.count(line, FLAT_FIX)
+        return not flat
 
     def track(self, line: int, kind: str, rank: int, name: str = "") -> Track:
         """A new track of the current file."""
