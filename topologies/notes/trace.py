@@ -406,9 +406,8 @@ def within(low: np.ndarray, high: np.ndarray) -> Iterator[str]:
 
 def extent(movement: Movement) -> tuple[float, ...]:
     """m: how far all places of a movement reach along each axis, heights included."""
-    low = np.min([t.points.min(axis=0) for t in movement.trajectories], axis=0)
-    high = np.max([t.points.max(axis=0) for t in movement.trajectories], axis=0)
-    return tuple((high - low).tolist())
+    corners = [corner for t in movement.trajectories for corner in (t.points.min(axis=0), t.points.max(axis=0))]
+    return tuple(np.ptp([(*corner, 0.0)[:3] for corner in corners], axis=0).tolist())  # some may have no height
 
 
 def may_be_degrees(low: np.ndarray, high: np.ndarray) -> bool:
