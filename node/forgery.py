@@ -65,8 +65,8 @@ class Forgeries:
         if len(self._waiting) >= MOST_WAITING:  # links may come and go faster than their turns
             self._waiting = {key: None for key in self._waiting if not key[0].closed}
         self._waiting[channel, kind] = None
-        if first:
-            self._take_turn()
+        if first:  # after this input, which may ask for more
+            self._env.call_later(0.0, self._take_turn)
 
     def _take_turn(self) -> None:
         """The numbers are read only now: a LACK for what has come meanwhile would pass for proof of a forgery."""

@@ -48,6 +48,7 @@ LOOSE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire
 # These cost the intake what they cause. Any other message may visit all links, so it costs as if it did.
 PACED_BY_EFFECT = LOOSE | {wire.Publish}
 CONTROL_RESERVE = 98304  # bytes of queue beyond `channel_queue` that events may not use; a full link's hashes fit
+SHORT = 128  # messages or pieces in a queue; a far end with a crowd of links takes only 100 to 300 a second
 ALL_QUEUED = 48 << 20  # bytes of memory for the queues of all channels, or 192 times a larger `channel_queue`
 STUCK = 16  # links on which one message may be dropped; further ones end, because each drop costs records
 RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
@@ -193,9 +194,12 @@ class Links:
         return channel.transmissions() if channel is not None else (0, 0)
 
     def has_room(self, link: LinkId) -> bool:
-        """Whether the queue is at most half full: for messages that may be lost, and must not fail the link."""
+        """Whether the queue is short and at most half full: for messages that may be lost, and must not fail the link
+        or hold up its events."""
         channel = self._links.get(link)
-        return channel is not None and 2 * channel.queued_bytes <= self._config.channel_queue
+        if channel is None:
+            return False
+        return len(channel.queue) < SHORT and 2 * channel.queued_bytes <= self._config.channel_queue
 
     # ---- queueing ---------------------------------------------------------------------------
     @staticmethod
@@ -523,7 +527,8 @@ class Links:
         if (wait or breath) and not channel.paused:
             channel.paused = True
             resume = partial(self._resume, channel, allowance, wait)
-            channel.pause_timer = self._resuming.call_later(max(wait, breath), resume)
+            older = list(self._links).index(channel.link) if channel.link in self._links else len(self._links)
+            channel.pause_timer = self._resuming.call_later(max(wait, breath), resume, older)
 
     def _resume(self, channel: Channel, allowance: Allowance, waited: float) -> None:
         channel.pause_timer = None

@@ -35,7 +35,9 @@ TWICE = 128, 16  # broadcast answers that go out twice, because a lost one stall
 TO_BROADCASTS = 4, 0.5
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
-_BATCHED = frozenset(kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Reply))
+_BATCHED = frozenset(
+    kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Claim, wire.Lack, wire.Reply)
+)
 _ADDRESSED = (wire.Data, wire.Fragment, wire.Once, wire.Ack)  # all but their addressee pass them over
 _FOR_ONE = frozenset((wire.Relay, wire.Knock, wire.Attach, wire.Alive, wire.MoveOut))  # whoever gets them answers
 

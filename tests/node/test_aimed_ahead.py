@@ -132,4 +132,5 @@ def test_a_datagram_of_claims_gets_one_answer():
     claims = [wire.Claim(1, world.brokers[0].tree.links[1].nonce, 1000)] * 90
     before = world.brokers[1].station.counter
     world.brokers[1].datagram_received(wire.encode(world.brokers[0].me, world.brokers[0].station.counter + 1, claims))
-    assert world.brokers[1].station.counter <= before + 1
+    world.run(0.0)
+    assert world.brokers[1].station.counter == before + 1

@@ -8,6 +8,7 @@ from node import forgery, wire
 from node.ids import LinkId
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
+from tests.node.test_aimed import grown
 
 CROWD, SECONDS = range(100, 200), 1.0
 
@@ -46,3 +47,16 @@ def test_a_lack_that_has_waited_does_not_name_what_has_come_meanwhile():
     world.run(SECONDS)
     lacks = [one for messages in sent for one in messages if type(one) is wire.Lack and one.to == CROWD[-1]]
     assert [lack.expected for lack in lacks] == [1]
+
+
+@pytest.mark.parametrize("kind", [wire.Claim, wire.Lack])
+def test_a_check_counts_among_those_for_others(kind):
+    world = grown((0, 1))
+    (link,) = world.brokers[1].routing.links
+    world.brokers[1].attach("c", lambda event: None)
+    world.brokers[1].subscribe("c", "*")  # so that something has been acknowledged
+    world.run(SECONDS)
+    others = [kind(name, 1, 1) for name in CROWD[: forgery.TOGETHER - 1]]
+    world.brokers[0].station.broadcast(*others, kind(1, link.nonce, 1000 if kind is wire.Claim else 0))
+    world.run(SECONDS)
+    assert [record["link"] for record in world.of_kind("acknowledgement_forged", 1)] == [str(link)]

@@ -86,6 +86,40 @@ def test_timers_wait_for_one_id_of_a_crowd_and_not_for_all(salvo: Callable[[Intr
     assert WORK / 2 < world.latest <= 2 * WORK + 1e-6
 
 
+def test_an_old_link_does_not_wait_for_the_whole_crowd_before_each_event(monkeypatch):
+    """Each event uses up the intake here, as one for many devices does, and takes 2 ms."""
+    world = Slow()
+    intruder, links, order = Intruder(world, 0), [], []
+    for child in range(100, 200):
+        intruder.meet(child)
+        links.append(intruder.join(child))
+
+    def handle(link: LinkId, message: wire.Message) -> None:
+        order.append(link)
+        world.time += 0.002
+        intruder.broker.links.intake.spend(2 * allowance.STEPS)
+
+    monkeypatch.setattr(intruder.broker, "link_message", handle)
+    for link in reversed(links):
+        intruder.tell(link, *[wire.Event(7, 1, number, 0.0, 0, {}, b"") for number in range(16)])
+    order.clear()
+    world.run(0.5)
+    assert order.count(links[0]) == 15 and set(order) == set(links)
+
+
+def test_tiny_messages_in_transit_leave_a_short_queue_for_events():
+    world = RadioWorld(1)
+    world.run(1.0)
+    intruder = Intruder(world, 0)
+    for name in (100, 101):
+        intruder.meet(name)
+    near, far = intruder.join(100), intruder.join(101)
+    for _ in range(20):
+        intruder.tell(near, *[wire.Fetch(0, 0, 0, b"", (100, 0, 101))] * 32)
+        world.run(0.001)
+    assert 64 < len(intruder.broker.links._links[far].queue) <= 128
+
+
 SALVOS: dict[str, tuple[dict, Callable[[int, int], wire.Message]]] = {  # settings; a message by its number and sender
     "events at the hop limit": ({}, lambda n, me: wire.Event(7, 1, n, 0.0, 255, {"z": 0}, b"")),
     "late ones": ({}, lambda n, me: wire.Late(0, wire.Event(7, 1, n, 0.0, 255, {"z": 0}, b""))),
