@@ -8,10 +8,12 @@ that memory, and their copies would then go round. So the latest events are also
 
 Only two-way neighbors are believed, and they share a rate (repeats.py). A host that has just come into range is none
 yet, so what it floods is held until it is one. All devices share a lower rate, so that they leave room in that of the
-neighbors.
+neighbors. A flood cannot wait for a crowd of devices as a channel can, so deliveries to a crowd have a rate, too.
 """
 
 from __future__ import annotations
+
+from itertools import islice
 
 from node import wire
 from node.event import AnyEvent, Key, Version, id_of, key_of, named, version_of
@@ -25,6 +27,8 @@ from node.routing.strategy import MAX_HOPS, Strategy, Surroundings
 
 MAX_EVENT = 1150  # bytes of an event, which is one datagram: nothing puts broadcasts together again
 OF_DEVICES = 256, 50  # events of all devices, at once and per second; a datagram brings dozens, and an id is free
+FEW_DEVICES = 8  # the longest subscribed get an event in any case
+TO_DEVICES = 8192, 4000  # deliveries to further ones, at once and per second; each takes about 15 microseconds
 HELD = 256  # events that wait for their sender to become a neighbor
 HOLD = 10  # beacon intervals for which they do
 TAKEN = 4096  # events that are remembered one by one
@@ -39,6 +43,7 @@ class Flooding(Strategy):
         self._interval = around.station.config.hello_interval
         self._repeats = Repeats(around.station, self._two_way, self._repeat)
         self._of_devices = Quota(self._env, "flooded events of devices", *OF_DEVICES)
+        self._to_devices = Quota(self._env, "deliveries of flooded events to a crowd of devices", *TO_DEVICES)
         self._held: Memory[tuple[NodeId, Key], tuple[wire.Event, float]] = Memory(HELD)  # and until when
         self._taken: Once[Version] = Once(TAKEN)
         self._budget = Budget(self._env)  # for deliveries to devices
@@ -47,7 +52,11 @@ class Flooding(Strategy):
 
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
         clients = self.table.match(event.attributes)[1]
-        self._budget.allows(DELIVERY * sum(client.startswith(PREFIX) for client in clients))
+        devices = {client for client in clients if client.startswith(PREFIX)}
+        self._budget.allows(DELIVERY * len(devices))
+        if len(devices) > FEW_DEVICES and not self._to_devices.allows(self._me, len(devices) - FEW_DEVICES):
+            first = set(islice(filter(devices.__contains__, self.table.by_hop()), FEW_DEVICES))
+            clients = [client for client in clients if client in first or client not in devices]
         return [], clients
 
     def publish(self, event: wire.Event) -> None:

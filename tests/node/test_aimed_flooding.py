@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from itertools import count
 
 import pytest
 
 from node import wire
+from node.filters import parse
+from node.roaming.session import Session
+from node.routing import flooding
 from tests.node.attacked_chain import Field
 from tests.node.intruder import Intruder
 
@@ -80,3 +84,19 @@ def test_two_busy_streams_that_cross_are_not_limited():
     field.every(1 / 95, 10.0, lambda _: [field.brokers[end].publish("c", {}) for end in (0, 4)])
     field.run(11.0)
     assert not field.of_kind("refused")
+
+
+def test_deliveries_to_a_crowd_of_devices_have_a_rate_that_spares_programs_and_the_first_devices(monkeypatch):
+    field, got = Field(2, strategy="flood", tree="none"), Counter()
+    broker, intruder = field.brokers[0], Intruder(field, 0)
+    broker.attach("program", lambda event: got.update(["program"]))
+    for name in (500, *range(100, 200)):
+        intruder.tell(intruder.attach(name, 7), wire.MoveIn(0), wire.Want((parse("z exists"),)))
+    broker.subscribe("program", "z exists")
+    monkeypatch.setattr(Session, "deliver", lambda session, *_: got.update([session.device]))
+    events = [wire.Flood(wire.Event(9, 1, number, 0.0, 1, {"z": 0}, b"")) for number in range(200)]
+    field.every(0.005, 1.0, lambda i: field.brokers[1].station.broadcast(events[i]))
+    field.run(1.1)
+    assert got["program"] == got[500] == 200
+    assert got.total() <= 200 * (1 + flooding.FEW_DEVICES) + sum(flooding.TO_DEVICES)
+    assert [record["limit"] for record in field.of_kind("refused", 0)] == [flooding.TO_DEVICES[1]]
