@@ -9,6 +9,7 @@ import pytest
 
 from node import wire
 from node.filters import parse
+from node.ids import Peer
 from node.roaming.session import Session
 from node.routing import flooding
 from tests.node.attacked_chain import Field
@@ -88,10 +89,10 @@ def test_two_busy_streams_that_cross_are_not_limited():
 
 def test_deliveries_to_a_crowd_of_devices_have_a_rate_that_spares_programs_and_the_first_devices(monkeypatch):
     field, got = Field(2, strategy="flood", tree="none"), Counter()
-    broker, intruder = field.brokers[0], Intruder(field, 0)
+    broker = field.brokers[0]
     broker.attach("program", lambda event: got.update(["program"]))
     for name in (500, *range(100, 200)):
-        intruder.tell(intruder.attach(name, 7), wire.MoveIn(0), wire.Want((parse("z exists"),)))
+        broker.routing.subscribe(broker.sessions._begin(Peer(name, 1), b"").hop, parse("z exists"))
     broker.subscribe("program", "z exists")
     monkeypatch.setattr(Session, "deliver", lambda session, *_: got.update([session.device]))
     events = [wire.Flood(wire.Event(9, 1, number, 0.0, 1, {"z": 0}, b"")) for number in range(200)]
