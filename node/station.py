@@ -36,8 +36,9 @@ TO_BROADCASTS = 4, 0.5
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
 _BATCHED = frozenset(
-    kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Claim, wire.Lack, wire.Reply)
+    kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Lack, wire.Reply)
 )
+_BATCHED_WITHOUT_KEY = _BATCHED | {wire.Claim.name}  # with a key, each CLAIM draws a broadcast (hurry.py)
 _ADDRESSED = (wire.Data, wire.Fragment, wire.Once, wire.Ack)  # all but their addressee pass them over
 _FOR_ONE = frozenset((wire.Relay, wire.Knock, wire.Attach, wire.Alive, wire.MoveOut))  # whoever gets them answers
 
@@ -156,7 +157,7 @@ class Station:
             if self._challenges and not self._challenges.must_read(datagram, sender, counter, first, source):
                 return wire.Datagram(sender, counter, ())
         opened = self._decode(datagram, self.keyed)
-        if len(opened.messages) > 1 and _repeats(opened.messages):
+        if len(opened.messages) > 1 and _repeats(opened.messages, self.keyed):
             raise wire.Malformed("misplaced")
         return opened
 
@@ -275,7 +276,8 @@ class Station:
         return datagram
 
 
-def _repeats(messages: tuple[wire.Message, ...]) -> bool:
+def _repeats(messages: tuple[wire.Message, ...], keyed: bool) -> bool:
     """Whether a type comes twice. Each would get an answer, so one datagram could make a node send hundreds."""
-    names = [message.name for message in messages if message.name not in _BATCHED]
+    batched = _BATCHED if keyed else _BATCHED_WITHOUT_KEY
+    names = [message.name for message in messages if message.name not in batched]
     return len(set(names)) < len(names)

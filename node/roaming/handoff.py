@@ -177,7 +177,7 @@ class Handoffs:
         """From this broker, at this place of its way, to the next one; False where there is no link to it."""
         link = self._next(message.way[at + 1])
         if link is not None:
-            self._channels.send([link], message)
+            (self._relay if at else self._channels.send)([link], message)
         return link is not None
 
     def _again(self, handoff: Handoff) -> None:
@@ -406,8 +406,7 @@ class Handoffs:
                 self._answer(message, "astray")
             return
         if len(here) < LONGEST_ROUTE:
-            onward = [other for other in self._routing.told_links() if other != link]
-            self._channels.send(onward, message._replace(route=here))
+            self._relay([other for other in self._routing.told_links() if other != link], message._replace(route=here))
         self._asked(message)
 
     def _may_bring(self, route: Route) -> bool:
@@ -586,14 +585,15 @@ class Handoffs:
             return False
         if at + 1 < len(route):
             self._pass_on(message, at)
-            return False
-        return True
+        return at + 1 == len(route)
 
     def _pass_on(self, message: wire.Handed | wire.Fetch, at: int) -> None:
-        """To the next of the route, if there is a link with room; else it is lost, and asked for again."""
-        onward = message.route[at + 1] if at + 1 < len(message.route) else None
-        link = None if onward is None else self._next(onward)
-        if link is None or not self._channels.has_room(link):
+        self._relay([self._next(message.route[at + 1]) if at + 1 < len(message.route) else None], message)
+
+    def _relay(self, links: Sequence[LinkId | None], message: wire.Message) -> None:
+        """Over the links that exist and have room. On the others it is lost, and asked for again."""
+        onward = [link for link in links if link is not None and self._channels.has_room(link)]
+        if len(onward) < len(links):
             self._station.dropped("not_relayed")
-        else:
-            self._channels.send([link], message)
+        if onward:
+            self._channels.send(onward, message)

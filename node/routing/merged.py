@@ -2,7 +2,8 @@
 
 Forwarding chooses a link's filters as it does with covering. Only when they are sent are they replaced by their
 canonical mergers, so holding back, keeping and replay all work on the constituents. If merging takes more than one
-slice (backlog.py), new constituents travel unmerged meanwhile, and withdrawals wait.
+slice (backlog.py), new constituents travel unmerged meanwhile, and withdrawals wait. Those take memory, so beyond a
+limit the umbrella steps in for them and the merging starts over.
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ from node.routing.retelling import Rate
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from node.routing.told import UMBRELLA, Told
 
+WITHDRAWN = 1 << 18  # bytes of memory of the withdrawn filters that may wait for one link's merging
+
 
 def _size(filters: Mapping[FilterHash, Filter]) -> int:
     return sum([len(one.key) for one in filters.values()])
@@ -24,7 +27,7 @@ def _size(filters: Mapping[FilterHash, Filter]) -> int:
 class MergedTold(Told):
     """`filters` are the constituents. Messages and the digest are about their mergers."""
 
-    __slots__ = ("_budget", "_job", "_known", "_late", "_merged", "_mergers", "_retold", "_stale")
+    __slots__ = ("_budget", "_gone", "_job", "_known", "_late", "_merged", "_mergers", "_retold", "_stale", "_waiting")
 
     def __init__(self, missed_since: float | None, budget: Budget, retold: Rate) -> None:
         super().__init__(missed_since, covering=True)
@@ -35,6 +38,13 @@ class MergedTold(Told):
         self._known: Known = {}
         self._late: dict[FilterHash, Filter] = {}  # the constituents that came after it began
         self._stale = False  # another job must follow
+        self._gone: dict[FilterHash, None] = {}  # withdrawn, but perhaps among the mergers
+        self._waiting = 0, 0  # bytes of memory of what was withdrawn before the job began, and since
+
+    def withdraw(self, key: FilterHash) -> None:
+        if key in self.filters:
+            self._waiting = self._waiting[0], self._waiting[1] + self.filters[key].footprint
+        super().withdraw(key)
 
     def as_sent(self) -> Mapping[FilterHash, Filter]:
         return self._mergers
@@ -48,15 +58,18 @@ class MergedTold(Told):
         self._stale |= bool(changed or self.to_unsub)
         for key in self.to_unsub:
             self._late.pop(key, None)
+            if key in self._mergers and key != UMBRELLA.hash:
+                self._gone[key] = None
         self.to_unsub = {}
         if self._job is not None:
             self._late |= changed
         elif self._stale:
             self._merged, self._late, self._stale = {}, {}, False
+            self._waiting = sum(self._waiting), 0
             self._job = merging(list(self.whole().values()), self._merged, self._known)
         due = changed
         if self._job is not None and self._budget.run(self._job):
-            self._job = None
+            self._job, self._waiting = None, (0, self._waiting[1])
             merged = self._merged | {one: (one,) for one in self._late.values()}
             hashes = {merger.hash for merger in merged}
             self.to_unsub = {key: None for key in self._mergers if key not in hashes}
@@ -65,9 +78,18 @@ class MergedTold(Told):
                 for merger, group in merged.items()
                 if merger.hash not in self._mergers or since is not None and any(one.hash in changed for one in group)
             }
+            self._gone = {key: None for key in self._gone if key in hashes} if self._stale else {}
+        elif self._job is not None and sum(self._waiting) > WITHDRAWN:
+            due = self._start_over()
         if self.backlog:  # a job that tells filters in slices draws their mergers each time
             self._retold.charge(max(_size(due) - _size(changed), 0))
         return self._sent(due), since
+
+    def _start_over(self) -> dict[FilterHash, Filter]:
+        """Let go of all that was withdrawn. Returns the umbrella, which stays until a job has ended."""
+        self.to_unsub, self._gone, self._waiting = self._gone, {}, (0, 0)
+        self._job, self._merged, self._late, self._known, self._stale = None, {}, {}, {}, True
+        return {UMBRELLA.hash: UMBRELLA}
 
     def _sent(self, due: dict[FilterHash, Filter]) -> dict[FilterHash, Filter]:
         """The far end holds the new mergers before it drops the old. Without room for both, the umbrella steps in."""

@@ -227,8 +227,8 @@ MUTANTS = [
     _in(
         "handoff",
         "STOP back and forth",
-        "onward = [other for other in self._routing.told_links() if other != link]",
-        "onward = list(self._routing.told_links())",
+        "[other for other in self._routing.told_links() if other != link]",
+        "list(self._routing.told_links())",
         "STOP goes back to its sender",
     ),
     _in(

@@ -60,3 +60,13 @@ def test_a_check_counts_among_those_for_others(kind):
     world.brokers[0].station.broadcast(*others, kind(1, link.nonce, 1000 if kind is wire.Claim else 0))
     world.run(SECONDS)
     assert [record["link"] for record in world.of_kind("acknowledgement_forged", 1)] == [str(link)]
+
+
+def test_with_a_key_one_datagram_cannot_draw_an_answer_from_each_who_hears_it():
+    world = grown((0, 1), (0, 2), secret="emulated")
+    member = world.brokers[0]
+    member.station.broadcast(*[wire.Claim(link.far_end(0), link.nonce, 0) for link in member.routing.links])
+    world.run(SECONDS)
+    for node in (1, 2):
+        world.brokers[node].flush_records()
+        assert "misplaced" in {row["reason"] for one in world.of_kind("traffic", node) for row in one["dropped"]}

@@ -107,15 +107,24 @@ def test_an_old_link_does_not_wait_for_the_whole_crowd_before_each_event(monkeyp
     assert order.count(links[0]) == 15 and set(order) == set(links)
 
 
-def test_tiny_messages_in_transit_leave_a_short_queue_for_events():
+TRANSIT: dict[str, Callable[[int, int], wire.Message]] = {  # by its number and sender, from there to 99
+    "FETCH": lambda n, me: wire.Fetch(0, 0, 0, b"", (me, 0, 99)),
+    "HANDED": lambda n, me: wire.Handed(9, n, "", 0, True, (), b"", (me, 0, 99)),
+    "STOP on its way": lambda n, me: wire.Stop(9, 1, 1, n, (), b"", (), (me,), (me, 0, 99)),
+    "STOP to all": lambda n, me: wire.Stop(9, 1, 1, n, (), b"", (), (me,), ()),
+}
+
+
+@pytest.mark.parametrize("name", TRANSIT)
+def test_tiny_messages_in_transit_leave_a_short_queue_for_events(name):
     world = RadioWorld(1)
     world.run(1.0)
     intruder = Intruder(world, 0)
-    for name in (100, 101):
-        intruder.meet(name)
-    near, far = intruder.join(100), intruder.join(101)
-    for _ in range(20):
-        intruder.tell(near, *[wire.Fetch(0, 0, 0, b"", (100, 0, 101))] * 32)
+    intruder.meet(99)
+    far = intruder.join(99)
+    for child in CROWD:
+        intruder.meet(child)
+        intruder.tell(intruder.join(child), *[TRANSIT[name](number, child) for number in range(32)])
         world.run(0.001)
     assert 64 < len(intruder.broker.links._links[far].queue) <= 128
 
