@@ -236,12 +236,15 @@ class _Connection:
         """Take the subscriptions back, a few at a time, one program after the other."""
         async with self._control.leaving:
             for number, wanted in enumerate(self._filters, 1):
-                self._tick()
-                self._broker.unsubscribe(self._name, wanted)
+                await self._control.turn.take(partial(self._withdraw, wanted))
                 if number % SLICE == 0:
                     await trio.sleep(0)
         self._tick()
         self._broker.detach(self._name)
+
+    def _withdraw(self, wanted: Filter) -> None:
+        self._tick()
+        self._broker.unsubscribe(self._name, wanted)
 
     async def _read(self) -> None:
         """Carry out and answer every request that the program has sent, even if it has left since."""

@@ -92,6 +92,7 @@ NOUNS = {
     "node.event",
     "node.filters",
     "node.filters.candidates",
+    "node.filters.shrinking",
     "node.filters.merging",
     "node.filters.meter",
     "node.filters.zones",

@@ -14,12 +14,14 @@ from typing import Any
 
 from node.filters.language import ORDERINGS, Attributes, Constraint, Filter, Value, type_of
 from node.filters.meter import Meter, satisfied, searching
+from node.filters.shrinking import take
 
 MOST = 16384  # filters in a block: memory for the bits of a filter grows with it
 PIECE = 64  # bounds that stand together; what an event costs and the memory for a bound balance there
 SPARSE = 8  # filters of one value up to which their numbers take less memory than bits
 FEW_FOUND = 8  # filters found that are taken out of the bits one by one
 MANY_HOPS = 64  # hops beyond which it is not known in bits which filters a hop wants
+HOLLOW = 32, 256  # so few filters in so many slots are moved to another block
 
 Hops = dict[Hashable, None]
 _Key = tuple[str, str | None, str]  # of a kind of constraints: attribute, type, operator
@@ -59,6 +61,11 @@ class Block:
     def __len__(self) -> int:
         return len(self._entries) - len(self._free)
 
+    @property
+    def is_hollow(self) -> bool:
+        """Whether a few entries keep the memory of many."""
+        return len(self) <= HOLLOW[0] and len(self._entries) > HOLLOW[1]
+
     def entries(self) -> list[Entry]:
         return [entry for entry in self._entries if entry is not _NOBODY]
 
@@ -96,7 +103,8 @@ class Block:
                 if not kind.all:
                     del self._kinds[key]
                     self._tests = [(*key[:2], kind) for key, kind in self._kinds.items()]
-        self._checks.pop(slot, None)
+        if slot in self._checks:
+            take(self._checks, slot)
         self._all ^= 1 << slot
         self._entries[slot] = _NOBODY
         entry.block = None
@@ -349,7 +357,7 @@ class _Values(_Kind):
             key = key_of(value)
             left = self.having(key) ^ 1 << slot
             if not left:
-                del self._slots[key]
+                take(self._slots, key)
             else:
                 self._slots[key] = left if left.bit_count() > SPARSE // 2 else tuple(_low_bits(left))
 
@@ -403,7 +411,7 @@ class _Patterns(_Values):
         length = _length(constraint)
         self._lengths[length] -= 1
         if not self._lengths[length]:
-            del self._lengths[length]
+            take(self._lengths, length)
 
     def violated(self, value: Any, meter: Meter) -> int:  # text or bytes, as the patterns
         meter.spend(len(self._lengths) // 2)

@@ -18,6 +18,7 @@ from typing import NamedTuple, cast
 from node.filters.caching import cached
 from node.filters.covering import is_unusual
 from node.filters.language import Filter, type_of
+from node.filters.shrinking import take
 
 Bounds = tuple[float, float]
 Shelves = dict[Hashable, dict[int, Bounds]]  # by attribute, or by attribute and value: the filters' serial numbers
@@ -62,9 +63,9 @@ class Candidates:
         self._unsorted.discard(serial)
         for shelves, own in (self._wide, choice), (self._narrow, _sketch(self._filters.pop(serial)).shelves):
             for shelf in own:
-                del shelves[shelf][serial]
+                take(shelves[shelf], serial)
                 if not shelves[shelf]:
-                    del shelves[shelf]
+                    take(shelves, shelf)
 
     def wider(self, one: Filter) -> tuple[list[Filter], int]:
         """At least all filters that cover this one."""

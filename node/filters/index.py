@@ -15,6 +15,7 @@ from collections.abc import Hashable, Iterable
 from node.filters.bits import MOST, Block, Entry, key_of
 from node.filters.language import Attributes, Constraint, Filter
 from node.filters.meter import UNLIMITED, Exhausted, Meter, satisfied
+from node.filters.shrinking import take
 
 _FEW = 8  # filters up to which each is tested by itself, for speed and memory
 
@@ -61,7 +62,7 @@ class Index:
                 self._discard(entry.access)
         elif entry.block is not None:
             entry.block.unwanted(entry, hop)
-        del entry.hops[hop]
+        take(entry.hops, hop)
         return True
 
     def match(self, attributes: Attributes, meter: Meter = UNLIMITED) -> set[Hashable]:
@@ -111,9 +112,9 @@ class Index:
         values = self._equal[access.name]
         for value in access.values:
             key = key_of(value)
-            del values[key][access]
+            take(values[key], access)
             if not values[key]:
-                del values[key]
+                take(values, key)
         if not values:
             del self._equal[access.name]
 
@@ -191,9 +192,9 @@ class _Cluster:
         group = self.groups[name][names]
         group.remove(entry)
         if not group.size:
-            del self.groups[name][names]
+            take(self.groups[name], names)
             if not self.groups[name]:
-                del self.groups[name]
+                take(self.groups, name)
 
 
 class _Group:
@@ -226,8 +227,10 @@ class _Group:
         block = entry.block
         assert block is not None  # as they are many
         block.remove(entry)
-        if not len(block):
+        if not len(block) or block.is_hollow:
             self.blocks.remove(block)
+            for one in block.entries():
+                self._block(one)
         if self.size <= _FEW // 2:
             self.few = {one.filter: one for one in self.dissolve()}
 

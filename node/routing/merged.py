@@ -46,6 +46,10 @@ class MergedTold(Told):
             self._waiting = self._waiting[0], self._waiting[1] + self.filters[key].footprint
         super().withdraw(key)
 
+    def shut_down(self, now: float, since: float | None) -> None:
+        self._waiting = self._waiting[0], self._waiting[1] + self.footprint
+        super().shut_down(now, since)
+
     def as_sent(self) -> Mapping[FilterHash, Filter]:
         return self._mergers
 

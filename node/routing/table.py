@@ -21,6 +21,7 @@ from node.filters import Attributes, Filter, Index
 from node.filters.candidates import Candidates
 from node.filters.language import HASH_BYTES
 from node.filters.meter import UNLIMITED, Meter, may_match
+from node.filters.shrinking import take
 from node.ids import PREFIX, LinkId
 from node.routing.effort import Effort
 
@@ -175,7 +176,7 @@ class SubscriptionTable:
         if known is None and (known := _pop(self.leaving, hop, key)) is None:
             return None
         hops = self._hops[key]
-        del hops[hop]
+        take(hops, hop)
         self._count(hop, known, -1)
         if not hops:
             del self._hops[key], self._filters[key]
@@ -271,7 +272,7 @@ def _pop(entries: dict[Hop, dict[FilterHash, Filter]], hop: Hop, key: FilterHash
     own = entries.get(hop)
     if own is None:
         return None
-    known = own.pop(key, None)
+    known = take(own, key) if key in own else None
     if not own:
         del entries[hop]
     return known

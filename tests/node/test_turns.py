@@ -77,6 +77,30 @@ def test_a_program_is_answered_after_each_costly_input_and_timers_alternate_with
     assert max(len(list(run)) for _, run in itertools.groupby(costly.kinds)) == 1
 
 
+def test_a_program_that_leaves_with_costly_filters_lets_timers_run_between_them(tmp_path, monkeypatch):
+    clock, broker, order = trio.testing.MockClock(autojump_threshold=0.05), RadioWorld(1).brokers[0], []
+    monkeypatch.setattr(broker, "unsubscribe", lambda *_: (order.append("withdrawal"), clock.jump(2 * TURN)))
+
+    async def run(program: socket.socket) -> None:
+        control = Control(tmp_path / "control", broker, trio.current_time)
+        program.connect(str(tmp_path / "control"))
+        program.sendall(b"".join(lines.encode({"do": "subscribe", "filter": f"x = {x}"}) for x in range(EACH)))
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(control.serve)
+            await trio.testing.wait_all_tasks_blocked()
+            program.close()
+            with trio.fail_after(PATIENCE):
+                while order.count("withdrawal") < EACH:
+                    await trio.sleep(TURN / 2)
+                    order.append("timer")
+            nursery.cancel_scope.cancel()
+        control.close()
+
+    with socket.socket(socket.AF_UNIX) as program:
+        trio.run(run, program, clock=clock)
+    assert max(len(list(same)) for kind, same in itertools.groupby(order) if kind == "withdrawal") <= 2
+
+
 def test_after_a_long_input_the_timers_get_as_long():
     clock, kinds = trio.testing.MockClock(), []
 
