@@ -86,9 +86,8 @@ class SubscriptionForwarding(Replaying):
         }
 
     def _new_told(self, missed_since: float | None) -> Told:
-        if self._merging:
-            return MergedTold(missed_since, self.budget, self.retold)
-        return Told(missed_since, self._covering)
+        merging, covering = self._merging, self._covering
+        return MergedTold(missed_since, self.budget, self.retold) if merging else Told(missed_since, covering)
 
     # ---- links come and go: what reconcilers ask ------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
@@ -573,7 +572,8 @@ class SubscriptionForwarding(Replaying):
         return Spent(self._env) if self._must_wait(link, state) else self.budget
 
     def _must_wait(self, link: LinkId, state: Told) -> bool:
-        return state.pace.must_wait(self._channels.acknowledged_position(link), self._env.now())
+        state.pace.acknowledged = self._channels.acknowledged_position(link)
+        return state.pace.must_wait(self._env.now())
 
     def discard(self) -> None:
         """The table is no longer in use: drop its unfinished work, and free it."""

@@ -273,6 +273,8 @@ class Leased(Replaying):
         for link in self.room.turning({link: self.links[link] for link in self.renewals}, self._is_busy):
             self._shut_or_open(link, self.links[link])
         for link, told in self.links.items():
+            if self._paced:
+                told.pace.acknowledged = self._channels.acknowledged_position(link)
             if told.again or told.to_sub or told.to_unsub:
                 self._send_due(link, told)
         if not self._slicing and (self._removals or self._is_busy()):
@@ -289,10 +291,11 @@ class Leased(Replaying):
         if told.to_unsub:
             gone, told.to_unsub = tuple(told.to_unsub), {}
             messages += withdrawals(gone)
+        before = self._channels.sent_position(link)
         for message in messages:
             self._channels.send([link], message)
         if self._paced:
-            told.pace.count(len(messages), self._env.now())
+            told.pace.count(len(messages), range(before, self._channels.sent_position(link)), self._env.now())
             if told.sheltered:
                 told.pace.report(link, self._env)
 

@@ -5,8 +5,9 @@ tell all of it again. The sender's allowance counts only the two. So jobs wait w
 sent, or while they would use up the broker's own allowance at the far end. The umbrella stands in meanwhile.
 
 Changes without comparisons can use up that allowance, too: a SNAPSHOT causes a SUB and an UNSUB, and the changes of
-several neighbors add up. Long filters can fill the channel even sooner. From then on changes also become jobs, and
-leave in batches. The tables of the wrapper, and those of the colors, share the pace of a link.
+several neighbors add up. Long filters can fill the channel even sooner, and so can a far end that is slow. From then on
+changes also become jobs, and leave in batches. The tables of the wrapper, and those of the colors, share the pace of a
+link.
 """
 
 from __future__ import annotations
@@ -20,28 +21,32 @@ from node.environment import Runtime
 from node.ids import LinkId
 
 UNACKNOWLEDGED = 64  # messages about filters
+BACKLOG = 256  # the same with short ones; a far end with a crowd of links needs about a second for these
 LONG = 256  # bytes of filters; a message with more may be far longer than the one that caused it
 SHARE = 0.75  # of the allowance
 DEBT = 48  # messages beyond that share; further ones are not counted
 
 
 class Pace:
-    __slots__ = ("_bucket", "_latest", "_recorded", "bytes")
+    __slots__ = ("_bucket", "_latest", "_long", "_recorded", "acknowledged", "bytes")
 
     def __init__(self) -> None:
         self._bucket: Bucket | None = None
-        self._latest: deque[int] = deque(maxlen=UNACKNOWLEDGED)
+        self._latest: deque[int] = deque(maxlen=BACKLOG)  # positions in the channel
+        self._long: deque[int] = deque(maxlen=UNACKNOWLEDGED)
         self._recorded = -math.inf  # s
+        self.acknowledged = 0  # the channel's position below which everything has arrived, as last looked up
         self.bytes = 0  # of the filters that are being sent
 
     def sent(self, positions: range, now: float) -> None:
         """Messages about filters have taken these positions in the channel."""
         if len(positions) > 1 or self.bytes > LONG:  # one short one for one is no more than came in
-            self._latest.extend(positions)
-        self.count(len(positions), now)
+            self._long.extend(positions)
+        self.count(len(positions), positions, now)
 
-    def count(self, messages: int, now: float) -> None:
-        """So many messages about filters were sent."""
+    def count(self, messages: int, positions: range, now: float) -> None:
+        """So many messages about filters were sent, at these positions."""
+        self._latest.extend(positions)
         self._bucket = self._bucket or Bucket(int(SHARE * FILTERS), SHARE * FILTERS_A_SECOND, now)
         if self._bucket.holds(-DEBT, now):  # requests for replay never wait here, and must not pile up a debt
             self._bucket.charge(messages, now)
@@ -57,6 +62,8 @@ class Pace:
             what = f"changes of filters a second over link {link}, which is asked for all events meanwhile"
             env.record("refused", what=what, limit=int(SHARE * FILTERS_A_SECOND))
 
-    def must_wait(self, acknowledged: int, now: float) -> bool:
-        """`acknowledged`: the channel's position below which everything has arrived."""
-        return self.is_used_up(now) or len(self._latest) == UNACKNOWLEDGED and self._latest[0] >= acknowledged
+    def must_wait(self, now: float) -> bool:
+        return self.is_used_up(now) or self._all_wait(self._long) or self._all_wait(self._latest)
+
+    def _all_wait(self, positions: deque[int]) -> bool:
+        return len(positions) == positions.maxlen and positions[0] >= self.acknowledged

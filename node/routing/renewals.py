@@ -97,7 +97,7 @@ class Renewals:
 
     def waits(self) -> bool:
         """Whether changes and renewals must be put off."""
-        return bool(self.due) or self._told.pace.is_used_up(self._env.now())
+        return bool(self.due) or self._told.pace.must_wait(self._env.now())
 
     def follow(self, changed: Collection[FilterHash], renewed: Iterable[Filter], since: float | None) -> None:
         """Entries with the ids `changed` came or went, and other hops have renewed these filters."""
@@ -153,7 +153,7 @@ class Renewals:
 
     def advance(self) -> None:
         """One slice: continue the jobs, use room that has become free, and take down an umbrella that is not needed."""
-        if not self._told.pace.is_used_up(self._env.now()):
+        if not self._told.pace.must_wait(self._env.now()):
             self._go_on()
         if self._lagging is not None and self._env.now() - self._lagging > LATE:
             self._stand_in(None)

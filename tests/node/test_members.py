@@ -199,6 +199,7 @@ def test_one_change_among_many_usual_filters_needs_no_umbrella(text, compared):
     for number in range(500):
         core.env.time += 0.001
         core.clients.subscribe("c", text.format(number))
+        world.cores[1].counts = {link: [0, sent] for link, (sent, _) in core.counts.items()}  # the far end keeps up
     core.clients.unsubscribe("c", text.format(7))
     assert len(core.sent) == 501 and len(compared) < 1500 and not core.timers
 
