@@ -55,8 +55,8 @@ class NodeConfig(Keys):
             yield key, f"{values[key]:g} bit/s; expected a rate in bit/s, not kbit/s"
         for key in (key for key in ("roam_margin", "roam_dwell") if values[key] != defaults[key]):
             yield key, "has no effect on a broker; give it to each RoamingClient, which decides when it moves"
-        for key in ("client_buffer", "client_age", "handoff_wait") if self.advertisements == "on" else ():
-            if values[key] != defaults[key]:
+        for key in ("max_devices", "client_buffer", "client_age", "handoff_wait"):
+            if self.advertisements == "on" and values[key] != defaults[key]:
                 yield key, 'has no effect without roaming clients, which node.advertisements = "on" refuses'
         yield from doubts.doubts(values, roaming=True)
         yield from stabilization.doubts(values, max(self.diameter + 1, 2))

@@ -25,7 +25,7 @@ class Idle(NamedTuple):
 
 
 _OF_DEVICES = ("roam_margin", "roam_dwell")  # a program that roams brings its own
-_ROAMING = ("client_buffer", "client_age", "handoff_wait", *_OF_DEVICES)
+_ROAMING = ("max_devices", "client_buffer", "client_age", "handoff_wait", *_OF_DEVICES)
 _LIMITS = ("medium", "positions", "nodes", "host", "stall", "dropped", "records_lost")
 
 

@@ -35,7 +35,7 @@ from node.seams import (
     Watcher,
 )
 
-MAX_SESSIONS = 256
+MAX_SESSIONS = 256  # the highest `max_devices`
 PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
 SILENT_ALIVES = 3.25  # ALIVEs missed, and jitter, until a device is away
 ATTACH_PAUSE = 0.1  # s between two attachments of a device
@@ -162,7 +162,7 @@ class Sessions:
         if known is not None and not self._holds(key, known):
             return "identity"
         if session is None:
-            return "" if len(self.of) < MAX_SESSIONS or self._make_room() else "full"
+            return "" if len(self.of) < self._config.max_devices or self._make_room() else "full"
         restarted = self._station.keyed and sender.epoch != session.epoch  # a challenge has shown which life is current
         if not restarted and (sender.epoch, message.turn) <= (session.epoch, session.turn):
             return "moved"
@@ -176,7 +176,7 @@ class Sessions:
             return True
         if self._env.now() - self._full_recorded >= 60.0:
             self._full_recorded = self._env.now()
-            self._env.record("refused", what="devices", limit=MAX_SESSIONS)
+            self._env.record("refused", what="devices (max_devices)", limit=self._config.max_devices)
         return False
 
     def _begin_again(self, session: Session, message: wire.Attach) -> None:

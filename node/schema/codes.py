@@ -21,7 +21,7 @@ LINK_LOST = {
     "no_channel": "a liar gave the link the channel of a device or of an exchange, which was then closed",
     "far_end": "the far end is already looking for a replacement for this link",
     "replaced": "the tree has already replaced this link",
-    "superseded": "a newer link to the same neighbor took its place",
+    "superseded": "a newer link took its place: to the same neighbor, or to another at a full broker",
     "crossed": "the link was unusable: each end treated the other as its parent, or neither did",
     "recolored": "the link is in none of the colored tree's three colors any more",
     "exchange": "a planned exchange did not finish, and made the link useless",

@@ -65,6 +65,7 @@ class Keys:
     diameter: int = 0  # hops on the longest path that the tree will ever have; 0: one less than the scenario's brokers, which the colored tree does not accept
     root: int = 0  # id of the colored tree's root
     max_children: int = 8  # a broker of the colored tree with this many children points newcomers to one of them; over radio it takes those that find no other place
+    max_links: int = 64  # a broker with this many tree links takes no further child; a host that hears no other broker then stays out of the tree
     hop_delay_min: float = 0.0  # s: shortest time that a message is assumed to take over one tree link; it delays nothing
     hop_delay_max: float = 0.25  # s: longest time that a message is assumed to take over one tree link; a slower message counts as a fault
     optimize_interval: float = 5.0  # s: interval at which a broker tells its neighborhood about its costs and interests
@@ -75,6 +76,7 @@ class Keys:
     optimize_filter: int = 768  # bytes: size of the cache's Bloom filter, the same on all nodes; 1.5 bytes per id give about 0.3% false positives
     associativity_metric: str = "intersection"  # what a broker tries to raise
     associativity_drop: str = "weakest"  # which link gives way to a new one
+    max_devices: int = 64  # roaming clients for which a broker holds a session; a new one replaces the one that has been away longest, or is refused if all are attached
     client_buffer: int = 131072  # bytes: size of the event buffer for each roaming client; the oldest events are dropped first
     client_age: float = 60.0  # s: how long a broker keeps a roaming client's events, and its session while it is away
     handoff_wait: float = 2.0  # s: how long a new broker waits for former brokers to hand over a roaming client's events

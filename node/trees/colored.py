@@ -19,6 +19,7 @@ from node.rhythm import Periodic
 from node.routes import Route
 from node.seams import COLORS, Coloring, HopMessages, LinkMessages, TreeStatus
 from node.trees import Surroundings
+from node.trees.degree import Degree
 from node.trees.layer import Layer, Share
 from node.trees.places import MARGIN, Places
 from node.trees.proposals import Proposals
@@ -43,6 +44,7 @@ class ColoredTree:
         self._recolored_at = 0.0  # s
         self._turn = 0
         self._open: set[LinkId] = set()
+        self._degree = Degree(self._env, config.max_links)
         self._recorded: TreeStatus | None = None
         self.clock = Periodic(self._env, config.lease, self._period_over)
         # (4.1) subtracts h * delta_min, which is too early for a broker that an exchange has moved down
@@ -169,6 +171,8 @@ class ColoredTree:
         elif len(children) >= self._config.max_children and not stranded:
             child = self._env.random.choice(children).far_end(self._me)
             self._relay.send(sender.node, wire.Pointer(message.nonce, child))
+        elif not self._degree.has_room(len(self._open)):
+            self._relay.send(sender.node, wire.Pointer(message.nonce, None))
         elif not self._waitlist.grant(sender.node):
             self._station.dropped("many_places")
             self._relay.send(sender.node, wire.Pointer(message.nonce, None))

@@ -74,6 +74,7 @@ from node.relay import WAITS
 from node.routes import Route, place
 from node.seams import HopMessages
 from node.trees import Surroundings
+from node.trees.degree import Degree
 from node.trees.position import Position, Standing
 
 ROUTE = 64  # nodes of a route, from the root that asks to the far new end
@@ -84,7 +85,6 @@ OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
 REMEMBERED = 8  # joins that crossed from one neighbor to this node and may still be granted, or opened
 NEAR_ENDS = 512  # of which they are remembered; more than a node has neighbors, so that no crowd pushes one out
 PARENTS = 8  # the latest to which walks went on, and from which answers may come
-LINKS = 256  # beyond these, only a neighbor gets one; a grant outlasts its neighbor
 WALKED = 128  # walks that passed this node since it was last locked for an exchange, and may still be granted
 
 Done = Callable[[str], None]  # outcome: joined, timeout, or why it was refused: busy, met, gone, far
@@ -136,6 +136,7 @@ class Join:
         self._config = self._station.config
         self._me = self._station.me.node
         self._tree = tree
+        self.degree = Degree(self._env, self._config.max_links)
         self._request = self._env.random.getrandbits(31)  # a past life's answers shall not fit
         self._pending: _Pending | None = None
         self._timer: Timer | None = None
@@ -157,6 +158,20 @@ class Join:
     @property
     def pending(self) -> bool:
         return self._pending is not None
+
+    def has_room(self, node: NodeId, parent: bool = False) -> bool:
+        """Whether a link to this node may open. A parent gets one more, so that no crowd of children keeps it out."""
+        links = self._tree.links
+        if node in links or not parent and self._displaced_by(node) is not None:
+            return True
+        return self.degree.has_room(len(links) - parent)
+
+    def _displaced_by(self, node: NodeId) -> LinkId | None:
+        """A grant outlasts its neighbor. At a full broker, a link that was opened so gives way to a neighbor's."""
+        tree, neighbors = self._tree, self._neighbors.two_way
+        if len(tree.links) < self._config.max_links or node in tree.links or node not in neighbors:
+            return None
+        return next((link for far, link in tree.links.items() if far not in neighbors and tree.is_child(far)), None)
 
     def close_way(self) -> None:
         """Refuse walks, as a pending root does, and void those that have passed (turn.py)."""
@@ -211,7 +226,8 @@ class Join:
         """The node after position `at` if a message may go there: to a child, or over the crossing."""
         node = route[at + 1]
         if at + 2 == len(route):
-            return node if node in self._neighbors.two_way and node != self._tree.parent else None
+            crosses = node in self._neighbors.two_way and node != self._tree.parent
+            return node if crosses and self.has_room(node, parent=True) else None
         return node if self._tree.is_child(node) else None
 
     # ---- the walk -----------------------------------------------------------------------------------
@@ -238,7 +254,9 @@ class Join:
         if not at:
             self._station.dropped("bad_route")
             return
-        if at + 1 == len(route):
+        if at + 1 == len(route) and not self.has_room(sender):
+            self._refuse(message, sender, "gone")
+        elif at + 1 == len(route):
             self._remember(message, _Crossing(_link(message.rid), message.path or None))
             self._walk(message._replace(walk=(self._me,), path=()), sender)
         elif self._tree.parent != sender or self._next_hop(route, at) is None:
@@ -393,6 +411,8 @@ class Join:
         rid = crossing.rid
         if rid is not None and self._me in rid[:2]:
             self._tree.lose(rid, "replaced")  # its other end has noticed before we did
+        if (displaced := self._displaced_by(near)) is not None:
+            self._tree.lose(displaced, "superseded", tell=True)
         self._notify(rid, link, crossing.path, (key[0], near, self._me))
         self._tree.gain(near, link.nonce, parent=False)
         if rid is not None and crossing.path and crossing.path[-1] != self._me:
@@ -414,12 +434,11 @@ class Join:
 
     def _crossing(self, link: LinkId) -> tuple[NodeId, int] | None:
         far, now = link.far_end(self._me), self._env.now()
-        crowded = len(self._tree.links) >= LINKS and far not in self._neighbors.two_way
-        if crowded or not link.nonce:  # 0: not granted
+        if not link.nonce:  # not granted
             return None
         for key, crossing in self._crossings_from(far).items():
             if crossing.nonce == link.nonce and crossing.expires > now:
-                return key
+                return key if self.has_room(far) else None  # more may have been granted than fit
         return None
 
     # ---- who is told of a replacement ------------------------------------------------------------------

@@ -305,7 +305,7 @@ class Search:
         seeking = tree.standing in SEEKING
         if not (tree.settled or seeking) or not set(hops[:crossing]).isdisjoint(tree.root_path):
             return  # not known whom one would join here, or below the seeker itself
-        if not self._first(message):
+        if not self._first(message) or message.crossing is None and not self._join.has_room(hops[-2]):
             return
         if tree.standing is Standing.ORPHAN:
             self._rivals = self._rivals or self._me < hops[0]

@@ -58,7 +58,8 @@ class Turn:
         return self._tree.links.get(node)
 
     def may_link(self, node: NodeId) -> bool:
-        return node in self._neighbors.two_way and node not in self._tree.links
+        links = len(self._tree.links)
+        return node in self._neighbors.two_way and node not in self._tree.links and self._join.degree.has_room(links)
 
     def hold(self, plan: Plan) -> bool:
         tree = self._tree

@@ -67,7 +67,7 @@ class RadioWorld:
         self.seed, self.loss, self.make = seed, loss, make
         self.shift = shift  # s between the clocks of two hosts
         self.tries = tries  # of a unicast, by the MAC
-        self.config = NodeConfig(**config)
+        self.config = NodeConfig(**{"max_links": 256, "max_devices": 256} | config)  # attacks get the largest crowd
         self.time = 0.0
         self.heap, self.order = [], count()
         self.radio = random.Random(f"{seed} radio")

@@ -64,16 +64,18 @@ def test_a_join_that_was_not_granted_opens_no_link():
 
 
 def test_hosts_that_are_no_neighbors_get_no_more_links_than_neighbors_could():
-    world = RadioWorld(1)
-    intruder = Intruder(world, 0)
-    for name in range(1, PEERS + 10):
+    world = RadioWorld(1, max_links=4)
+    intruder, links = Intruder(world, 0), []
+    for name in range(1, 10):
         intruder.meet(name)
-        link = intruder.ask(name)
+        links.append(intruder.ask(name))
+    for name, link in enumerate(links, 1):
         world.brokers[0].neighbors.channel_failed(name)  # quicker than beacons that list nobody
         intruder.tell(link, wire.Resync(9))
-    assert len(world.brokers[0].tree.links) == PEERS
+    assert len(world.brokers[0].tree.links) == 4
     intruder.meet(1000)
     assert intruder.join(1000) in world.brokers[0].routing.links, "they keep no neighbor out"
+    assert len(world.brokers[0].tree.links) == 4
 
 
 # ---- a device's id at its former broker ---------------------------------------------------------------------

@@ -296,9 +296,8 @@ def test_an_old_turn_and_a_hasty_one_are_refused():
     assert world.drops()["attach_too_often"] == 1 and world.drops()["attach_moved"] == 1
 
 
-def test_more_devices_than_a_broker_serves(monkeypatch):
-    monkeypatch.setattr(sessions, "MAX_SESSIONS", 2)
-    world = World(2, devices=3, end=200.0)
+def test_more_devices_than_a_broker_serves():
+    world = World(2, devices=3, end=200.0, max_devices=2)
     for device in world.devices:
         world.subscribe(device, 'kind = "a"')
     world.run(5.0)
@@ -306,7 +305,7 @@ def test_more_devices_than_a_broker_serves(monkeypatch):
         world.hear(device, [0])
     world.run(10.0)
     assert len(world.sim.brokers[0].sessions.of) == 2
-    assert one(world, "refused")["what"] == "devices" and world.drops()["attach_full"] >= 1
+    assert one(world, "refused")["what"] == "devices (max_devices)" and world.drops()["attach_full"] >= 1
     world.hear(2, [])  # away: who is there needs the room more
     world.run(70.0)
     assert 2 not in world.sim.brokers[0].sessions.of

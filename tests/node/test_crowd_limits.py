@@ -1,0 +1,126 @@
+"""`max_links` and `max_devices` bound a crowd, and events do not wait behind what a crowded broker is told."""
+
+from __future__ import annotations
+
+from functools import partial
+from itertools import combinations
+
+import pytest
+
+from node import wire
+from node.ids import LinkId
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld
+from tests.node.test_aimed import grown, say
+from tests.node.test_aimed_changes import toggle
+
+COLORED = {"tree": "colored", "strategy": "colored", "diameter": 4}
+NAMES = range(100, 120)
+
+
+def refusals(world: RadioWorld) -> list[tuple[str, int]]:
+    return [(one["what"], one["limit"]) for one in world.of_kind("refused")]
+
+
+def met(world: RadioWorld, node: int, names: range = NAMES) -> Intruder:
+    intruder = Intruder(world, node)
+    for name in names:
+        intruder.meet(name)
+    return intruder
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_cell_with_more_hosts_than_links_becomes_one_tree(seed):
+    world = RadioWorld(14, seed, max_links=3)
+    for ends in combinations(world.brokers, 2):
+        world.link(*ends)
+    for _ in range(2):
+        world.run(15)
+        ends = sum(len(links) for links in world.tree_links().values())
+        assert len(world.leaders()) == 1 and ends == 2 * (len(world.brokers) - 1)
+        assert max(len(broker.tree.children()) for broker in world.brokers.values()) <= 3
+        world.crash(min(world.brokers))
+
+
+def test_no_more_links_open_than_fit_however_many_were_granted():
+    world = RadioWorld(1, max_links=4)
+    intruder = met(world, 0)
+    for link in [intruder.ask(name) for name in NAMES]:
+        intruder.activate(link)
+    assert list(world.brokers[0].tree.links) == list(NAMES[:4])
+    assert refusals(world) == [("tree links (max_links)", 4)]
+
+
+def test_a_full_broker_grants_nothing_but_a_new_link_to_a_child():
+    world = RadioWorld(1, max_links=2)
+    intruder = met(world, 0)
+    old, _ = intruder.join(100), intruder.join(101)
+    intruder.relay(102, wire.Join(1, None, (), (102, 0), ()))
+    assert 102 not in world.brokers[0].tree.join._crossings
+    assert intruder.join(100) == world.brokers[0].tree.links[100] != old
+
+
+def test_children_do_not_keep_a_parent_out():
+    world = RadioWorld(4, max_links=2)
+    world.link(2, 1, 3)
+    world.run(8)
+    world.link(0, 1)
+    world.run(8)
+    assert world.brokers[1].tree.parent == 0 and len(world.brokers[1].tree.links) == 3
+
+
+def test_a_parent_cannot_add_links_by_turning_the_pointer_again_and_again():
+    world = grown((0, 1), max_links=4)
+    tree, intruder = world.brokers[1].tree, met(world, 1)
+    for name in NAMES:
+        if (parent := tree.parent) is not None:
+            intruder.relay(parent, wire.Activate(None, (), (parent, 1, name), name, tree.links[parent].nonce))
+    assert len(tree.links) == 5
+
+
+def test_an_orphan_is_not_offered_a_full_broker():
+    world = grown((0, 1), (0, 2), (1, 3), max_links=2)
+    world.link(0, 3, 2)
+    world.run(4)
+    world.unlink(1, 3)
+    world.run(8)
+    assert world.brokers[3].tree.parent == 2
+
+
+def test_the_colored_tree_keeps_the_limit():
+    world = RadioWorld(1, max_links=4, max_children=20, **COLORED)
+    intruder = met(world, 0)
+    for name in NAMES:
+        intruder.join(name)
+    assert len(world.of_kind("link_gained")) == 4 and refusals(world) == [("tree links (max_links)", 4)]
+
+
+def test_devices_beyond_the_limit_are_refused():
+    world = RadioWorld(1, max_devices=3)
+    intruder = Intruder(world, 0)
+    for name in NAMES[:5]:
+        intruder.attach(name, 1)
+        world.run(0.1)
+    assert list(world.brokers[0].sessions.of) == list(NAMES[:3])
+    assert refusals(world) == [("devices (max_devices)", 3)]
+
+
+@pytest.mark.parametrize("config", [{}, {"forwarding": "simple"}, {"strategy": "leased"}], ids=str)
+def test_events_do_not_wait_behind_a_burst_of_changes_for_a_broker_with_a_crowd(config):
+    """0 takes about 300 changes a second, and 1 all at once."""
+    world, got, names = grown((0, 1), (1, 2), max_links=256, **config), [], range(100, 300)
+    intruder = met(world, 0, names)
+    crowd: list[LinkId] = [intruder.join(name) for name in names]
+    world.brokers[0].attach("c", got.append)
+    world.brokers[1].attach("c", got.append)
+    world.brokers[0].subscribe("c", "x exists")
+    for turn in range(2000):
+        world.at(world.time + turn / 5000, partial(say, world, 2, 1, *toggle(2, turn)))
+    for step in range(25):
+        if step == 10:
+            world.brokers[1].publish("c", {"x": 1})
+        world.run(0.1)
+        for link in crowd:
+            intruder.acknowledge(link)
+            intruder.beacon(link.high)
+    assert len(got) == 1 and not world.of_kind("link_lost")
