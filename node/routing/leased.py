@@ -291,7 +291,7 @@ class Leased(Replaying):
         if told.to_unsub:
             gone, told.to_unsub = tuple(told.to_unsub), {}
             messages += withdrawals(gone)
-        before = self._channels.sent_position(link)
+        before = self._channels.sent_position(link) if self._paced else 0
         for message in messages:
             self._channels.send([link], message)
         if self._paced:
