@@ -283,6 +283,8 @@ def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -
         found.retries = 0
     if form == 1:
         found.kind = CONTROL.get(subtype, "802.11 control")
+        if padded and subtype in SHORT_CONTROL and length == 12:  # some drivers leave these 10 bytes unpadded
+            found.air -= 2
         if subtype not in SHORT_CONTROL and len(data) >= 16:
             found.station = _mac(data[10:16])
         return

@@ -110,6 +110,16 @@ def test_a_wrong_check_sequence_is_found_although_the_radio_did_not_flag_it(tmp_
     assert damaged["malformed"].to_pylist() == ["802.11: its check sequence is wrong"]
 
 
+@pytest.mark.parametrize("control", [b"\xd4", b"\xc4"], ids=["ack", "cts"])
+@pytest.mark.parametrize("padding", [b"", b"??"])
+@pytest.mark.parametrize("checked", [False, True])
+def test_a_drivers_padding_was_not_on_the_air(tmp_path, control, padding, checked):
+    frame = control + bytes(3) + mac(1)
+    end = zlib.crc32(frame).to_bytes(4, "little") * checked
+    captured = behind(2, b"\x30" if checked else b"\x20", frame + padding + end)
+    assert frames(tmp_path, captured)["air"].to_pylist() == [14]
+
+
 def test_no_check_sequence_is_expected_in_a_cut_frame_or_in_one_that_the_radio_sent(tmp_path):
     beacon = b"\x80" + PLAIN[1:24] + bytes(len(BODY)) + b"none"
     whole = behind(2, b"\x10", beacon)
