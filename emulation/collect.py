@@ -21,7 +21,7 @@ import tomli_w
 from emulation import clockdoubts, fieldlog, fieldsettings
 from emulation.alignment import ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
-from emulation.fieldnotes import NAMED, counted, file_notes, hole_notes, hop_notes, of_nodes, several
+from emulation.fieldnotes import NAMED, checksum_notes, counted, file_notes, hole_notes, hop_notes, of_nodes, several
 from emulation.namesakes import Namesakes, is_timed
 from emulation.records import AppendOnly
 from emulation.rundir import COMPLETE, RunDirectory
@@ -516,6 +516,7 @@ def _notes(surveys: dict[NodeId, Survey], aligned: Aligned, writer: _Writer, gat
             f"{counted(writer.untold, 'delivery', 'deliveries')} of events from lives that are not here: their "
             "publication times come from a clock that cannot be aligned with the others"
         )
+    yield from checksum_notes(surveys, aligned.clocks)
     usual = fieldlog.rhythm(life for found in surveys.values() for life in found.lives if life.name in aligned.clocks)
     lives = {life.name for found in surveys.values() for life in found.lives}.union(*gathered.heard.values())
     for node, found in surveys.items():

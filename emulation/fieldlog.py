@@ -14,7 +14,7 @@ import re
 from array import array
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
@@ -26,7 +26,7 @@ from emulation.fieldrecord import contradicts_itself
 from node import schema
 from node.control import PROGRAM
 from node.ids import NodeId
-from node.schema import words
+from node.schema import checksum, words
 from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
 from node.schema.copies import FAULTY, Copies
 from node.schema.copies import OF_THE_SHELL as OF_THE_SHELL
@@ -87,13 +87,19 @@ class Line(NamedTuple):
     text: bytes = b""  # of a record
 
 
-def read(path: Path) -> Iterator[Line]:
+def read(path: Path, checked: Callable[[float, bool], None] = lambda t, fits: None) -> Iterator[Line]:
     """The lines of a rotated file, oldest first; what a piece carries over is left out where it has been read before.
-    The number of a line is its place here."""
-    seams = _Seams()
+    The number of a line is its place here. Checksums are no lines: `checked` gets the time (s) of each, and whether it
+    fits the lines since the one before."""
+    seams, sums = _Seams(), checksum.Checker()
     for piece in [*distinct_pieces(path), path]:
         for raw in _raw(piece):
-            yield from seams.take(_checked(raw) if raw.endswith(b"\n") else Line(None, TORN))
+            line = _checked(raw) if raw.endswith(b"\n") else Line(None, TORN)
+            if line.record is not None and line.record["kind"] == checksum.KIND:
+                checked(line.record["t"], sums.fits(line.record["crc"]))
+            else:
+                sums.take(line.record["kind"] if line.record else "", raw)
+                yield from seams.take(line)
         seams.end(int(piece.suffix[1:]) if piece != path else 0)
 
 
@@ -271,6 +277,23 @@ class Life:
     numbered: int = 0  # the highest counter of these that is on record
     unreported: int = 0  # the most by which a counter was ahead of the reports
     thinned: bool = False  # its records say that some of them are gone
+    checked: int = 0  # how many of its `times` lie before its last checksum
+    altered: list[tuple[float, float]] = field(default_factory=list)  # s; from when to when checksums do not fit
+
+    def check(self, t: float, fits: bool) -> None:
+        """Take in a checksum of this time (s)."""
+        begin = self.times[max(self.checked - 1, 0)] if self.times else t
+        if not fits:
+            if self.altered and self.altered[-1][1] >= begin:
+                begin = self.altered.pop()[0]
+            self.altered.append((begin, max(begin, t)))
+        self.checked = len(self.times)
+
+    @property
+    def lacks_checksums(self) -> bool:
+        """Whether more lines follow its last checksum than a crash leaves. Thinning removes checksums."""
+        rest = self.times[self.checked :]
+        return bool(rest) and not self.thinned and (self.stopped or rest[-1] - rest[0] > 2 * checksum.EVERY)
 
     def pair(self, record: Record) -> None:
         """Count an end of what has not begun, a beginning of what has not ended, and durations that do not fit."""
@@ -391,6 +414,11 @@ class Survey:
             return
         self._note(self.lives[-1], number, line, record)
 
+    def check(self, t: float, fits: bool) -> None:
+        """Take in a checksum."""
+        if self.lives:
+            self.lives[-1].check(t, fits)
+
     def _note(self, life: Life, number: int, line: Line, record: Record) -> None:
         kind = record["kind"]
         if line.carried and life.times and record["t"] < life.times[-1]:
@@ -484,13 +512,13 @@ def rhythm(lives: Iterable[Life]) -> float:
 
 def survey(path: Path, node: NodeId) -> Survey:
     found, copies = Survey(node, path), Copies[int]()
-    for number, line in enumerate(read(path)):
+    for number, line in enumerate(read(path, found.check)):
         found.note(number, line)
         if line.record is not None and line.record["node"] == node and not line.carried:
             copies.add(number, line.record["t"], line.record["kind"], line.text)
     if copied := set(copies.found()):
         found = Survey(node, path)
-        for number, line in enumerate(read(path)):
+        for number, line in enumerate(read(path, found.check)):
             found.note(number, Line(None, COPIED) if number in copied else line)
     found.finish()
     found.doubtful = Counter({kind: n for kind, n in copies.doubtful.items() if kind not in FAULTY})
@@ -510,7 +538,7 @@ def survey(path: Path, node: NodeId) -> Survey:
 def _stated_number(piece: Path) -> int | None:
     """The number of a piece by its own word. None if it begins with a life, as any piece may; 0 if with neither."""
     records = (line.record for line in map(_checked, _raw(piece)) if line.record is not None)
-    first = next((record for record in records if record["kind"] != "joined"), {"kind": ""})
+    first = next((record for record in records if record["kind"] not in ("joined", checksum.KIND)), {"kind": ""})
     return int(first["piece"]) if first["kind"] == "continued" else None if first["kind"] == "node_started" else 0
 
 

@@ -93,7 +93,7 @@ def hop_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], lives: i
 
 
 def hole_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps: Sleeps, usual: float) -> Iterator[str]:
-    """Notes on times without any record, and on missing reports on traffic."""
+    """Notes on altered lines, on times without any record, and on missing reports on traffic."""
     lives = [life for life in found.lives if life.name in clocks]
 
     def spans(of: Callable[[Life, float], list[tuple[float, float]]]) -> str:
@@ -105,6 +105,11 @@ def hole_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps:
         some = ", ".join(f"{a:.1f} to {b:.1f} s" for a, b in holes[:NAMED])
         return some + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
 
+    if altered := spans(lambda life, _: life.altered):
+        yield (
+            f"node {node}: its checksums do not fit from {altered}: lines there were lost, changed or added, so what "
+            "depends on them may be wrong; copy the file again"
+        )
     if paused := spans(found.pauses):
         yield f"node {node}: no records from {paused}: it stalled, or records are missing, and {UNKNOWN}"
     if skipped := spans(found.skipped):
@@ -117,6 +122,16 @@ def hole_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps:
         yield (
             f"node {node}: by its counter it sent at least {counted(unreported, 'datagram')} more than it reported: "
             "lines are missing or damaged, and its traffic is counted too low"
+        )
+
+
+def checksum_notes(surveys: dict[NodeId, Survey], clocks: dict[LifeId, Clock]) -> Iterator[str]:
+    """A note on records that no checksum covers."""
+    lives = (life for found in surveys.values() for life in found.lives if life.name in clocks)
+    if nodes := sorted({life.name[0] for life in lives if life.lacks_checksums}):
+        yield (
+            f"{of_nodes(nodes)}: records lack checksums, because an older version wrote them or they were cut or "
+            "edited; lost and changed lines may go unnoticed"
         )
 
 

@@ -21,7 +21,7 @@ HOSTS = frozenset(
     ("from", "to", "host", "neighbor", "other", "leader", "parent", "giver", "broker", "device", "holder")
 )
 RANGES: dict[str, tuple[float, float]] = {
-    **dict.fromkeys((*HOSTS, "counter", "turn"), ID),
+    **dict.fromkeys((*HOSTS, "counter", "turn", "crc"), ID),
     "epoch": EPOCH,
     "epochs": EPOCH,
     "hops": (0, 255),

@@ -14,6 +14,7 @@ OF_THE_SHELL = {
     "datagram_heard",
     "continued",
     "joined",
+    "checksum",
     "records_lost",
     "records_limited",
     "records_thinned",

@@ -5,6 +5,7 @@ them. So a power cut loses at most the last second, as long as the disk syncs wi
 node says so. A publication or delivery is written (`flush`) before its program learns of it, so killing the node loses
 none; it is on disk when `synced` returns, and all who wait for that share one sync. The node writes, a thread syncs, so
 a slow card delays nobody. If the disk is full, lines are lost; the node says so once and continues.
+A field node also writes checksums (`node/schema/checksum.py`).
 
 A full file of records becomes a piece `NAME.1`, `NAME.2`, ... and a new file begins, with a record `continued` and the
 current state (this life, its subscriptions, links, neighbors), so that the oldest pieces can be deleted. Before that,
@@ -29,6 +30,7 @@ import trio
 
 from node.ids import NodeId
 from node.journal import open_journal
+from node.schema import checksum
 from node.shell import DaemonError, say, thinning
 from node.shell.rates import PROVOKED, Rates
 from node.shell.ration import Ration
@@ -209,20 +211,27 @@ class Records:
 
     def _write(self, lines: list[str]) -> bool:
         """Whether they are written; with an error none of them is."""
+        try:
+            self._put(lines)
+        except OSError as error:
+            if not self.lost:
+                say(f"{self._disk.name}: {error.strerror}; records are lost until this is fixed")
+            self.lost += len(lines)
+            return False
+        return True
+
+    def _put(self, lines: list[str]) -> None:
+        """Write all of them, or none. Raises OSError."""
         data = ("\n".join(lines) + "\n").encode("utf-8", "replace")
         whole = os.fstat(self._disk.fileno()).st_size
         self._written += len(data)
         try:
             while data:
                 data = data[self._disk.write(data) :]
-        except OSError as error:
-            if not self.lost:
-                say(f"{self._disk.name}: {error.strerror}; records are lost until this is fixed")
-            self.lost += len(lines)
+        except OSError:
             with contextlib.suppress(OSError):  # no half a line before the next good one
                 self._disk.truncate(whole)
-            return False
-        return True
+            raise
 
     def _cut_torn_line(self) -> None:
         """What an earlier life was cut off in the middle of would spoil the line that comes after it."""
@@ -247,6 +256,8 @@ class FieldRecords(Records):
         self._standing: dict[tuple[object, ...], str] = {}
         self._told = 0  # of the records lost
         self._now = 0.0
+        self._crc = 0  # of the lines that this life has in this piece
+        self._unchecked_since: float | None = None  # s; None if a checksum follows them all
         self._synced = True  # nothing was written since
         self._from_thread: list[str] = []  # lines to write with the next: the thread touches none that wait
         self._carried = 0  # bytes at the head of this piece that its predecessor holds too
@@ -297,13 +308,31 @@ class FieldRecords(Records):
         lost = self.lost
         if lost > self._told:  # at the time of the first record behind the gap
             lines.insert(0, self._line("records_lost", json.loads(lines[0])["t"], records=lost - self._told))
-        worked = self._write(lines)
+        worked = self._write_summed(lines)
         self._synced = False  # only now: a sync that began during the write may not hold what was written
         if worked:
             self._told = lost
             return True
         self.lost -= lost > self._told
         return False
+
+    def _write_summed(self, lines: list[str]) -> bool:
+        """Write the lines, and a checksum if one is due."""
+        if not self._write(lines):
+            return False
+        self._crc = checksum.extended(self._crc, (line.encode("utf-8", "replace") for line in lines))
+        if self._unchecked_since is None:
+            self._unchecked_since = json.loads(lines[0])["t"]
+        if self._now - self._unchecked_since >= checksum.EVERY:
+            self._write_checksum()
+        return True
+
+    def _write_checksum(self) -> None:
+        """If there is no room for it, no record is lost: the next checksum covers the same lines."""
+        if self._unchecked_since is not None:
+            with contextlib.suppress(OSError):
+                self._put([self._line(checksum.KIND, self._now, crc=self._crc)])
+                self._unchecked_since, self._synced = None, False
 
     async def keep(self, wanted: bool = True) -> bool:
         """Write, and sync in a thread, `wanted` or not. Returns whether all that was written is on disk."""
@@ -321,6 +350,7 @@ class FieldRecords(Records):
 
     def close(self) -> None:
         self.flush()
+        self._write_checksum()
         self._sync_all(None)
         if self._room is not None:
             self._room.close()
@@ -373,6 +403,7 @@ class FieldRecords(Records):
 
     def _rotate(self, standing: list[str]) -> BinaryIO | None:
         """Begin a new piece with what still stands; the full one, to be synced and closed."""
+        self._write_checksum()
         try:
             piece = rotate(self._path)
             try:
@@ -384,7 +415,8 @@ class FieldRecords(Records):
             self._no_more_pieces(error)
             return None
         full, self._file = self._file, fresh
-        self._write(
+        self._crc = 0
+        self._write_summed(
             [self._line("continued", self._now, piece=int(piece.suffix[1:]) + 1, carried=len(standing)), *standing]
         )
         self._synced, self._carried = False, self._size()

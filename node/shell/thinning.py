@@ -14,6 +14,8 @@ from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from node.schema import checksum
+
 STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for a whole piece
 # Who wanted what, what was published and delivered, the tree, the clocks, and what is known to be missing.
 PRECIOUS = frozenset(
@@ -128,6 +130,8 @@ def _rewrite(sources: list[Path], scratch: Path, fate: Fate) -> Generator[None, 
                 if in_head or not head:  # damage is for `collect` to report
                     kept.write(line)
                     head_bytes += len(line) * in_head
+                    continue
+                if kind == checksum.KIND:  # it no longer fits, and tells nothing about the run
                     continue
                 if kind == "node_started":
                     kept.write(_marks(dropped, last))

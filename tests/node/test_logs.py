@@ -182,8 +182,8 @@ def test_a_full_disk_is_said_once_and_what_was_recorded_is_kept(small_disk, caps
     ballast.unlink()
     records.append(9.0, "node_stopped", {"epoch": 7})
     records.close()
-    found = [json.loads(line) for line in path.read_text().splitlines()]
-    assert found[-2:] == [
+    found = [json.loads(line) for line in lines(path)]
+    assert not survey(path, 3).lives[0].altered and found[-2:] == [
         {"t": 9.0, "node": 3, "kind": "records_lost", "records": lost},
         {"t": 9.0, "node": 3, "kind": "node_stopped", "epoch": 7},
     ]

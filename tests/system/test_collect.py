@@ -8,6 +8,7 @@ import resource
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from itertools import cycle
 from pathlib import Path
 
@@ -15,6 +16,7 @@ import pytest
 
 from emulation.collect import CollectError, collect
 from node.config import NodeConfig
+from node.schema import checksum
 from tests.node.field_hosts import environment
 
 
@@ -132,13 +134,27 @@ def write(folder: Path, **lives: list[dict | bytes]) -> Path:
     """Record files `NAME.jsonl` in the folder."""
     folder.mkdir(exist_ok=True)
     for name, life in lives.items():
-        (folder / f"{name.lstrip('n')}.jsonl").write_bytes(
-            b"".join(
-                one if isinstance(one, bytes) else json.dumps(one, separators=(",", ":")).encode() + b"\n"
-                for one in life
-            )
-        )
+        (folder / f"{name.lstrip('n')}.jsonl").write_bytes(b"".join(summed(life)))
     return folder
+
+
+def line_of(one: dict | bytes) -> bytes:
+    return one if isinstance(one, bytes) else json.dumps(one, separators=(",", ":")).encode() + b"\n"
+
+
+def summed(records: list[dict | bytes]) -> Iterator[bytes]:
+    """The lines, with a checksum at the end of each life. It fits whatever they hold, so that the other checks of
+    `collect` have to find the damage."""
+    crc, start = 0, None
+    for one in [*records, None]:
+        begins = isinstance(one, dict) and one.get("kind") == "node_started"
+        if start is not None and (begins or one is None):
+            yield line_of(record(0, start["node"], "checksum", crc=crc))
+        if begins:
+            crc, start = 0, one
+        if one is not None:
+            yield line_of(one)
+            crc = checksum.extended(crc, [line_of(one)])
 
 
 def written(run: Path) -> dict[int, list[dict]]:
@@ -335,9 +351,7 @@ def test_what_is_not_read_or_not_there_is_said(tmp_path):
     (cards / "2.jsonl.1").touch()
     (cards / "0.jsonl.4").write_bytes(b'{"t":0,"node":0,"kind":"continued","piece":4,"carried":0}\n')
     (cards / "0.jsonl.2").write_bytes(b'{"t":0,"node":0,"kind":"continued","piece":2,"carried":0}\n')
-    (cards / "0.jsonl").write_bytes(
-        (cards / "0.jsonl").read_bytes().replace(b'"kind":"node_stopped"', b'"kind":"new_kind"')
-    )
+    write(cards, n0=[one | {"kind": "new_kind"} if one["kind"] == "node_stopped" else one for one in a_life(0, 1)])
     found = collect([cards], tmp_path / "run", NodeConfig())
     assert found.notes == [
         "node 0: its oldest records were removed to keep within its disk limit, or were not copied; its activity in "

@@ -14,7 +14,7 @@ from emulation import records
 from emulation.collect import collect
 from node import schema
 from node.schema.copies import FAULTY, ONCE
-from tests.system.test_collect import WALK, a_life, record, write
+from tests.system.test_collect import WALK, a_life, line_of, record, write
 from tests.system.test_collect_forged import delivery, with_records
 from tests.system.test_collect_notes import reporting
 
@@ -38,7 +38,9 @@ def ingested(folder: Path, lines: list[dict], tasks: int, monkeypatch) -> tuple[
     context.defaultParallelism = tasks
     monkeypatch.setattr(ingest, "LEAST", 1)
     monkeypatch.setattr(portion, "BLOCK", 1000)
-    found = ingest.ingest(context, [write(folder, n0=lines) / "0.jsonl"], folder)
+    folder.mkdir(exist_ok=True)
+    (folder / "0.jsonl").write_bytes(b"".join(map(line_of, lines)))
+    found = ingest.ingest(context, [folder / "0.jsonl"], folder)
     return found, {path.stem: sorted(pq.read_table(path)["t"].to_pylist()) for path in folder.glob("*.parquet")}
 
 
