@@ -8,6 +8,7 @@ hardly with the filters: the interpreter works on thousands of bits at a step.
 
 from __future__ import annotations
 
+import weakref
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Any
@@ -30,15 +31,25 @@ _Key = tuple[str, str | None, str]  # of a kind of constraints: attribute, type,
 class Entry:
     """A filter in the index."""
 
-    __slots__ = ("access", "block", "filter", "hops", "rest", "slot")
+    __slots__ = ("_block", "access", "filter", "hops", "rest", "slot")
 
     def __init__(self, filter: Filter, access: Constraint | None) -> None:
         self.filter = filter
         self.hops: Hops = {}
         self.access = access  # the equality by which it is found, if it has one
         self.rest = [one for one in filter.constraints if one is not access]  # to be satisfied besides
-        self.block: Block | None = None  # where it stands when it is a bit, ...
-        self.slot = 0  # ... and which one
+        # Weak, so that an index that is dropped leaves no cycle behind (node/shell/garbage.py).
+        self._block: weakref.ref[Block] | None = None
+        self.slot = 0  # which bit of its block it is
+
+    @property
+    def block(self) -> Block | None:
+        """Where it stands when it is a bit."""
+        return None if self._block is None else self._block()
+
+    @block.setter
+    def block(self, block: Block | None) -> None:
+        self._block = None if block is None else weakref.ref(block)
 
 
 _NOBODY = Entry(Filter(), None)  # in a slot that is free
@@ -47,7 +58,7 @@ _NOBODY = Entry(Filter(), None)  # in a slot that is free
 class Block:
     """Entries whose `rest` is about the same attributes."""
 
-    __slots__ = ("_all", "_checks", "_entries", "_free", "_hops", "_kinds", "_tests")
+    __slots__ = ("__weakref__", "_all", "_checks", "_entries", "_free", "_hops", "_kinds", "_tests")
 
     def __init__(self) -> None:
         self._all = 0

@@ -15,7 +15,7 @@ import trio.testing
 
 from node import lines
 from node.control import Control
-from node.filters import parse
+from node.filters import Index, parse
 from node.ids import LinkId
 from node.routing import backlog
 from node.shell import garbage
@@ -75,6 +75,15 @@ def test_filters_that_come_and_go_leave_no_cycles(setting):
         for link in (short, victim.links.pop(0)):
             victim.broker.lost(link, "reset")
         victim.world.run(10)
+
+
+def test_an_index_that_is_dropped_full_leaves_no_cycles():
+    """As after each search for replay with many filters."""
+    with no_cycles():
+        index = Index()
+        for wanted in RANGES:
+            index.add(wanted, None)
+        del index
 
 
 @pytest.mark.parametrize("forwarding", ["simple", "covering", "merging"])
