@@ -477,7 +477,10 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
             raise ValueError("the source is longer than 255 bytes")
         if type(broadcast := line.get("broadcast", False)) is not bool:
             raise ValueError("broadcast is neither true nor false")
-        return partial(broker.datagram_received, binary_in("data", line["data"]), signal, source, broadcast)
+        data = binary_in("data", line["data"])
+        if broker.station.only_counts(data, source) in ("forged", "copy", "key"):
+            raise ValueError("the datagram's tag is wrong, and no node journals such a one")
+        return partial(broker.datagram_received, data, signal, source, broadcast)
     if kind == "ended":
         if type(line["to"]) is not int or type(line["acknowledged"]) is not bool:
             raise ValueError("this is no report on a unicast")

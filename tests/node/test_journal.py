@@ -11,6 +11,7 @@ import pytest
 from cli import replay as command
 from cli.errors import UserError
 from node import __version__
+from node.broker import Broker
 from node.clients import ClientError
 from node.filters import FilterError
 from node.journal import JournaledBroker, JournalError, open_journal, replay
@@ -288,6 +289,23 @@ def test_another_key_of_the_same_number_is_refused(tmp_path):
     assert list(replay(tmp_path / "keyed", keys=own))
     with pytest.raises(JournalError, match="the node had another group key 0"):
         list(replay(tmp_path / "keyed", keys=other))
+
+
+def test_a_damaged_datagram_of_a_keyed_node_is_not_replayed_as_a_forgery(tmp_path):
+    keys, path = Keyring((Key(0, bytes(32)),), 0), tmp_path / "keyed"
+    with open_journal(path) as file:
+
+        def make(node, *arguments):
+            return Broker(node, *arguments, keys=keys) if node else JournaledBroker(file, node, *arguments, keys=keys)
+
+        world = RadioWorld(2, seed=3, make=make)
+        world.link(0, 1)
+        world.run(3.0)
+    assert list(replay(path, keys=keys))
+    before, mark, data = path.read_text().rpartition('"data":"')
+    path.write_text(before + mark + data[:12] + ("B" if data[12] == "A" else "A") + data[13:])
+    with pytest.raises(JournalError, match="the datagram's tag is wrong"):
+        list(replay(path, keys=keys))
 
 
 def test_missing_records_are_a_difference(run, records, capsys):
