@@ -547,11 +547,11 @@ def _one_machine(lives: Mapping[LifeId, Life]) -> dict[Pair, float]:
     }
 
 
-def delays(sender: Life, name: LifeId, hearer: Life, there: bool = False) -> list[Bound]:
+def delays(sender: Life, name: LifeId, hearer: Life, there: bool = False, with_events: bool = True) -> list[Bound]:
     """(time, hearer's less sender's time) of what one got of the other; the time is the sender's, or with `there`
     the hearer's."""
     sampled, events = _bounds(sender, name, hearer, there)
-    return sampled + events
+    return sampled + events * with_events
 
 
 def datagrams(sender: Life, name: LifeId, hearer: Life) -> list[tuple[float, float]]:

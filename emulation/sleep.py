@@ -10,12 +10,13 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations
-from statistics import median
+from statistics import median_low
 from typing import NamedTuple
 
 from emulation.alignment import BORN, DRIFT, MINUTE, Life, LifeId, delays
 
-STEP = 2.0  # s by which a wall clock jumps ahead; less is correction
+STEP = 0.1  # s by which a wall clock jumps ahead; no sleep is shorter
+SLACK = 2.0  # s by which the delays on the two sides of a jump may differ
 NEAR = 5  # datagrams on each side of a jump that are compared
 MOST = 8  # further jumps between those datagrams that are tried as sleeps
 BOOTING = 180.0  # s of a machine's monotonic clock within which a node starts at boot
@@ -42,14 +43,19 @@ class Sleeps:
         self.unknown: dict[LifeId, list[Jump]] = defaultdict(list)
         began = dict(sorted((one for one in published if one[0] in jumps), reverse=True))  # the first of each life
         for name, own in jumps.items():
-            offsets = [
-                (series, jumps.get(other, ()))
-                for other in lives
-                for way in (True, False)
-                if other != name and (series := _offsets(name, other, lives, way))
-            ]
+            sampled, offsets = (
+                [
+                    (series, jumps.get(other, ()))
+                    for other in lives
+                    for way in (True, False)
+                    if other != name and (series := _offsets(name, other, lives, way, with_events))
+                ]
+                for with_events in (False, True)
+            )
             for jump in own:
-                found = {_was_sleep(jump, series, own, its) for series, its in offsets}
+                found = {_was_sleep(jump, series, own, its) for series, its in sampled} - {None}
+                # Events wait for a host that sleeps, and then look as if no time had passed. So they rule out no sleep.
+                found = found or {_was_sleep(jump, series, own, its) for series, its in offsets} - {False}
                 has_met = any(series[0][0] < jump.at for series, _ in offsets)
                 if True in found:
                     self.slept[name].append(jump)
@@ -76,11 +82,15 @@ class Sleeps:
             life.walls = [wall - sum(jump.step for jump in self.slept[name]) for wall in life.walls[-1:]]
 
 
-def _offsets(name: LifeId, other: LifeId, lives: Mapping[LifeId, Life], sent: bool) -> list[tuple[float, float]]:
+def _offsets(
+    name: LifeId, other: LifeId, lives: Mapping[LifeId, Life], sent: bool, with_events: bool
+) -> list[tuple[float, float]]:
     """(own time, the other's time less that) of what a life sent to another, or else heard of it; by time."""
     if sent:
-        return sorted(delays(lives[name], name, lives[other]))
-    return sorted((t, -late) for t, late in delays(lives[other], other, lives[name], there=True))
+        return sorted(delays(lives[name], name, lives[other], with_events=with_events))
+    return sorted(
+        (t, -late) for t, late in delays(lives[other], other, lives[name], there=True, with_events=with_events)
+    )
 
 
 def _is_boot(jump: Jump, life: Life, own: Sequence[Jump], published: float) -> bool:
@@ -101,13 +111,13 @@ def _was_sleep(
     after = [one for one in offsets if one[0] >= jump.at][:NEAR]
     if not before or not after:
         return None
-    gained = median(offset for _, offset in after) - median(offset for _, offset in before)
+    gained = median_low(offset for _, offset in after) - median_low(offset for _, offset in before)
     first, last = before[(len(before) - 1) // 2], after[len(after) // 2]  # as far as the medians reach
     steps = [one.step for one in own if one != jump and first[0] < one.at <= last[0]]
     steps += [-one.step for one in its if sum(first) < one.at <= sum(last)]
-    if len(steps) > MOST:
+    if len(steps) > MOST or DRIFT * (last[0] - first[0]) > jump.step / 2:
         return None
     rests = [gained - sum(slept) for count in range(len(steps) + 1) for slept in combinations(steps, count)]
-    slack = min(STEP + DRIFT * (after[-1][0] - before[0][0] + jump.step), jump.step / 2)
+    slack = min(SLACK + DRIFT * (after[-1][0] - before[0][0] + jump.step), jump.step / 2)
     is_sleep, is_set = (any(abs(rest - step) < slack for rest in rests) for step in (jump.step, 0.0))
     return None if is_sleep == is_set else is_sleep

@@ -91,6 +91,28 @@ def test_the_times_of_a_host_that_slept_are_corrected(tmp_path, asleep):
     )
 
 
+@pytest.mark.parametrize("seconds", [0.3, 1.9])
+def test_a_short_sleep_is_corrected_too(tmp_path, seconds):
+    found = walk(tmp_path, 600, [1, 1], asleep={1: [(300 - seconds, 300)]})
+    assert delays(found) == pytest.approx([DELAY] * 20, abs=0.002)
+    assert [note[:12] for note in found.notes] == ["node 1 slept"]
+
+
+def test_events_that_waited_for_a_sleeper_do_not_rule_its_sleep_out():
+    sleeper, other, jump = Life(walls=[WALK, WALK + 4], zero=3600), Life(), Jump(12.0, 4.0)
+    sleeper.followed[0, 1] = [(t / 5, t / 5) for t in range(60)] + [(12 + k / 5, 12.0) for k in range(20)]
+    sleeps = Sleeps({(0, 1): other, (1, 1): sleeper}, {(1, 1): [jump]})
+    assert jump in sleeps.slept[1, 1] + sleeps.unknown[1, 1]
+
+
+def test_a_neighbors_sleep_between_two_samples_does_not_hide_a_sleep():
+    sleeper, other = Life(walls=[WALK, WALK + 4.4], zero=3600), Life(walls=[WALK, WALK + 5.7], zero=3600)
+    sleeper.sent = {1: 10.0, 2: 30.0, 3: 50.0}
+    other.heard[0, 1] = [(1, 10.0), (2, 34.4), (3, 48.7)]
+    sleeps = Sleeps({(0, 1): sleeper, (1, 1): other}, {(0, 1): [Jump(20, 4.4)], (1, 1): [Jump(40, 5.7)]})
+    assert sleeps.slept[0, 1] + sleeps.unknown[0, 1] == [Jump(20, 4.4)]
+
+
 def test_a_sleep_before_the_first_meeting_is_doubted(tmp_path):
     [note] = walk(tmp_path, 900, [1, 1], lambda a, b, t: t > 700, {1: [(120, 600)]}).notes
     assert note.startswith("node 1: its wall clock jumped ahead by 480.0 s at 600.0 s, and no datagram tells why")

@@ -92,9 +92,9 @@ def test_records_that_are_missing_behind_the_start_or_before_the_end_of_a_life_a
 
 @pytest.mark.parametrize(
     ("jump", "until", "told"),
-    [(100.0, 30, True), (2.5, 30, True), (-100.0, 30, False), (1.0, 30, False), (100.0, 60, False)],
+    [(100.0, 30, True), (1.0, 30, True), (-100.0, 30, False), (0.06, 30, False), (100.0, 60, True)],
 )
-def test_a_wall_clock_that_jumps_ahead_when_nobody_is_heard_any_more_may_mean_sleep(tmp_path, jump, until, told):
+def test_a_wall_clock_that_jumps_ahead_without_datagrams_around_it_may_mean_sleep(tmp_path, jump, until, told):
     life = [r for r in reports(a_life(0, 1)) if r["kind"] != "delivered" or r["t"] <= until]
     looks = [record(t, 0, "clock", wall=1_700_000_000.0 + t + (jump if t > 40 else 0.0)) for t in (20.0, 40.0, 50.0)]
     other = [r for r in reports(a_life(1, 0)) if r["kind"] != "delivered" or r["t"] <= until]
