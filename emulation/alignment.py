@@ -29,7 +29,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from itertools import combinations, permutations, product
+from itertools import combinations, pairwise, permutations, product
 from typing import NamedTuple
 
 import numpy as np
@@ -66,12 +66,14 @@ class Life:
 
     @property
     def wall(self) -> float | None:
-        """Unix time less own time: the last that another look confirms, so that one bad record says nothing. None when
-        nothing tells, or what does cannot be: a clock that stands before this software was made."""
-        walls = self.walls
-        sure = (walls[k] for k in reversed(range(1, len(walls))) if abs(walls[k] - walls[k - 1]) < 1.0)
-        last = next(sure, walls[-1] if walls else -math.inf)
+        """The last confirmed of `walls`. None without any, or if the clock stands before this software was made."""
+        last = (self.confirmed_walls or self.walls or [-math.inf])[-1]
         return last if last + self.first >= BORN else None
+
+    @property
+    def confirmed_walls(self) -> list[float]:
+        """Those of `walls` that agree with the one before, so that one bad record says nothing."""
+        return [wall for before, wall in pairwise(self.walls) if abs(wall - before) < 1.0]
 
 
 class Clock(NamedTuple):

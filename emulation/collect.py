@@ -19,7 +19,7 @@ from pathlib import Path
 import tomli_w
 
 from emulation import clockdoubts, fieldlog, fieldsettings
-from emulation.alignment import ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
+from emulation.alignment import BORN, ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
 from emulation.fieldlog import MIXED, Record, Survey, publisher
 from emulation.fieldnotes import NAMED, checksum_notes, counted, file_notes, hole_notes, hop_notes, of_nodes, several
 from emulation.namesakes import Namesakes, is_timed
@@ -101,6 +101,7 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
             *_slept(gathered, clocks),
             *clockdoubts.notes(gathered.lives, aligned),
             *_dated(walls),
+            *_reset({name: gathered.lives[name] for name in clocks if name not in gathered.sleeps.unknown}),
             *_short(duration),
             *_notes(surveys, aligned, writer, gathered),
             *unread,
@@ -554,6 +555,20 @@ def _dated(walls: Sequence[tuple[float, NodeId]]) -> Iterator[str]:
             f"the walk is dated by the wall clock of node {walls[-1][1]}, which is up to "
             f"{walls[-1][0] - walls[0][0]:,.0f} s ahead of {of_nodes(behind)}: records are aligned, but captures "
             "keep the times of the clock that stamped them"
+        )
+
+
+def _reset(lives: dict[LifeId, Life]) -> Iterator[str]:
+    """Wall clocks that were set while their node ran. They may agree with the others only in the end. The analysis
+    itself notes captures from a clock that was never set."""
+    steps = {}
+    for name, life in lives.items():
+        if walls := [wall for wall in life.walls[:1] + life.confirmed_walls if wall + life.first >= BORN]:
+            steps[name] = max(walls) - min(walls)
+    if nodes := sorted({name[0] for name, step in steps.items() if step > CONFIRMED}):
+        yield (
+            f"{of_nodes(nodes)}: the wall clock moved by up to {max(steps.values()):,.0f} s during the walk: captures "
+            "keep the times of the clock that stamped them, so those from before are off by as much"
         )
 
 

@@ -87,19 +87,21 @@ class Line(NamedTuple):
     text: bytes = b""  # of a record
 
 
-def read(path: Path, checked: Callable[[float, bool], None] = lambda t, fits: None) -> Iterator[Line]:
+def read(path: Path, checked: Callable[[float, bool | None], None] = lambda t, fits: None) -> Iterator[Line]:
     """The lines of a rotated file, oldest first; what a piece carries over is left out where it has been read before.
     The number of a line is its place here. Checksums are no lines: `checked` gets the time (s) of each, and whether it
-    fits the lines since the one before."""
+    fits the lines since the one before; and None where a piece begins, since a new sum begins there."""
     seams, sums = _Seams(), checksum.Checker()
     for piece in [*distinct_pieces(path), path]:
         for raw in _raw(piece):
             line = _checked(raw) if raw.endswith(b"\n") else Line(None, TORN)
             if line.record is not None and line.record["kind"] == checksum.KIND:
                 checked(line.record["t"], sums.fits(line.record["crc"]))
-            else:
-                sums.take(line.record["kind"] if line.record else "", raw)
-                yield from seams.take(line)
+                continue
+            if line.record is not None and line.record["kind"] == "continued":
+                checked(line.record["t"], None)
+            sums.take(line.record["kind"] if line.record else "", raw)
+            yield from seams.take(line)
         seams.end(int(piece.suffix[1:]) if piece != path else 0)
 
 
@@ -278,10 +280,15 @@ class Life:
     unreported: int = 0  # the most by which a counter was ahead of the reports
     thinned: bool = False  # its records say that some of them are gone
     checked: int = 0  # how many of its `times` lie before its last checksum
+    passed_over: int | None = None  # likewise before the first piece that began behind unchecked ones
     altered: list[tuple[float, float]] = field(default_factory=list)  # s; from when to when checksums do not fit
 
-    def check(self, t: float, fits: bool) -> None:
-        """Take in a checksum of this time (s)."""
+    def check(self, t: float, fits: bool | None) -> None:
+        """Take in a checksum of this time (s), or with None the beginning of a piece."""
+        if fits is None:
+            if self.passed_over is None and self.checked < len(self.times):
+                self.passed_over = len(self.times)
+            return
         begin = self.times[max(self.checked - 1, 0)] if self.times else t
         if not fits:
             if self.altered and self.altered[-1][1] >= begin:
@@ -291,9 +298,10 @@ class Life:
 
     @property
     def lacks_checksums(self) -> bool:
-        """Whether more lines follow its last checksum than a crash leaves. Thinning removes checksums."""
+        """Whether more lines are unchecked than a crash leaves. Thinning removes checksums."""
         rest = self.times[self.checked :]
-        return bool(rest) and not self.thinned and (self.stopped or rest[-1] - rest[0] > 2 * checksum.EVERY)
+        at_end = bool(rest) and (self.stopped or rest[-1] - rest[0] > 2 * checksum.EVERY)
+        return not self.thinned and (at_end or self.passed_over is not None and self.passed_over < len(self.times))
 
     def pair(self, record: Record) -> None:
         """Count an end of what has not begun, a beginning of what has not ended, and durations that do not fit."""
@@ -414,8 +422,8 @@ class Survey:
             return
         self._note(self.lives[-1], number, line, record)
 
-    def check(self, t: float, fits: bool) -> None:
-        """Take in a checksum."""
+    def check(self, t: float, fits: bool | None) -> None:
+        """See `Life.check`."""
         if self.lives:
             self.lives[-1].check(t, fits)
 

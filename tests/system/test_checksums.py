@@ -78,6 +78,18 @@ def test_collect_names_the_time_of_the_damage_and_leaves_the_checksums_out(tmp_p
     assert note.startswith("node 0: its checksums do not fit from 4.0 to 7.0 s")
 
 
+@pytest.mark.parametrize("only_last", [False, True])
+def test_a_piece_without_checksums_is_named_although_later_ones_have_some(tmp_path, only_last):
+    path = tmp_path / "0.jsonl"
+    live(path, until=101, budget=200_000)
+    for piece in pieces(path):
+        whole = piece.read_bytes()
+        lines = whole.splitlines(keepends=True)
+        piece.write_bytes(b"".join(lines[:-1] if only_last else [one for one in lines if b"checksum" not in one]))
+        assert doubts(path) == [(0, 100)]
+        piece.write_bytes(whole)
+
+
 @pytest.mark.parametrize("crash", [False, True])
 def test_records_without_checksums_are_named(tmp_path, crash):
     path = tmp_path / "0.jsonl"

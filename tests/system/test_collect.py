@@ -143,11 +143,11 @@ def line_of(one: dict | bytes) -> bytes:
 
 
 def summed(records: list[dict | bytes]) -> Iterator[bytes]:
-    """The lines, with a checksum at the end of each life. It fits whatever they hold, so that the other checks of
-    `collect` have to find the damage."""
+    """The lines, with a checksum at the end of each life and piece. It fits whatever they hold, so that the other
+    checks of `collect` have to find the damage."""
     crc, start = 0, None
     for one in [*records, None]:
-        begins = isinstance(one, dict) and one.get("kind") == "node_started"
+        begins = isinstance(one, dict) and one.get("kind") in checksum.BEGINNINGS
         if start is not None and (begins or one is None):
             yield line_of(record(0, start["node"], "checksum", crc=crc))
         if begins:

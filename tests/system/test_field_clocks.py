@@ -144,7 +144,8 @@ def test_hosts_that_sleep_equally_long_do_not_vouch_for_each_other(tmp_path):
 @pytest.mark.parametrize(("at", "met"), [(300, 0), (30, 100)])
 def test_a_clock_that_is_set_in_company_or_after_booting_is_no_sleep(tmp_path, at, met):
     found = walk(tmp_path, 600, [1, 1], lambda a, b, t: t >= met, set_by=lambda node, t: -900.0 * node * (t < at))
-    assert found.notes == [] and found.duration == pytest.approx(600, abs=0.01)
+    assert [note.partition(" during")[0] for note in found.notes] == ["node 1: the wall clock moved by up to 900 s"]
+    assert found.duration == pytest.approx(600, abs=0.01)
 
 
 @pytest.mark.parametrize(("off", "told"), [(7200.0, "7,200 s ahead of nodes 0, 2"), (-180.0, "180 s ahead of node 1")])
