@@ -25,6 +25,7 @@ from node.routing.damage import Damage
 from node.routing.differences import withdrawals
 from node.routing.hierarchical import EVERYTHING
 from node.routing.leases import Leases
+from node.routing.leftovers import Leftovers
 from node.routing.refreshing import Refreshing, Subscriptions
 from node.routing.renewals import CoveringRenewals, Renewals
 from node.routing.replaying import Replaying
@@ -52,6 +53,7 @@ class Leased(Replaying):
         self._removals = Backlog()  # of the entries that have expired or lost their link
         self._removed: list[FilterHash] = []  # in this input
         self._refreshing = Refreshing(self._env, self._subscribe, self.renewals, around.slices_links)
+        self._leftovers = Leftovers(self._env, around.slices_links)
         self._paced = around.slices_links
         self._slicing = False
         self._turn = 0
@@ -268,8 +270,14 @@ class Leased(Replaying):
             self.renewals[link] = Renewals(link, told, self.leases, self._env, self._upkeep)
             self.renewals[link].shut_down()
 
+    def _give_up(self, link: LinkId, most: int) -> int:
+        renewals = self.renewals.get(link)
+        return renewals.give_up(most, self.retold) if renewals is not None and renewals.is_behind() else 0
+
     def _flush(self) -> None:
         """Send what is due on each link, subscriptions before withdrawals."""
+        for _ in self._leftovers.purge_with(self.table, self.links, self._give_up):
+            pass
         for link in self.room.turning({link: self.links[link] for link in self.renewals}, self._is_busy):
             self._shut_or_open(link, self.links[link])
         for link, told in self.links.items():
@@ -277,7 +285,7 @@ class Leased(Replaying):
                 told.pace.acknowledged = self._channels.acknowledged_position(link)
             if told.again or told.to_sub or told.to_unsub:
                 self._send_due(link, told)
-        if not self._slicing and (self._removals or self._is_busy()):
+        if not self._slicing and (self._removals or self._leftovers.due or self._is_busy()):
             self._slicing = True
             self._env.call_later(PAUSE, self._slice)
 

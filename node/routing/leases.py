@@ -6,7 +6,7 @@ subscriber (simple.py). An entry with a garbled id or filter is thus just anothe
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from itertools import islice
 
 from node.filters import Filter
@@ -29,6 +29,10 @@ class Leases:
     def entries(self) -> list[Entry]:
         """All of them, in the table's order."""
         return [(hop, key) for hop, filters in self._table.by_hop().items() for key in filters]
+
+    def ids(self) -> Iterator[FilterHash]:
+        """Those that the table has when the first is asked for."""
+        yield from [key for key, _ in self._table]
 
     def renew(self, hop: Hop, wanted: Filter) -> bool:
         """Enter the filter with its flag set. Returns whether the entry is new."""

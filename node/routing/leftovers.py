@@ -7,7 +7,8 @@ a share of that, so a member who sends faster also speeds it up.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from itertools import chain, islice
 
 from node.environment import Runtime
@@ -15,6 +16,7 @@ from node.ids import LinkId
 from node.routing.backlog import Budget
 from node.routing.comparing import Comparing, Forwarding
 from node.routing.crowd import SUBJECT
+from node.routing.table import SubscriptionTable
 from node.routing.told import Told
 
 LEFT = 48 << 20  # footprint of the filters that leave a table between two purges
@@ -31,31 +33,40 @@ class Leftovers:
         self.due: list[LinkId] = []  # the links that the purge has yet to finish
 
     def purge(self, routing: Forwarding) -> Iterator[tuple[LinkId, Told]]:
-        """Go on with the links that hold most. Yields those that have something to send."""
-        links = routing.links
-        if routing.table.left > LEFT and self._limited:
-            routing.table.left, self.due = 0, sorted(links, key=lambda link: links[link].footprint)
+        """`purge_with` for subscription forwarding."""
+        return self.purge_with(routing.table, routing.links, partial(self._give_up, routing))
+
+    def purge_with(
+        self, table: SubscriptionTable, links: Mapping[LinkId, Told], give_up: Callable[[LinkId, int], int]
+    ) -> Iterator[tuple[LinkId, Told]]:
+        """Go on with the links that hold most. Yields those that have something to send.
+        `give_up` withdraws at most so many filters from a link, and returns how many it did."""
+        if table.left > LEFT and self._limited:
+            table.left, self.due = 0, sorted(links, key=lambda link: links[link].footprint)
         while self.due and self._budget.allows(1):
             link = self.due[-1]
-            gone = self._give_up(routing, link, links[link]) if link in links else 0
+            gone = 0
+            if (state := links.get(link)) is not None:
+                gone = give_up(link, PORTION)
+                looked_at = len(state.filters) + len(state.excess) + len(state.backlog) + gone
+                self._budget.allows(WITHDRAWAL * gone + looked_at // 4)
             if gone < PORTION:
                 self.due.pop()
             if gone:
                 yield link, links[link]
 
-    def _give_up(self, routing: Forwarding, link: LinkId, state: Told) -> int:
+    def _give_up(self, routing: Forwarding, link: LinkId, most: int) -> int:
         """A withdrawn filter may have covered others, so the umbrella stands in until these are told."""
-        hops_of, keeps = routing.table.hops_of, routing.holding.keeps
+        state, hops_of, keeps = routing.links[link], routing.table.hops_of, routing.holding.keeps
         held = chain(state.filters, state.excess)
-        gone = list(islice((key for key in held if not hops_of(key) and not keeps(key)), PORTION))
-        self._budget.allows(WITHDRAWAL * len(gone) + (len(state.filters) + len(state.excess) + len(state.backlog)) // 4)
+        gone = list(islice((key for key in held if not hops_of(key) and not keeps(key)), most))
         if gone and state.cover is not None:
             state.shelter(self._env.now(), state.missed_since if link in routing.holding.back else None)
             state.backlog.queue(SUBJECT, Comparing(routing, link, state).follow())
         for key in gone:
             state.withdraw(key)
             state.backlog.drop(key)
-        for subject in state.backlog.subjects() if len(gone) < PORTION else ():
+        for subject in state.backlog.subjects() if len(gone) < most else ():
             if type(subject) is bytes and not hops_of(subject):
                 state.backlog.drop(subject)
         return len(gone)

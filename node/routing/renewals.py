@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Collection, Iterable
+from itertools import chain, islice
 
 from node.config import NodeConfig
 from node.environment import Runtime
@@ -125,6 +126,18 @@ class Renewals:
             elif key in self.due and self._leases.wanted(self._link, key) is None:
                 del self.due[key]
 
+    def give_up(self, most: int, rate: Rate) -> int:
+        """Withdraw so many filters that no hop wants, whatever the pace (leftovers.py). Returns how many it did."""
+        held = chain(self._told.filters, self._told.excess)
+        gone = list(islice((key for key in held if not self._is_wanted(key) and not self._is_needed(key)), most))
+        for key in gone:
+            self._withdraw(key)
+            self.due.pop(key, None)
+        return len(gone)
+
+    def _is_wanted(self, key: FilterHash) -> bool:
+        return self._leases.wanted(self._link, key) is not None
+
     def _knows(self, key: FilterHash) -> bool:
         return key in self._told.filters or key in self._told.excess
 
@@ -217,7 +230,7 @@ class Renewals:
             yield 1 if wanted is None else sending(wanted)
 
     def _is_needed(self, key: FilterHash) -> bool:
-        return self._leases.wanted(self._link, key) is not None
+        return self._is_wanted(key)
 
     def _shelter(self, since: float | None) -> None:
         """Put up the umbrella, or renew it."""
@@ -268,6 +281,15 @@ class CoveringRenewals(Renewals):
 
     def _enter(self, wanted: Filter) -> None:
         self._summary.update({wanted.hash: wanted})
+
+    def give_up(self, most: int, rate: Rate) -> int:
+        """Such a filter may cover others. So the summary begins anew, and the umbrella stands in meanwhile."""
+        if not all(self._is_wanted(key) for key in self._summary.held()):
+            self._summary = self._summary.emptied()
+            self._lag()
+            self._stand_in(None)
+            self._told.backlog.queue("open", self._telling(self._leases.ids(), rate))
+        return super().give_up(most, rate)
 
     def _knows(self, key: FilterHash) -> bool:
         return key in self._summary.widest or super()._knows(key)

@@ -8,7 +8,8 @@ wanted stays until the filters under it stand for themselves, and a merger until
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from itertools import chain
 
 from node.filters import Filter, cost, weight
 from node.filters.candidates import Candidates
@@ -55,6 +56,15 @@ class Summary:
 
     def drop_jobs(self) -> None:
         self._placements, self._uncoverings, self._merges = Backlog(), Backlog(), Backlog()
+
+    def emptied(self) -> Summary:
+        """A new summary to take the place of this one."""
+        self.drop_jobs()
+        return Summary(self._merging, self._comparisons, self._upkeep)
+
+    def held(self) -> Iterator[FilterHash]:
+        """The filters that were added and are not yet forgotten; some come twice."""
+        return chain(self._heads, self.widest)
 
     def is_behind(self) -> bool:
         return bool(self._unmerged or self._placements or self._uncoverings or self._merges)

@@ -19,12 +19,13 @@ from tests.node.test_aimed_churn import FILTERS, crowd, keep_up
 from tests.node.test_members import history
 
 
+@pytest.mark.parametrize("strategy", ["subscription", "leased"])
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
-def test_links_that_are_behind_do_not_each_keep_the_filters_that_have_left(forwarding, monkeypatch):
+def test_links_that_are_behind_do_not_each_keep_the_filters_that_have_left(forwarding, strategy, monkeypatch):
     """Each link is told other filters, and then takes no more changes."""
     monkeypatch.setattr(leftovers, "LEFT", 40 * FILTERS[0].footprint)
-    intruder, (member, *links) = crowd(9, forwarding=forwarding)
-    routing, name = intruder.broker.routing, f"left_{forwarding}"
+    intruder, (member, *links) = crowd(9, forwarding=forwarding, strategy=strategy)
+    routing, name = intruder.broker.routing, f"left_{forwarding}_{strategy}"
     intruder.tell(member, wire.Sub(FILTERS[:1], None))
     stalled: list[pace.Pace] = []
     with monkeypatch.context() as meanwhile:
@@ -37,6 +38,8 @@ def test_links_that_are_behind_do_not_each_keep_the_filters_that_have_left(forwa
             intruder.tell(member, wire.Unsub(tuple(one.hash for one in filters)))
             keep_up(intruder, 0.05)
         held = {key for told in routing.links.values() for key in (*told.filters, *told.excess)}
+        for one in routing.renewals.values() if strategy == "leased" and forwarding != "identity" else ():
+            held.update(one._summary.held())
         assert len(held) <= 1 + 3 * 16
         assert all(routing.links[link].sheltered or FILTERS[0].hash in routing.links[link].filters for link in links)
     keep_up(intruder, 0.3)

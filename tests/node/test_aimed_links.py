@@ -95,6 +95,13 @@ def test_links_that_lag_lose_no_lease_and_no_event_and_damage_heals(forwarding, 
         world.stays_right(world.config.lease)
 
 
+@each_leased
+@test_leases.histories(3, 100)
+def test_a_purge_after_every_withdrawal_costs_no_lease_its_events(forwarding, variant, count, monkeypatch):
+    monkeypatch.setattr(leftovers, "LEFT", 0)
+    test_links_that_lag_lose_no_lease_and_no_event_and_damage_heals(forwarding, variant, count, monkeypatch)
+
+
 def test_the_umbrella_stands_in_for_renewals_that_are_late_or_ask_for_replay(monkeypatch):
     intruder, (member, link) = crowd(2, strategy="leased")
     told = intruder.broker.routing.links[link]
