@@ -16,7 +16,7 @@ from node.ids import NodeId, Peer
 from node.neighbor import Neighbor, believed
 from node.seams import Radio
 
-BROKERS = 64  # heard and remembered
+BROKERS = 256  # heard and remembered; made-up ids must not push a broker out between two of its beacons
 WINDOW = 16  # beacons that count
 FIRM = 8  # beacon slots below which nobody counts as heard well enough to leave another for
 LATEST = 4

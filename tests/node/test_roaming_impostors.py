@@ -7,10 +7,13 @@ from itertools import count, pairwise
 import pytest
 
 from node import wire
+from node.broker import Broker
 from node.ids import Peer
 from node.neighbors import PEERS
 from node.roaming.beacons import BROKERS
+from node.roaming.device import Device
 from tests.node.attacked_chain import ATTACKER, hello
+from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import World, broker_of, published
 from tests.node.test_impostors import FORGERIES
 
@@ -135,3 +138,13 @@ def test_a_host_that_changes_its_address_is_followed(host):
     pair = Pair()
     pair.sim.sources[host] = b"elsewhere"
     assert pair.longest_gap() <= 8.0 and not pair.conflicts()
+
+
+def test_made_up_ids_do_not_keep_a_device_from_its_first_broker():
+    world = RadioWorld(2, make=lambda node, *rest: Device(node, *rest, bytes(16)) if node else Broker(node, *rest))
+    world.link(0, 1)
+    device = world.brokers[1]
+    for number in range(3 * 400):
+        device.datagram_received(wire.encode(Peer(1000 + number, 1), 1, [wire.Reset(0)]))
+        world.run(1 / 400)
+    assert device.broker is not None
