@@ -14,6 +14,9 @@ Two things are sooner than in the paper. The orphan chooses SETTLE after the fir
 within milliseconds, and are the best by its measure. And a fragment that seeks, too, replies to an orphan whose id is
 higher: where a leader dies, or a tree breaks into many, all who are left are orphans (section 5.1.2 has a protocol of
 its own for that). They gather below the lowest id, who elects itself as soon as an attempt has found nobody but such.
+
+In a crowd with many seekers, only a random few answer. When the leader of 80 hosts in one cell dies, all ask at
+once. If all answered, the replies would fill the air and break further links, without end.
 """
 
 from __future__ import annotations
@@ -22,6 +25,7 @@ from enum import auto
 from typing import NamedTuple
 
 from node import wire
+from node.bucket import Bucket
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Lately
@@ -41,6 +45,8 @@ SEEN = 128  # requests of others that are remembered
 OF_SEEKER = 16, 2  # requests of one seeker that are handled: at once, and per second
 OF_NEIGHBOR = 64, 8  # likewise through one neighbor, who may make up seekers
 REPLIES = 96, 64  # to all neighbors together, likewise
+CROWDED, ANSWERING = 32, 8  # among more neighbors than the first, about so many answer a request
+CALM = 2, 0.5  # requests that all of a crowd answer: at once, and per second
 FORWARD_JITTER = 0.004  # s, so that those who heard one broadcast do not all answer at once
 SETTLE = 0.03  # s after the first reply for a better one
 
@@ -111,6 +117,7 @@ class Search:
         self._of_seeker = Quota(self._env, "route requests of node {}", *OF_SEEKER)
         self._of_neighbor = Quota(self._env, "route requests from neighbor {}", *OF_NEIGHBOR)
         self._replies = SharedQuota(self._env, "replies to route requests", *REPLIES)
+        self._calm = Bucket(*CALM, self._env.now())
         self._phase = Phase.IDLE
         self._rid: LinkId | None = None
         self._former: tuple[NodeId, ...] = ()
@@ -312,6 +319,8 @@ class Search:
         if seeking and hops[0] < tree.leader:
             return
         hearers = len(self._neighbors.two_way) if message.crossing is None else 1
+        if hearers > CROWDED and self._leaves_to_others(hearers):
+            return
         if tree.depth > message.depth and message.attempt <= 1 and not seeking:
             if len(hops) < HOPS and len(hops) - crossing <= self._config.request_hops:
                 tree.relay_up(message._replace(hops=hops, crossing=crossing), hops[-2], hearers)
@@ -329,6 +338,10 @@ class Search:
                     seeking=seeking,
                 ),
             )
+
+    def _leaves_to_others(self, hearers: int) -> bool:
+        """A single seeker always gets its reply: it may hear nobody else of the crowd."""
+        return not self._calm.take(1, self._env.now()) and self._env.random.random() * hearers > ANSWERING
 
     def _sound(self, sender: Peer, message: wire.Rreq) -> bool:
         hops = message.hops
