@@ -31,7 +31,9 @@ def _identities(table: pd.DataFrame, hosts: dict[int, str]) -> str:
         f"{_names(rows['node'], hosts)}, {_times(rows['n'].sum())})"
         for other, rows in table.groupby("other")
     ]
-    return f"two running nodes used one identity: {_some(told)}"
+    alike = any(len(set(epochs)) == 1 for epochs in table["epochs"])
+    doubt = "; with one boot epoch, beacons that a full radio delayed can look the same" if alike else ""
+    return f"two running nodes used one identity: {_some(told)}{doubt}"
 
 
 def _forged(table: pd.DataFrame, hosts: dict[int, str]) -> str:
