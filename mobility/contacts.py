@@ -264,7 +264,9 @@ def _within(
     enter = np.where(np.isnan(root), np.nan, np.maximum(enter, 0.0))
     leave = np.minimum(leave, lasts)
     still = a == 0
-    enter = np.where(still, np.where(c <= 0, 0.0, np.nan), enter)
+    # to the nanometer: in floating point, hosts at 210.1 and 310.1 m are a little over 100 m apart
+    written = np.round(np.sqrt(_row_sums(offset * offset)), 9) <= radius
+    enter = np.where(still, np.where((c <= 0) | written, 0.0, np.nan), enter)
     leave = np.where(still, lasts, leave)
     return enter, leave
 

@@ -255,3 +255,9 @@ def test_contacts_do_not_depend_on_how_often_their_parts_are_joined(monkeypatch)
     at_the_end = movement.contacts(100.0)
     monkeypatch.setattr("mobility.contacts.CHUNK", 50)
     assert len(at_the_end) > 100 and movement.contacts(100.0).tolist() == at_the_end.tolist()
+
+
+@pytest.mark.parametrize(("first", "apart"), [(10.1, 100.0), (0.0, 123.4), (-0.7, 0.1), (5_000.3, 33.3)])
+def test_standing_hosts_that_are_written_one_range_apart_are_in_contact(first, apart):
+    chain = _movement(*([(0, round(first + k * apart, 6), 0)] for k in range(20)))
+    assert len(chain.contacts(apart)) == 19 and len(chain.contacts(apart * (1 - 1e-7))) == 0
