@@ -37,7 +37,7 @@ class Cycle(Section):
     def share_on(self) -> float:
         """Of the time, on average."""
         on, off = getattr(self, "on", None), getattr(self, "off", None)
-        return 1.0 if on is None or off is None else mean(on) / (mean(on) + mean(off))
+        return 1.0 if on is None or off is None or mean(off) == 0 else mean(on) / (mean(on) + mean(off))
 
 
 class Subscribe(Cycle):
@@ -72,7 +72,8 @@ class Subscribe(Cycle):
     def changes(self, duration: float) -> float:
         """How often a host subscribes and unsubscribes in a run, on average."""
         span = max(min(duration, math.inf if self.until is None else self.until) - self.at, 0.0)
-        cycles = 1.0 if self.on is None or self.off is None else span / (mean(self.on) + mean(self.off)) + 1.0
+        period = math.inf if self.on is None or self.off is None else mean(self.on) + mean(self.off)
+        cycles = span / max(period, SHORTEST) + 1.0  # a shorter one is refused
         return 2.0 * self.held * cycles
 
 

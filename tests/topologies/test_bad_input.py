@@ -527,3 +527,13 @@ def test_tables_in_order_are_checked_beside_broken_ones(tmp_path):
         "run.warm_up",
         "workload.start",
     ]
+
+
+@pytest.mark.parametrize("table", ["publish]]\nevery = 1\nevent = { a = 1 }", 'subscribe]]\nfilter = "a = 1"'])
+def test_a_cycle_of_no_length_is_refused(tmp_path, table):
+    (tmp_path / "x.toml").write_text(
+        "[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\npositions = [[0, 0], [9, 0]]\n"
+        f"[[workload.{table}\non = 0\noff = 0\n"
+    )
+    with pytest.raises(topologies.ScenarioError, match="0 s on average"):
+        topologies.load(tmp_path / "x.toml")
