@@ -22,11 +22,11 @@ class Inputs:
 
 
 def files_in(value: object) -> Iterator[str]:
-    """The texts in a value that name a file, as parameters of a model from outside may."""
+    """The texts in a value that name a file or a folder, as parameters of a model from outside may."""
     if isinstance(value, dict | list):
         for inner in value.values() if isinstance(value, dict) else value:
             yield from files_in(inner)
-    elif isinstance(value, str) and os.path.isfile(value):
+    elif isinstance(value, str) and (os.path.isfile(value) or os.path.isdir(value) and value.strip("./")):
         yield value
 
 
@@ -34,7 +34,9 @@ def _files(scenario: dict[str, Any]) -> Iterator[Path]:
     motion, obstacles = scenario["mobility"], scenario["radio"].get("obstacles", {})
     if "trace" in motion:
         yield from files_of(Path(motion["trace"]))
-    yield from map(Path, files_in([scenario["workload"].get("log"), obstacles.get("file"), motion.get("parameters")]))
+    yield from map(Path, files_in([scenario["workload"].get("log"), obstacles.get("file")]))
+    for named in files_in(motion.get("parameters")):  # the model may read it as a trace
+        yield from files_of(Path(named))
 
 
 def _stamp(path: Path) -> tuple[int, int] | None:

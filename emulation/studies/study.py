@@ -285,7 +285,7 @@ def _key(scenario: dict[str, Any]) -> str:
     if motion.get("model") == "outside":
         motion["sha256"] = outside.code(outside.models()[motion["name"]])
         if files := list(files_in(motion.get("parameters"))):
-            motion["files"] = list(map(_digest, files))
+            motion["files"] = [_digest(named, beside=True) for named in files]
     if parts := config.from_outside(scenario["node"]):
         scenario = scenario | {"parts": {part.name: outside.code(part) for part in parts.values()}}
     metrics = sorted(map(outside.code, outside.parts(outside.METRICS)))

@@ -269,3 +269,43 @@ def test_runs_of_a_part_whose_other_modules_differ_are_not_taken_for_seeds_of_on
     assert sides.unlike_parts(runs)
     with pytest.raises(AnalysisError, match="mobility.name: found circle"):
         samples(runs)
+
+
+def playing(folder: Path, monkeypatch, trace: Path, tail: str = "") -> topologies.Scenario:
+    """A scenario of three hosts whose model reads this trace."""
+    (folder / "play.py").write_text(
+        "import mobility\nMODELS = {'play': lambda hosts, duration, seed, trace: mobility.read(trace)}\n"
+    )
+    monkeypatch.setenv("ROAMCAST_MOBILITY", str(folder / "play.py"))
+    (folder / "x.toml").write_text(
+        '[run]\nduration = 100\n[hosts]\ncount = 3\n[mobility]\nmodel = "outside"\nname = "play"\n'
+        f'parameters = {{ trace = "{trace}" }}\n{tail}'
+    )
+    return topologies.load(folder / "x.toml")
+
+
+def test_a_model_gets_the_notes_of_a_trace_on_its_start(tmp_path, monkeypatch):
+    (tmp_path / "a.movements").write_text("".join(f"0 0 0 100 {40 * host} 90\n" for host in range(3)))
+    found = runner.notes(playing(tmp_path, monkeypatch, tmp_path / "a.movements"))
+    assert any(note.startswith("mobility.name: all hosts begin at 0, 0") for note in found)
+
+
+def test_a_folder_that_a_model_reads_is_part_of_what_a_run_is(tmp_path, monkeypatch):
+    (walks := tmp_path / "walks").mkdir()
+    keys = []
+    for apart in (20, 70, 70):
+        for host in range(3):
+            (walks / f"{host}.csv").write_text(f"time,x,y\n0,{host * apart},5\n100,{host * apart},90\n")
+        study._digest.cache_clear()
+        keys.append(study._key(study._tables(playing(tmp_path, monkeypatch, walks))))
+    assert keys[0] != keys[1] == keys[2]
+
+
+def test_a_fault_at_a_host_that_a_model_has_absent_is_noted(tmp_path, monkeypatch):
+    ways = (f"$node_({n}) set X_ {10 * n}\n$node_({n}) set Y_ 5\n" for n in range(3))
+    (tmp_path / "a.ns2mobility.tcl").write_text("".join(ways) + '$ns_ at 1.0 "$node_(0) setdest 0 99 1"\n')
+    lives = (f'$ns_ at {50 * (n == 2)} "$g({n}) start"\n$ns_ at 100 "$g({n}) stop"\n' for n in range(3))
+    (tmp_path / "a.ns2activity.tcl").write_text("".join(lives))
+    fault = '[[faults]]\nat = 5\nhost = 2\naction = "crash"\n'
+    found = runner.notes(playing(tmp_path, monkeypatch, tmp_path / "a.ns2mobility.tcl", fault))
+    assert any(note.startswith("faults[0]: affects host 2 at 5 s, when it is absent") for note in found)

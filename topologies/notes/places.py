@@ -92,17 +92,19 @@ def model_notes(scenario: Scenario) -> Iterator[str]:
 
 def _trace(scenario: Scenario) -> Iterator[str]:
     """What of a trace is left out, or cannot be as it is there."""
-    whole, motion = scenario.trace(), scenario.mobility
-    if whole is None or not isinstance(motion, Trace):
+    motion, count = scenario.mobility, len(scenario.names)
+    if isinstance(motion, Trace):
+        whole, start, key = scenario.trace(), motion.start, "mobility.trace"
+    elif isinstance(motion, Outside):
+        whole, start, key = motion.moved(count, scenario.run.duration, scenario.run.seed), 0.0, "mobility.name"
+    else:
         return
-    count = len(scenario.names)
-    start, end = motion.start, motion.start + scenario.run.duration
+    assert whole is not None
+    end = start + scenario.run.duration
     absent = [host for host, way in enumerate(whole.trajectories[:count]) if not way.always_present]
     never = [host for host in absent if _never_there(whole.trajectories[host], start, end)]
     if never:
-        yield (
-            f"mobility.trace: {named(scenario, never)} {'is' if len(never) == 1 else 'are'} absent during the whole run"
-        )
+        yield f"{key}: {named(scenario, never)} {'is' if len(never) == 1 else 'are'} absent during the whole run"
     for k, fault in enumerate(scenario.faults):
         for host in () if isinstance(fault, Corruption) else hosts_of(fault):  # which has its own note
             if host in absent and host not in never and not whole.trajectories[host].present(start + fault.at):

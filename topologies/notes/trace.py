@@ -101,7 +101,8 @@ def _modelled(scenario: Scenario) -> Iterator[str]:
         )
     if not scenario.run.is_short:
         yield from _times(whole, 0.0, scenario.run.duration)
-    yield from (*_ways(moved, whole, 0.0), *_twins(whole, moved))
+    yield from (*tail.notes(whole, 0.0, scenario.run.duration), *_at_the_start(moved.names, whole, 0.0))
+    yield from (*_ways(moved, whole, 0.0), *_twins(whole, moved), *_own_origins(whole), *_two_sites(whole))
 
 
 def _twins(whole: Movement, moved: Movement) -> Iterator[str]:
