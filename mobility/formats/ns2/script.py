@@ -29,6 +29,7 @@ from mobility.formats.format import Source
 from mobility.formats.ns2 import nsdoubts, nsparams, tcl
 from mobility.formats.ns2.header import Header
 from mobility.formats.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, Bulk, X
+from mobility.formats.ns2.pauses import Pauses
 from mobility.formats.unread import Unread
 from mobility.movement import Movement
 from mobility.textfile import (
@@ -79,6 +80,7 @@ class _Script:
     first_aside: dict[str, int] = field(default_factory=dict)
     twice: list[str] = field(default_factory=list)  # nodes placed a second time, elsewhere
     header: Header = field(default_factory=Header)
+    pauses: Pauses = field(default_factory=Pauses)
     doubts: list[str] = field(default_factory=list)  # sentences of the reader of lines
     named: dict[str, int] = field(default_factory=dict)  # ids in commands that are no movement -> line
     made: dict[str, int] = field(default_factory=dict)  # nodes that ns-2 would have, as written -> line
@@ -129,6 +131,7 @@ def read(source: Source) -> Movement:
         *(nsdoubts.idle(legs, lives) if activity and script.by_sumo else ()),
         *(nsdoubts.unstopped(legs, lives) if activity and not script.by_sumo else ()),
         *script.header.notes(trajectories, script.high),
+        *script.pauses.notes(dict(zip(names, trajectories))),
         *beside.notes(trajectories),
         *_beyond(script, beside),
         *(tail.unfilled(trajectories, declared) if generated and not activity else ()),
@@ -148,6 +151,8 @@ def _read(path: Path, unread: Unread) -> _Script:
         comment = number if line.lstrip().startswith("#") else 0
         if comment and not script.header.take(path, number, line):
             _take(path, number, tcl.Aside("a header that differs from the first"), script)
+        if comment:
+            script.pauses.take(number, line)
         script.by_sumo |= _SUMO in line
         for said in tcl.understand(path, number, line):
             _take(path, number, said, script)
