@@ -15,7 +15,6 @@ import importlib.util
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
@@ -23,7 +22,7 @@ import threading
 import time
 from pathlib import Path
 
-from cli import debian, java
+from cli import debian, interrupts, java
 
 ROOT = Path(__file__).resolve().parent.parent
 LOCK = ROOT / "requirements.lock"
@@ -68,7 +67,7 @@ class Failed(Exception):
 def main(wanted: str) -> int:
     """Set up what the launcher lacks: `environment`, or only `java`. Returns the exit code, 0 if the launcher may go
     on."""
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    interrupts.heed()
     try:
         with _guard():
             started = time.monotonic()
@@ -85,6 +84,7 @@ def main(wanted: str) -> int:
         _say(f"set-up failed: {error}.")
         return 1
     except KeyboardInterrupt:
+        interrupts.settle()
         _say("set-up was stopped; the next start begins again.")
         return 130
     except OSError as error:

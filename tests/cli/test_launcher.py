@@ -11,11 +11,11 @@ import os
 import re
 import shutil
 import signal
+import socket
 import ssl
 import subprocess
 import sys
 import threading
-import time
 import tomllib
 import zipfile
 from pathlib import Path
@@ -38,11 +38,11 @@ def run(args): print(args.words)
 QUIET = {"PIP_NO_INDEX": "1", "PIP_CONFIG_FILE": os.devnull, "PIP_RETRIES": "0"}
 
 
-def wheel(folder: Path, name: str, version: str, payload: int = 0) -> str:
+def wheel(folder: Path, name: str, version: str) -> str:
     """Make a wheel with one module that says its version; its line for a lock file."""
     path = folder / f"{name}-{version}-py3-none-any.whl"
     files = {
-        f"{name}.py": f'VERSION = "{version}"\n'.encode() + b"# filling\n" * payload,
+        f"{name}.py": f'VERSION = "{version}"\n'.encode(),
         f"{name}-{version}.dist-info/METADATA": f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n".encode(),
         f"{name}-{version}.dist-info/WHEEL": b"Wheel-Version: 1.0\nGenerator: test\nRoot-Is-Purelib: "
         b"true\nTag: py3-none-any\n",
@@ -247,25 +247,50 @@ def children(parent: int) -> list[int]:
 
 @pytest.mark.parametrize("stop", [signal.SIGKILL, signal.SIGTERM])
 def test_a_stopped_set_up_is_never_taken_for_whole(checkout, stop):
-    lock = checkout / "requirements.lock"
-    lock.write_text(lock.read_text() + wheel(checkout.parent / "wheels", "bulky", "1.0", payload=100_000))
-    process = subprocess.Popen(
-        [checkout / "roamcast", "echo"],
-        env=surroundings(checkout),
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-    )
-    while not (checkout / ".venv.part/bin").exists():
-        assert process.poll() is None
-        time.sleep(0.01)
-    for pid in children(process.pid):  # the set-up below the shell; pip below that goes on after a kill
-        os.kill(pid, stop)
+    with socket.create_server(("127.0.0.1", 0)) as gate:  # pip waits here, so the set-up cannot end before the signal
+        gate.settimeout(300)
+        links = f"http://127.0.0.1:{gate.getsockname()[1]}/ {(checkout.parent / 'wheels').as_uri()}"
+        process = subprocess.Popen(
+            [checkout / "roamcast", "echo"],
+            env=surroundings(checkout, PIP_FIND_LINKS=links, PIP_TIMEOUT="300", no_proxy="*"),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
+        with gate.accept()[0]:
+            (set_up,) = children(process.pid)  # below the shell; pip below that goes on after a kill
+            os.kill(set_up, stop)
     process.communicate(timeout=600)
     assert process.returncode != 0 and not (checkout / ".venv").exists()
     after = start(checkout, "echo")
     assert after.returncode == 0 and "set up in" in after.stderr
-    assert installed(checkout, "bulky") == "1.0"
+    assert installed(checkout, "traffic") == "1.0"
+
+
+STOPPED_IN_A_FINALIZER = """
+import signal, sys, time
+from cli import bootstrap
+
+class Finalized:
+    def __del__(self):
+        signal.raise_signal(int(sys.argv[1]))
+
+def make_environment():
+    Finalized()
+    time.sleep(20)
+    sys.exit("the signal was lost")
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+bootstrap._make_environment = make_environment
+sys.exit(bootstrap.main("environment"))
+"""
+
+
+@pytest.mark.parametrize("stop", [signal.SIGINT, signal.SIGTERM])
+def test_a_signal_that_meets_a_finalizer_still_stops_the_set_up(checkout, stop):
+    command = [sys.executable, "-c", STOPPED_IN_A_FINALIZER, str(int(stop))]
+    done = subprocess.run(command, env={"PYTHONPATH": str(checkout)}, cwd=checkout, capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (130, "roamcast: set-up was stopped; the next start begins again.\n")
 
 
 def test_two_first_starts_at_once_share_one_set_up(checkout):
