@@ -9,6 +9,8 @@ from __future__ import annotations
 import math
 
 from node.environment import Runtime
+from node.ids import NodeId
+from node.neighbors import Neighbors
 from node.quota import PAUSE
 
 
@@ -25,3 +27,30 @@ class Degree:
             self._recorded = self._env.now()
             self._env.record("refused", what="tree links (max_links)", limit=self._most)
         return False
+
+
+class Vacancies:
+    """The places of lost links. Each is kept for its far end for `seconds`, while that is a two-way neighbor.
+
+    Otherwise a crowd could end an honest link with one lie, and take its place for good.
+    """
+
+    def __init__(self, env: Runtime, neighbors: Neighbors, seconds: float) -> None:
+        self._env, self._neighbors, self._seconds = env, neighbors, seconds
+        self._until: dict[NodeId, float] = {}  # s; no more entries than neighbors
+
+    def keep(self, node: NodeId) -> None:
+        self._until[node] = self._env.now() + self._seconds
+        self._expire()
+
+    def fill(self, node: NodeId) -> None:
+        self._until.pop(node, None)
+
+    def against(self, node: NodeId) -> int:
+        """How many places this node must leave free. None, if one is its own."""
+        self._expire()
+        return 0 if node in self._until else len(self._until)
+
+    def _expire(self) -> None:
+        now, neighbors = self._env.now(), self._neighbors.two_way
+        self._until = {node: until for node, until in self._until.items() if until > now and node in neighbors}

@@ -74,7 +74,7 @@ from node.relay import WAITS
 from node.routes import Route, place
 from node.seams import HopMessages
 from node.trees import Surroundings
-from node.trees.degree import Degree
+from node.trees.degree import Degree, Vacancies
 from node.trees.position import Position, Standing
 
 ROUTE = 64  # nodes of a route, from the root that asks to the far new end
@@ -85,6 +85,7 @@ OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
 REMEMBERED = 8  # joins that crossed from one neighbor to this node and may still be granted, or opened
 NEAR_ENDS = 512  # of which they are remembered; more than a node has neighbors, so that no crowd pushes one out
 PARENTS = 8  # the latest to which walks went on, and from which answers may come
+VACANT = 8  # leader intervals beyond `leader_losses`: a child misses its parent within 6, and then has to seek
 WALKED = 128  # walks that passed this node since it was last locked for an exchange, and may still be granted
 
 Done = Callable[[str], None]  # outcome: joined, timeout, or why it was refused: busy, met, gone, far
@@ -137,6 +138,8 @@ class Join:
         self._me = self._station.me.node
         self._tree = tree
         self.degree = Degree(self._env, self._config.max_links)
+        vacant = self._config.leader_interval * (self._config.leader_losses + VACANT)
+        self.vacancies = Vacancies(self._env, self._neighbors, vacant)
         self._request = self._env.random.getrandbits(31)  # a past life's answers shall not fit
         self._pending: _Pending | None = None
         self._timer: Timer | None = None
@@ -164,7 +167,7 @@ class Join:
         links = self._tree.links
         if node in links or not parent and self._displaced_by(node) is not None:
             return True
-        return self.degree.has_room(len(links) - parent)
+        return self.degree.has_room(len(links) + (-1 if parent else self.vacancies.against(node)))
 
     def _displaced_by(self, node: NodeId) -> LinkId | None:
         """A grant outlasts its neighbor. At a full broker, a link that was opened so gives way to a neighbor's."""

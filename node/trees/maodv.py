@@ -174,6 +174,7 @@ class Maodv:
         if old is not None:  # the far end may hold that to be the newer one, if a stranger has held this one back
             self.lose(old, "superseded", tell=self._station.keyed)
         self.links[node] = link
+        self.join.vacancies.fill(node)
         if parent:
             self.set_parent(node)
         self._notices.gained(link)
@@ -187,6 +188,7 @@ class Maodv:
         if self.links.get(far) != link:
             return
         del self.links[far]
+        self.join.vacancies.keep(far)
         self._former.first_time(link)
         if tell:
             self._relay.send(far, wire.Leave(link.nonce), last_word=True)
@@ -209,6 +211,7 @@ class Maodv:
         """An exchange adds this link, without a notice."""
         far = link.far_end(self.me)
         self.links[far] = link
+        self.join.vacancies.fill(far)
         if parent:
             self.set_parent(far)
         elif self.standing is not Standing.TURNED:

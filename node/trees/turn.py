@@ -58,7 +58,7 @@ class Turn:
         return self._tree.links.get(node)
 
     def may_link(self, node: NodeId) -> bool:
-        links = len(self._tree.links)
+        links = len(self._tree.links) + self._join.vacancies.against(node)
         return node in self._neighbors.two_way and node not in self._tree.links and self._join.degree.has_room(links)
 
     def hold(self, plan: Plan) -> bool:

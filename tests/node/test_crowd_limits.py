@@ -60,6 +60,55 @@ def test_a_full_broker_grants_nothing_but_a_new_link_to_a_child():
     assert intruder.join(100) == world.brokers[0].tree.links[100] != old
 
 
+def stay(world: RadioWorld, intruder: Intruder, seconds: int) -> None:
+    """The crowd keeps its links to 0, and its other names ask for one four times a second."""
+    for _ in range(4 * seconds):
+        for name in NAMES[:8]:
+            intruder.beacon(name)
+            if link := world.brokers[0].tree.links.get(name):
+                intruder.acknowledge(link)
+            else:
+                intruder.relay(name, wire.Join(int(world.time * 100), None, (), (name, 0), ()))
+                crossings = world.brokers[0].tree.join._crossings_from(name).values()
+                for nonce in [crossing.nonce for crossing in crossings][-1:]:
+                    intruder.activate(LinkId.between(0, name, nonce))
+        world.run(0.25)
+
+
+LIES = {
+    "replaced": lambda link: (100, wire.Replaced(link, LinkId.between(1, 100, 5), (1, 100, 0))),
+    "leave": lambda link: (1, wire.Leave(link.nonce)),
+}
+
+
+@pytest.mark.parametrize("lie", LIES)
+def test_a_crowd_does_not_get_the_place_of_a_link_that_it_ended(lie):
+    world = grown((0, 1), max_links=4)
+    tree, intruder = world.brokers[0].tree, met(world, 0)
+    stay(world, intruder, 2)
+    old = tree.links[1]
+    assert len(tree.links) == 4
+    intruder.relay(*LIES[lie](old))
+    assert 1 not in tree.links
+    stay(world, intruder, 25)
+    assert tree.links.get(1) not in (None, old) and len(tree.links) == 4
+
+
+@pytest.mark.parametrize(("gone", "seconds"), [(False, 20), (True, 1)])
+def test_a_kept_place_is_given_away_when_its_time_is_up_or_its_neighbor_is_gone(gone, seconds):
+    world = RadioWorld(1, max_links=1)
+    tree, intruder = world.brokers[0].tree, met(world, 0)
+    intruder.relay(119, wire.Leave(intruder.join(119).nonce))
+    for _ in range(seconds):
+        intruder.beacon(119)
+        stay(world, intruder, 1)
+    assert not tree.links
+    if gone:
+        intruder.part(119)
+    stay(world, intruder, 1)
+    assert list(tree.links) == [100]
+
+
 def test_children_do_not_keep_a_parent_out():
     world = RadioWorld(4, max_links=2)
     world.link(2, 1, 3)
