@@ -281,6 +281,8 @@ class Neighbors:
         # the first beacon ever is no wonder: its sender says all as soon as it hears us
         if entry.unknown > (not entry.two_way) and len(self._missed) < MISSED:
             self._missed[sender.node] = None
+        if hello is not None and rotates(hello) and not entry.beacons & 0b10:
+            entry.unlisted = 0  # the beacon before this one was lost, and may have been our turn
         unlisted = entry.unlisted
         listed = self._listed(entry, heard)
         entry.round = max(self._rotations(hello), entry.round if unlisted else 0)  # those before us may have left since

@@ -5,7 +5,8 @@ node that hears a two-way neighbor of another tree with a leader of lower id off
 leader (OFFER, up the tree, collecting the way back); the leader gathers offers for `merge_wait` and joins
 through the best, as in join.py. Refused as busy it tries again after random, growing pauses: the leader of
 lowest id never gives in, so it is never busy for long, and every merge leaves one tree less. If offers go on
-all the same, the neighbors take turns (line.py).
+all the same, the neighbors take turns (line.py). A leader that hears a crowd of trees pauses at random first: if all
+joined at once, the answers would come too late, and the repetitions would keep the air full.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from node.trees import Surroundings
 from node.trees.join import Join
 from node.trees.line import Line
 from node.trees.position import Position, Standing
+from node.trees.search import CROWDED, stagger
 
 DEEP = 62  # depth from which a route to the leader would be too long (join.py)
 OFFERS = 16  # offers that a leader keeps
@@ -40,12 +42,12 @@ class Phase(State):
     IDLE = auto()
     GATHERING = auto()  # an offer has come, and others may
     JOINING = auto()  # a join through one of them is out
-    PAUSING = auto()  # until the next try
+    PAUSING = auto()  # until the next try, or the first in a crowd
 
 
 CHANGES: Changes[Phase] = {
     Phase.IDLE: {Phase.GATHERING},
-    Phase.GATHERING: {Phase.JOINING, Phase.IDLE},  # idle: it leads no more
+    Phase.GATHERING: {Phase.JOINING, Phase.PAUSING, Phase.IDLE},  # idle: it leads no more
     Phase.JOINING: {Phase.PAUSING, Phase.IDLE},
     Phase.PAUSING: {Phase.JOINING, Phase.IDLE},
 }
@@ -205,9 +207,15 @@ class Merge:
         ):
             self._end("refused")
             return
+        if self._phase is Phase.GATHERING and (trees := self._trees_heard()) > CROWDED:
+            self._later(Phase.PAUSING, stagger(trees, self._env))
+            return
         best = min(self._offers)
         self._enter(Phase.JOINING)
         self._joins.start(best.route, None, None, best.hops, lambda outcome: self._answered(best, outcome))
+
+    def _trees_heard(self) -> int:
+        return len({heard.leader for heard in self._heard.values()})
 
     def _answered(self, offer: Offer, outcome: str) -> None:
         if outcome == "joined":

@@ -16,7 +16,8 @@ higher: where a leader dies, or a tree breaks into many, all who are left are or
 its own for that). They gather below the lowest id, who elects itself as soon as an attempt has found nobody but such.
 
 In a crowd with many seekers, only a random few answer. When the leader of 80 hosts in one cell dies, all ask at
-once. If all answered, the replies would fill the air and break further links, without end.
+once. If all answered, the replies would fill the air and break further links, without end. For the same
+reason, an orphan that has just heard many requests there pauses before it asks, and so do merges (merge.py).
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from typing import NamedTuple
 
 from node import wire
 from node.bucket import Bucket
-from node.environment import Timer
+from node.environment import Runtime, Timer
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Lately
 from node.quota import Quota, SharedQuota
@@ -47,6 +48,8 @@ OF_NEIGHBOR = 64, 8  # likewise through one neighbor, who may make up seekers
 REPLIES = 96, 64  # to all neighbors together, likewise
 CROWDED, ANSWERING = 32, 8  # among more neighbors than the first, about so many answer a request
 CALM = 2, 0.5  # requests that all of a crowd answer: at once, and per second
+STORM = 3, 3  # requests of others beyond which an orphan in a crowd pauses before its own, likewise
+SLOT, STAGGER = 0.03, 3.0  # s that such a pause may take: for each of the crowd, and in all
 FORWARD_JITTER = 0.004  # s, so that those who heard one broadcast do not all answer at once
 SETTLE = 0.03  # s after the first reply for a better one
 
@@ -101,6 +104,11 @@ def meeting(root_path: tuple[NodeId, ...], former: tuple[NodeId, ...]) -> tuple[
     return root_path
 
 
+def stagger(crowd: int, env: Runtime) -> float:
+    """A random pause (s), so that so many who may want the same do not all send at once."""
+    return min(SLOT * crowd, STAGGER) * env.random.random()
+
+
 class Search:
     """The repair of this orphan, and this node's part in the requests of others."""
 
@@ -118,6 +126,7 @@ class Search:
         self._of_neighbor = Quota(self._env, "route requests from neighbor {}", *OF_NEIGHBOR)
         self._replies = SharedQuota(self._env, "replies to route requests", *REPLIES)
         self._calm = Bucket(*CALM, self._env.now())
+        self._storm = Bucket(*STORM, self._env.now())
         self._phase = Phase.IDLE
         self._rid: LinkId | None = None
         self._former: tuple[NodeId, ...] = ()
@@ -144,11 +153,15 @@ class Search:
         self._first_request = (self._request + 1) & 0xFFFFFFFF
         self._began = self._env.now()
         self._env.record("repair_started", rid=_text(rid), cause="repair")
-        self._next_attempt()
+        crowd = len(self._neighbors.two_way)
+        if crowd > CROWDED and not self._storm.holds(1, self._began):
+            self._choose_after(stagger(crowd, self._env))
+        else:
+            self._next_attempt()
 
     def neighbor_up(self, node: NodeId) -> None:
         """A new neighbor may be the way out: ask again at once if nothing was found yet."""
-        if self._phase is Phase.COLLECTING and not self._candidates:
+        if self._phase is Phase.COLLECTING and self._attempt and not self._candidates:
             self._ask()
 
     def stop(self) -> None:
@@ -287,6 +300,8 @@ class Search:
             return
         tree = self._tree
         seeker = hops[0]
+        if len(hops) == 1:
+            self._storm.take(1, self._env.now())
         if len(hops) == 1 and message.rid is not None and tree.links.get(seeker) == message.rid:
             tree.lose(tree.links[seeker], "far_end")  # the other end has noticed before we did
         if tree.parent == sender.node:

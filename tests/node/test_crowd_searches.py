@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import statistics
+
 import pytest
 
 from node import wire
-from node.trees.search import ANSWERING, CROWDED
+from node.trees.search import ANSWERING, CROWDED, SLOT, STAGGER
+from tests.emulation.crowded_cell import settling
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 
@@ -35,3 +38,50 @@ def test_a_crowd_shares_the_replies_to_many_seekers(monkeypatch):
 @pytest.mark.parametrize(("neighbors", "apart"), [(CROWDED, 0.4), (80, 2.0)])
 def test_few_neighbors_and_rare_seekers_always_get_a_reply(neighbors, apart, monkeypatch):
     assert share_answered(neighbors, apart, monkeypatch) == 1
+
+
+def pause_before_search(neighbors: int, requests: int, seed: int) -> float:
+    """Seconds from the loss of its parent until a node asks, if it has just heard so many others ask."""
+    world, asked = RadioWorld(1, seed), []
+    world.run(3.0)
+    intruder, names = Intruder(world, 0), range(1, neighbors + 1)
+    for name in names:
+        intruder.meet(name)
+    for name in names[:requests]:
+        intruder.say(name, wire.Rreq(None, name, 2, 0, (), (name,), None))
+    tree = intruder.broker.tree
+    tree.search._ask = lambda: asked.append(world.time)
+    tree.search.begin(None, (0,), 1)
+    world.run(STAGGER)
+    return asked[0] - 3.0
+
+
+def pause_before_merge(trees: int, seed: int) -> float:
+    """Seconds from the first beacons of so many lower leaders until a node tries to join one."""
+    world, joined = RadioWorld(0, seed), []
+    world.hears[299] = set()
+    world.boot(299)
+    intruder = Intruder(world, 299)
+    intruder.broker.tree.join.start = lambda *_: joined.append(world.time)
+    for sequence in (1, 2, 3):
+        for name in range(trees):
+            intruder.say(name, wire.Hello(sequence, 2000, (tuple(intruder.broker.me),), 1, name, 0, False, ()))
+    world.run(STAGGER + 0.3)
+    return joined[0]
+
+
+@pytest.mark.parametrize(("neighbors", "requests", "most"), [(CROWDED, 9, 0), (80, 2, 0), (80, 9, 80 * SLOT)])
+def test_an_orphan_pauses_only_in_a_crowd_where_many_seek(neighbors, requests, most):
+    pauses = [pause_before_search(neighbors, requests, seed) for seed in range(20)]
+    assert max(pauses) <= most and statistics.mean(pauses) == pytest.approx(most / 2, rel=0.4)
+
+
+@pytest.mark.parametrize(("trees", "most"), [(CROWDED, 0), (200, STAGGER)])
+def test_a_leader_pauses_only_among_a_crowd_of_trees(trees, most):
+    pauses = [pause_before_merge(trees, seed) for seed in range(20)]
+    assert max(pauses) <= 0.3 + most and statistics.mean(pauses) == pytest.approx(0.25 + most / 2, rel=0.4)
+
+
+@pytest.mark.slow
+def test_a_cell_of_120_forms_a_tree_and_replaces_its_leader():
+    assert None not in settling(120, 2)

@@ -13,7 +13,9 @@ from node.beacon import TURN
 from node.ids import Peer
 from node.neighbor import PATIENCE_MOST, Neighbor, patience, suspicion
 from node.neighbors import FORGET, PEERS, Neighbors
+from tests.node.intruder import Intruder
 from tests.node.lossy_air import Air, Host, event, linked
+from tests.node.radio_world import RadioWorld
 
 
 def hosts(air: Air, *nodes: int, **config) -> list[Host]:
@@ -184,6 +186,18 @@ def test_more_neighbors_than_a_beacon_names_still_count():
         assert [c for c in changes(host) if c[0] == "down"] == []
     listed = [m for _, _, messages in crowd[0].sent for m in messages]
     assert {(len(m.heard), m.hearing) for m in listed[-5:]} == {(64, 67)}
+
+
+@pytest.mark.parametrize(("step", "ends"), [(1, True), (2, False)])
+def test_a_lost_beacon_of_a_rotating_list_may_have_named_us(step, ends):
+    """Each beacon names half of the crowd, so whoever loses every second one may never hear its name."""
+    world = RadioWorld(1)
+    intruder, others = Intruder(world, 0), tuple((node, 1) for node in range(100, 164))
+    intruder.meet(7)
+    for sequence in range(4, 24, step):
+        world.run(0.5 * step)
+        intruder.say(7, wire.Hello(sequence, 500, others, 128, 7, 0, True, ()))
+    assert [one["reason"] for one in world.of_kind("neighbor_down")] == ["one_way"] * ends
 
 
 # ---- lives ------------------------------------------------------------------------------------
