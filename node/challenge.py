@@ -131,6 +131,10 @@ class _Call:
     answered: Once[NodeId] = field(default_factory=lambda: Once(REMEMBERED))
 
 
+def _nonces(seed: bytes, key: Key) -> blake2s:
+    return blake2s(seed, key=key.secret, digest_size=NONCE_BYTES, person=b"nonce")
+
+
 class Challenges:
     """Stands between the tag and the rest of the node. It sends only in answer to a datagram, and sets no timer."""
 
@@ -145,7 +149,7 @@ class Challenges:
         self._env = env = station.env
         self._interval = station.config.hello_interval
         self._pace = min(max(self._interval / PACED, 1.0), SLOWEST)
-        self._nonces = blake2s(env.random.randbytes(16), key=key.secret, digest_size=NONCE_BYTES, person=b"nonce")
+        self._nonces = _nonces(env.random.randbytes(16), key)
         self._lives: Memory[NodeId, _Life] = Memory(REMEMBERED)
         self._questions: Memory[tuple[NodeId, bytes], _Question] = Memory(REMEMBERED)
         self._answered: Memory[Peer, tuple[int, float]] = Memory(REMEMBERED)  # unproven challenges: counter, and when
@@ -157,6 +161,11 @@ class Challenges:
         self._beacon: wire.Message | None = None
         self._limited_until = -math.inf  # a rate for unproven senders was reached
         self._crowd, self._counted_at = 1.0, -math.inf
+
+    def rekey(self, key: Key) -> None:
+        """Hide further nonces under this key. Whoever had the old one can work out all nonces under it. He could have
+        them answered in advance, and replay the answers after he is shut out."""
+        self._nonces = _nonces(self._draw(), key)
 
     def riders(self, messages: Messages) -> Messages:
         """What to add to a broadcast. A beacon carries the call and the replies to those of others, as far as they fit.

@@ -105,9 +105,10 @@ class Station:
 
     def rekey(self, keys: Keyring) -> None:
         """Use these keys from now on; neighbors and links stay. ValueError for a life that began without a key."""
-        if not self.keyed:
+        if self._challenges is None:
             raise ValueError("this node started without a key; start it again to give it one")
         self._keys = keys
+        self._challenges.rekey(keys.sender)
 
     # ---- what comes ---------------------------------------------------------------------------
     def received(self, datagram: bytes, source: bytes, heard: Heard, broadcast: bool = False) -> wire.Datagram | None:

@@ -10,8 +10,8 @@ import math
 
 from node.environment import Runtime
 from node.ids import NodeId
-from node.neighbors import Neighbors
 from node.quota import PAUSE
+from node.seams import Neighborhood
 
 
 class Degree:
@@ -35,7 +35,7 @@ class Vacancies:
     Otherwise a crowd could end an honest link with one lie, and take its place for good.
     """
 
-    def __init__(self, env: Runtime, neighbors: Neighbors, seconds: float) -> None:
+    def __init__(self, env: Runtime, neighbors: Neighborhood, seconds: float) -> None:
         self._env, self._neighbors, self._seconds = env, neighbors, seconds
         self._until: dict[NodeId, float] = {}  # s; no more entries than neighbors
 

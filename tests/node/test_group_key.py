@@ -549,6 +549,21 @@ def test_keys_rotate_without_loss():
     assert not forge(world, world.sim.brokers[1].me, 10**6, wire.Reset(1)) and world.drops() - before == {"key": 1}
 
 
+def test_nonces_after_a_change_of_key_depend_on_the_new_key():
+    """A former member knows the old key, and can work out a node's random stream from the numbers on the air."""
+
+    def nonces(new: Key, host: int) -> set[bytes]:
+        world = Walk()
+        for node in HOSTS:
+            world.sim.brokers[node].rekey(Keyring((OLD, new), new.number))
+        since = len(world.tape)
+        world.run(40.0)
+        return {one.nonce for one in world.sent(host, wire.Challenge, since)}
+
+    for host in (1, DEVICE):
+        assert nonces(NEW, host) and nonces(NEW, host).isdisjoint(nonces(Key(4, b"m" * 32), host))
+
+
 def test_a_journal_replays_exactly_with_the_keys_and_does_not_hold_them(tmp_path):
     world = Walk(journaled=[1])
     for keys in ROTATION:
