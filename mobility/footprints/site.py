@@ -50,6 +50,7 @@ _ID = re.compile(r"(?i)@?id|[fg]id|ogc_fid|objectid|osm_?id|osm_way_id|full_id|g
 OSM_KEYS = frozenset(("building", "barrier", "highway", "landuse", "natural", "osm_id", "osmid", "@id"))
 _OF_A_BARRIER = ("barrier", "wall", "fence_type", "material", "height")  # keys that say nothing of what it encloses
 _OF_LAND = ("landuse", "landcover", "natural", "leisure", "amenity")
+_MAYBE_NONE = "features that may be underground or have no walls count as obstacles"
 _REPEATED = "features that repeat an earlier outline count only once"
 _PIECES = "pieces of one feature that touch, or nearly, have walls between them, unless you join them"
 _CROWDED = "the map is too crowded to look for all overlaps, whose losses add up, so the search ends at"
@@ -159,6 +160,8 @@ def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, L
                 for shape in shapes
             }
             remarks = [*_doubts(feature.tags, tag, own.values()), *_doubts_of_kind(feature.tags, tag, own.values())]
+            if any(_may_be_no_obstacle({key: value}) for key, value in feature.hidden):
+                remarks.append(_MAYBE_NONE)
             unread.tags(feature, asked)
             if loss is not None:
                 felt = LOSSES if tag or any(one.solid for one in own.values()) else LOSSES[:1]
@@ -312,12 +315,16 @@ def _has_stray_corner(shape: shapely.Geometry, least: int) -> bool:
     return bool(farthest > _STRAY * others)
 
 
+def _may_be_no_obstacle(tags: Mapping[str, object]) -> bool:
+    signs = (*_NO_WALLS, *_MAYBE_NO_WALLS, *_OFF_THE_GROUND)
+    return str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in signs)
+
+
 def _doubts(tags: Mapping[str, object], kind: str, footprints: Collection[Footprint]) -> Iterator[str]:
     """kind: the tag that gave the feature its loss, if any."""
-    signs = (*_NO_WALLS, *_MAYBE_NO_WALLS, *_OFF_THE_GROUND)
     gone = any(has(tags, f"building={state}") for state in _NOT_STANDING)
-    if str(tags.get("layer")).startswith("-") or any(has(tags, tag) for tag in signs):
-        yield "features that may be underground or have no walls count as obstacles"
+    if _may_be_no_obstacle(tags):
+        yield _MAYBE_NONE
     elif not gone and has(tags, "building") and tags.keys().isdisjoint(LOSSES) and not is_usual_building(tags, kind):
         yield "buildings of unusual types count like any other, unless a kind states their loss"
     if gone:

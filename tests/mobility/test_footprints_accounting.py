@@ -165,3 +165,10 @@ def test_a_town_whose_corners_are_rounded_gets_a_note(tmp_path, decimals, houses
     rings = ([[round(x + k * 1.013e-3, decimals), y] for x, y in square(1)] for k in range(houses))
     found = read(tmp_path, collection(*(feature("Polygon", [ring], building="yes") for ring in rings)))
     assert ("rounded to about 10 m" in str(found.notes)) == ((decimals, houses) == (4, 30))
+
+
+@pytest.mark.parametrize("tag", ["layer=-1", "building:min_level=3", "min_height=9", "amenity=shelter", "wall=no"])
+def test_an_outer_way_that_may_have_no_walls_is_noted_like_its_relation(tmp_path, tag):
+    outer = way(1, [30, 31, 32, 33, 30], HOUSE + '<tag k="{}" v="{}"/>'.format(*tag.split("=")))
+    notes = read(tmp_path, osm(outer, RINGS[1], relation(1, 1, 2)), KINDS).notes
+    assert any("may be underground or have no walls" in note for note in notes)
