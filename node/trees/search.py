@@ -17,7 +17,8 @@ its own for that). They gather below the lowest id, who elects itself as soon as
 
 In a crowd with many seekers, only a random few answer. When the leader of 80 hosts in one cell dies, all ask at
 once. If all answered, the replies would fill the air and break further links, without end. For the same
-reason, an orphan that has just heard many requests there pauses before it asks, and so do merges (merge.py).
+reason, an orphan there pauses after a join without an answer, and so do merges (merge.py). It never pauses before its
+first request: a made-up crowd could then delay every repair.
 """
 
 from __future__ import annotations
@@ -48,8 +49,7 @@ OF_NEIGHBOR = 64, 8  # likewise through one neighbor, who may make up seekers
 REPLIES = 96, 64  # to all neighbors together, likewise
 CROWDED, ANSWERING = 32, 8  # among more neighbors than the first, about so many answer a request
 CALM = 2, 0.5  # requests that all of a crowd answer: at once, and per second
-STORM = 3, 3  # requests of others beyond which an orphan in a crowd pauses before its own, likewise
-SLOT, STAGGER = 0.03, 3.0  # s that such a pause may take: for each of the crowd, and in all
+SLOT, STAGGER = 0.03, 3.0  # s that a pause in a crowd may take: for each of the crowd, and in all
 FORWARD_JITTER = 0.004  # s, so that those who heard one broadcast do not all answer at once
 SETTLE = 0.03  # s after the first reply for a better one
 
@@ -126,7 +126,6 @@ class Search:
         self._of_neighbor = Quota(self._env, "route requests from neighbor {}", *OF_NEIGHBOR)
         self._replies = SharedQuota(self._env, "replies to route requests", *REPLIES)
         self._calm = Bucket(*CALM, self._env.now())
-        self._storm = Bucket(*STORM, self._env.now())
         self._phase = Phase.IDLE
         self._rid: LinkId | None = None
         self._former: tuple[NodeId, ...] = ()
@@ -153,15 +152,11 @@ class Search:
         self._first_request = (self._request + 1) & 0xFFFFFFFF
         self._began = self._env.now()
         self._env.record("repair_started", rid=_text(rid), cause="repair")
-        crowd = len(self._neighbors.two_way)
-        if crowd > CROWDED and not self._storm.holds(1, self._began):
-            self._choose_after(stagger(crowd, self._env))
-        else:
-            self._next_attempt()
+        self._next_attempt()
 
     def neighbor_up(self, node: NodeId) -> None:
         """A new neighbor may be the way out: ask again at once if nothing was found yet."""
-        if self._phase is Phase.COLLECTING and self._attempt and not self._candidates:
+        if self._phase is Phase.COLLECTING and not self._candidates:
             self._ask()
 
     def stop(self) -> None:
@@ -242,6 +237,8 @@ class Search:
     def _joined(self, outcome: str) -> None:
         if outcome == "joined":
             self._end(outcome)
+        elif outcome in ("timeout", "gone") and (crowd := len(self._neighbors.two_way)) > CROWDED:
+            self._choose_after(stagger(crowd, self._env))
         else:
             self._choose()
 
@@ -300,8 +297,6 @@ class Search:
             return
         tree = self._tree
         seeker = hops[0]
-        if len(hops) == 1:
-            self._storm.take(1, self._env.now())
         if len(hops) == 1 and message.rid is not None and tree.links.get(seeker) == message.rid:
             tree.lose(tree.links[seeker], "far_end")  # the other end has noticed before we did
         if tree.parent == sender.node:
