@@ -19,6 +19,7 @@ from node.ids import PREFIX, EventId
 from node.seams import Advertiser, Host, Router, Signer
 
 MAX_CLIENTS = 256
+LAST_EVENT = 2**32 - 1  # the highest number that fits an event's id
 MAX_FILTERS_PER_CLIENT = 1024
 MAX_FILTERS = 4096  # of all clients: a tree neighbor takes no more for one link (routing/table.py)
 MAX_FILTER_BYTES_PER_CLIENT = 1 << 18  # of filters as they go over the wire
@@ -170,6 +171,8 @@ class Clients:
                 "a reference instead"
             )
         self._check_advertised(client, checked)
+        if self._sequence == LAST_EVENT:
+            raise ClientError(f"this node has published {LAST_EVENT:,} events, the most in one life; restart it")
         self._sequence += 1
         name = EventId(*self._me, self._sequence)
         event = wire.Event(*name, self._env.now(), 0, checked, payload)

@@ -12,6 +12,7 @@ what has changed, and catches up in slices. The same holds for a link whose pace
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import islice
 
 from node import wire
 from node.event import AnyEvent
@@ -147,6 +148,7 @@ class Leased(Replaying):
 
     def _admitted(self, link: LinkId, filters: Collection[Filter]) -> Collection[Filter]:
         """All renewals, and as many new leases as the link has room for."""
+        self._make_room(link, filters)
         held = self.table.filters_of(link)
         room = max(MAX_FILTERS_PER_LINK - len(held), 0)
         excess = [wanted.hash for wanted in filters if wanted.hash not in held][room:]
@@ -155,6 +157,14 @@ class Leased(Replaying):
         self._station.dropped("too_many_filters")
         self._refuse(link)
         return [wanted for wanted in filters if wanted.hash not in excess]
+
+    def _make_room(self, link: LinkId, filters: Collection[Filter]) -> None:
+        """Entries that only wait for their removal give way. The far end has counted their places as free."""
+        held, keys = self.table.filters_of(link), {wanted.hash for wanted in filters}
+        lacking = len(held) + sum(key not in held for key in keys) - MAX_FILTERS_PER_LINK
+        if lacking > 0:
+            ended = (key for key in self.leases.ending.get(link, ()) if key in held and key not in keys)
+            self._pass_on([key for key in list(islice(ended, lacking)) if self.leases.remove(link, key)])
 
     def _fitting(self, link: LinkId, filters: Collection[Filter]) -> Collection[Filter]:
         """A filter that finds no memory renews the umbrella instead, which expires once all have found some."""

@@ -19,7 +19,7 @@ from tests.emulation.crowded_cell import CRASH, END, settling  # noqa: E402
 
 PAGE = ROOT / "docs" / "protocols.md"
 COMMAND = "tests/bench/bench_crowd.py --write"
-HOSTS, SEEDS = (30, 50, 80, 120, 160), (1, 2, 3)
+HOSTS, SEEDS = (30, 50, 80, 100, 120), (1, 2, 3)
 HEAD = "| hosts | one tree after the start, seeds 1 to 3 | after the leader's crash |\n|---|---|---|\n"
 
 

@@ -8,6 +8,7 @@ from itertools import combinations
 import pytest
 
 from node import wire
+from node.clients import ClientError
 from node.ids import LinkId
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
@@ -173,3 +174,17 @@ def test_events_do_not_wait_behind_a_burst_of_changes_for_a_broker_with_a_crowd(
             intruder.acknowledge(link)
             intruder.beacon(link.high)
     assert len(got) == 1 and not world.of_kind("link_lost")
+
+
+def test_a_life_that_has_used_up_its_event_numbers_refuses_to_publish():
+    world, got = grown((0, 1)), []
+    for broker in world.brokers.values():
+        broker.attach("c", got.append)
+    world.brokers[1].subscribe("c", "x exists")
+    world.run(1)
+    world.brokers[0].clients._sequence = 2**32 - 2
+    world.brokers[0].publish("c", {"x": 1})
+    with pytest.raises(ClientError, match="restart it"):
+        world.brokers[0].publish("c", {"x": 2})
+    world.run(1)
+    assert len(got) == 1

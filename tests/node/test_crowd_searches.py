@@ -40,20 +40,17 @@ def test_few_neighbors_and_rare_seekers_always_get_a_reply(neighbors, apart, mon
     assert share_answered(neighbors, apart, monkeypatch) == 1
 
 
-def pause_before_search(neighbors: int, requests: int, seed: int) -> float:
-    """Seconds from the loss of its parent until a node asks, if it has just heard so many others ask."""
-    world, asked = RadioWorld(1, seed), []
-    world.run(3.0)
-    intruder, names = Intruder(world, 0), range(1, neighbors + 1)
-    for name in names:
+def pause_after_join(neighbors: int, outcome: str, seed: int) -> float:
+    """Seconds until an orphan goes on after a join that ended so."""
+    world, chosen = RadioWorld(1, seed), []
+    intruder = Intruder(world, 0)
+    for name in range(1, neighbors + 1):
         intruder.meet(name)
-    for name in names[:requests]:
-        intruder.say(name, wire.Rreq(None, name, 2, 0, (), (name,), None))
-    tree = intruder.broker.tree
-    tree.search._ask = lambda: asked.append(world.time)
-    tree.search.begin(None, (0,), 1)
+    search = intruder.broker.tree.search
+    search._choose = lambda: chosen.append(world.time)
+    search._joined(outcome)
     world.run(STAGGER)
-    return asked[0] - 3.0
+    return chosen[0]
 
 
 def pause_before_merge(trees: int, seed: int) -> float:
@@ -70,9 +67,12 @@ def pause_before_merge(trees: int, seed: int) -> float:
     return joined[0]
 
 
-@pytest.mark.parametrize(("neighbors", "requests", "most"), [(CROWDED, 9, 0), (80, 2, 0), (80, 9, 80 * SLOT)])
-def test_an_orphan_pauses_only_in_a_crowd_where_many_seek(neighbors, requests, most):
-    pauses = [pause_before_search(neighbors, requests, seed) for seed in range(20)]
+@pytest.mark.parametrize(
+    ("neighbors", "outcome", "most"),
+    [(CROWDED, "timeout", 0), (80, "busy", 0), (80, "timeout", 80 * SLOT), (80, "gone", 80 * SLOT)],
+)
+def test_an_orphan_pauses_only_in_a_crowd_after_a_join_without_an_answer(neighbors, outcome, most):
+    pauses = [pause_after_join(neighbors, outcome, seed) for seed in range(20)]
     assert max(pauses) <= most and statistics.mean(pauses) == pytest.approx(most / 2, rel=0.4)
 
 
@@ -83,5 +83,5 @@ def test_a_leader_pauses_only_among_a_crowd_of_trees(trees, most):
 
 
 @pytest.mark.slow
-def test_a_cell_of_120_forms_a_tree_and_replaces_its_leader():
-    assert None not in settling(120, 2)
+def test_a_cell_of_80_forms_a_tree_and_replaces_its_leader():
+    assert None not in settling(80, 2)

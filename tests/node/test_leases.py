@@ -102,6 +102,18 @@ def test_no_bound_below_two_leases_and_a_crossing_would_hold(forwarding, variant
     world.stays_right(1)
 
 
+def test_withdrawn_entries_of_a_full_link_give_way_before_their_slice_comes():
+    far = chain(2).cores[1]
+    link, table = far.neighbors[0], far.routing.table
+    junk = [parse(f"y = {number}") for number in range(MAX_FILTERS_PER_LINK)]
+    for part in parts(junk):
+        far.receive(link, wire.Sub(part, None))
+    far.routing.leases.end(link, [one.hash for one in junk[:3]])
+    far.receive(link, wire.Sub((junk[0], ONE, TWO), None))
+    assert not far.drops and len(table) == MAX_FILTERS_PER_LINK
+    assert {junk[0].hash, ONE.hash, TWO.hash} <= table.filters_of(link).keys()
+
+
 def test_a_link_full_of_wrong_entries_needs_equation_3_1():
     world = chain(2)
     near, far = world.cores

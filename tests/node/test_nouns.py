@@ -20,6 +20,7 @@ from node.state import State, changed
 from node.trees import merge
 from node.window import slid
 from tests.node.maodv_world import Walkers, World
+from tests.node.test_crowd_searches import pause_before_merge
 
 ME = 5
 
@@ -171,6 +172,7 @@ def test_trees_that_break_and_meet_make_every_change_in_their_tables(monkeypatch
         world = World(14, seed, loss=0.15)
         Walkers(world, 100.0, 32.0, (4.0, 12.0), seed)
         world.run(60.0)
+    pause_before_merge(200, 1)  # only in a crowd
     for part in parts:
         table = tables()[f"node.trees.{part}"]
         due = {(before, after) for before, may in table.items() for after in may}
