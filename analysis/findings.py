@@ -64,6 +64,7 @@ from analysis.ingest import Ingest
 from analysis.judge import Known
 from analysis.local import Context
 from analysis.losses import WITHOUT_RADIO
+from analysis.outsiders import Outsiders, outsiders
 from analysis.run import Run, some, with_end
 from mobility.stages import stage
 
@@ -102,6 +103,7 @@ class Findings:
     odd: dict[str, Any]  # _odd
     episodes: list[healing.Episode]  # of corruption
     healed: Healing | None
+    outsiders: Outsiders
     notes: list[str]
 
     @property
@@ -134,10 +136,12 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
             _keep(getattr(spans, name), folder, name)
     hosts = 1 + max([*run.hosts, *found.nodes, -1, int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))])
     attached = roaming.attachments(tables, spans.lives, end) if run.roaming or found.counts.get("moved_in") else None
-    living, contacts = _brokers(run, spans.lives, spans.contacts, attached)
+    devices = () if attached is None else attached["device"].tolist()
+    outside = outsiders(run, found.nodes, spans.tree_ends["far"].tolist(), devices)
+    living, contacts = _brokers(spans, {*run.roaming, *devices, *outside.bystanders})
     audit = healing.audit(run, found, spans)
     with stage("judge events, follow the tree"), ThreadPoolExecutor(1) as pool:  # tasks are at work meanwhile
-        known = _known(run, found, spans, cut, hosts, attached, end)._replace(gaps=audit.gaps)
+        known = _known(run, found, spans, cut, hosts, attached, end, outside)._replace(gaps=audit.gaps)
         judging = pool.submit(events.judge, context, known, found.counts, folder)
         shape = tree.over_time(living, contacts, spans.tree_links, run.ended, hosts)
         waits = outages.outages(spans.tree_links, contacts, living, end)
@@ -177,6 +181,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         odd=_odd(tables, sums),
         episodes=episodes,
         healed=healing.facts(episodes, audit),
+        outsiders=outside,
         notes=[],
     )
     _keep(whole.outages, folder, "outages")
@@ -186,6 +191,7 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         _keep(ordered.violations, folder, "misordered")
     whole.notes = [
         *run.notes,
+        *outside.notes(run),
         *(ordered.notes() if ordered else ()),
         *lives.notes(run, cut),
         *lives.unheard(run, found, spans.lives, cut),
@@ -217,6 +223,7 @@ def _known(
     hosts: int,
     attached: pd.DataFrame | None,
     end: float,
+    outside: Outsiders,
 ) -> Known:
     """What every task that judges events has a copy of."""
     tables, links = found.tables, spans.tree_links
@@ -236,13 +243,14 @@ def _known(
         run.rules,
         Wishes(spans.wants, spans.held, spans.lives),
         Filters(dict(zip(filters["hash"], filters["constraints"], strict=True))),
-        ContactGraph.of(spans.radio_links, hosts),
+        ContactGraph.of(outside.without_bystanders(spans.radio_links), hosts),
         Forest(links, spans.tree_ends),
         Standings(_standings(tables)),
         evidence.evidence(run, found, spans, cut),
         ends,
         None if attached is None else Attached(attached, run.roaming),
         None if sessions is None else Attached(sessions),
+        unseen=outside.brokers | outside.devices,
     )
 
 
@@ -257,14 +265,10 @@ def _lossy(run: Run) -> Collection[int] | None:
     return run.silent if run.in_order and run.world != "field" else None
 
 
-def _brokers(
-    run: Run, lives: pd.DataFrame, contacts: pd.DataFrame, attached: pd.DataFrame | None
-) -> tuple[pd.DataFrame, pd.DataFrame]:
-    """`lives` and `contacts` of the hosts that may be in a tree: without those that are clients only."""
-    if attached is None:
-        return lives, contacts
-    devices = {*run.roaming, *attached["device"]}
-    return (lives[~lives["node"].isin(devices)], contacts[~contacts["i"].isin(devices) & ~contacts["j"].isin(devices)])
+def _brokers(spans: intervals.Intervals, others: set[int]) -> tuple[pd.DataFrame, pd.DataFrame]:
+    """`lives` and `contacts` of the hosts that may be in a tree. `others` are clients only, or run no node."""
+    lives, contacts = spans.lives, spans.contacts
+    return lives[~lives["node"].isin(others)], contacts[~contacts["i"].isin(others) & ~contacts["j"].isin(others)]
 
 
 def _signals(context: Context, run: Run, folder: Path) -> tuple[signals.Heard | None, list[str]]:
@@ -485,7 +489,7 @@ def _facts(whole: Findings) -> list[object]:
             Repairs(_ended(whole.repairs, "repair")),
             Tree(_ended(whole.repairs, "merge"), whole.links.elections, whole.links.gained, whole.seeking_times),
         ]
-    if not run.treeless and known:
+    if not run.treeless and known and not whole.outsiders.brokers:
         groups += [
             outages.waits(whole.outages),
             Shape(whole.shape["radio_pairs"].to_numpy(), whole.shape["tree_pairs"].to_numpy()),

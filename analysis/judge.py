@@ -73,6 +73,7 @@ class Known(NamedTuple):
     attached: Attached | None  # to brokers, where clients roam
     sessions: Attached | None  # with brokers
     gaps: Gaps | None = None  # where tables were corrupted
+    unseen: frozenset[int] = frozenset()  # nodes without records
 
 
 class Verdict(NamedTuple):
@@ -188,7 +189,7 @@ class Judge:
         source, made, came = event.namesake, event.of("published"), event.of("delivered")
         known = self._known
         wanting = () if known.sessions is None or event.at is None else known.wishes.wanting(filters, event.at)
-        sent, wasted = misrouted.messages(event, known.attached, known.sessions, wanting)
+        sent, wasted = misrouted.messages(event, known.attached, known.sessions, wanting, known.unseen)
         clients = {(node, client) for _, node, client, *_ in came}
         local = sum(node == source for node, _ in clients)
         self._sums.update(

@@ -4,12 +4,12 @@ cugola-frey-murphy-picco-dynamic-topology, section V-C.1: a message of an event 
 broker that gets it nor any behind it has a client that wants the event. Here a broker wants what it delivered, and
 what it took in for a client that roams, which is its client until its session is over: the event may have come to
 the client by another broker, which fetched it, or not at all. A message that was lost on its link is not known to be
-misrouted, nor are those that led to it.
+misrouted, nor are those that led to it. The same holds for one to a node without records.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import lru_cache
 
 from analysis.devices import Attached
@@ -20,17 +20,23 @@ _ARRIVED = ("came", "again")
 
 
 def messages(
-    event: Event, attached: Attached | None = None, sessions: Attached | None = None, wanting: Iterable[int] = ()
+    event: Event,
+    attached: Attached | None = None,
+    sessions: Attached | None = None,
+    wanting: Iterable[int] = (),
+    unseen: Collection[int] = (),
 ) -> tuple[int, int]:
     """(messages, misrouted ones) of an event over tree links in the whole run, retransmissions not counted.
 
     `attached` and `sessions` are given where clients roam: what comes to a client was wanted by its broker, and by
     those that held its subscriptions meanwhile. `wanting`: the hosts that asked for the event when it was published.
+    `unseen`: the nodes without records.
     """
     ways: list[Step] = [(near, link, "sent") for _, near, _, to in event.of("forwarded") for link in to]
     ways += [(near, link, "came") for _, near, link, to in event.of("forwarded") if to]
     ways += [(near, link, "lost") for _, near, link, _ in event.of("event_dropped")]
     ways += [(far, link, "again") for _, far, link in event.of("duplicate")]
+    ways += [(node, None, "wanted") for near, link, _ in ways if link and (node := _far(link, near)) in unseen]
     if attached is None or sessions is None:
         ways += [(node, None, "wanted") for _, node, *_ in event.of("delivered")]
         return count(event.namesake, ways)
@@ -41,7 +47,7 @@ def messages(
         ways += [(broker, None, "wanted") for broker in brokers]
     ways += [(broker, None, "wanted") for _, broker, _, _ in event.of("buffer_dropped")]  # for one that never had it
     if event.at is not None:  # no record names what a broker still holds when it crashes or the run ends
-        ways += [(broker, None, "wanted") for broker in sessions.brokers(wanting, event.at)]
+        ways += [(broker, None, "wanted") for broker in sessions.brokers([*wanting, *unseen], event.at)]
     return count(event.namesake, ways)
 
 

@@ -77,7 +77,7 @@ def _unwanted(scenario: Scenario, rows: Sequence[Publication], drawn: Collection
         yield (
             f"workload.log: {len(unmet):,} of {'its' if len(looked) == len(rows) else 'the first'} {len(looked):,} "
             f"rows {'matches' if len(unmet) == 1 else 'match'} no subscription (the first at {unmet[0].time:g} s), "
-            f"so {'it is' if len(unmet) == 1 else 'they are'} delivered to nobody"
+            f"so {'it is' if len(unmet) == 1 else 'they are'} delivered to nobody{scenario.hosts.commands_aside}"
         )
 
 

@@ -260,7 +260,7 @@ def _unmet(scenario: Scenario) -> Iterator[str]:
         if not wanted[k] and (filters or drawn) and not any(event.get("kind") in drawn for event in published[k]):
             yield (
                 f"workload.publish[{k}].event: no subscription of the workload matches "
-                f"it{_as_tried(scenario)}, so it is delivered to nobody"
+                f"it{_as_tried(scenario)}, so it is delivered to nobody{scenario.hosts.commands_aside}"
             )
 
 

@@ -89,6 +89,12 @@ class Hosts(Section):
                 found.setdefault(command, []).append(host)
         return found
 
+    @property
+    def commands_aside(self) -> str:
+        """What to add to a note that nothing is delivered: a command can subscribe and publish, too."""
+        commands = self.command or any(own.command for own in self.each.values())
+        return " (unless a command of [hosts] takes part)" if commands else ""
+
     def runs_node(self, host: int) -> bool:
         own = self.each.get(str(host))
         if own is not None and own.interface is not None:

@@ -80,4 +80,8 @@ class Stations:
         """What went wrong with ports, in sentences."""
         return [
             f"host {host}'s interface {self.ports[host]} went down at {at:.1f} s" for host, at in self._gone.items()
+        ] + [
+            f"no frame came from host {host}'s device behind {interface}"
+            for host, interface in self.ports.items()
+            if host not in self._at and host not in self._gone
         ]

@@ -28,6 +28,7 @@ def test_the_plan_holds_until_a_host_gives_itself_another_address():
 def test_a_port_has_the_device_that_was_heard_last():
     stations = Stations(3, {2: "eth7"})
     assert stations.owner(frame(OTHER)) == NOBODY
+    assert stations.disturbances() == ["no frame came from host 2's device behind eth7"]
     stations.heard(2, OTHER)
     assert stations.owner(frame(OTHER)) == 2
     stations.heard(2, b"\xff" * 6)  # no address of one device

@@ -109,6 +109,8 @@ ODD = [  # what is odd about it, the key that the note begins with
      "hosts: host 1 runs no node and no command"),
     ({"run": 'world = "netns"', "hosts": 'count = 3\n[hosts.1]\nnode = false\ncommand = ["true"]'},
      "workload: has no effect at host 1"),
+    ({"run": 'world = "netns"', "hosts": 'count = 3\ncommand = ["true"]', "tail": "[workload]\nkinds = 0"},
+     "workload: nobody subscribes and nothing is published, so nothing is delivered (unless a command"),
     ({"run": 'world = "netns"', "hosts": 'count = 3\n[hosts.1]\ninterface = "eth7"'},
      "hosts.1.interface: a run receives and sends frames on"),
     ({"mobility": "[mobility]\npositions = [[0, 0], [0, 0], [5, 5]]"}, "mobility.positions: hosts 0, 1 share a place"),

@@ -30,19 +30,20 @@ def _workload(scenario: Scenario) -> Iterator[str]:
     logged = workload.log is not None
     subscribed = bool(workload.subscribe) or generated and workload.subscriptions > 0
     published = bool(workload.publish) or logged or generated and workload.publish_interval > 0
+    aside = scenario.hosts.commands_aside
     if published and not subscribed:
         yield (
-            "workload: events are published but nobody subscribes, so nothing is delivered; add "
+            f"workload: events are published but nobody subscribes, so nothing is delivered{aside}; add "
             "[[workload.subscribe]], or kinds for the generator"
         )
     elif not subscribed and not published:
         yield (
-            "workload: nobody subscribes and nothing is published, so nothing is delivered; add "
+            f"workload: nobody subscribes and nothing is published, so nothing is delivered{aside}; add "
             "[[workload.subscribe]] and [[workload.publish]], or kinds for the generator"
         )
     elif subscribed and not published:
         yield (
-            "workload: hosts subscribe but nothing is published, so nothing is delivered; add "
+            f"workload: hosts subscribe but nothing is published, so nothing is delivered{aside}; add "
             "[[workload.publish]], or kinds and publish_interval for the generator"
         )
 

@@ -1,0 +1,76 @@
+"""A host without records must not pass for a broker that does nothing."""
+
+from __future__ import annotations
+
+import math
+
+import pandas as pd
+import pytest
+
+from analysis import analyse
+from analysis.devices import Attached
+from analysis.event import Event
+from analysis.misrouted import messages
+from analysis.outsiders import outsiders
+from analysis.run import read
+from tests.analysis.rundirs import Log
+
+
+def chain(hosts: int, linked: bool = True) -> Log:
+    """Hosts in a row. 0 publishes an event for 2, which arrives if 0, 1 and 2 are linked."""
+    log = Log(hosts, 30.0, world="netns")
+    log.up(*range(hosts))
+    for host in range(1, hosts):
+        log.contact(host - 1, host, 0.0)
+    log.subscribe(2, 0.0, "app", [("x", "=", [1])], "f")
+    log.publish(0, 5.0, "0.1.1", {"x": 1})
+    if linked:
+        first, second = log.link(0, 1, 0.0), log.link(1, 2, 0.0)
+        log.add(0, 5.0, "forwarded", event="0.1.1", to=[first], **{"from": None})
+        log.add(1, 5.1, "forwarded", event="0.1.1", to=[second], **{"from": first})
+        log.deliver(2, 5.2, "0.1.1", 2, 5.0)
+    return log
+
+
+def without(host: int, log: Log, folder, **own):
+    log.scenario["hosts"][str(host)] = own
+    (log.write(folder) / "nodes" / f"{host}.jsonl").unlink()
+    return folder
+
+
+def test_a_host_without_a_node_is_in_no_tree(spark, tmp_path):
+    summary = analyse(without(3, chain(4), tmp_path / "run", node=False))
+    assert (summary["tree_share"], summary["ratio"]) == (1, 1)
+    assert any("hosts that run no node (h3)" in note for note in summary.notes)
+
+
+def test_a_host_without_a_node_carries_no_event(spark, tmp_path):
+    summary = analyse(without(1, chain(3, linked=False), tmp_path / "run", node=False))
+    assert (summary["expected"], summary["bound"]) == (1, 0)
+
+
+def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(spark, tmp_path):
+    summary = analyse(without(1, chain(3), tmp_path / "run", interface="eth1"))
+    assert summary["misrouted_share"] == 0 and math.isnan(summary["tree_share"])
+    assert any("brokers without records (h1)" in note for note in summary.notes)
+
+
+@pytest.mark.parametrize(
+    ("own", "linked", "attached", "kind"),
+    [
+        ({"node": False}, [], [], "bystanders"),
+        ({"node": False}, [1], [], "brokers"),  # its command starts a node
+        ({"node": False}, [], [1], "devices"),
+        ({"node": False, "interface": "eth1"}, [], [], "brokers"),
+        ({}, [], [], "brokers"),  # its file is lost
+    ],
+)
+def test_what_a_host_without_records_is(tmp_path, own, linked, attached, kind):
+    found = outsiders(read(without(1, chain(3), tmp_path / "run", **own)), [0, 2], linked, attached)
+    assert {name: hosts for name, hosts in found._asdict().items() if hosts} == {kind: {1}}
+
+
+def test_the_broker_of_a_client_without_records_may_have_wanted_an_event():
+    event = Event("0.1.1", {"published": [(5.0, 0, "app", [], 0)], "forwarded": [(5.0, 0, None, ["0-1.00000001"])]})
+    held = Attached(pd.DataFrame({"device": [7], "broker": [1], "up": [0.0], "down": [9.0]}))
+    assert [messages(event, held, held, unseen=unseen) for unseen in ((), (7,))] == [(1, 1), (1, 0)]
