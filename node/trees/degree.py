@@ -13,6 +13,8 @@ from node.ids import NodeId
 from node.quota import PAUSE
 from node.seams import Neighborhood
 
+VACANCIES = 257  # as many as a broker can have links
+
 
 class Degree:
     def __init__(self, env: Runtime, most: int) -> None:
@@ -30,21 +32,29 @@ class Degree:
 
 
 class Vacancies:
-    """The places of lost links. Each is kept for its far end for `seconds`, while that is a two-way neighbor.
+    """The places of lost links. Each is kept for its far end for `seconds`, unless that has left the range.
 
     Otherwise a crowd could end an honest link with one lie, and take its place for good.
     """
 
     def __init__(self, env: Runtime, neighbors: Neighborhood, seconds: float) -> None:
         self._env, self._neighbors, self._seconds = env, neighbors, seconds
-        self._until: dict[NodeId, float] = {}  # s; no more entries than neighbors
+        self._until: dict[NodeId, float] = {}  # s
+        self._doubted: set[NodeId] = set()  # of those: no neighbors any more, but perhaps only by a lie
 
     def keep(self, node: NodeId) -> None:
-        self._until[node] = self._env.now() + self._seconds
+        if len(self._until) < VACANCIES:
+            self._until[node] = self._env.now() + self._seconds
         self._expire()
+
+    def doubt(self, node: NodeId, linked: bool) -> None:
+        """This neighbor is down, but not for silence: it may well be in range. Call it before its link is lost."""
+        if linked or node in self._until:
+            self._doubted.add(node)
 
     def fill(self, node: NodeId) -> None:
         self._until.pop(node, None)
+        self._doubted.discard(node)
 
     def against(self, node: NodeId) -> int:
         """How many places this node must leave free. None, if one is its own."""
@@ -52,5 +62,10 @@ class Vacancies:
         return 0 if node in self._until else len(self._until)
 
     def _expire(self) -> None:
-        now, neighbors = self._env.now(), self._neighbors.two_way
-        self._until = {node: until for node, until in self._until.items() if until > now and node in neighbors}
+        now, near = self._env.now(), self._neighbors.two_way
+        self._until = {
+            node: until
+            for node, until in self._until.items()
+            if until > now and (node in near or node in self._doubted)
+        }
+        self._doubted.intersection_update(self._until)

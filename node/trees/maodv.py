@@ -104,6 +104,8 @@ class Maodv:
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         self.merge.neighbor_down(peer.node)
         link = self.links.get(peer.node)
+        if reason != "silent":
+            self.join.vacancies.doubt(peer.node, link is not None)
         if link is not None:
             if reason == "restarted":
                 self._untold.remember(peer, link)

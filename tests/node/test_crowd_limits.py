@@ -9,7 +9,7 @@ import pytest
 
 from node import wire
 from node.clients import ClientError
-from node.ids import LinkId
+from node.ids import LinkId, Peer
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed import grown, say
@@ -76,20 +76,27 @@ def stay(world: RadioWorld, intruder: Intruder, seconds: int) -> None:
         world.run(0.25)
 
 
-LIES = {
-    "replaced": lambda link: (100, wire.Replaced(link, LinkId.between(1, 100, 5), (1, 100, 0))),
-    "leave": lambda link: (1, wire.Leave(link.nonce)),
-}
+def replaced(intruder: Intruder, link: LinkId) -> None:
+    intruder.relay(100, wire.Replaced(link, LinkId.between(1, 100, 5), (1, 100, 0)))
 
 
-@pytest.mark.parametrize("lie", LIES)
-def test_a_crowd_does_not_get_the_place_of_a_link_that_it_ended(lie):
+def left(intruder: Intruder, link: LinkId) -> None:
+    intruder.relay(1, wire.Leave(link.nonce))
+
+
+def restarted(intruder: Intruder, link: LinkId) -> None:
+    intruder.broker.datagram_received(wire.encode(Peer(1, 9), 1, [wire.Reset(1)]), None, intruder.world.source(1))
+
+
+@pytest.mark.parametrize("lies", [(replaced,), (left,), (restarted,), (replaced, restarted)])
+def test_a_crowd_does_not_get_the_place_of_a_link_that_it_ended(lies):
     world = grown((0, 1), max_links=4)
     tree, intruder = world.brokers[0].tree, met(world, 0)
     stay(world, intruder, 2)
     old = tree.links[1]
     assert len(tree.links) == 4
-    intruder.relay(*LIES[lie](old))
+    for lie in lies:
+        lie(intruder, old)
     assert 1 not in tree.links
     stay(world, intruder, 25)
     assert tree.links.get(1) not in (None, old) and len(tree.links) == 4
@@ -104,8 +111,9 @@ def test_a_kept_place_is_given_away_when_its_time_is_up_or_its_neighbor_is_gone(
         intruder.beacon(119)
         stay(world, intruder, 1)
     assert not tree.links
-    if gone:
-        intruder.part(119)
+    while gone and 119 in world.brokers[0].neighbors.two_way:
+        stay(world, intruder, 1)
+    assert world.time < 19 or not gone
     stay(world, intruder, 1)
     assert list(tree.links) == [100]
 
