@@ -11,7 +11,7 @@ import numpy as np
 
 from mobility.formats.format import Format, Holds, Target
 from mobility.formats.samples import in_order
-from mobility.formats.sampling import extent, instants, points_at, present_at
+from mobility.formats.sampling import extent, instants, outset, points_at, present_at
 from mobility.movement import Movement
 from mobility.statistics import SNAPSHOT, before_zero
 from mobility.textfile import TraceError, base_name, natural
@@ -107,7 +107,7 @@ def _as_contacts(movement: Movement, radius: float, losses: list[Loss]) -> Movem
     if first == last:  # no contact fits into no time
         last += SNAPSHOT
         losses.append(Loss("duration", f"the trace has no duration, so its contacts are written for {SNAPSHOT:g} s"))
-    return movement.replace(links=movement.contacts(radius, first, last), duration=last)
+    return movement.replace(links=movement.contacts(radius, outset(movement), last), duration=last)
 
 
 def _dialects(movement: Movement, holds: Holds) -> list[Loss]:
