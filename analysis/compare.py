@@ -217,8 +217,11 @@ def cells(found: Comparison) -> list[list[str]]:
     p, verdict."""
     head = ["", "", found.left.label, found.right.label, "difference [95% CI]", "p", ""]
     counts = len(found.left.members), len(found.right.members)
-    whole = max(counts) if found.paired else min(counts)
-    lines = [_cells(row, whole) for row in found.rows]
+    lines = [_cells(row, max(counts) if found.paired else 0) for row in found.rows]
+    if found.single or not found.paired:  # each side stands on runs of its own
+        for line, row in zip(lines, found.rows, strict=True):
+            for column, estimate, count in zip((2, 3), (row.left, row.right), counts, strict=True):
+                line[column] += f" ({estimate.runs} of {count} runs)" * (0 < estimate.runs < count)
     if found.single:
         head, lines = [*head[:4], "difference"], [line[:5] for line in lines]
     return [head, *lines]

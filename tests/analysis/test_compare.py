@@ -213,6 +213,12 @@ def test_a_seed_without_the_number_is_no_pair(tmp_path):
     assert "(2 of 3 runs)" in table(found)
 
 
+@pytest.mark.parametrize("left", [[0.2], [0.2, 0.3]])
+def test_the_larger_side_says_when_runs_lack_the_number(tmp_path, left):
+    found = compare(both(tmp_path, left, [0.3, math.nan, 0.6, math.nan], "latency_median", first=5))
+    assert "(2 of 4 runs)" in table(found)
+
+
 def test_one_run_a_side_tells_no_noise(tmp_path, capsys):
     paths = both(tmp_path, [0.8], [0.5])
     assert main(["compare", *map(str, paths)]) == 0
