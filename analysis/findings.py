@@ -135,8 +135,8 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         for name in ("lives", "radio_links", "contacts", "tree_links"):
             _keep(getattr(spans, name), folder, name)
     hosts = 1 + max([*run.hosts, *found.nodes, -1, int(spans.radio_links[["tail", "head"]].to_numpy().max(initial=-1))])
-    attached = roaming.attachments(tables, spans.lives, end) if run.roaming or found.counts.get("moved_in") else None
-    devices = () if attached is None else attached["device"].tolist()
+    devices = {*tables["moved_in"]["node"].tolist(), *tables["session_opened"]["device"].tolist()}
+    attached = roaming.attachments(tables, spans.lives, end) if run.roaming or devices else None
     outside = outsiders(run, found.nodes, spans.tree_ends["far"].tolist(), devices)
     living, contacts = _brokers(spans, {*run.roaming, *devices, *outside.bystanders})
     audit = healing.audit(run, found, spans)

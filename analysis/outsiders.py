@@ -56,6 +56,17 @@ def outsiders(run: Run, recorded: Collection[int], linked: Collection[int], atta
     return Outsiders(nodeless - {*recorded} - brokers - devices, frozenset(brokers), frozenset(devices))
 
 
+def stored(run: Run) -> Outsiders:
+    """`outsiders` of a run that has been analyzed, from its tables."""
+
+    def column(kind: str, name: str) -> list[int]:
+        path = run.tables / f"{kind}.parquet"
+        return pd.read_parquet(path, columns=[name])[name].tolist() if _nodeless(run) and path.exists() else []
+
+    recorded = run.hosts.keys() - set(run.silent)
+    return outsiders(run, recorded, column("link_gained", "neighbor"), column("session_opened", "device"))
+
+
 def _nodeless(run: Run) -> frozenset[int]:
     """Hosts on which the scenario starts no node, and that are no real devices. A field knows none."""
     table = run.scenario.get("hosts", {})

@@ -19,7 +19,7 @@ from scipy.sparse import coo_array
 from scipy.sparse.csgraph import shortest_path
 
 import mobility
-from analysis import metrics, plot
+from analysis import metrics, outsiders, plot
 from analysis.errors import AnalysisError
 from analysis.facts import Delivered
 from analysis.metrics import BY_KEY
@@ -223,7 +223,7 @@ def _distance(run: Run, pairs: pd.DataFrame) -> pd.Categorical:
         raise AnalysisError(
             f"{run.path}: the world recorded no radio links, so hops between hosts are not known; choose another --over"
         )
-    links = pd.read_parquet(run.tables / "radio_links.parquet")
+    links = outsiders.stored(run).without_bystanders(pd.read_parquet(run.tables / "radio_links.parquet"))
     hops = np.full(len(pairs), np.inf)
     count = 1 + int(max([*links["tail"], *links["head"], *pairs["node"], *pairs["source"]], default=0))
     for (t, source), rows in pairs.groupby(["published", "source"]).indices.items():

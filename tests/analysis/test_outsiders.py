@@ -4,14 +4,10 @@ from __future__ import annotations
 
 import math
 
-import pandas as pd
 import pytest
 
 from analysis import analyse
-from analysis.devices import Attached
-from analysis.event import Event
-from analysis.misrouted import messages
-from analysis.outsiders import outsiders
+from analysis.outsiders import outsiders, stored
 from analysis.run import read
 from tests.analysis.rundirs import Log
 
@@ -47,6 +43,7 @@ def test_a_host_without_a_node_is_in_no_tree(spark, tmp_path):
 def test_a_host_without_a_node_carries_no_event(spark, tmp_path):
     summary = analyse(without(1, chain(3, linked=False), tmp_path / "run", node=False))
     assert (summary["expected"], summary["bound"]) == (1, 0)
+    assert stored(read(tmp_path / "run")).bystanders == {1}
 
 
 def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(spark, tmp_path):
@@ -70,7 +67,10 @@ def test_what_a_host_without_records_is(tmp_path, own, linked, attached, kind):
     assert {name: hosts for name, hosts in found._asdict().items() if hosts} == {kind: {1}}
 
 
-def test_the_broker_of_a_client_without_records_may_have_wanted_an_event():
-    event = Event("0.1.1", {"published": [(5.0, 0, "app", [], 0)], "forwarded": [(5.0, 0, None, ["0-1.00000001"])]})
-    held = Attached(pd.DataFrame({"device": [7], "broker": [1], "up": [0.0], "down": [9.0]}))
-    assert [messages(event, held, held, unseen=unseen) for unseen in ((), (7,))] == [(1, 1), (1, 0)]
+def test_the_broker_of_a_client_without_records_may_have_wanted_an_event(spark, tmp_path):
+    log = chain(4)
+    log.lines[2] = [line for line in log.lines[2] if line[1]["kind"] != "delivered"]
+    log.add(2, 1.0, "session_opened", device=3, epoch=1, turn=1, resumed=False, holders=[])
+    summary = analyse(without(3, log, tmp_path / "run", node=False))
+    assert summary["misrouted_share"] == 0 and summary["tree_share"] == 1
+    assert any("towards nodes without records (h3)" in note for note in summary.notes)
