@@ -42,6 +42,9 @@ class Vacancies:
         self._until: dict[NodeId, float] = {}  # s
         self._doubted: set[NodeId] = set()  # of those: no neighbors any more, but perhaps only by a lie
 
+    def __len__(self) -> int:
+        return len(self._until)
+
     def keep(self, node: NodeId) -> None:
         if len(self._until) < VACANCIES:
             self._until[node] = self._env.now() + self._seconds

@@ -190,7 +190,9 @@ class Maodv:
         if self.links.get(far) != link:
             return
         del self.links[far]
-        self.join.vacancies.keep(far)
+        vacancies = self.join.vacancies
+        if far != self.parent or len(self.links) + len(vacancies) < self._config.max_links:
+            vacancies.keep(far)  # but not a parent's extra place, which it could trade for a child's
         self._former.first_time(link)
         if tell:
             self._relay.send(far, wire.Leave(link.nonce), last_word=True)

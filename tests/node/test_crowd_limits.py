@@ -118,6 +118,15 @@ def test_a_kept_place_is_given_away_when_its_time_is_up_or_its_neighbor_is_gone(
     assert list(tree.links) == [100]
 
 
+def test_the_extra_place_of_a_lost_parent_is_not_kept():
+    world = grown((0, 1), max_links=2)
+    tree, intruder = world.brokers[1].tree, met(world, 1)
+    intruder.join(100)
+    tree.gain(101, 7, parent=True)
+    intruder.relay(101, wire.Leave(7))
+    assert len(tree.links) == 2 and not len(tree.join.vacancies)
+
+
 def test_children_do_not_keep_a_parent_out():
     world = RadioWorld(4, max_links=2)
     world.link(2, 1, 3)
