@@ -70,6 +70,8 @@ def fit(movement: Movement, format: Format, target: Target, radius: float | None
     elif not holds.jumps:
         movement = _jumps(movement, losses)
     losses += _dialects(movement, holds)
+    if format.lists_present:
+        losses += _waiting(movement)
     if not holds.before_zero and (early := before_zero(movement)):
         losses.append(Loss("duration", f'the first {early:.15g} s are before 0 and are lost; use time_zero = "first"'))
     if holds.rounding:
@@ -151,6 +153,16 @@ def _idle(movement: Movement) -> list[Loss]:
     if (begin, end) == (first, last):
         return []
     return [Loss("duration", f"only the time in which hosts exist is stored, from {begin:.15g} s to {end:.15g} s")]
+
+
+def _waiting(movement: Movement) -> list[Loss]:
+    """In a format that lists the hosts present, none exists before the first sample."""
+    first = extent(movement)[0]
+    early = sum(bool(((way.lives[:, 0] < first) & (way.lives[:, 1] > 0)).any()) for way in movement.trajectories)
+    if first <= 0 or not early:
+        return []
+    found = f"the samples begin at {first:.15g} s, so {early} of {len(movement)} hosts no longer exist before that"
+    return [Loss("absences", f'{found}; convert with time_zero = "first" to begin at 0 s')]
 
 
 def _absences(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:

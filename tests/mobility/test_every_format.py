@@ -108,6 +108,14 @@ def example(request, tmp_path_factory):
     return Example(request.param, tmp_path_factory.mktemp("example"))
 
 
+@pytest.mark.parametrize("name", [name for name in WRITTEN if name != "mininet-wifi"])  # which refuses a late start
+def test_hosts_that_wait_for_their_first_waypoint_still_exist_or_the_loss_is_stated(tmp_path, name):
+    ways = [Trajectory(TIMES + 100, WALK), Trajectory(TIMES + 100, WALK + 30)]
+    path, options, lost = _write(name, Movement(["1", "2"], ways, 112.0), tmp_path)
+    back = mobility.read(path, **options, time_zero="file")
+    assert all(way.present(50.0) for way in back.trajectories) == ("absences" not in lost)
+
+
 @pytest.mark.parametrize("case", MOVEMENTS)
 @pytest.mark.parametrize("name", WRITTEN)
 def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
